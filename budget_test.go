@@ -11,6 +11,9 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// An embedded node with a memory budget must start rejecting writes before its data fills the
+// budget, and must do so without changing the Go runtime's memory limit, which belongs to the
+// embedding program.
 func TestMemoryBudget_LimitsAnEmbeddedNodeAndLeavesTheRuntimeAlone(t *testing.T) {
 	if got := vegadbtest.Start(t).Facts().Memory.LimitBytes; got != 0 {
 		t.Errorf("memory limit of a node without a budget = %d bytes, want 0 (no limit)", got)
@@ -23,6 +26,7 @@ func TestMemoryBudget_LimitsAnEmbeddedNodeAndLeavesTheRuntimeAlone(t *testing.T)
 		t.Fatal(err)
 	}
 	defer db.Close()
+	// Write 64 KiB values until a write fails or they add up to the whole 256 MiB budget.
 	for i := 0; err == nil && i < 256*16; i++ {
 		_, err = db.Put(t.Context(), fmt.Sprint(i), make([]byte, 64<<10))
 	}

@@ -125,12 +125,14 @@ func (c *DevCluster) Restart(i int) (*Node, error) {
 		cfg.SentinelAddr = "" // only the first node can listen on this address
 		cfg.UnixSocket = ""   // the first node's socket serves all the data
 	}
+	// Join the cluster through any other running node.
 	for j, other := range c.Nodes() {
 		if other != nil && j != i {
 			cfg.Join = other.PeerAddr()
 			break
 		}
 	}
+	// Try the node's previous ports first, and fall back to free ports if one of them is in use.
 	node, err := Start(c.atLastAddresses(i, cfg))
 	if errors.Is(err, syscall.EADDRINUSE) && c.cfg.Port == 0 {
 		node, err = Start(cfg)
@@ -144,8 +146,8 @@ func (c *DevCluster) Restart(i int) (*Node, error) {
 	return node, nil
 }
 
-// atLastAddresses returns cfg with the addresses that node i was using when it was last stopped. It
-// returns cfg unchanged if the node has never been stopped or if the cluster uses fixed ports.
+// withLastAddresses returns cfg with the addresses that node i was using when it was last stopped.
+// It returns cfg unchanged if the node has never been stopped or if the cluster uses fixed ports.
 func (c *DevCluster) atLastAddresses(i int, cfg Config) Config {
 	c.mu.Lock()
 	last := c.stopped[i]
@@ -217,6 +219,7 @@ func (c *DevCluster) Addrs() []string { return c.addrsOf((*Node).Addr) }
 // RedisClusterAddrs returns the addresses on which the running nodes accept Redis Cluster clients.
 func (c *DevCluster) RedisClusterAddrs() []string { return c.addrsOf((*Node).RedisClusterAddr) }
 
+// addrsOf calls addr for each running node and returns the results that are not empty.
 func (c *DevCluster) addrsOf(addr func(*Node) string) (addrs []string) {
 	for _, node := range c.Nodes() {
 		if node != nil && addr(node) != "" {

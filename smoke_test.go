@@ -59,7 +59,7 @@ func TestCluster_SurvivesTheLossOfItsLeader(t *testing.T) {
 	})
 }
 
-// onNetwork runs test in a synctest bubble with a new simulated network.
+// withSimulatedNetwork runs test in a synctest bubble with a new simulated network.
 func onNetwork(t *testing.T, test func(*testing.T, *simnet.Network)) {
 	synctest.Test(t, func(t *testing.T) {
 		network := simnet.New(1)
@@ -80,6 +80,7 @@ type machine struct {
 	node    *vegadb.Node // nil while the power is off
 }
 
+// newMachine returns a powered-off machine with an empty disk and the IP address 192.0.2.number.
 func newMachine(network *simnet.Network, number int) *machine {
 	host := fmt.Sprint("192.0.2.", number)
 	cfg := vegadb.DefaultConfig()
@@ -94,6 +95,7 @@ func newMachine(network *simnet.Network, number int) *machine {
 	return &machine{network: network, host: host, disk: vfs.NewMem(), cfg: cfg}
 }
 
+// start powers on the machine and starts a node with the current contents of its disk.
 func (m *machine) start(t *testing.T) {
 	t.Helper()
 	m.cfg.Machine = &node.Machine{FS: m.disk, Network: m.network.Start(m.host)}
@@ -117,6 +119,7 @@ func (m *machine) cutPower() {
 	m.node = nil
 }
 
+// connect opens a client for the given machines. The client runs on a simulated host of its own.
 func connect(t *testing.T, machines ...*machine) *client.Client {
 	t.Helper()
 	options := client.Options{Timeout: time.Minute, Dial: machines[0].network.Start("192.0.2.9").DialContext}
@@ -150,6 +153,7 @@ func awaitLeader(t *testing.T, db *client.Client, machines []*machine) *machine 
 
 const smokeKeys = 50
 
+// writeKeys sets each of the smokeKeys test keys to value.
 func writeKeys(t *testing.T, db *client.Client, value string) {
 	t.Helper()
 	for i := range smokeKeys {
@@ -159,6 +163,7 @@ func writeKeys(t *testing.T, db *client.Client, value string) {
 	}
 }
 
+// wantKeys fails the test unless every key written by writeKeys has the value want.
 func wantKeys(t *testing.T, db *client.Client, want string) {
 	t.Helper()
 	for i := range smokeKeys {

@@ -54,8 +54,8 @@ func (c *Client) Do(ctx context.Context, command string, args ...any) (any, erro
 }
 
 // commandShape describes a command in knownCommands. The fields first, last and step give the
-// positions of the command's keys, as in COMMAND INFO. They are zero for a command that Do does not
-// send over the native protocol.
+// positions of the command's keys, as in COMMAND INFO, where a negative last counts from the end.
+// They are zero for a command that Do does not send over the native protocol.
 type commandShape struct {
 	first, last, step int
 	reads             bool
@@ -110,6 +110,7 @@ func commandWords(command string, args []any) (words []string, opts []Option, er
 	return words, opts, nil
 }
 
+// formatArg converts one argument of Do to a string. It returns false if the type is not supported.
 func wordOf(arg any) (word string, ok bool) {
 	switch arg := arg.(type) {
 	case string:
@@ -158,8 +159,8 @@ func (c *Client) canSendNatively(name string, positions []int) bool {
 	return len(positions) > 0 || (slices.Contains(scriptCommands, name) && c.prefix == "")
 }
 
-// describe records the command's script and keys in cl, so that the call can be routed to the right
-// node.
+// routeCommand records the command's script and keys in cl, so that the call can be routed to the
+// right node.
 func (c *Client) describe(cl *call, name string, words []string, positions []int) {
 	if len(words) > 1 && slices.Contains(scriptCommands, name) {
 		c.routeScript(cl, viewOf(words[1]))
@@ -201,8 +202,9 @@ func (c *Client) doNatively(
 		allowed = readOptions
 	}
 	isReadOnlyScript := strings.HasSuffix(name, "_ro") && slices.Contains(scriptCommands, name)
-	// A script may rely on the leader's lease only if its request specifies a consistency level,
-	// even if that level is the default.
+	// A leader can serve a read under its lease without contacting the other replicas. It does so
+	// for a script only if the request specifies a consistency level, even if that level is the
+	// default.
 	if isReadOnlyScript {
 		cl.req.Flags |= wire.FlagConsistency
 		cl.req.Consistency = wire.ConsistencyDefault

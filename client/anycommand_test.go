@@ -66,6 +66,7 @@ func TestKnownCommands_MatchTheServer(t *testing.T) {
 	}
 }
 
+// openDatabase returns a client that uses the given database on the server at address.
 func openDatabase(t *testing.T, address string, database int) *Client {
 	t.Helper()
 	c, err := Open(t.Context(), Options{Dial: bubble.Dialer(t), Addresses: []string{address}, Database: database, Timeout: time.Minute})
@@ -74,6 +75,7 @@ func openDatabase(t *testing.T, address string, database int) *Client {
 	return c
 }
 
+// wantReply runs a command with Do and checks that its reply equals want.
 func wantReply(t *testing.T, c *Client, want any, command string, args ...any) {
 	t.Helper()
 	if got, err := c.Do(t.Context(), command, args...); err != nil || !reflect.DeepEqual(got, want) {
@@ -96,6 +98,8 @@ func TestDo_ExecutesCommandsOfAllKinds(t *testing.T) {
 	})
 }
 
+// checkCommands runs a mix of commands through Do, covering both the native protocol and the Redis
+// protocol, and then checks that invalid commands fail with the right errors.
 func executesCommands(t *testing.T, address string, database int) {
 	c := openDatabase(t, address, database)
 	wantReply(t, c, int64(2), "HSET", "user", "name", []byte("Ann"), "age", 36)
@@ -134,6 +138,8 @@ func executesCommands(t *testing.T, address string, database int) {
 	}
 }
 
+// The test cancels a BLPOP once the server reports it as blocked. The client cannot know whether an
+// element was removed, so the outcome must be unknown.
 func TestDo_WriteWithoutAReplyHasAnUnknownOutcome(t *testing.T) {
 	c := openDatabase(t, vegadbtest.Start(t).Addr(), 0)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -147,6 +153,8 @@ func TestDo_WriteWithoutAReplyHasAnUnknownOutcome(t *testing.T) {
 	wantErr(t, err, ErrUnknownOutcome)
 }
 
+// The first command leaves an idle Redis protocol connection in the pool, which the test then
+// closes. The next write must detect this and use a new connection instead of failing.
 func TestDo_DoesNotWriteOnABrokenIdleConnection(t *testing.T) {
 	var newest atomic.Value
 	dial := func(ctx context.Context, network, address string) (net.Conn, error) {

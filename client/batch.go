@@ -78,6 +78,9 @@ func (b *Batch) Persist(key string) {
 	b.add(wire.OpPersist, 0, &call{key: key}, nil, 0)
 }
 
+// add encodes one write and appends it to the batch. The call is never sent; it only holds the
+// write's arguments. If an option is invalid or not in allowed, add records the error in b.err
+// instead.
 func (b *Batch) add(op wire.Op, flags uint8, cl *call, opts []Option, allowed optionKind) {
 	cl.req.Op = op
 	cl.req.OpFlags = flags

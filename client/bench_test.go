@@ -10,8 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// spread calls f a total of b.N times from the given number of goroutines, passing the goroutine's
-// index and the iteration number.
+// runConcurrently calls f a total of b.N times from the given number of goroutines, passing the
+// goroutine's index and the iteration number.
 func spread(b *testing.B, goroutines int, f func(g, i int)) {
 	b.ReportAllocs()
 	b.ResetTimer()
@@ -33,6 +33,8 @@ func spread(b *testing.B, goroutines int, f func(g, i int)) {
 	wg.Wait()
 }
 
+// benchClient returns a client for a fake server that holds a 64-byte value under each of the keys
+// from benchKeys.
 func benchClient(b *testing.B) *Client {
 	s := newFakeServer(b)
 	c, err := Open(context.Background(), Options{Addresses: []string{s.address()}})
@@ -90,9 +92,9 @@ func BenchmarkPut(b *testing.B) {
 	}
 }
 
-// BenchmarkPutInCluster measures the cost of routing each write and, except in the plain case, of
-// assigning it a session. The fake server does no work, so any difference is due to the client and
-// to 32 extra bytes on the wire.
+// BenchmarkPutInCluster measures the cost of routing each write and, unless sessions are disabled
+// (plain=true), of assigning it a session. The fake server does no work, so any difference is due
+// to the client and to 32 extra bytes on the wire.
 func BenchmarkPutInCluster(b *testing.B) {
 	keys := benchKeys()
 	value := make([]byte, 64)

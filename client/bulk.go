@@ -6,12 +6,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// A bulk job is a script or transaction so large that it can delay other requests beyond their
-// timeout. A node reports a running bulk job in its replies to PING, which lets a proxy distinguish
-// the delay from a node failure. See docs/decisions/0128.
+// This file keeps a proxy's requests from timing out while a node is executing a bulk job, which is
+// a script or transaction so large that it can delay other requests beyond their timeout.
+//
+// A node reports a running bulk job in its reply to PING, along with the time that clients should
+// wait. The client records the report, and the sweeper (the goroutine that enforces timeouts)
+// extends the timeouts of late requests by that time. A node that has failed sends no report, so
+// its requests still time out as usual. See docs/decisions/0128.
 
-// bulkNoticeTime is how long a report of a bulk job remains valid. A proxy sends a PING every
-// second.
+// bulkNoticeTTL is how long a report of a bulk job remains valid. It spans several PINGs, which a
+// proxy sends once per second.
 const bulkNoticeTime = 5 * time.Second
 
 // A bulkNotice records when a node last reported a bulk job, and how long it asked clients to wait.
@@ -28,6 +32,8 @@ func (c *Client) recordBulkJob(cl *call) {
 	}
 }
 
+// bulkWait returns the wait time from the latest report of a bulk job, or 0 if there is no recent
+// report.
 func (s *sweeper) bulkWait() time.Duration {
 	if notice := s.bulk.Load(); notice != nil && time.Since(notice.at) < bulkNoticeTime {
 		return notice.wait
@@ -38,8 +44,9 @@ func (s *sweeper) bulkWait() time.Duration {
 // BulkWait implements rawclient.API.
 func (c rawClient) BulkWait() time.Duration { return c.sweeper.bulkWait() }
 
-// allowForBulkJob extends the timeout of a proxied call that has used more than half of its time
-// while a bulk job is running. A call is extended in this way only once.
+// allowForBulkJob extends the timeout of a proxied call if the call is late, meaning that it has
+// used more than half of its time, and a bulk job is running. A call is extended in this way only
+// once. The now argument is the sweeper's current tick.
 //
 // It returns true if the call is late but no bulk job has been reported, in which case the caller
 // should PING the node to find out whether one is running.

@@ -35,10 +35,10 @@ type call struct {
 	script          []byte      // for COMMAND, the script's source, digest or function name, if known
 	spans           bool        // for COMMAND, whether the keys are known to span partitions
 	raw             bool        // value holds the entire encoded body, as for Forward
-	partition       int         // target partition, AnyPartition or unplaced
+	partition       int         // target partition, AnyPartition or unrouted
 	slots           *ring.Table // slot table used to compute partition; nil if the caller set it
 	placed          bool        // whether partition was computed from the key
-	tokenGeneration uint64      // set by tokens.prepare; 0 unless the call renews a token
+	tokenGeneration uint64      // nonzero if the read renews a SessionReads token; see tokens
 	target          *node       // if non-nil, the only node that may receive the call
 	singleAttempt   bool        // try only once, on the current connection
 	pin             *conn       // if non-nil, the only connection that may be used
@@ -61,7 +61,7 @@ type call struct {
 	// State that is carried from one attempt to the next.
 	hint       *node         // node to try next if there is no route for the call
 	rotation   uint32        // round-robin counter for choosing a replica
-	session    *session      // the write's session; nil if it has none or its outcome is known
+	session    *session      // deduplicates retries of a write; nil if unused or the outcome is known
 	noSession  bool          // send without a session
 	unanswered []sentAttempt // earlier attempts of a session write whose replies may still arrive
 
@@ -79,6 +79,7 @@ type call struct {
 	scratch [wire.EntryMetaSize]byte // buffer for short bodies
 }
 
+// A callState describes how far a call has progressed on its connection.
 type callState uint8
 
 const (
@@ -169,7 +170,7 @@ func (cl *call) allowsFollower() bool {
 		!cl.try.AtLeader && !cl.across()
 }
 
-// readsSession reports whether the call is a read at the SessionReads level.
+// isSessionRead reports whether the call is a read at the SessionReads level.
 func (cl *call) readsSession() bool {
 	return cl.req.Flags&wire.FlagConsistency != 0 && cl.req.Consistency == wire.SessionReads
 }
@@ -182,12 +183,14 @@ func (cl *call) request() retry.Request {
 	}
 }
 
-// boundToNode reports whether the call cannot be sent to another node.
+// boundToNode reports whether the call cannot be sent to another node. This is true of a call that
+// is pinned to a connection, and of a batch that has not been split by partition.
 func (cl *call) boundToNode() bool {
 	return cl.pin != nil || (cl.partition < 0 && cl.isBatch())
 }
 
-// bodySize returns the approximate size of the request body, in bytes.
+// bodySize returns the approximate size of the request body, in bytes. It allows for three 8-byte
+// fields in addition to the key and the value.
 func (cl *call) bodySize() int { return len(cl.key) + len(cl.value) + 3*8 }
 
 // appendFrame appends the complete encoded request to dst.

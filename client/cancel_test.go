@@ -13,6 +13,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file tests how calls end when they time out, are canceled, or are rejected as BUSY. The
+// central rule is that a write that has been sent ends with ErrUnknownOutcome, whereas a read or an
+// unsent write ends with ErrTimeout or ErrCanceled. "The window" is a connection's limit on
+// requests in flight (Options.MaxInFlight and MaxInFlightBytes).
+
 // bubble runs f in a new synctest bubble, with a client that is connected to a fake server through
 // a pipe. Inside the bubble, time advances only when all goroutines are blocked.
 func bubble(t *testing.T, f func(t *testing.T, s *fakeServer, c *Client), change ...func(*Options)) {
@@ -26,8 +31,8 @@ func bubble(t *testing.T, f func(t *testing.T, s *fakeServer, c *Client), change
 	})
 }
 
-// swallow makes the server accept requests for op without replying. The returned function sends the
-// withheld replies.
+// withholdReplies makes the server accept requests for op without replying. The returned function
+// sends the withheld replies.
 func swallow(s *fakeServer, op wire.Op) (answer func()) {
 	var mu sync.Mutex
 	var session *fakeSession
@@ -150,6 +155,8 @@ func TestCancel_AbortsACallWhoseReplyIsOutstanding(t *testing.T) {
 	})
 }
 
+// Fifty reads time out, and their replies arrive in the middle of later traffic. None of those
+// replies may be mistaken for the reply to a later call.
 func TestCancel_LateReplyNeverReachesALaterCall(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		answer := swallow(s, wire.OpGet)
@@ -287,6 +294,8 @@ func TestBusy_IsRetriedAfterTheHint(t *testing.T) {
 	})
 }
 
+// The server rejects the first attempt as BUSY and never replies to the retry. The caller must see
+// the rejection, which is more informative than a timeout.
 func TestBusy_KeepsItsCauseIfTheLastAttemptOfAReadTimesOut(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		answered := false

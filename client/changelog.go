@@ -22,6 +22,11 @@ const gapWait = 20 * time.Second
 
 // historyReader reads a cluster's change log through the native HISTORY operation. It implements
 // changelog.History and is safe for concurrent use.
+//
+// Each partition has its own log of changes, which is read one page at a time. A large page is
+// transferred in several pieces. A position holds one cursor for each partition. Reading from a
+// position can fail in two ways: there is a gap if no node retains the records that follow it, and
+// a fork if the cluster has lost writes that precede it and has continued on a new timeline.
 type historyReader struct {
 	changelog.HistoryOptions
 	c *Client
@@ -58,8 +63,8 @@ func changeLogError(status wire.Status, message string) *Error {
 	return &Error{Op: wire.OpHistory.Name(), Status: Status(status), Message: message}
 }
 
-// expect binds h to the given cluster if it is not bound yet. It returns an error if h is already
-// bound to a different cluster.
+// bindCluster binds h to the given cluster if it is not bound yet. It returns an error if h is
+// already bound to a different cluster.
 func (h *historyReader) expect(cluster string) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -205,6 +210,8 @@ func (h *historyReader) Newest(ctx context.Context) (changelog.Position, error) 
 	return m.Position(), nil
 }
 
+// readPage fetches and decodes one page. If h.Lazy is set, it fetches only the first piece, and the
+// rest is fetched as the page is read.
 func (h *historyReader) readPage(ctx context.Context, body wire.HistoryBody) (changelog.Page, error) {
 	if !h.Lazy {
 		encoded, err := h.fetch(ctx, h.Flags, body)
@@ -251,6 +258,8 @@ func (p *remotePage) ReadAt(b []byte, offset int64) (n int, err error) {
 	return n, nil
 }
 
+// fetchPiece returns the piece of a reply that starts at body.Offset, and checks that it came from
+// the expected cluster.
 func (h *historyReader) fetchPiece(
 	ctx context.Context, flags uint8, body wire.HistoryBody,
 ) (piece wire.HistoryPiece, err error) {
@@ -321,6 +330,8 @@ func (h *historyReader) query(ctx context.Context, flags uint8, body wire.Histor
 
 func (h *historyReader) timeout() time.Duration { return max(h.c.opts.Timeout, watchTimeout) }
 
+// queryLeader sends a HISTORY request to the partition's leader and returns the reply body. The
+// timeout includes the time for which the leader may wait for new records.
 func (h *historyReader) queryLeader(ctx context.Context, flags uint8, body wire.HistoryBody) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(h.WaitMs)*time.Millisecond+h.timeout())
 	defer cancel()

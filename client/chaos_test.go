@@ -244,6 +244,8 @@ func isExpectedUnderFaults(err error) bool {
 	return slices.ContainsFunc(expected, func(target error) bool { return errors.Is(err, target) })
 }
 
+// Sessions let the client retry a write whose reply was lost. Even though connections break every
+// 10 ms, each increment must succeed and be applied exactly once.
 func TestChaos_SessionsMaskBrokenConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fc := newFakeCluster(t, 3, 6)

@@ -94,6 +94,7 @@ func (c *Client) doWrite(ctx context.Context, cl *call, opts []Option, allowed o
 	return cl.version, nil
 }
 
+// putOptions is the set of options that Put accepts.
 const putOptions = writeOptions | optTTL | optExpireAt | optKeepTTL |
 	optIfAbsent | optIfPresent | optIfVersion | optPrevious
 

@@ -79,6 +79,7 @@ func must(t testing.TB, err error) {
 	}
 }
 
+// wantErr fails the test unless err is an *Error that matches target, and returns that *Error.
 func wantErr(t testing.TB, err, target error) *Error {
 	t.Helper()
 	if !errors.Is(err, target) {
@@ -308,6 +309,7 @@ func TestOptions_HeaderOptionsReachTheServer(t *testing.T) {
 		r.DeadlineMs == 0 || r.DeadlineMs > 60_001 {
 		t.Fatalf("the server got %+v, want the durability, the acks and the deadline of the call", r)
 	}
+	// The fake server reports these fixed values in every receipt.
 	want := Receipt{Node: s.address(), Version: receipt.Version, Term: 7, Consistency: Linearizable, Acks: AcksQuorum,
 		Durability: SyncAlways, Queue: 1, Apply: 2, Sync: 3}
 	if receipt != want || receipt.Version == 0 {

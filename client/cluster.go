@@ -14,6 +14,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
+// This file implements the operations that address a node or the whole cluster rather than a key.
+
 // Count returns the number of entries in the whole cluster. It counts the database given by
 // [WithDatabase] or [Options.Database]; if the option is absent and Options.Database is 0, it
 // counts all databases. Count also accepts the read options (see [Option]).
@@ -167,8 +169,9 @@ func distinct(nodes []*node) (all []*node) {
 	return all
 }
 
-// doAll executes calls in parallel and returns the error of each. The caller must not release any
-// of the calls until doAll returns.
+// doAll executes calls in parallel and returns the error of each. It submits every call before
+// waiting for any, and starts a goroutine only for calls that do not succeed on the first attempt.
+// The caller must not release any of the calls until doAll returns.
 func (c *Client) doAll(ctx context.Context, calls []*call) []error {
 	errs := make([]error, len(calls))
 	conns := make([]*conn, len(calls))
@@ -257,7 +260,7 @@ func (c *Client) onLeadersOnce(
 	defer func() { c.releaseAll(calls) }()
 	targets := distinct(leaders)
 	if r == nil {
-		targets = []*node{nil} // on a standalone server, route picks the node
+		targets = []*node{nil} // a nil target lets Client.route pick the standalone server
 	}
 	receipts := make([]Receipt, len(targets))
 	var receipt *Receipt

@@ -12,6 +12,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file tests how the client behaves when a node dies or hangs. The tests run against a
+// fakeCluster on a simulated clock, so elapsed times are exact. Initially, partition p is led by
+// node p modulo the number of nodes.
+
 // Node 1 dies, and its partitions fail over one second later. Writes to the other partitions must
 // not be delayed, and writes to its partitions must complete soon after the failover, with or
 // without topology pushes.
@@ -94,6 +98,8 @@ func TestFailover_TheDeadlineDoesNotHideWhyAPartitionIsUnavailable(t *testing.T)
 	}
 }
 
+// The first attempt has an unknown outcome, and every retry finds the partition unavailable. The
+// final error must report both facts.
 func TestFailover_AnUnknownOutcomeNamesTheUnavailablePartition(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		status := wire.UnknownOutcome
@@ -112,6 +118,8 @@ func TestFailover_AnUnknownOutcomeNamesTheUnavailablePartition(t *testing.T) {
 	})
 }
 
+// A hung node keeps its connections open but never replies. Once it has been silent for
+// silentAfter, its pending calls must move to the new leader.
 func TestFailover_HungNodesCallsMoveToTheNewLeader(t *testing.T) {
 	clusterBubble(t, 3, 6, func(t *testing.T, fc *fakeCluster, c *Client) {
 		key := fc.keyIn(1)
@@ -152,6 +160,7 @@ func TestFailover_HungNodesCallsMoveToTheNewLeader(t *testing.T) {
 	})
 }
 
+// A node that is slow but remains the leader must keep its calls, which must not be sent again.
 func TestFailover_SlowLeaderKeepsItsCalls(t *testing.T) {
 	clusterBubble(t, 3, 6, func(t *testing.T, fc *fakeCluster, c *Client) {
 		fc.hang(1)
@@ -177,6 +186,8 @@ func TestFailover_HungWriteWithoutASessionIsAnUnknownOutcome(t *testing.T) {
 	}, func(o *Options) { o.NoSessions = true })
 }
 
+// Only two of the five calls are sent to the hung node, because of MaxInFlight. The three that are
+// still queued must move to the new leader as well.
 func TestFailover_CallsThatWaitForAHungNodesWindowMove(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		fc.hang(1)

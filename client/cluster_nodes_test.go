@@ -15,6 +15,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file tests how the client follows changes in a cluster's membership, and the operations that
+// address specific nodes or all of them. The tests run against a fakeCluster on a simulated clock.
+// Node 0 is the client's seed, the only address that it is given.
+
 // setMembers starts a new epoch with the given members. It does not push the topology to clients.
 func (fc *fakeCluster) setMembers(epoch uint64, members ...int) {
 	fc.mu.Lock()
@@ -71,11 +75,13 @@ func TestTopology_NodesComeAndGoWithTheTopology(t *testing.T) {
 	})
 }
 
+// The seed leaves the cluster, the remaining members die, and the seed then returns as the only
+// member. The client can discover this only by dialing the seed again.
 func TestSeeds_AreRedialedWhenNoMemberIsReachable(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		fc.setMembers(2, 1, 2)
 		fc.lead(1, 0, 1, 2)
-		time.Sleep(time.Second) // wait until node 0, the only seed, is parked
+		time.Sleep(time.Second) // wait until the client has disconnected from node 0
 		fc.kill(1)
 		fc.kill(2)
 		fc.mu.Lock()

@@ -13,6 +13,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file tests the routing of relaxed reads, which are reads at a consistency level that any
+// replica may serve (SessionReads, BoundedReads or LocalReads). The tests run against a fakeCluster
+// in which node 0 leads partition 0.
+
 func TestRelaxedReads_GoToReplicasInTheSameZone(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		fc.mu.Lock()
@@ -129,6 +133,8 @@ func TestRelaxedReads_MoveAwayFromAHungReplica(t *testing.T) {
 	})
 }
 
+// Each session read must carry a token, which is the highest log index that the client has seen in
+// the key's partition, or 0 if it has seen none.
 func TestSessionReads_SendTheHighestIndexSeen(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		ctx := context.Background()
@@ -166,6 +172,8 @@ func TestSessionReads_SendTheHighestIndexSeen(t *testing.T) {
 		read(key)
 		_, err = c.GetBatch(ctx, []string{key, other, key}, WithConsistency(SessionReads))
 		must(t, err)
+		// GetBatch sends one request for each of the two partitions, and they may arrive in either
+		// order.
 		last := asked[len(asked)-2:]
 		slices.Sort(last)
 		want := []uint64{0, v1, 0, results[1].Version, results[1].Version, newest, 0, newest}

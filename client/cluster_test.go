@@ -13,6 +13,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
+// This file tests that the client sends each request to the leader of its key's partition, and that
+// it learns about new leaders from redirects (NOT_LEADER replies) and from pushed topologies. The
+// tests run against a fakeCluster in which partition p is initially led by node p modulo the number
+// of nodes.
+
 func TestRouting_EachRequestGoesToTheLeaderOfItsKey(t *testing.T) {
 	clusterBubble(t, 3, 8, func(t *testing.T, fc *fakeCluster, c *Client) {
 		ctx := context.Background()
@@ -177,6 +182,7 @@ func TestRouting_PartitionWithoutALeaderIsServedSoonAfterTheElection(t *testing.
 	}
 }
 
+// A session read carries a token, the highest log index that the client has seen in the partition.
 // After a split, the client has no valid token for the new partition. Its first session read there
 // must be linearizable, and later reads must carry the token from that reply.
 func TestRouting_SessionReadsRenewTheirTokenAfterASplit(t *testing.T) {

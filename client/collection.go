@@ -21,19 +21,19 @@ type collection struct {
 	txn    *Txn // transaction that records the versions read, or nil
 	key    string
 	opts   []Option
-	probes bool // commands are the non-blocking attempts made by popOrWait
+	probes bool // send commands as probes; see popOrWait
 }
 
 func (c *Client) collection(key string, opts []Option) collection {
 	return collection{c: c, key: c.stored(key), opts: opts}
 }
 
-// read executes a read-only command and parses its reply with as.
+// read executes a read-only command and decodes its reply with parse.
 func read[T any](ctx context.Context, v collection, as func(*reply) T, args ...string) (T, error) {
 	return runCommand(ctx, v, wire.CommandReads, as, args)
 }
 
-// write executes a command that may modify data and parses its reply with as.
+// write executes a command that may modify data and decodes its reply with parse.
 func write[T any](ctx context.Context, v collection, as func(*reply) T, args ...string) (T, error) {
 	return runCommand(ctx, v, 0, as, args)
 }
@@ -50,8 +50,8 @@ func keyCount(args []string) int {
 	return 1
 }
 
-// runCommand executes the Redis command in args and parses its reply with as. If args is nil, it
-// sends nothing and returns the zero value (see withList). Within a transaction, it also records
+// runCommand executes the Redis command in args and decodes its reply with parse. If args is nil,
+// it sends nothing and returns the zero value (see withList). Within a transaction, it also records
 // the version of the key that was read.
 func runCommand[T any](
 	ctx context.Context, v collection, opFlags uint8, as func(*reply) T, args []string,
@@ -89,6 +89,7 @@ func runCommand[T any](
 // setCommand encodes a Redis command as the request body, and requests the reply in RESP2.
 func (cl *call) setCommand(args []string) { cl.setCommandFor(2, args) }
 
+// setCommandFor is like setCommand, but requests the reply in the given RESP version.
 func (cl *call) setCommandFor(respVersion uint8, args []string) {
 	cl.name = args[0]
 	cl.tag = viewOf(cl.key)
@@ -124,12 +125,16 @@ const blockTimeout = 30 * time.Second
 // popOrWait executes a command that removes or reads elements. Without options, it simply runs
 // args.
 //
-// With WithWait, it waits until an element is available. It then runs blocking, the blocking Redis
-// variant of the command (such as BLPOP for LPOP), because that variant is not written to the log
-// when it finds nothing. In the native protocol, however, the command itself never blocks. Whenever
-// it finds nothing, popOrWait sends a separate read-only request that waits for an element, and
-// then tries again. This way, the server never removes an element for a client that has stopped
-// waiting.
+// With WithWait, it alternates between two requests until it obtains an element:
+//
+//   - A probe tries to take an element. The probe runs the command in the blocking argument, such
+//     as BLPOP instead of LPOP, because that variant is not written to the log when it finds
+//     nothing. Despite its name, the command never blocks in the native protocol.
+//   - If the probe finds nothing, a read-only request waits on the server until an element is
+//     available.
+//
+// Because the request that waits does not modify data, the server never removes an element for a
+// client that has stopped waiting.
 func popOrWait[T any](
 	ctx context.Context,
 	v collection,

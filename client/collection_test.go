@@ -28,10 +28,14 @@ func openReal(t testing.TB, change ...func(*vegadb.Config)) *Client {
 	return c
 }
 
-// steps records the results of a sequence of calls as text, so that they can be compared with a
-// list of expected results.
+// A transcript records the results of a sequence of calls as text, so that they can be compared
+// with a list of expected results.
 type steps struct{ got []string }
 
+// record appends one call's results, formatted with fmt.Sprint. Since Sprint adds no space next to
+// a string, "Ann<nil>" stands for the string "Ann" and a nil error, and "3 <nil>" for the number 3
+// and a nil error. A call that fails with a well-known error is recorded as just the text of that
+// Err variable.
 func (s *steps) record(results ...any) {
 	line := fmt.Sprint(results...)
 	for _, known := range []error{ErrNotFound, ErrWrongType, ErrNotInteger, ErrOverflow, ErrAlreadyExists, ErrInvalidArgument, ErrTimeout} {
@@ -42,6 +46,8 @@ func (s *steps) record(results ...any) {
 	s.got = append(s.got, line)
 }
 
+// want fails the test unless the recorded results equal want, with one element for each call to
+// record.
 func (s *steps) want(t *testing.T, want ...string) {
 	t.Helper()
 	for i := range max(len(want), len(s.got)) {
@@ -225,9 +231,9 @@ func TestPop_WaitsForAnElement(t *testing.T) {
 	})
 }
 
-// timesOut checks that call fails with ErrTimeout at its deadline. On a busy machine, the deadline
-// can pass while a write is in flight, in which case an unknown outcome is correct. When that
-// happens, timesOut tries again with twice the time, up to about 13 seconds.
+// wantTimeout checks that call fails with ErrTimeout at its deadline. On a busy machine, the
+// deadline can pass while a write is in flight, in which case an unknown outcome is correct. When
+// that happens, wantTimeout tries again with twice the time, up to about 13 seconds.
 func timesOut(t *testing.T, call func(context.Context) error) {
 	t.Helper()
 	err := ErrUnknownOutcome

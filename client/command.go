@@ -65,7 +65,8 @@ func (c *Client) DoKey(
 	return cl.dst, nil
 }
 
-// describeRaw is like describe, for the byte slice arguments of DoKey.
+// routeRawCommand is like routeCommand, but accepts the byte slice arguments of DoKey. It skips
+// commands that have at most one key, which need no special routing.
 func (c *Client) describeRaw(cl *call, args [][]byte) {
 	name := strings.ToLower(string(args[0]))
 	if shape := knownCommands[name]; shape.first == shape.last && !slices.Contains(scriptCommands, name) {

@@ -56,6 +56,8 @@ func TestDo_SendsACommandAndReturnsItsReply(t *testing.T) {
 	})
 }
 
+// The invalid calls are an empty command, an unknown RESP version, a write option on a read, and a
+// read option on a write.
 func TestDo_RejectsInvalidCommands(t *testing.T) {
 	c := open(t, newFakeServer(t))
 	ctx := context.Background()
@@ -70,6 +72,8 @@ func TestDo_RejectsInvalidCommands(t *testing.T) {
 	wantErr(t, err, ErrInvalidArgument)
 }
 
+// The server closes the connection instead of replying to the first attempt. It does not support
+// sessions, so only a read can be retried safely.
 func TestDo_LostCommandIsRetriedOnlyIfReadOnly(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		for _, readOnly := range []bool{true, false} {

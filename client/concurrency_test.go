@@ -117,6 +117,9 @@ func TestConcurrency_CancelingDoesNotAffectOtherCalls(t *testing.T) {
 	}
 }
 
+// Each request in flight occupies a slot on its connection. This test makes many calls with
+// timeouts so short that they expire at various stages, and checks that every slot is eventually
+// freed.
 func TestConcurrency_NoSlotIsLeaked(t *testing.T) {
 	s := newFakeServer(t)
 	c := open(t, s)

@@ -7,8 +7,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// This file routes commands whose keys span several partitions. Such a write must be executed by
-// the coordinator, which is the leader of partition 0, whereas any node can execute such a read.
+// This file routes commands whose keys span several partitions. Any node can execute such a command
+// if it only reads. If it writes, it must be executed by the coordinator, which is the leader of
+// partition 0.
 //
 // If the client knows a command's keys, it sets wire.CommandAcross on the first attempt. Otherwise,
 // a node replies with NEEDS_COORDINATOR, and the client retries with the flag set, keeping the same
@@ -55,8 +56,10 @@ func (c *Client) routeScript(cl *call, name []byte) {
 	}
 }
 
-// routeByKeys adjusts the routing of cl if its stored keys span several partitions. It must be
-// called after the call's options have been applied.
+// routeByKeys adjusts the routing of cl if its keys, which must include the database prefix, span
+// several partitions. A write is directed to the coordinator, and a read at the SessionReads level
+// is upgraded to Linearizable. routeByKeys must be called after the call's options have been
+// applied.
 func (c *Client) routeByKeys(cl *call, keys []string) {
 	r := c.routes.Load()
 	if r == nil || len(keys) < 2 {
@@ -69,6 +72,6 @@ func (c *Client) routeByKeys(cl *call, keys []string) {
 	case cl.req.Writes():
 		cl.req.OpFlags |= wire.CommandAcross
 	case cl.readsSession():
-		cl.req.Consistency = wire.Linearizable // a request can carry only one partition's token
+		cl.req.Consistency = wire.Linearizable // a session read can track only one partition's log index
 	}
 }

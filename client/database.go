@@ -10,7 +10,7 @@ import (
 // databases 1 to 15 begin with a prefix that identifies the database. Each public method adds the
 // prefix exactly once, and strips it from the keys that it returns.
 
-// stored returns key with the prefix for Options.Database added.
+// storedKey returns key with the prefix for Options.Database added.
 func (c *Client) stored(key string) string {
 	if c.prefix == "" {
 		return key
@@ -18,10 +18,10 @@ func (c *Client) stored(key string) string {
 	return c.prefix + key
 }
 
-// userKey strips the database prefix from a stored key. It is the inverse of stored.
+// userKey strips the database prefix from a stored key. It is the inverse of storedKey.
 func (c *Client) userKey(stored string) string { return strings.TrimPrefix(stored, c.prefix) }
 
-// storedKeys applies stored to each key. It does not modify the caller's slice.
+// storedKeys applies storedKey to each key. It does not modify the caller's slice.
 func (c *Client) storedKeys(keys []string) []string {
 	if c.prefix == "" {
 		return keys

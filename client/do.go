@@ -9,6 +9,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
+// This file executes a call: it applies the deadline, makes the first attempt, and converts the
+// outcome into an error. A call whose first attempt fails continues in retry.go.
+
 // do executes cl, retrying if necessary, and reports it to the observer. In the common case, this
 // takes a single attempt on an established connection. The result is nil or an *Error.
 func (c *Client) do(ctx context.Context, cl *call) error {
@@ -49,9 +52,10 @@ func (c *Client) execute(ctx context.Context, cl *call) error {
 	return err
 }
 
-// applyDeadline stores the context's deadline in cl, or arms Options.Timeout if there is none. It
-// returns the deadline, which is zero in the latter case. If the context is already done, it stores
-// the outcome in cl and returns false.
+// applyDeadline stores the context's deadline in cl, or has the sweeper (the goroutine that
+// enforces timeouts) apply Options.Timeout if there is none. It returns the deadline, which is zero
+// in the latter case. If the context is already done, it stores the outcome in cl and returns
+// false.
 func (c *Client) applyDeadline(ctx context.Context, cl *call) (deadline time.Time, ok bool) {
 	if ctx.Done() == nil {
 		c.sweeper.setTimeout(cl, false)
@@ -107,14 +111,17 @@ func (c *Client) send(ctx context.Context, cl *call, cn *conn) bool {
 	if !cn.checkLimits(cl) {
 		return false
 	}
-	// If an earlier attempt of a write may have been executed, the retry must not be a probe,
-	// because only the log can determine the outcome of that attempt.
+	// FlagProbe tells the server that no earlier attempt of a blocking command can take effect (see
+	// popOrWait). Clear it if an earlier attempt of a write may have been executed, because only
+	// the log can determine the outcome of that attempt.
 	if !cn.probes || (cl.try.MayHaveExecuted && cl.req.Writes()) {
 		cl.req.Flags &^= wire.FlagProbe
 	}
 	if cl.req.Op == wire.OpPublish {
 		cn.link.node.publisher.setHeader(&cl.req)
 	}
+	// A session read carries a token, which is the highest log index that the client has seen in
+	// the partition. The replica must not return older data.
 	if cl.readsSession() && !cl.raw {
 		cl.req.ConsistencyArg = 0
 		if seen := c.tokens.Load(); seen != nil {
@@ -203,6 +210,7 @@ func (cl *call) recordIndex(seen *tokens) {
 	}
 }
 
+// fillReceipt copies the details of the reply into the caller's Receipt.
 func (cl *call) fillReceipt() {
 	*cl.receipt = Receipt{Node: cl.node, Version: cl.version}
 	r := &cl.reply

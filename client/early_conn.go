@@ -7,8 +7,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// earlyConn provides synchronous requests on a new connection during a rawclient.Handshake, before
-// the connection's reader and writer goroutines have started.
+// An earlyConn sends requests one at a time on a new connection, before the connection's reader and
+// writer goroutines have started. It is used for a rawclient.Handshake, an optional extra step that
+// runs after the protocol's hello messages have been exchanged.
 type earlyConn struct {
 	conn     net.Conn
 	maxFrame uint32
@@ -36,6 +37,7 @@ func (c *earlyConn) roundTrip(req *wire.Request) ([]byte, error) {
 	}
 }
 
+// readFrame returns the next frame. Any bytes that were read beyond it remain in c.unread.
 func (c *earlyConn) readFrame() ([]byte, error) {
 	for {
 		frame, size, err := wire.ParseFrame(c.unread, c.maxFrame)

@@ -52,6 +52,7 @@ func (c *Client) ExpireAt(ctx context.Context, key string, t time.Time, opts ...
 	return c.expire(ctx, key, WithExpireAt(t), opts)
 }
 
+// expire implements Expire and ExpireAt. The when argument is a WithTTL or WithExpireAt option.
 func (c *Client) expire(ctx context.Context, key string, when Option, opts []Option) (version uint64, err error) {
 	cl := c.begin(wire.OpExpire, c.stored(key))
 	defer c.release(cl)
@@ -94,7 +95,7 @@ func (c *Client) Persist(ctx context.Context, key string, opts ...Option) (versi
 	defer c.release(cl)
 	cl.dst = cl.scratch[:0]
 	err = c.doWith(ctx, cl, opts, writeOptions)
-	// ErrConditionFailed means that there was no expiry
+	// ErrConditionFailed means that the entry had no expiry, which is not an error here.
 	if err != nil && !errors.Is(err, ErrConditionFailed) {
 		return 0, err
 	}

@@ -50,6 +50,7 @@ type fakeCluster struct {
 	after    func(node int, fs *fakeSession, r *wire.Request)      // runs just before the reply is sent
 }
 
+// A fakeWrite identifies a write for deduplication.
 type fakeWrite struct {
 	session   wire.SessionID
 	sequence  uint64
@@ -244,8 +245,8 @@ func (fc *fakeCluster) unhang(node int) {
 	}
 }
 
-// on installs hooks that run before and after each request is executed, so that a test can inject
-// faults. Either hook may be nil.
+// setHooks installs hooks that run before and after each request is executed, so that a test can
+// inject faults. Either hook may be nil. If before returns true, the request is not executed.
 func (fc *fakeCluster) on(before func(int, *fakeSession, *wire.Request) bool, after func(int, *fakeSession, *wire.Request)) {
 	fc.mu.Lock()
 	defer fc.mu.Unlock()
@@ -367,6 +368,7 @@ func (fc *fakeCluster) serves(node, p int, r *wire.Request) bool {
 	return fc.leaders[p] == node || (relaxed && slices.Contains(fc.replicas[p], node))
 }
 
+// reject replies with NOT_LEADER for partition p. fc.mu must be held.
 func (fc *fakeCluster) reject(fs *fakeSession, r *wire.Request, p int) {
 	fc.rejected++
 	leader := ""
@@ -376,8 +378,9 @@ func (fc *fakeCluster) reject(fs *fakeSession, r *wire.Request, p int) {
 	fs.out = wire.AppendNotLeader(fs.out, r.ID, leader, fc.epoch, "not here")
 }
 
-// once executes a write in a session and appends its reply to out. If the write has been executed
-// before, it appends the stored reply instead. fc.mu must be held.
+// executeOnce executes a write in a session and appends its reply to out. If the write has been
+// executed before, it appends the stored reply instead. Sessions expire 10 minutes after the time
+// encoded in their ID. fc.mu must be held.
 func (fc *fakeCluster) once(w fakeWrite, r *wire.Request, execute func() []byte, out []byte) []byte {
 	if created := binary.BigEndian.Uint64(r.Session[:]); created+600_000 <= uint64(time.Now().UnixMilli()) {
 		return wire.AppendErrorReply(out, r.ID, wire.SessionExpired, 0, "too old")
@@ -393,7 +396,7 @@ func (fc *fakeCluster) once(w fakeWrite, r *wire.Request, execute func() []byte,
 	return out
 }
 
-// single executes a single-key request and returns the encoded reply. fc.mu must be held.
+// executeSingle executes a single-key request and returns the encoded reply. fc.mu must be held.
 func (fc *fakeCluster) single(node int, fs *fakeSession, r *wire.Request, p int) []byte {
 	if p >= 0 {
 		fc.log = append(fc.log, fmt.Sprintf("%d %s %s", node, r.Op, wire.KeyOf(r.Op, r.OpFlags, r.Body)))

@@ -55,7 +55,7 @@ type fakeSession struct {
 	lim    wire.Limits
 
 	writing sync.Mutex
-	greeted bool // the hello has been written; guarded by writing
+	greeted bool // the hello has been written; guarded by writeMu
 }
 
 // trackedConn is a net.Conn that records whether the server side has closed it.
@@ -94,6 +94,7 @@ func (s *fakeServer) push(frame []byte) {
 	}
 }
 
+// newFakeServer returns a server that listens on a free TCP port until the test ends.
 func newFakeServer(t testing.TB) *fakeServer {
 	s := newPipeServer(t)
 	s.listen("127.0.0.1:0")
@@ -189,6 +190,8 @@ func (s *fakeServer) adopt(nc net.Conn) bool {
 	return true
 }
 
+// serve handles one connection. It processes the handshake and all complete requests in the buffer,
+// writes the replies, and then reads more.
 func (s *fakeServer) serve(session *fakeSession) {
 	nc := session.nc
 	defer s.wg.Done()
@@ -239,6 +242,8 @@ func (s *fakeServer) serve(session *fakeSession) {
 
 var errRejected = fmt.Errorf("refused")
 
+// greet handles the client's hello at the start of buf. It returns the number of bytes consumed, or
+// 0 if the hello is incomplete.
 func (s *fakeSession) greet(buf []byte) (int, error) {
 	payload, n, err := wire.ParseHello(buf)
 	if err != nil || n == 0 {
@@ -259,6 +264,8 @@ func (s *fakeSession) greet(buf []byte) (int, error) {
 	return n, nil
 }
 
+// request handles the request at the start of buf. It returns the number of bytes consumed, or 0 if
+// the request is incomplete.
 func (s *fakeSession) request(buf []byte) (int, error) {
 	lim := &s.lim
 	r := &s.r
@@ -424,6 +431,7 @@ func (s *fakeServer) writeBatch(b []byte, lim *wire.Limits) ([]byte, error) {
 	return body, nil
 }
 
+// write executes a single-key write and returns the status, version and body of its reply.
 func (s *fakeServer) write(op wire.Op, flags uint8, body []byte, lim *wire.Limits) (wire.Status, uint64, []byte, error) {
 	switch op {
 	case wire.OpPut:

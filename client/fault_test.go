@@ -17,6 +17,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
+// This file tests how the client handles broken connections, invalid replies, and a Close while
+// calls are pending. The fake server does not support sessions here, so a write whose reply is lost
+// cannot be retried and has an unknown outcome.
+
 // wantConnections checks how many connections the server has accepted so far.
 func wantConnections(t *testing.T, s *fakeServer, want int64) {
 	t.Helper()
@@ -155,6 +159,7 @@ func TestConnection_RejectedLoginOnReconnectFailsImmediately(t *testing.T) {
 }
 
 func TestConnection_IsClosedOnGarbageFromTheServer(t *testing.T) {
+	// frame encodes a reply and then overwrites its flags, which are in byte 5.
 	frame := func(kind, flags byte, status uint16, id uint32, body ...byte) []byte {
 		r := wire.Response{Kind: kind, Flags: 0, Status: wire.Status(status), ID: id, Body: body}
 		b := r.Append(nil)
@@ -241,7 +246,7 @@ func TestConnection_UnknownFrameKindIsIgnored(t *testing.T) {
 	})
 }
 
-// trickle is a net.Conn whose Read returns at most one byte at a time.
+// oneByteConn is a net.Conn whose Read returns at most one byte at a time.
 type trickle struct{ net.Conn }
 
 func (c trickle) Read(b []byte) (int, error) { return c.Conn.Read(b[:min(1, len(b))]) }

@@ -129,6 +129,7 @@ func (f *Feed) Transactions(ctx context.Context) iter.Seq2[Transaction, error] {
 	}
 }
 
+// transactionOf converts commands from the change log to their public form.
 func transactionOf(at int64, commands []changelog.Command) Transaction {
 	t := Transaction{Time: time.UnixMilli(at), Commands: make([]Command, len(commands))}
 	for i, c := range commands {

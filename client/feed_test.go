@@ -21,14 +21,14 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// feedUser is a test helper that writes to a cluster and reads the resulting change feed.
+// A feedTester writes to a cluster and reads the resulting change feed.
 type feedUser struct {
 	*testing.T
 	c    *Client
 	feed *Feed
 }
 
-// newFeedUser connects to the given addresses and opens a feed that resumes after position, or
+// newFeedTester connects to the given addresses and opens a feed that resumes after position, or
 // starts at the current end if position is empty.
 func newFeedUser(t *testing.T, position string, addresses ...string) *feedUser {
 	c, err := Open(t.Context(), Options{Dial: bubble.Dialer(t), Addresses: addresses, Timeout: time.Minute})
@@ -68,8 +68,9 @@ func (u *feedUser) next() (t Transaction) {
 	return t
 }
 
-// expect checks that the next transaction consists of the given commands, in any order. The want
-// list must be sorted.
+// expect checks that the next transaction consists of the given commands, in any order. Each is
+// written as a database number (-1 for all databases) followed by the command, such as "0 SET a 1".
+// The want list must be sorted.
 func (u *feedUser) expect(want ...string) {
 	u.Helper()
 	var got []string
@@ -81,6 +82,7 @@ func (u *feedUser) expect(want ...string) {
 	}
 }
 
+// onDisk configures a node to store four partitions in dir. An in-memory node keeps no change log.
 func onDisk(dir string) func(*vegadb.Config) {
 	return func(c *vegadb.Config) {
 		c.InMemory = false
@@ -90,7 +92,8 @@ func onDisk(dir string) func(*vegadb.Config) {
 	}
 }
 
-// With four partitions, the keys a, b, c and d each belong to a different partition.
+// scriptOnAB writes to two keys, which the test passes as "a" and "b". With four partitions, the
+// keys "a", "b", "c" and "d" each belong to a different partition.
 const scriptOnAB = "redis.call('incr',KEYS[1]);redis.call('set',KEYS[1],0,'nx');redis.call('spop',KEYS[2])"
 
 func TestFeed_DeliversWholeTransactionsAcrossARestart(t *testing.T) {
@@ -136,6 +139,8 @@ func TestFeed_DeliversWholeTransactionsAcrossARestart(t *testing.T) {
 	})
 }
 
+// A large list is renamed to a key in another partition and then deleted. The feed must still
+// deliver the list's contents, as a RESTORE command.
 func TestFeed_DeliversACollectionThatIsLoggedByReference(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		u := newFeedUser(t, "", vegadbtest.Start(t, onDisk(t.TempDir())).Addr())
@@ -212,6 +217,7 @@ func TestFeed_ContinuesThroughASplitAndAFailover(t *testing.T) {
 		must(t, err)
 		_, err = direct.c.Admin(t.Context(), split)
 		must(t, err)
+		// Write until the feed's position includes the new partition 1.
 		for !strings.Contains(direct.feed.Position(), ",1:") {
 			write()
 		}

@@ -2,8 +2,9 @@
 
 package client
 
-// firstNode returns the node to use for the first attempt of a call. It allows a sim/world scenario
-// to override the node chosen by route, in order to simulate an outdated topology.
+// firstNode returns the node to use for the first attempt of a call. Normally that is routed, the
+// node chosen by Client.route. A simulation (see sim/world) can override the choice, to mimic an
+// outdated topology, by installing an Observer that has a FirstAddress method.
 func (c *Client) firstNode(routed *node) *node {
 	if o, ok := c.opts.Observer.(interface{ FirstAddress() string }); ok {
 		for _, n := range *c.all.Load() {

@@ -53,6 +53,7 @@ func (c rawClient) ForwardAgain(ctx context.Context, partition int, req *wire.Re
 	return c.forward(ctx, cl, req, reply)
 }
 
+// forward implements Forward and ForwardAgain. It releases cl.
 func (c *Client) forward(ctx context.Context, cl *call, req *wire.Request, reply *wire.Response) error {
 	defer c.release(cl)
 	if req.Flags&wire.FlagTimeLimit == 0 {
@@ -70,8 +71,9 @@ func (c *Client) forward(ctx context.Context, cl *call, req *wire.Request, reply
 }
 
 // attemptContext returns the context for one attempt of cl. This is normally ctx itself. If ctx
-// carries a rawclient.Extension, however, the sweeper enforces the deadline in place of the
-// context, so that the deadline can be extended.
+// carries a rawclient.Extension, however, the deadline must be extensible, which a context's
+// deadline is not. attemptContext then arranges for the sweeper (the goroutine that enforces
+// timeouts) to enforce the deadline, and returns the extension's context.
 func (c *Client) attemptContext(ctx context.Context, cl *call) context.Context {
 	if !cl.raw {
 		return ctx
@@ -89,6 +91,7 @@ func (c *Client) attemptContext(ctx context.Context, cl *call) context.Context {
 	return extension.Context
 }
 
+// rawCall returns a call that sends the already encoded req to the given partition.
 func (c *Client) rawCall(partition int, req *wire.Request) *call {
 	cl := c.begin(req.Op, "")
 	cl.raw = true
@@ -123,8 +126,9 @@ const MaxOrderedBytes = 1 << 20
 // then. The reply body is appended to reply.Body[:0]. The attempt is limited by Options.Timeout,
 // and the deadline in req is sent unchanged.
 //
-// Requests with the same lane reach a node in the order in which they were passed to Send, as long
-// as no connection fails.
+// The lane is an arbitrary number that selects one of the connections to a node. Requests with the
+// same lane reach a node in the order in which they were passed to Send, as long as no connection
+// fails.
 func (c rawClient) Send(partition int, lane uint32, req *wire.Request, reply *wire.Response, to rawclient.Receiver) {
 	cl := c.rawCall(partition, req)
 	cl.dst = reply.Body[:0]

@@ -12,6 +12,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file tests the low-level API that proxies use to forward already encoded requests (see
+// rawClient).
+
+// Forward may replace only the ID, the deadline and the epoch of a request. The term and the
+// timings in the reply are fixed values from the fake server.
 func TestForward_SendsTheRequestUnchanged(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		var seen atomic.Pointer[wire.Request]
@@ -105,8 +110,8 @@ func TestOffer_MatchesTheServersHandshake(t *testing.T) {
 	}
 }
 
-// The inventory request must be retried, because the restarted node may hold the only base snapshot
-// that an undo needs.
+// An inventory request asks a node which change log files it has. It must be retried, because the
+// restarted node may hold the only base snapshot from which earlier data can be recovered.
 func TestForwardToAll_RetriesTheInventoryOfARestartedNode(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		var restarted atomic.Bool

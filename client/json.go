@@ -36,7 +36,7 @@ func (c *Client) JSON(key string, opts ...Option) JSON {
 	return JSON{JSONReader{c.collection(key, opts)}}
 }
 
-// Get decodes the first value selected by path into the value pointed to by to, using
+// Get decodes the first value selected by path into the value that dst points to, using
 // [json.Unmarshal]. It returns [ErrNotFound] if the key does not exist or the path selects nothing.
 func (j JSONReader) Get(ctx context.Context, path string, to any) error {
 	var all []json.RawMessage
@@ -49,7 +49,7 @@ func (j JSONReader) Get(ctx context.Context, path string, to any) error {
 	return json.Unmarshal(all[0], to)
 }
 
-// GetAll decodes all values selected by path into the slice pointed to by to. It returns
+// GetAll decodes all values selected by path into the slice that dst points to. It returns
 // [ErrNotFound] if the key does not exist.
 func (j JSONReader) GetAll(ctx context.Context, path string, to any) error {
 	args, err := j.request("JSON.GET", path)
@@ -81,6 +81,7 @@ func (j JSONReader) request(name, path string, values ...any) ([]string, error) 
 	return args, nil
 }
 
+// writeJSON executes the named JSON command and decodes its reply with parse.
 func writeJSON[T any](
 	ctx context.Context, j JSON, as func(*reply) T, name, path string, values ...any,
 ) (none T, err error) {
@@ -130,6 +131,8 @@ type TxnJSON struct{ JSONReader }
 // JSON returns a handle for accessing the document stored under key within the transaction.
 func (tx *Txn) JSON(key string) TxnJSON { return TxnJSON{JSONReader{tx.collection(key)}} }
 
+// queueJSON is like writeJSON, but queues the command in a transaction. An invalid path or value
+// makes the whole transaction fail.
 func queueJSON[T any](j TxnJSON, as func(*reply) T, name, path string, values ...any) *Later[T] {
 	args, err := j.request(name, path, values...)
 	j.txn.err = cmp.Or(j.txn.err, err)

@@ -9,6 +9,10 @@ import (
 	. "github.com/prakashpandey/vegadb/client"
 )
 
+// This test calls the JSON methods on a real node, both directly and in transactions, and compares
+// each recorded result with the corresponding entry in the list at the end. The ID 9007199254740993
+// is 2^53+1, which would be rounded if it passed through a float64. The second transaction contains
+// an invalid path, so its Delete must not be applied.
 func TestJSON_MethodsRunTheirCommands(t *testing.T) {
 	c := openReal(t)
 	ctx := t.Context()

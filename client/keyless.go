@@ -42,9 +42,9 @@ func (r *routes) routeKeyless(cl *call) *node {
 	return r.parts[0].Pick(false, &cl.rotation, rand.Uint64, (*node).health)
 }
 
-// replaced reports whether other nodes have taken over all the partitions of a silent node. A
-// keyless call moves away from a silent node only in that case. Otherwise, a script that is merely
-// slow could be redirected back to the same node and start over.
+// replaced reports whether other nodes have taken over all the partitions of a silent node, meaning
+// one that has stopped replying. A keyless call moves away from a silent node only in that case.
+// Otherwise, a script that is merely slow could be redirected back to the same node and start over.
 func (r *routes) replaced(silent *node) bool {
 	for p := range r.parts {
 		if r.parts[p].Leader() == silent {

@@ -10,6 +10,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file tests the routing of scripts. A keyless script, which declares no keys, is first sent
+// to the leader of partition 0 and is then redirected to the node that owns the key it accesses.
+
 // evalWith runs an EVAL that declares the given number of keys and whose only other argument is
 // last. The fake cluster treats last as the key that the script accesses.
 func evalWith(t *testing.T, c *Client, keys, last string) {
@@ -39,6 +42,7 @@ func TestEval_WithoutKeysFollowsARedirectAndKeepsTheRoutes(t *testing.T) {
 				t.Errorf("the redirect to partition %d changed the routes, want them unchanged", p)
 			}
 		}
+		// Node 0 leads two of the six partitions, so the other four need a redirect.
 		if n := fc.rejections(); n != 4 || time.Since(began) > 0 {
 			t.Errorf("got %d redirects in %v, want 4 without any delay", n, time.Since(began))
 		}

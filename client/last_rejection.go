@@ -26,8 +26,8 @@ type lastRejection struct {
 	took   time.Duration
 }
 
-// newLastRejection returns the tracker for a call that has just made its first attempt. The bounded
-// argument reports whether the deadline of ctx was set by the caller rather than by
+// newLastRejection returns the tracker for a call that has just made its first attempt. The
+// hasDeadline argument reports whether the deadline of ctx was set by the caller rather than by
 // Options.Timeout.
 func (c *Client) newLastRejection(ctx context.Context, cl *call, bounded bool) lastRejection {
 	r := lastRejection{timeout: c.opts.Timeout}
@@ -48,7 +48,7 @@ func (r *lastRejection) record(cl *call) {
 	case cl.try.Outcome != retry.Replied, r.deadline.IsZero():
 	case cl.try.Status == wire.Unavailable:
 		r.status = wire.Unavailable
-		r.took = time.Since(r.sentAt) // the next attempt may take as long, e.g. for the same lock
+		r.took = time.Since(r.sentAt) // a retry may take as long, e.g. waiting for the same lock
 	case cl.try.Status == wire.NotLeader, cl.try.Status == wire.Busy, cl.try.Status == wire.NoReplicas:
 		r.status = cl.try.Status
 	}

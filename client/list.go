@@ -62,9 +62,9 @@ func (l List) PopRight(ctx context.Context, opts ...Option) (string, error) {
 	return popOrWait(ctx, l.collection, opts, 0, asPopped, []string{"RPOP", l.key}, []string{"BRPOP", l.key, "0"})
 }
 
-// PopLeftTo atomically moves the first element to the right end of the list stored under the key
-// other, and returns the element. If the list is empty, it behaves like [List.PopLeft], and it
-// likewise accepts [WithWait].
+// PopLeftTo atomically moves the first element to the right end of the list stored under dst, and
+// returns the element. If the list is empty, it behaves like [List.PopLeft], and it likewise
+// accepts [WithWait].
 //
 // Use PopLeftTo to build a reliable queue: a job remains in the second list while a worker
 // processes it, so it is not lost if the worker dies.

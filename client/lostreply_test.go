@@ -14,8 +14,11 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// A cutter dials connections that can lose a reply. When a request contains the stored text, the
-// cutter clears the text and breaks that connection before the reply is delivered.
+// This file checks against a real server that a write whose reply is lost takes effect exactly
+// once.
+
+// A replyDropper dials connections that can lose a reply. When a request contains the stored text,
+// the dropper clears the text and breaks that connection before the reply is delivered.
 type cutter struct{ text atomic.Pointer[string] }
 
 type cutConn struct {
@@ -86,7 +89,7 @@ func TestLostReply_WritesWhoseReplyIsLostHappenOnce(t *testing.T) {
 	}
 }
 
-// cutClient returns a client for a real server. The client loses the reply to its first request
+// lossyClient returns a client for a real server. The client loses the reply to its first request
 // that contains text.
 func cutClient(t *testing.T, text string) *Client {
 	cut := new(cutter)

@@ -7,7 +7,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// unnoticedSplit splits partition 0 without pushing the new topology to the client.
+// This file checks that operations which visit every partition also find one that has just been
+// split off, even though the client has not been sent the new topology.
+
+// splitWithoutPush splits partition 0 without pushing the new topology to the client.
 func unnoticedSplit(fc *fakeCluster) {
 	fc.mu.Lock()
 	fc.pushing = false
@@ -15,6 +18,8 @@ func unnoticedSplit(fc *fakeCluster) {
 	fc.split(0, 0)
 }
 
+// Each case runs one operation after three partitions have become four, and returns the number of
+// partitions that the operation covered.
 func TestSplit_ScansWatchesAndBackupsDiscoverASplit(t *testing.T) {
 	answer := func(fc *fakeCluster, op wire.Op, body func(*wire.Request) []byte) {
 		fc.on(func(_ int, fs *fakeSession, r *wire.Request) bool {

@@ -93,8 +93,8 @@ func (n *node) startLocked() {
 	}
 }
 
-// retire takes the node out of use. The sweeper closes its connections once they are idle.
-// client.mu must be held.
+// retire takes the node out of use. The sweeper, which is the goroutine that enforces timeouts,
+// closes the node's connections once they are idle. client.mu must be held.
 func (n *node) retire() {
 	if n.started.Load() && n.retired.CompareAndSwap(false, true) {
 		n.client.sweeper.notify()
@@ -195,8 +195,8 @@ func (n *node) close() {
 	}
 }
 
-// link returns the link assigned to lane. If that link is disconnected, it returns a connected link
-// instead, provided that there is one.
+// link returns the link assigned to lane, an arbitrary number that spreads calls across the links.
+// If that link is disconnected, it returns a connected link instead, provided that there is one.
 func (n *node) link(lane uint32) *link {
 	own := n.links[int(lane)%len(n.links)]
 	if len(n.links) == 1 || own.conn.Load() != nil {
@@ -229,7 +229,7 @@ func (l *link) lastError() error {
 	return l.lastErr
 }
 
-// publish stores the link's new connection, or the reason why it has none, and wakes all calls that
+// setConn stores the link's new connection, or the reason why it has none, and wakes all calls that
 // are waiting for a connection.
 func (l *link) publish(cn *conn, err error) {
 	l.mu.Lock()
@@ -402,6 +402,8 @@ func (l *link) checkHello(h *wire.ServerHello) error {
 	return nil
 }
 
+// dialError returns the error for a failed connection attempt, or ErrClosed if the link has been
+// stopped.
 func (l *link) dialError(s wire.Status, cause error) error {
 	if l.ctx.Err() != nil {
 		return ErrClosed

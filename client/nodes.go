@@ -4,6 +4,11 @@ import (
 	"slices"
 )
 
+// This file maintains the client's set of nodes. The set starts with the seeds, which are the nodes
+// listed in Options.Addresses, and then follows the cluster's topology. A node that leaves the
+// topology is retired: it receives no new calls, and is removed once its connections are idle.
+// Seeds are never removed, so that the client can fall back to them.
+
 // maxNodes is the maximum number of nodes that a client connects to.
 const maxNodes = 4096
 
@@ -38,14 +43,14 @@ func (c *Client) nodeAt(address string) *node {
 	return n
 }
 
-// releaseRetired closes the idle connections of a retired node. Once all are closed, it parks the
-// node if it is a seed, removes it otherwise, and returns true.
+// releaseRetired closes the idle connections of a retired node, and reports whether all of its
+// connections are closed. Once they are, it also removes the node, unless the node is a seed.
 func (c *Client) releaseRetired(n *node) bool {
 	if !n.closeIdle() {
 		return false
 	}
 	if n.seed {
-		return true // a seed is only parked
+		return true // keep seeds, which may be needed again
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -109,8 +114,8 @@ func (c *Client) pick() *node {
 	return n
 }
 
-// reachableNodes returns the nodes that are connected and not retired. Nodes with a silent
-// connection come last.
+// reachableNodes returns the nodes that are connected and not retired. Silent nodes, which have
+// stopped replying to requests, come last.
 func (c *Client) reachableNodes() (nodes []*node) {
 	var silent []*node
 	for _, n := range *c.all.Load() {

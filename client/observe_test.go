@@ -15,7 +15,9 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// recordingObserver is an Observer that records one line of text for each request.
+// recordingObserver is an Observer that records one line of text for each request. The line lists
+// the caller's name from the context, the operation, the key, whether a node was reported, whether
+// the error was ErrNotFound, and the write's sequence number.
 type recordingObserver struct {
 	mu    sync.Mutex
 	lines []string // guarded by mu

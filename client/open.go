@@ -146,8 +146,8 @@ func Open(ctx context.Context, opts Options) (*Client, error) {
 // connection attempt, and would otherwise use up all of the caller's time.
 const nextSeedAfter = time.Second
 
-// connectSeeds starts the seeds one after another, and returns the index of the first one to
-// connect.
+// connectSeeds starts the seeds (the nodes in Options.Addresses) one after another, and returns the
+// index of the first one to connect. Earlier attempts keep running when the next seed is started.
 func (c *Client) connectSeeds(ctx context.Context) (int, error) {
 	next := time.NewTimer(nextSeedAfter)
 	defer next.Stop()

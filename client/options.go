@@ -351,7 +351,7 @@ func ttlMs(d time.Duration) uint64 {
 // past.
 func unixMs(t time.Time) uint64 { return uint64(max(t.UnixMilli(), 1)) }
 
-// misplaced returns the error message for passing o to a method that does not accept it.
+// unsupportedText returns the error message for passing o to a method that does not accept it.
 func (o *Option) misplaced() string {
 	return "option " + o.kind.String() + " is not supported by this operation"
 }

@@ -62,6 +62,7 @@ func (c *Client) PublishSharded(ctx context.Context, channel string, message []b
 	return c.publish(ctx, wire.PublishShard, channel, message)
 }
 
+// publish sends the message to one node, which distributes it to the whole cluster.
 func (c *Client) publish(ctx context.Context, flags uint8, channel string, message []byte) (int64, error) {
 	cl := c.begin(wire.OpPublish, "")
 	defer c.release(cl)
@@ -84,8 +85,9 @@ func (c *Client) publish(ctx context.Context, flags uint8, channel string, messa
 	return receivers, nil
 }
 
-// ForwardMessage publishes a message by sending it to each node separately. It publishes on behalf
-// of from, or on behalf of this client if from is zero.
+// ForwardMessage publishes a message by sending it to each node separately, and returns the total
+// number of receivers. It fails only if no node accepts the message. The from argument identifies
+// the original publisher; if it is zero, this client is the publisher.
 func (c rawClient) ForwardMessage(
 	ctx context.Context, from wire.Publisher, sharded bool, channel string, message []byte,
 ) (receivers int64, err error) {
@@ -121,9 +123,10 @@ func (c rawClient) ForwardMessage(
 
 // callsToAll returns one call with the given request for each node that is not known to be down.
 //
-// Each call is attempted only once, unless it requests the change log inventory. That request is
-// retried until ctx is done, because a single node may hold the only base snapshot, and the
-// client's connection to it may date from before the node restarted.
+// Each call is attempted only once, unless it asks which change log files a node has
+// (wire.HistoryInventory). That request is retried until ctx is done, because a single node may
+// hold the only base snapshot, and the client's connection to it may date from before the node
+// restarted.
 func (c *Client) callsToAll(ctx context.Context, op wire.Op, flags uint8, body []byte) (calls []*call) {
 	nodes := c.nodesNotDown()
 	awaitConnections(ctx, nodes)

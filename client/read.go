@@ -10,6 +10,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
+// This file implements a connection's reader goroutine. It splits the incoming bytes into frames,
+// matches each reply to its call through the slot named by the request ID (see conn), and wakes the
+// callers. Replies are processed in batches, so that the connection's lock is acquired once for
+// many replies.
+
 const (
 	readBuffer = 64 << 10
 	// maxRepliesPerLock is the maximum number of replies that the reader processes each time it
@@ -190,16 +195,21 @@ func (r *reader) claim(frame []byte) (*call, error) {
 		return nil, nil
 	}
 	cl.state = callCompleting
-	if cl.mayExpire { // other calls may be long polls, which do not hold up later calls
+	// Record progress for the timeouts of later calls. Calls with their own deadline do not count,
+	// because they may be long polls, which do not hold up later calls.
+	if cl.mayExpire {
 		cn.oldestAnswered = min(cn.oldestAnswered, cl.position)
 	}
+	// If the reply settles the outcome of a write, release its sequence number now, while the lock
+	// is held anyway.
 	s := cl.session
 	if s != nil && s.conn == cn && cl.req.Op != wire.OpWriteBatch && retry.Decides(wire.PeekStatus(frame)) {
 		s.Release(cl.req.Sequence)
 		cl.session = nil
 		if len(frame) > smallReplyBytes {
-			// Wake the write that has waited longest for the reply budget. Otherwise, the goroutine
-			// that receives this reply would use up the budget again with its next write.
+			// Acknowledging a large reply frees space for stored replies on the server (see
+			// reply_budget.go). Wake the write that has waited longest for that space. Otherwise,
+			// the goroutine that receives this reply would use it up again with its next write.
 			timeutil.Signal(cn.replyBudgetFreed)
 		}
 	}

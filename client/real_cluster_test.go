@@ -36,8 +36,8 @@ func TestRealCluster_ServesTheClient(t *testing.T) {
 	})
 }
 
-// publishesToAll checks that the first message from a new client reaches the subscribers on all
-// nodes, even though the client has so far connected only to the first node.
+// checkPublishReachesAll checks that the first message from a new client reaches the subscribers on
+// all nodes, even though the client has so far connected only to the first node.
 func publishesToAll(t *testing.T, cluster *vegadb.DevCluster) {
 	addrs := cluster.Addrs()
 	for _, addr := range addrs {
@@ -78,6 +78,8 @@ func TestRealCluster_ServesTheClientOverTLS(t *testing.T) {
 	})
 }
 
+// checkEveryCall writes 300 keys in a batch, reads them back at several consistency levels and with
+// a scan, and then exercises the calls that address nodes or the whole cluster.
 func servesEveryCall(t *testing.T, cluster *vegadb.DevCluster, security *tls.Config) {
 	c, err := Open(context.Background(), Options{Dial: bubble.Dialer(t), Addresses: cluster.Addrs()[:1], TLS: security, Timeout: time.Minute})
 	must(t, err)
@@ -143,7 +145,7 @@ func servesEveryCall(t *testing.T, cluster *vegadb.DevCluster, security *tls.Con
 	}
 }
 
-// transacted appends element n to a list in a transaction, after checking that the list holds
+// appendInTxn appends element n to a list in a transaction, after checking that the list holds
 // exactly n-1 elements. It returns the new length.
 func transacted(c *Client, key string, n int64) (int64, error) {
 	var length *Later[int64]
@@ -160,8 +162,8 @@ func transacted(c *Client, key string, n int64) (int64, error) {
 	return length.Result()
 }
 
-// countsOnce restarts each node in turn while eight workers write through plain calls, batches,
-// hashes and transactions. Every write must be applied exactly once.
+// checkRollingRestart restarts each node in turn while eight workers write through plain calls,
+// batches, hashes and transactions. Every write must be applied exactly once.
 func countsOnce(t *testing.T, cluster *vegadb.DevCluster) {
 	c, err := Open(context.Background(), Options{Dial: bubble.Dialer(t), Addresses: cluster.Addrs(), Timeout: time.Minute})
 	must(t, err)

@@ -44,6 +44,8 @@ func init() {
 	}
 }
 
+// Twenty goroutines increment a counter while the node is restarted three times. The final value
+// must include every acknowledged increment.
 func TestRealServer_KeepsAcknowledgedWritesAcrossARestart(t *testing.T) {
 	dir := t.TempDir()
 	address := "127.0.0.1:0"
@@ -193,7 +195,7 @@ func TestRealServer_ServesManyGoroutines(t *testing.T) {
 	}
 }
 
-// brittle is a net.Conn that breaks after a given number of bytes have been read, losing any
+// breakingConn is a net.Conn that breaks after a given number of bytes have been read, losing any
 // replies that are in flight.
 type brittle struct {
 	net.Conn
@@ -209,6 +211,8 @@ func (c *brittle) Read(b []byte) (int, error) {
 	return n, err
 }
 
+// Every connection breaks after 1,000 to 1,500 bytes of replies, which forces many writes to be
+// retried. The counters show whether any write was applied twice.
 func TestRealServer_AppliesRetriedWritesOnce(t *testing.T) {
 	t.Parallel()
 	node := vegadbtest.Start(t)

@@ -42,6 +42,7 @@ func (c *Client) dialRedis(ctx context.Context) (rc *redisConn, err error) {
 	return nil, c.interrupted(ctx, err)
 }
 
+// dialRedisAt opens a Redis protocol connection to address and logs in.
 func (c *Client) dialRedisAt(ctx context.Context, address string) (*redisConn, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.opts.DialTimeout)
 	defer cancel()
@@ -61,6 +62,8 @@ func (c *Client) dialRedisAt(ctx context.Context, address string) (*redisConn, e
 	return rc, nil
 }
 
+// logIn switches the connection to RESP3, authenticates, sets the client name and selects the
+// database. A failure to set the name is ignored.
 func (rc *redisConn) logIn(ctx context.Context, o *Options) error {
 	hello := []string{"HELLO", "3"}
 	if o.Username != "" || o.Password != "" {

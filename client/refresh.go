@@ -10,6 +10,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
+// This file fetches the cluster's topology. Nodes normally push each new topology, so after startup
+// the client requests one only when it suspects that its copy is out of date, for example after a
+// redirect or a reconnection.
+
 // topologyTimeout is the time limit for a single topology request.
 const topologyTimeout = time.Second
 

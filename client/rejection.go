@@ -8,6 +8,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file detects rejections that are not visible in a reply's status. A reply with status OK can
+// still contain a Redis error or rejected batch items. These matter most for a retried write: a
+// rejection shows only that the latest attempt was not executed, so if an earlier attempt may have
+// been, the outcome is unknown.
+
 // innerStatus examines the body of an OK reply for rejections that are relevant to the retry
 // policy, and returns the status that the call should be treated as having. It returns OK if there
 // are none.

@@ -13,6 +13,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
+// A reply with status OK can contain a rejection in its body. On a first attempt, that rejection is
+// simply the result. If an earlier attempt may have been executed, however, it says nothing about
+// that attempt, so the outcome must be unknown. The want field is the status that the retry policy
+// should see.
 func TestRefusals_InAReplyBodyReachTheRetryPolicy(t *testing.T) {
 	batch := func(statuses ...wire.Status) string {
 		body := wire.BeginBatch(nil)
@@ -48,6 +52,8 @@ func TestRefusals_InAReplyBodyReachTheRetryPolicy(t *testing.T) {
 	}
 }
 
+// A server at its connection limit responds to the handshake with a Redis error. The client must
+// not mistake this for a protocol error.
 func TestRefusal_ServerAtItsConnectionLimitIsUnavailable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)

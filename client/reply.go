@@ -31,6 +31,7 @@ func (r *reply) next() resp.Reply {
 	return value
 }
 
+// malformed sets the error to ErrProtocol, unless an error has already occurred.
 func (r *reply) malformed() {
 	if r.err == nil {
 		r.err = &Error{
@@ -85,6 +86,7 @@ func asNothing(r *reply) (none struct{}) {
 	return none
 }
 
+// asText parses a bulk string. A null reply results in ErrNotFound.
 func asText(r *reply) string {
 	s, ok := r.bulk()
 	if !ok {
@@ -115,7 +117,7 @@ func asPopped(r *reply) string {
 	return asText(r)
 }
 
-// listOf parses an array, using as for each element. It treats a null array as empty.
+// listOf parses an array, calling parse for each element. It treats a null array as empty.
 func listOf[T any](r *reply, as func(*reply) T) []T {
 	n, _ := r.array()
 	all := make([]T, 0, n)

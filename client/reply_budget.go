@@ -21,10 +21,11 @@ func (cl *call) exceedsReplyBudget() bool {
 }
 
 // awaitReplyBudget waits until a large reply on this connection frees part of the budget, or for at
-// most maxWait. It is called between attempts of a write whose retries started at the time began.
+// most maxWait. It is called between attempts of a write; start is the time of the first retry.
 //
-// It returns an error shortly before the deadline rather than allowing another attempt, because an
-// attempt that times out could pop a job that no client ever receives.
+// If the time left until the deadline is less than 1/16 of the time already spent retrying, it
+// returns an error rather than allowing another attempt. An attempt that times out could remove an
+// element from a queue without any client receiving it.
 func (cn *conn) awaitReplyBudget(ctx context.Context, maxWait time.Duration, began time.Time) error {
 	select {
 	case <-cn.replyBudgetFreed:

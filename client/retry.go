@@ -15,6 +15,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
+// This file retries calls whose first attempt has failed. Package retry decides whether and when to
+// retry; the code here carries out those decisions. Each iteration backs off, waits for a
+// connection to the right node, checks that resending is safe, and sends the call again. A write
+// normally keeps its session ID and sequence number across attempts, so that the server applies it
+// only once.
+
 // worthRetrying reports whether it is safe to send the request again and another attempt could
 // succeed.
 func (c *Client) worthRetrying(cl *call) bool {
@@ -43,6 +49,8 @@ func (c *Client) retry(ctx context.Context, cl *call, deadline time.Time) error 
 		if err != nil {
 			return err
 		}
+		// If there is too little time left for another reply, wait for the deadline and report the
+		// last rejection.
 		if !last.beginAttempt(cl) {
 			<-ctx.Done()
 			return c.failure(cl, ctx.Err())
@@ -69,8 +77,8 @@ func (c *Client) retry(ctx context.Context, cl *call, deadline time.Time) error 
 	}
 }
 
-// pauseBeforeAttempt backs off before the next attempt of a call whose retries started at the time
-// began. It returns the call's final error if no further attempt should be made.
+// pauseBeforeAttempt backs off before the next attempt of a call; start is the time at which
+// retrying began. It returns the call's final error if no further attempt should be made.
 func (c *Client) pauseBeforeAttempt(ctx context.Context, cl *call, began time.Time) error {
 	wait, again := c.nextAttempt(cl)
 	switch {
@@ -125,7 +133,8 @@ func (c *Client) renewSession(cl *call, noSession bool) {
 	}
 }
 
-// errPin is the error for a scan that has lost the only connection on which its cursor is valid.
+// errPinnedConnLost is the error for a scan that has lost the only connection on which its cursor
+// is valid.
 var errPin = errors.New("the scan lost the connection on which its cursor is valid")
 
 var errClock = errors.New("the server's clock has jumped")
@@ -173,8 +182,8 @@ func (c *Client) connection(ctx context.Context, cl *call) (*conn, error) {
 			return nil, c.failure(cl, nil)
 		}
 		if cn != nil && cn.cause() == nil {
-			// If the connection has failed instead, the link's goroutine will soon remove it and
-			// close changed.
+			// A connection that has failed is skipped. Its link will soon remove it, which closes
+			// the changed channel.
 			return cn, nil
 		}
 		cl.node = n.address

@@ -22,7 +22,7 @@ type routes struct {
 	slots *ring.Table
 }
 
-// unplaced is the value of call.partition before the partition has been computed.
+// unrouted is the value of call.partition before the partition has been computed.
 const unplaced = -2
 
 // cursorBits is the number of low bits in a scan cursor that the server interprets. The client
@@ -45,6 +45,8 @@ func (c *Client) route(cl *call) *node {
 		}
 		return c.pick()
 	}
+	// Compute the partition on the first attempt, and again if a split has since changed the slot
+	// table.
 	if cl.partition == unplaced || (cl.placed && cl.slots != r.slots) {
 		cl.partition = r.place(cl)
 		cl.slots = r.slots
@@ -74,7 +76,8 @@ func (r *routes) has(partition int) bool {
 	return r != nil && partition >= 0 && partition < len(r.parts)
 }
 
-// place returns the partition that cl accesses, or AnyPartition if the call is not tied to one.
+// partitionOf returns the partition that cl accesses, or AnyPartition if the call is not tied to
+// one.
 func (r *routes) place(cl *call) int {
 	key := cl.tag
 	switch cl.req.Op {
@@ -100,8 +103,9 @@ func (c *Client) anyNode(r *routes) *node {
 	return c.pick()
 }
 
-// receiveTopology decodes a topology that arrived on the connection from, and installs it unless
-// the client already has the same or a newer one. It returns false if the encoding is invalid.
+// receiveTopology decodes a topology and installs it, unless the client already has the same or a
+// newer one. The from argument is the connection on which it arrived. receiveTopology returns false
+// if the encoding is invalid.
 func (c *Client) receiveTopology(encoded []byte, from *conn) bool {
 	c.mu.Lock()
 	known := c.hasTopology(encoded)
@@ -215,8 +219,9 @@ func dialable(address string) bool {
 	return err != nil || !ip.IsUnspecified()
 }
 
-// newRoutes builds the routes for topology t and starts connecting to its nodes. Where the current
-// routes, old, know a more recent leader than t does, that leader is retained. c.mu must be held.
+// newRoutes builds the routes for topology t and starts connecting to its nodes. If the old routes
+// have a more recent leader for a partition than t does, that leader is retained. c.mu must be
+// held.
 func (c *Client) newRoutes(t *wire.Topology, slots *ring.Table, from *conn, old *routes) *routes {
 	for _, n := range *c.all.Load() {
 		n.inTopology = false
@@ -272,7 +277,7 @@ func (c *Client) nodeOf(t *wire.TopologyNode, from *conn) *node {
 	return c.nodeAt(c.mapped(t.Address))
 }
 
-// mapped applies Options.AddressMap to an advertised address and returns the address to dial.
+// mapAddress applies Options.AddressMap to an advertised address and returns the address to dial.
 func (c *Client) mapped(address string) string {
 	if c.opts.AddressMap == nil {
 		return address
@@ -280,9 +285,9 @@ func (c *Client) mapped(address string) string {
 	return cmp.Or(c.opts.AddressMap(address), address)
 }
 
-// redirect handles a NOT_LEADER reply that was sent by the node from. The address argument names
-// the leader, and is empty if that node does not know the leader. redirect reports whether the call
-// can be retried on another node immediately.
+// redirect handles a NOT_LEADER reply and reports whether the call can be retried on another node
+// immediately. The from argument is the node that sent the reply, and address is the leader that it
+// named, or empty if it does not know the leader.
 func (c *Client) redirect(cl *call, from *node, address string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

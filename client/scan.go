@@ -70,7 +70,8 @@ func (c *Client) Scan(ctx context.Context, opts ...Option) iter.Seq2[Entry, erro
 	}
 }
 
-// scanPosition tracks the progress of a scan from one page to the next.
+// scanPosition tracks the progress of a scan from one page to the next. The low cursorBits bits of
+// the cursor are a position within a partition, and the high bits are the partition number.
 type scanPosition struct {
 	cursor   uint64
 	via      *conn // connection that returned cursor
@@ -85,9 +86,9 @@ func (p *scanPosition) advance(next uint64) {
 	p.cursor = next
 }
 
-// inside reports whether the cursor points into the middle of a partition. Such a cursor is valid
-// only on the node that returned it, and only until that node restarts, so the scan must stay on
-// the same connection.
+// midPartition reports whether the cursor points into the middle of a partition. Such a cursor is
+// valid only on the node that returned it, and only until that node restarts, so the scan must stay
+// on the same connection.
 func (p *scanPosition) inside() bool { return p.cursor&(1<<cursorBits-1) != 0 }
 
 // scanPage fetches the page at the given position. If the cursor is no longer valid, it restarts
@@ -103,6 +104,8 @@ func (c *Client) scanPage(ctx context.Context, at *scanPosition, opts []Option) 
 	}
 }
 
+// scanPageOnce fetches the page at the given position. The lost result reports whether the request
+// failed because the cursor is no longer valid.
 func (c *Client) scanPageOnce(
 	ctx context.Context, at *scanPosition, opts []Option,
 ) (page wire.ScanPage, lost bool, err error) {

@@ -11,7 +11,8 @@ import (
 
 // A session assigns sequence numbers to the writes that are first sent on one connection. The
 // server uses the session ID and the sequence number to recognize a retry, so that each write is
-// applied only once.
+// applied only once. It stores the reply to each write until the client acknowledges the sequence
+// number, which the client does in a later request.
 //
 // A session is guarded by its connection's mu, which every write has to acquire anyway.
 type session struct {
@@ -118,7 +119,7 @@ func (cl *call) leaveSession() {
 	d.release()
 }
 
-// attachAbandoned adds a reference to d on behalf of attempt, if that attempt is still waiting for
+// attachAbandoned adds a reference to w on behalf of attempt, if that attempt is still waiting for
 // its reply.
 func (cn *conn) attachAbandoned(attempt sentAttempt, d *abandonedWrite) {
 	cn.mu.Lock()
@@ -132,7 +133,7 @@ func (cn *conn) attachAbandoned(attempt sentAttempt, d *abandonedWrite) {
 // usesSession reports whether the call is a write that may use a session.
 func (cl *call) usesSession() bool {
 	op := cl.req.Op
-	isWriteOp := (op >= 32 && op < 64) || op == wire.OpFlush // see the table of operations in docs/protocol.md
+	isWriteOp := (op >= 32 && op < 64) || op == wire.OpFlush // writes are ops 32-63; see docs/protocol.md
 	isWriteCommand := op == wire.OpCommand && cl.req.OpFlags&wire.CommandReads == 0
 	return (isWriteOp || isWriteCommand) && cl.req.Flags&wire.FlagSession == 0 && !cl.acksLeaderOnly()
 }

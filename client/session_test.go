@@ -16,6 +16,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
+// This file tests sessions, which make it safe to retry writes. Each write carries a session ID and
+// a sequence number. The server stores the reply under that pair, and returns it for a retry
+// instead of executing the write again. Each write also acknowledges the earlier sequence numbers
+// whose replies the server may discard.
+
 // loseReplies makes the cluster execute the next n requests for op and then close the connection
 // instead of replying.
 func loseReplies(fc *fakeCluster, op wire.Op, n int32) {
@@ -175,8 +180,9 @@ func TestDo_UnstoredErrorAfterALostReplyIsUnknown(t *testing.T) {
 	})
 }
 
-// When the reply budget is exhausted, the server may be waiting for the client to acknowledge large
-// replies. Each retry must therefore use a new sequence number and acknowledge all earlier ones.
+// The reply budget limits the total size of the replies that a server stores. When it is exhausted,
+// the server may be waiting for the client to acknowledge large replies. Each retry must therefore
+// use a new sequence number and acknowledge all earlier ones.
 func TestSession_ARetryWithoutReplyBudgetAcknowledgesAllEarlierWrites(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		const timeout = 5 * time.Second
@@ -229,7 +235,8 @@ func TestSession_UnknownOutcomeFromTheServerIsRetried(t *testing.T) {
 		if n, err := c.Increment(context.Background(), "k", 1); n != 1 || err != nil {
 			t.Errorf("Increment() = %d, %v, want 1", n, err)
 		}
-		// The number of retries is limited, after which the outcome remains unknown.
+		// The number of retries is limited, after which the outcome remains unknown. Starting the
+		// count at -100 makes every attempt fail.
 		answers = -100
 		_, err := c.Increment(context.Background(), "k", 1)
 		wantErr(t, err, ErrUnknownOutcome)
@@ -282,8 +289,8 @@ func TestSession_ServerThatExpiresEverySessionGetsPlainWrites(t *testing.T) {
 	})
 }
 
-// sessionsSeen starts recording the requests that carry a session. The returned function returns
-// the requests that were recorded since it was last called.
+// recordSessionWrites starts recording the requests that carry a session. The returned function
+// returns the requests that were recorded since it was last called.
 func sessionsSeen(fc *fakeCluster) func() []wire.Request {
 	var mu sync.Mutex
 	var seen []wire.Request
@@ -361,6 +368,8 @@ func TestSessions_Rotate(t *testing.T) {
 	})
 }
 
+// A write that never receives a reply prevents its session from acknowledging later writes. Once
+// that session's window is full, the client must start a new session rather than block.
 func TestSession_StuckWriteDoesNotStopTheOthers(t *testing.T) {
 	clusterBubble(t, 1, 4, func(t *testing.T, fc *fakeCluster, c *Client) {
 		fc.on(func(_ int, fs *fakeSession, r *wire.Request) bool {
@@ -414,6 +423,7 @@ func TestSession_AbandonedWriteIsAcknowledgedOnlyAfterItsReply(t *testing.T) {
 		reply := <-answer
 		cancel()
 		<-release
+		// nextAck makes another write and returns the sequence number that it acknowledges.
 		last := func() uint64 {
 			seen := sessionsSeen(fc)
 			_, err := c.Put(context.Background(), "k", nil)

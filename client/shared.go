@@ -29,7 +29,7 @@ const sharedAfter = 32
 
 // sharesContext reports whether ctx is the connection's shared context, in which case the
 // connection will complete the call when ctx is done. It starts sharing ctx once enough consecutive
-// calls have used it. The ended argument is ctx.Done(). cn.mu must be held.
+// calls have used it. The done argument is ctx.Done(). cn.mu must be held.
 func (cn *conn) sharesContext(ctx context.Context, ended <-chan struct{}) bool {
 	s := &cn.shared
 	switch {

@@ -125,6 +125,7 @@ func (s SortedSet) PopHighest(ctx context.Context, opts ...Option) (Scored, erro
 
 func formatFloat(f float64) string { return strconv.FormatFloat(f, 'g', -1, 64) }
 
+// scores flattens members into the alternating scores and members that ZADD expects.
 func scores(members []Scored) []string {
 	all := make([]string, 0, 2*len(members))
 	for _, m := range members {

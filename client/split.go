@@ -173,8 +173,9 @@ func (b *batchRun) all() []int {
 	return all
 }
 
-// wantsToken reports whether the batch uses SessionReads. If so, each partition needs a separate
-// request, because a request can carry only one token, the log index that the read must reflect.
+// usesSessionReads reports whether the batch uses SessionReads. If so, each partition needs a
+// separate request, because a request can carry only one token, the log index that the read must
+// reflect.
 func (b *batchRun) wantsToken() bool {
 	return slices.ContainsFunc(b.opts, func(o Option) bool {
 		return o.kind == optConsistency && o.n == uint64(SessionReads)
@@ -188,6 +189,9 @@ func (b *batchRun) split(r *routes, items []int, byNode bool) (parts []batchPart
 	relaxed := slices.ContainsFunc(b.opts, func(o Option) bool {
 		return o.kind == optMaxStaleness || (o.kind == optConsistency && o.n >= uint64(SessionReads))
 	})
+	// Pack each item's group into the high 32 bits and its index into the low 32 bits, so that
+	// sorting makes each group contiguous and preserves the order within it. A group is a partition
+	// number, or a node's index plus the number of partitions.
 	order := make([]uint64, len(items))
 	for at, i := range items {
 		group := uint64(r.slots.Of(b.key(i)))
@@ -220,7 +224,7 @@ func (b *batchRun) split(r *routes, items []int, byNode bool) (parts []batchPart
 }
 
 // server returns the index of the node that should serve reads for a partition, or -1 if no such
-// node is known and reachable. If relaxed is set, the node may be a follower.
+// node is known and reachable. If allowFollower is set, the node may be a follower.
 func (r *routes) server(partition int, relaxed bool) int {
 	part := &r.parts[partition]
 	n := part.Leader()

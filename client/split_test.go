@@ -13,6 +13,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file tests calls that the client splits across partitions: write batches, read batches and
+// scans. Each test runs in virtual time against a fakeCluster, which clusterBubble creates with the
+// given numbers of nodes and partitions. fc.lead(node, partitions...) moves partitions to a new
+// leader, where node -1 means no leader. Setting fc.pushing to false stops the cluster from
+// notifying the client of such moves.
+
 // In a cluster with 3 nodes and 8 partitions, a write batch is sent as one request per partition
 // and a read batch as one request per node. The results must come back in the caller's order.
 func TestBatch_IsSplitAndItsResultsAreInOrder(t *testing.T) {

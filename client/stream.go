@@ -94,9 +94,9 @@ type Group struct {
 func (s Stream) Group(name string) Group { return Group{collection: s.collection, name: name} }
 
 // Create creates the group, and also the stream if it does not exist. The group starts with the
-// first message whose ID is greater than after. Pass "0" to start at the beginning of the stream,
-// or "$" to receive only new messages. Create returns [ErrAlreadyExists] if the group already
-// exists.
+// first message that follows the ID given by after. Pass "0" to start at the beginning of the
+// stream, or "$" to receive only new messages. Create returns [ErrAlreadyExists] if the group
+// already exists.
 func (g Group) Create(ctx context.Context, after string) error {
 	return noResult(write(ctx, g.collection, asNothing, "XGROUP", "CREATE", g.key, g.name, after, "MKSTREAM"))
 }
@@ -118,9 +118,9 @@ func (g Group) Ack(ctx context.Context, ids ...string) (int64, error) {
 	return write(ctx, g.collection, asInt, withList(ids, "XACK", g.key, g.name)...)
 }
 
-// Claim reassigns to consumer up to limit messages that were delivered at least idle ago but have
-// not been acknowledged, and returns them. Use it to recover the messages of a consumer that has
-// died.
+// Claim takes up to limit messages that have gone unacknowledged for at least the idle duration,
+// reassigns them to consumer, and returns them. Use it to recover the messages of a consumer that
+// has died.
 func (g Group) Claim(ctx context.Context, consumer string, idle time.Duration, limit int64) ([]Message, error) {
 	return write(ctx, g.collection, func(r *reply) []Message {
 		if n, _ := r.array(); n < 2 {
@@ -134,6 +134,7 @@ func (g Group) Claim(ctx context.Context, consumer string, idle time.Duration, l
 
 func asMessages(r *reply) []Message { return listOf(r, asMessage) }
 
+// asMessage parses one stream entry, which is an array of an ID and a list of fields.
 func asMessage(r *reply) (m Message) {
 	if n, _ := r.array(); n != 2 {
 		r.malformed()

@@ -90,6 +90,7 @@ func (c *Client) subscribe(ctx context.Context, command []string) (*Subscription
 // ends without an error.
 func (s *Subscription) Close() { s.cancel() }
 
+// connect opens a connection and sends the subscribe command on it.
 func (s *Subscription) connect(ctx context.Context) error {
 	ctx, cancel := s.c.withTimeout(ctx)
 	defer cancel()
@@ -112,7 +113,7 @@ func (s *Subscription) connect(ctx context.Context) error {
 	return nil
 }
 
-// named sets the Op field of err to the name of the subscribe command.
+// withOp sets the Op field of err to the name of the subscribe command, and returns err.
 func (s *Subscription) named(err error) error {
 	if failed, ok := errors.AsType[*Error](err); ok {
 		failed.Op = s.command[0]

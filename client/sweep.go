@@ -47,8 +47,8 @@ const (
 	// is considered silent. Calls on a silent connection move to another node if that node now
 	// leads their partition.
 	silentAfter = time.Second
-	// noneAnswered is the value of conn.oldestAnswered when no reply has arrived since the last
-	// tick. No call's position is greater.
+	// noPosition is the value of conn.oldestReplied when no reply has arrived since the last tick.
+	// No call's position is greater.
 	noneAnswered = math.MaxUint64
 )
 
@@ -62,8 +62,8 @@ func (s *sweeper) init(timeout time.Duration) {
 	}
 }
 
-// setTimeout sets the tick at which cl times out. If bounded is true, the call's context has its
-// own deadline, so the sweeper does not time it out.
+// setTimeout sets the tick at which cl times out. If hasDeadline is true, the call's context has
+// its own deadline, so the sweeper does not time it out.
 func (s *sweeper) setTimeout(cl *call, bounded bool) {
 	cl.mayExpire = !bounded && s.timeoutTicks > 0
 	cl.expires = s.now.Load() + s.timeoutTicks
@@ -166,6 +166,8 @@ func (cn *conn) expire(now uint32, tick time.Duration) (busy bool) {
 			cl.detached.extraTicks--
 			extended = true
 		}
+		// Restart the timeout if an earlier call has received a reply, or if the call has been
+		// granted extra time (see bulk.go) and the node is still sending data.
 		if cl.position > cn.oldestAnswered || (extends && alive) {
 			cl.expires = now + client.sweeper.timeoutTicks
 		}
@@ -185,6 +187,8 @@ func (cn *conn) expire(now uint32, tick time.Duration) (busy bool) {
 	}
 	cn.mu.Unlock()
 	wake(late)
+	// A PING reveals whether a bulk job is delaying the calls, and its reply shows that the node is
+	// alive, which keeps extended calls from timing out.
 	if unexplained || (extended && cn.silentFor >= min(silentAfter, client.opts.Timeout)/2) {
 		cn.sendProbe()
 	}

@@ -10,6 +10,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
+// This file tests edge cases in the client's timeout handling. The sweeper is a coarse clock that
+// counts ticks and times out overdue calls. A probe is a request that checks whether a connection
+// is still responsive.
+
 // A connection reuses one call for all its probes. If that call were resent before its previous
 // completion was delivered, it could complete twice. That would fill its channel and block the
 // connection's reader on every later probe.
@@ -17,6 +21,8 @@ func TestProbe_IsNotResentDuringReplyDelivery(t *testing.T) {
 	c := &Client{opts: Options{MaxInFlight: 8, MaxInFlightBytes: 1 << 20}}
 	c.sweeper.init(0)
 	cn := newConn(&link{node: &node{client: c}}, nil, wire.ServerHello{}, nil)
+	// claimAll marks every pending call as replied to, and returns those calls. Their completions
+	// are not delivered until they are passed to wake.
 	claimAll := func() []*call { return cn.endCalls(func(*call) retry.Outcome { return retry.Replied }) }
 
 	cn.sendProbe()

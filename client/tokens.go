@@ -16,17 +16,18 @@ import (
 // linearizable read, whose reply provides a new token.
 type tokens struct {
 	slots *ring.Table // slot table that the tokens refer to
-	// invalid counts the number of times that the tokens have been invalidated. It is incremented
-	// when they replace the tokens of an older slot table, for each reply to a call that was routed
-	// with an older table, and for each reply that covers several partitions. A token is valid if
-	// it was renewed after the last increment.
+	// generation is incremented to invalidate all tokens. This happens when they replace the tokens
+	// of an older slot table, for each reply to a call that was routed with an older table, and for
+	// each reply that covers several partitions. A token is valid if it was renewed in the current
+	// generation.
 	invalid atomic.Uint64
 	parts   []token
 }
 
+// A token holds the highest log index that the client has seen in one partition.
 type token struct {
 	index atomic.Uint64
-	valid atomic.Uint64 // value of tokens.invalid when the read that renewed the token was sent
+	valid atomic.Uint64 // tokens.generation when the read that renewed the token was sent
 }
 
 // newTokens returns the tokens for a slot table. If changed is true, the client has used a
@@ -52,6 +53,7 @@ func (t *tokens) record(cl *call, index uint64) {
 	raise(&t.parts[cl.partition].index, index)
 }
 
+// storeMax atomically sets a to the given value if that is greater than its current value.
 func raise(a *atomic.Uint64, to uint64) {
 	for old := a.Load(); to > old && !a.CompareAndSwap(old, to); {
 		old = a.Load()

@@ -127,6 +127,7 @@ func (c *Client) view() (t Topology, number uint64, ok bool) {
 	return t, c.changeCount, true
 }
 
+// publicTopology converts a topology from its wire form to its public form.
 func publicTopology(w *wire.Topology, slots *ring.Table) Topology {
 	t := Topology{Epoch: w.Epoch, ClusterID: w.ClusterID, Standby: w.Standby,
 		Nodes:      make([]TopologyNode, len(w.Nodes)),

@@ -120,8 +120,10 @@ func (tx *Txn) end(ctx context.Context, result error) (again bool, err error) {
 	return err == nil, err
 }
 
-// commit sends the transaction to the server. If the version of any key that was read has changed,
-// nothing is written and commit returns false with a nil error.
+// commit sends the transaction to the server as a VEGA COMMIT command. The arguments are the number
+// of keys, each key with the version that was read (or "*" if it was not read), and the queued
+// commands. If the version of any key that was read has changed, nothing is written and commit
+// returns false with a nil error.
 func (tx *Txn) commit(ctx context.Context) (committed bool, err error) {
 	cl := tx.c.begin(wire.OpCommand, tx.keys[0].key)
 	defer tx.c.release(cl)
@@ -182,6 +184,7 @@ func (tx *Txn) checkRequired(ctx context.Context) error {
 	return nil
 }
 
+// txnName is the operation name under which transactions appear in errors and to observers.
 const txnName = "TRANSACT"
 
 func (tx *Txn) annotate(e *Error) error {
@@ -239,8 +242,8 @@ func (l *Later[T]) Result() (T, error) { return l.value, l.err }
 
 var errNotCommitted = errors.New("vegadb: the transaction was not committed")
 
-// queueWrite adds a command to the transaction, and returns a Later that receives the reply, parsed
-// with as, when the transaction commits.
+// queueWrite adds a command to the transaction and returns a Later for its result. When the
+// transaction commits, the command's reply is decoded with parse and stored in the Later.
 func queueWrite[T any](v collection, as func(*reply) T, args ...string) *Later[T] {
 	tx := v.txn
 	key := v.key
@@ -258,6 +261,7 @@ func queueWrite[T any](v collection, as func(*reply) T, args ...string) *Later[T
 	tx.results = append(tx.results, func(r *reply) {
 		l.value = as(r)
 		l.err = nil
+		// ErrNotFound is this command's result, not a failure of the transaction.
 		if r.err != nil && r.err.Status == Status(wire.NotFound) {
 			r.err.Op = args[0]
 			r.err.Key = key

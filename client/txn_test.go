@@ -15,6 +15,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 )
 
+// This file tests Client.Transact against real nodes. A transaction's reads execute immediately,
+// while its writes are buffered until it commits and return their results through a Later.
+
 // eachTopology runs f twice: against a single node and against a three-node cluster.
 func eachTopology(t *testing.T, f func(t *testing.T, c *Client)) {
 	bubble.Run(t, "one node", func(t *testing.T) { f(t, openReal(t)) })
@@ -27,7 +30,8 @@ func eachTopology(t *testing.T, f func(t *testing.T, c *Client)) {
 }
 
 // One transaction writes to every data type. The results of its writes become available only after
-// it commits, and it cannot read a key that it has already written.
+// it commits, and it cannot read a key that it has already written. Each s.record call logs one
+// result as text, and s.want compares the whole log at the end.
 func TestTransaction_ReadsAndWritesAllTypes(t *testing.T) {
 	t.Parallel()
 	eachTopology(t, func(t *testing.T, c *Client) {

@@ -71,7 +71,7 @@ func ParseURL(text string) (Options, error) {
 		authority = rest[:end]
 		path = rest[end:]
 	}
-	if strings.Contains(path, "@") { // the authority was cut off in the middle of the password
+	if strings.Contains(path, "@") { // an unescaped / ? or # in the password ended the authority early
 		return o, errURL("encode the characters / ? # in the user name and password as %%2F %%3F %%23, and " +
 			"@ in parameters as %%40")
 	}
@@ -97,11 +97,13 @@ func ParseURL(text string) (Options, error) {
 	return o, o.setParameters(values, scheme.tls)
 }
 
-// errURL returns an error of ParseURL. It wraps the reason, so that vega-client can print the reason alone.
+// errURL returns an error for ParseURL. It wraps the reason, so that vega-client can print the
+// reason without the prefix.
 func errURL(format string, args ...any) error {
 	return fmt.Errorf("vegadb: invalid URL: %w", fmt.Errorf(format, args...))
 }
 
+// setUser parses the percent-encoded USER:PASSWORD part of a URL.
 func (o *Options) setUser(info string) error {
 	user, password, _ := strings.Cut(info, ":")
 	var err1, err2 error
@@ -113,6 +115,8 @@ func (o *Options) setUser(info string) error {
 	return nil
 }
 
+// setAddresses parses a comma-separated list of addresses, adding defaultPort to those without a
+// port.
 func (o *Options) setAddresses(list, defaultPort string) error {
 	for i, address := range strings.Split(list, ",") {
 		if !strings.Contains(address, ":") || strings.HasSuffix(address, "]") {
@@ -140,7 +144,7 @@ func (o *Options) setDatabase(number string) error {
 
 var errUnknownParameter = errors.New("there is no parameter")
 
-// set applies one query parameter to o. TLS parameters are collected in secure instead.
+// set applies one query parameter to o. TLS parameters are collected in tlsParams instead.
 func (o *Options) set(name, value string, secure *urlTLS) (err error) {
 	switch name {
 	case "db":
@@ -167,6 +171,8 @@ func (o *Options) set(name, value string, secure *urlTLS) (err error) {
 	return err
 }
 
+// setParameters applies all query parameters to o. The schemeTLS argument reports whether the URL's
+// scheme implies TLS.
 func (o *Options) setParameters(values url.Values, wantsTLS bool) error {
 	secure := urlTLS{wanted: wantsTLS}
 	for name, list := range values {
@@ -186,7 +192,8 @@ func (o *Options) setParameters(values url.Values, wantsTLS bool) error {
 	return err
 }
 
-// urlTLS collects the TLS parameters of a URL.
+// urlTLS collects the TLS parameters of a URL. The enabled field is set if the scheme or any
+// parameter implies TLS, and disabled is set by an explicit tls=false.
 type urlTLS struct {
 	wanted, off bool
 	cert, key   string
@@ -224,6 +231,7 @@ func (u *urlTLS) set(name, value string) (err error) {
 	return err
 }
 
+// config returns the TLS configuration, or nil if the URL does not enable TLS.
 func (u *urlTLS) config() (*tls.Config, error) {
 	switch {
 	case !u.wanted:

@@ -28,6 +28,8 @@ func TestParseURL_ReturnsTheOptions(t *testing.T) {
 	}
 }
 
+// Each expected string lists the addresses, the database number, "user:password", and whether TLS
+// is enabled.
 func TestParseURL_AcceptsRedisURLs(t *testing.T) {
 	for url, want := range map[string]string{
 		"redis://db":                "[db:6379] 0 : false",
@@ -43,6 +45,9 @@ func TestParseURL_AcceptsRedisURLs(t *testing.T) {
 	}
 }
 
+// Each invalid URL maps to a substring that its error must contain. Errors end up in logs, so they
+// must never include the password, even if the URL is too malformed to tell which part is the
+// password.
 func TestParseURL_ErrorsAreSpecificAndOmitThePassword(t *testing.T) {
 	const secret = "s3cr3t"
 	for url, want := range map[string]string{
@@ -73,6 +78,8 @@ func TestParseURL_ErrorsAreSpecificAndOmitThePassword(t *testing.T) {
 	}
 }
 
+// FuzzParseURL checks that a URL accepted by ParseURL yields valid options, apart from an
+// out-of-range connection count.
 func FuzzParseURL(f *testing.F) {
 	f.Add("vega://ann:pw@db:1,[::1]?tls=true&timeout=1s")
 	f.Fuzz(func(t *testing.T, url string) {

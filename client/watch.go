@@ -75,7 +75,9 @@ type Watcher struct {
 	parts []watchedPartition // guarded by mu; grows when a partition splits
 }
 
-// watchedPartition tracks a Watcher's progress in one partition.
+// watchedPartition tracks a Watcher's progress in one partition. A timeline identifies one branch
+// of the partition's history; a new one begins when writes are lost or rolled back. Sending it with
+// each request lets the server detect a position from another branch (see ErrOtherTimeline).
 type watchedPartition struct {
 	number   int
 	at       wire.WatchPosition // position after the last change that Changes yielded
@@ -128,6 +130,8 @@ func (c *Client) WatchPrefix(ctx context.Context, prefix string, opts ...Option)
 	return c.watch(ctx, &Watcher{c: c, key: c.stored(prefix), prefix: true}, opts)
 }
 
+// watch implements Watch and WatchPrefix. It determines which partitions to watch and the starting
+// position in each.
 func (c *Client) watch(ctx context.Context, w *Watcher, opts []Option) (*Watcher, error) {
 	after := ""
 	for i := range opts {
@@ -317,6 +321,7 @@ func (w *Watcher) yieldPage(page *watchPage, yield func(Change, error) bool) boo
 	return true
 }
 
+// changeOf converts a change from its wire form to its public form.
 func (w *Watcher) changeOf(c *wire.Change) Change {
 	change := Change{
 		Type:            Modified,
@@ -360,6 +365,7 @@ func (w *Watcher) follows(partition int) bool {
 	return slices.ContainsFunc(w.parts, func(p watchedPartition) bool { return p.number == partition })
 }
 
+// advance records a new position for the partition from which page came.
 func (w *Watcher) advance(page *watchPage, at wire.WatchPosition) {
 	w.mu.Lock()
 	w.parts[page.part].at = at

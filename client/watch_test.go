@@ -19,7 +19,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// take reads the next n changes from w and formats each one as a string.
+// readChanges reads the next n changes from w. It formats each one as "TYPE KEY VALUE", followed by
+// " was PREVIOUS" if the key had a previous value.
 func take(t *testing.T, w *Watcher, n int) (all []string) {
 	t.Helper()
 	if n == 0 {
@@ -38,6 +39,7 @@ func take(t *testing.T, w *Watcher, n int) (all []string) {
 	return all
 }
 
+// expectChanges checks that the next changes from w are want, in the format of readChanges.
 func expectChanges(t *testing.T, w *Watcher, want ...string) {
 	t.Helper()
 	if got := take(t, w, len(want)); fmt.Sprint(got) != fmt.Sprint(want) {
@@ -170,6 +172,8 @@ func TestWatcher_ContinuesAfterARestart(t *testing.T) {
 	expectChanges(t, w, "created k 1", "modified k 2 was 1", "modified k 3 was 2")
 }
 
+// The watcher reads nothing while 20 MiB is written to its key, which is more history than the
+// server retains for it.
 func TestWatcher_FailsAfterFallingBehind(t *testing.T) {
 	c, err := Open(t.Context(), Options{Dial: bubble.Dialer(t), Addresses: []string{vegadbtest.Start(t).Addr()}})
 	must(t, err)
@@ -188,6 +192,8 @@ func TestWatcher_FailsAfterFallingBehind(t *testing.T) {
 	}
 }
 
+// The user may read only keys that start with "shop:". Watching a shorter prefix, such as "shop",
+// must be denied because it also covers other keys.
 func TestWatcher_RequiresPermissionForWholePrefix(t *testing.T) {
 	hash, err := auth.HashIterations("secret", 10_000)
 	must(t, err)

@@ -9,16 +9,18 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// This file narrates two-phase commit, for scenarios with accounts. Each account is a key in its
-// own partition, and the leader of partition 0 is the coordinator. A transfer proceeds as follows:
+// This file narrates two-phase commit for the laboratory, which turns a simulator run into a
+// diagram with captions (a story). It applies to scenarios that transfer money between two
+// accounts. Each account is a key in its own partition, and the leader of partition 0 is the
+// coordinator. A transfer proceeds as follows:
 //
 //	coordinator            leader of an account
 //	    │ ──── PREPARE ───►  locks the key
 //	    │ ◄───── yes ──────
 //	    │ ──── FINISH ────►  applies its half of the transfer, and unlocks the key
 //
-// A new coordinator first sends FENCE, to learn how far the transfer has progressed in each
-// partition.
+// A new coordinator first sends FENCE, which shuts out its predecessor and asks how far the
+// transfer has progressed in each partition.
 //
 // onExchange draws these messages, and onParticipated describes their effects. These stories omit
 // Raft, except for elections in partition 0.
@@ -66,8 +68,8 @@ func (t *narrator) onAccountReplica(n *nodeView, r world.Replica) {
 	t.addState(n)
 }
 
-// showAccount adds a node's roles to its card. A node can be the coordinator, the leader of an
-// account's partition, or both.
+// showAccount adds a node's roles to its card, the status box that the page shows for each node. A
+// node can be the coordinator, the leader of an account's partition, or both.
 func (t *narrator) showAccount(card *State) {
 	var roles []string
 	if card.Role == "leader" { // of partition 0
@@ -114,7 +116,7 @@ func (t *narrator) onExchange(n *nodeView, e *world.Exchange) {
 	}
 }
 
-// tellRequest narrates a transfer's first PREPARE, or the decision to commit it.
+// narrateRequest narrates a transfer's first PREPARE, or the decision to commit it.
 func (t *narrator) tellRequest(coordinator *nodeView, request txn.Message) {
 	const code = "coordinator.Coordinator.Commit"
 	switch m := request.(type) {
@@ -162,7 +164,7 @@ func (t *narrator) replyLabel(e *world.Exchange) string {
 	return ""
 }
 
-// tellNewCoordinator narrates the start of recovery by n, the new leader of partition 0.
+// narrateNewCoordinator narrates the start of recovery by n, the new leader of partition 0.
 func (t *narrator) tellNewCoordinator(n *nodeView) {
 	t.step("good", "coordinator.Coordinator.Run",
 		"%s has won the election in partition 0, so it is the **new coordinator**. It sends **FENCE** to "+
@@ -190,8 +192,8 @@ func (t *narrator) onParticipated(n *nodeView, e world.Participated) {
 	t.addState(n)
 }
 
-// tellEffect narrates the effect of a message on an account. It returns false if the message had no
-// effect, as is the case for a duplicate or a rejected PREPARE.
+// narrateEffect narrates the effect of a message on an account. It returns false if the message had
+// no effect, as is the case for a duplicate or a rejected PREPARE.
 func (t *narrator) tellEffect(n *nodeView, a *account, message txn.Message, wasLocked bool) bool {
 	switch m := message.(type) {
 	case *txn.Prepare:

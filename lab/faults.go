@@ -7,10 +7,16 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
+// This file narrates the faults that the simulator injects. Each fault is drawn as a Span on the
+// affected node's lane in the diagram, and is described by one sentence when it starts and,
+// optionally, another when it ends.
+
 // faultText holds a fault's label in the diagram, and the sentences that narrate its start and end.
 // Operator commands have no duration, so their label is empty.
 type faultText struct{ label, starts, ends string }
 
+// faultTexts maps each fault's name to its texts. {node} and {peer} are placeholders for node
+// names.
 var faultTexts = map[string]faultText{
 	"replies": {"replies are lost", "The network fails in one direction: replies from {node} to " +
 		"clients are lost.", ""},
@@ -39,11 +45,12 @@ func (t *narrator) hasFault(node int, faults ...string) bool {
 	})
 }
 
-// onFault handles the start or the end of a fault.
+// onFault narrates the start or the end of a fault on node n, and opens or closes its span.
 func (t *narrator) onFault(n *nodeView, e world.Fault) {
 	text := faultTexts[e.Name]
 	fill := strings.NewReplacer("{node}", n.String(), "{peer}", nodeName(e.Peer)).Replace
 	switch {
+	// A run given by simulator flags has random faults, which are only named.
 	case t.order.Flags != "":
 		t.step("bad", "", "%s: %s.", n, e.Name)
 	case e.Ends:

@@ -14,6 +14,9 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
+// simulator builds the laboratory's runner and executes orders with it. An order describes a
+// simulated cluster run, and yields a story, which is a diagram of the run with a narration. Most
+// tests start from the order that lostReplyOrder returns.
 var simulator labtest.Runner
 
 func TestMain(m *testing.M) {
@@ -114,7 +117,8 @@ func TestStory_ValueAfterADeleteOrAnUnknownWriteIsNotOld(t *testing.T) {
 	}
 }
 
-// This test covers the cluster sizes and faults that free play offers.
+// After any fault, the status card of every node must eventually show the counter's value. The test
+// covers the cluster sizes and faults that the laboratory's free play mode offers.
 func TestStory_EveryNodeShowsTheValueAfterEachFault(t *testing.T) {
 	for _, nodes := range []int{1, 5} {
 		for _, what := range []string{"power", "kill", "pause", "stall", "isolate"} {

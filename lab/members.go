@@ -8,7 +8,9 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// onMembers narrates a change to the Raft group's membership.
+// onMembers narrates a change to the Raft group's membership. It marks each node that gained or
+// lost its vote, and adds a sentence for the stage that the change has reached. m.Outgoing is
+// non-empty during a joint configuration, in which both the old and the new voters must agree.
 func (t *narrator) onMembers(m world.Members) {
 	if m.Group != t.group {
 		return
@@ -32,6 +34,7 @@ func (t *narrator) onMembers(m world.Members) {
 			before, voters)
 	case len(old.Outgoing) > 0:
 		t.step("good", code, "The change is complete. From now on, the voters are **%s**.", voters)
+	// The voters changed without a joint configuration, which is unsafe.
 	case before != voters:
 		t.step("bad", code, "In a single step, the voters change from %[2]s to **%[1]s**.", voters, before)
 		t.indexJump = fmt.Sprintf("a majority of the new voters (%s) and a majority of the old voters (%s) "+
@@ -42,7 +45,7 @@ func (t *narrator) onMembers(m world.Members) {
 	}
 }
 
-// listed formats node numbers for a sentence, as in "nodes 1, 2 and 3".
+// nodeList formats node numbers for a sentence, as in "nodes 1, 2 and 3".
 func listed(nodes []int) string {
 	return choose(len(nodes) < 2, "node ", "nodes ") + enumerate(nodes)
 }

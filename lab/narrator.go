@@ -9,8 +9,10 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// narrator builds a story from the events of a run. It receives the events in order, tracks the
-// state of each person and node, and adds arrows, marks and sentences as that state changes.
+// narrator builds a Story, a space-time diagram with captions, from the events of a simulator run.
+// It receives the events in order and tracks the state of each person (a simulated client) and each
+// node. As that state changes, it adds arrows for messages, marks for local events, and steps,
+// which are the sentences of the narration.
 type narrator struct {
 	order *Order
 	story *Story
@@ -20,24 +22,26 @@ type narrator struct {
 	visible bool          // whether the current time is part of the story
 	ended   bool
 
-	people    []*person
-	nodes     []*nodeView
-	texts     map[world.Write]string // text of each write's log entry
-	tags      map[world.Write]int    // short display numbers for idempotency keys
-	values    map[string]*values     // by key
-	lost      map[[2]int]string      // per link, the text of the last important message if it was lost
-	changes   []world.Applied        // changes to Order.Key, as first applied by any node
-	group     uint32                 // the Raft group that stores Order.Key
-	snapped   bool                   // whether snapshots have been explained yet
-	members   world.Members          // the current configuration
-	indexJump string                 // describes a voter change that skipped the joint configuration
+	people []*person
+	nodes  []*nodeView
+	texts  map[world.Write]string // text of each write's log entry
+	tags   map[world.Write]int    // short display numbers for idempotency keys
+	values map[string]*values     // by key
+	// lastLost holds, for each pair of sender and receiver, the text of the last important message
+	// if that message was lost.
+	lost      map[[2]int]string
+	changes   []world.Applied // changes to Order.Key, as first applied by any node
+	group     uint32          // the Raft group that stores Order.Key
+	snapped   bool            // whether snapshots have been explained yet
+	members   world.Members   // the current configuration
+	indexJump string          // describes a voter change that skipped the joint configuration
 
 	accounts []*account      // the scenario's accounts, if any
 	transfer txn.ID          // ID from the most recent PREPARE
 	told     map[string]bool // see firstTime
 
-	// bulk is the number of clients that are currently repeating an operation many times. While it
-	// is positive, the story omits routine messages.
+	// repeating is the number of clients that are currently repeating an operation many times.
+	// While it is positive, the story omits routine messages.
 	bulk int
 }
 
@@ -100,6 +104,7 @@ func (t *narrator) scanEvents(events []world.Event) {
 	}
 }
 
+// firstPerson is the lane number of the first client. Lower numbers identify nodes.
 const firstPerson = world.FirstClient
 
 // ms converts a simulator time to milliseconds since the start of the story.
@@ -107,7 +112,8 @@ func (t *narrator) ms(at time.Duration) float64 {
 	return float64(at-t.began) / float64(time.Millisecond)
 }
 
-// step adds a sentence at the current time.
+// step adds a sentence at the current time. tone is "good", "odd", "bad" or empty, and code names
+// the VegaDB function responsible for the event.
 func (t *narrator) step(tone, code, format string, args ...any) {
 	t.stepAt(0, tone, code, format, args...)
 }
@@ -132,6 +138,8 @@ func (t *narrator) detail(us float64, tone, code, format string, args ...any) {
 	}
 }
 
+// markAt adds a mark to a lane, offset from the current time by us microseconds. A minor mark is
+// shown only on request.
 func (t *narrator) markAt(us float64, place int, kind, text string, minor bool) {
 	if t.visible {
 		t.story.Marks = append(t.story.Marks, Mark{
@@ -164,7 +172,7 @@ func when(condition bool, text string) string { return choose(condition, text, "
 
 func nodeName(place int) string { return fmt.Sprintf("node %d", place) }
 
-// tell adds an event to the story.
+// narrate adds an event to the story.
 func (t *narrator) tell(e *world.Event) {
 	t.now = t.ms(e.At)
 	t.visible = t.now >= t.story.FromMs

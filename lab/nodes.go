@@ -9,6 +9,11 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
+// This file narrates what happens to a write on each node: it is appended to the log, synced to
+// disk, committed and applied. The narrator keeps a nodeView per node, and compares it with each
+// new event to find out what changed. It also updates the node's card, the status box that shows
+// the node's role, value and latest log entries.
+
 // nodeView is the last known state of a node.
 type nodeView struct {
 	at        int
@@ -39,8 +44,8 @@ func (n *nodeView) String() string { return nodeName(n.at) }
 // cellsOnCard is the number of log entries shown on a node's card.
 const cellsOnCard = 2
 
-// bulkStateMs is the minimum interval between updates to a node's card while a client is repeating
-// an operation many times.
+// cardIntervalMs is the minimum interval between updates to a node's card while a client is
+// repeating an operation many times.
 const bulkStateMs = 100
 
 // missedEntries is the number of entries that a follower must receive in one message for the story
@@ -151,6 +156,8 @@ func (t *narrator) onReplica(n *nodeView, now world.Replica) {
 	case n.starting:
 		t.tellRecovery(n)
 	case t.bulk == 0:
+		// These events have the same simulator time, so use small offsets to show them in the order
+		// synced, committed, applied.
 		if n.writes(was.Synced, now.Synced) > 0 {
 			t.markAt(-.4, n.at, "disk", "on disk", false)
 		}
@@ -164,7 +171,7 @@ func (t *narrator) onReplica(n *nodeView, now world.Replica) {
 	t.addState(n)
 }
 
-// writes returns the number of client entries with an index in the range (after, last].
+// countWrites returns the number of client entries with an index in the range (after, last].
 func (n *nodeView) writes(after, last uint64) (count int) {
 	for i := after + 1; i <= last; i++ {
 		if n.texts[i] != "" {
@@ -187,8 +194,8 @@ func roleOf(st *world.Replica) string {
 }
 
 // addState adds the node's current state to the story, for display on its card. While a client is
-// repeating an operation many times, updates are throttled to one per bulkStateMs, unless the role
-// or term changes.
+// repeating an operation many times, updates are throttled to one per cardIntervalMs, unless the
+// role or term changes.
 func (t *narrator) addState(n *nodeView) {
 	sameRole := n.role == n.shown.Role && n.state.Term == n.shown.Term
 	n.late = t.visible && t.bulk > 0 && sameRole && t.now < n.shown.At+bulkStateMs
@@ -231,7 +238,7 @@ func (n *nodeView) newestCells() (cells []Cell) {
 	return cells
 }
 
-// addLateStates adds the states that addState deferred, if they are now due.
+// addDeferredStates adds the states that addState deferred, if they are now due.
 func (t *narrator) addLateStates() {
 	for _, n := range t.nodes {
 		if n.late {
@@ -246,7 +253,7 @@ func (t *narrator) commitsInMemory() bool {
 	return o.Fsync == "never" || o.Fsync == "everysec" || o.Bug == "early-ack" || o.Bug == "skipped-fsync"
 }
 
-// tellCommit narrates the leader committing a client's entry.
+// narrateCommit narrates the leader committing a client's entry.
 func (t *narrator) tellCommit(n *nodeView) {
 	t.markAt(-.3, n.at, "commit", "committed", false)
 	where := choose(t.commitsInMemory(), "in memory", "on disk")
@@ -256,6 +263,7 @@ func (t *narrator) tellCommit(n *nodeView) {
 		count(voters/2+1), count(voters), where)
 }
 
+// numberWord spells out n if it is small.
 func count(n int) string {
 	if n < 8 {
 		return []string{"no", "one", "two", "three", "four", "five", "six", "seven"}[n]
@@ -263,7 +271,7 @@ func count(n int) string {
 	return fmt.Sprint(n)
 }
 
-// tellApply narrates the effect of applying a committed entry. old is the key's previous value.
+// narrateApply narrates the effect of applying a committed entry. old is the key's previous value.
 func (t *narrator) tellApply(n *nodeView, old string) {
 	text := n.texts[n.state.Applied]
 	if text == "" {
@@ -284,6 +292,7 @@ func (t *narrator) tellApply(n *nodeView, old string) {
 		}
 		return
 	}
+	// The value did not change. If the entry is a retry, explain that it was deduplicated.
 	if _, number, ok := strings.Cut(text, " #"); ok && t.repeated(n, text) {
 		t.markAt(-.2, n.at, "same", t.order.Key+" = "+value, !leads)
 		if leads {
@@ -294,14 +303,14 @@ func (t *narrator) tellApply(n *nodeView, old string) {
 	}
 }
 
-// awaited reports whether a client is waiting for n to reply to the last change that n applied.
+// isAwaited reports whether a client is waiting for n to reply to the last change that n applied.
 func (t *narrator) awaited(n *nodeView) bool {
 	return slices.ContainsFunc(t.people, func(p *person) bool {
 		return p.waits && p.request != nil && p.asked == n.at && p.request.Write == n.change.Write
 	})
 }
 
-// repeated reports whether n has applied more than one entry with the given text.
+// appliedTwice reports whether n has applied more than one entry with the given text.
 func (t *narrator) repeated(n *nodeView, text string) bool {
 	times := 0
 	for i := uint64(1); i <= n.state.Applied; i++ {

@@ -10,7 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// Order describes a run and how to present it. Links to the laboratory contain it as JSON.
+// Order is a request to the laboratory. It describes a simulator run and how to present that run as
+// a Story. Links to the laboratory contain an Order as JSON, so it is untrusted input.
 type Order struct {
 	Seed     uint64          `json:"seed,omitempty"`
 	Nodes    int             `json:"nodes,omitempty"`
@@ -93,6 +94,7 @@ func (o *Order) config() (c world.Config, err error) {
 	return c, errors.Join(c.Check(), sc.Check(o.Nodes))
 }
 
+// check returns an error if the order has no scenario or exceeds the limits above.
 func (o *Order) check() error {
 	s := o.Scenario
 	if s == nil {

@@ -8,7 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// click returns an order in which a client increments a counter and the reply is lost.
+// lostReplyOrder returns an order (a description of a simulator run) in which a client increments a
+// counter and the reply is lost.
 func click() *lab.Order {
 	return &lab.Order{Seed: 7, Nodes: 3, People: []string{"Ana"}, Key: "likes", Scenario: &world.Scenario{
 		EndMs: 1300, Clients: [][]world.Step{{{AtMs: 20, Do: "incr", Key: "likes"}, {AtMs: 1200, Do: "get", Key: "likes"}}},
@@ -16,6 +17,8 @@ func click() *lab.Order {
 	}}
 }
 
+// If the simulator cannot inject a requested bit flip, Run must return an error instead of a story
+// that blames VegaDB.
 func TestOrder_MissedFlipIsAnErrorNotAViolation(t *testing.T) {
 	missed := func(world.Config) *world.Result {
 		return &world.Result{Broken: []string{"1.5s: node 2: " + world.NoFlip + "the text is not in the log"}}
@@ -25,6 +28,9 @@ func TestOrder_MissedFlipIsAnErrorNotAViolation(t *testing.T) {
 	}
 }
 
+// Orders come from untrusted links, so Run must reject an invalid or oversized one before it starts
+// the simulator, which is nil here. The error is shown to the reader, and must not contain a raw
+// struct.
 func TestOrder_BeyondTheLimitsIsRejected(t *testing.T) {
 	for name, change := range map[string]func(*lab.Order){
 		"no scenario":       func(o *lab.Order) { o.Scenario = nil },

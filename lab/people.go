@@ -10,6 +10,10 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
+// This file narrates the clients' side of a simulator run. Each client is presented as a person who
+// uses an app. An operation begins with onCall, consists of one or more attempts (onRequest,
+// followed by onResponse or onTimeout), and ends with onReturn.
+
 // person tracks a client and its current operation.
 type person struct {
 	at      int
@@ -32,6 +36,7 @@ type person struct {
 	tags    map[int]bool    // sequence numbers used by attempts of the current write
 }
 
+// person returns the person on the given lane, creating it if necessary.
 func (t *narrator) person(place int) *person {
 	for i := len(t.people); i <= place-firstPerson; i++ {
 		p := &person{at: firstPerson + i, name: fmt.Sprintf("client %d", i+1)}
@@ -47,7 +52,7 @@ func (t *narrator) person(place int) *person {
 	return t.people[place-firstPerson]
 }
 
-// plainVerbs holds the texts for operations that Order.Words does not cover.
+// defaultVerbs holds the texts for operations that Order.Words does not cover.
 var plainVerbs = map[string]Verb{
 	"get":    {"read", "{key}?", "{who} reads “{key}”."},
 	"put":    {"write", "{key} = {value}", "{who} sets “{key}” to “{value}”."},
@@ -61,6 +66,7 @@ var plainVerbs = map[string]Verb{
 	"balances": {"look", "both?", "{who} looks at both accounts."},
 }
 
+// expand fills in the placeholders of a template from the current operation.
 func (p *person) say(template string) string {
 	return strings.NewReplacer("{who}", p.name, "{key}", p.step.Key, "{value}", p.step.Value).Replace(template)
 }
@@ -135,7 +141,8 @@ func opName(k history.Kind) string {
 
 // onRequest handles a client's attempt to send its current operation.
 func (t *narrator) onRequest(p *person, r *world.Request) {
-	// The request comes from a workload that does not record a history.
+	// Ignore requests that do not belong to the current operation. They come from workloads that do
+	// not record a history.
 	if !p.waits || r.Key != p.step.Key {
 		return
 	}
@@ -172,7 +179,7 @@ func (t *narrator) title(n *nodeView) string {
 	return n.String() + when(n.role == "leader", role)
 }
 
-// tellAttempt narrates a client's attempt to send its operation.
+// narrateAttempt narrates a client's attempt to send its operation.
 func (t *narrator) tellAttempt(p *person, a *Arrow, number int) {
 	whom := t.title(t.nodes[a.To-1])
 	switch {
@@ -195,8 +202,8 @@ func (t *narrator) tellAttempt(p *person, a *Arrow, number int) {
 	}
 }
 
-// once adds a sentence unless it has already been used for the current operation. In that case, it
-// marks the arrow as minor instead.
+// stepOnce adds a sentence unless it has already been used for the current operation. In that case,
+// it marks the arrow as minor instead.
 func (t *narrator) once(p *person, a *Arrow, code, format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	if p.told[text] || t.order.Flags != "" {
@@ -263,7 +270,7 @@ func (t *narrator) onTimeout(p *person, node int) {
 		nodeName(node))
 }
 
-// tellWaiting narrates the people who are still waiting for a reply when the story ends.
+// narrateWaiting narrates the people who are still waiting for a reply when the story ends.
 func (t *narrator) tellWaiting() {
 	for _, p := range t.people {
 		if p.waits && !p.hidden && t.order.Scenario != nil {
@@ -308,7 +315,7 @@ func (t *narrator) onReturn(p *person, e world.Return) {
 	}
 }
 
-// tellOutcome narrates the outcome of an operation.
+// narrateOutcome narrates the outcome of an operation.
 func (t *narrator) tellOutcome(p *person, a Answer) {
 	isOdd := a.Old || a.Foreign || slices.Contains([]string{"unknown", "failed", "refused"}, a.Value)
 	t.markAt(.6, p.at, choose(isOdd, "odd", "reply"), a.Value, false)

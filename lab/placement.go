@@ -11,7 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// Placement compares the placement of partitions before and after a node joins.
+// Placement describes a laboratory run that simulates no cluster. Instead, it assigns partitions to
+// nodes by some rule, adds one node, and shows which partitions have to move.
 type Placement struct {
 	Nodes      int `json:"nodes"` // number of nodes before the join
 	Partitions int `json:"partitions"`
@@ -65,6 +66,8 @@ const (
 	moveMs    = 10
 )
 
+// story computes the placement before and after the join, and returns a story with one arrow and
+// one sentence for each partition that moves.
 func (p *Placement) story() (*Story, error) {
 	r, known := rules[p.Rule]
 	inRange := min(p.Nodes, p.Partitions) >= 1 && p.Nodes < maxNodes && p.Partitions <= 64
@@ -121,7 +124,7 @@ func (p *Placement) story() (*Story, error) {
 	return s, nil
 }
 
-// holds adds a state that shows how many partitions a node holds.
+// addPartitionCount adds a state that shows how many partitions a node holds.
 func (s *Story) holds(at float64, node, partitions int) {
 	s.States = append(s.States, State{At: at, Node: node + 1, Role: "member", Value: fmt.Sprint(partitions)})
 }
@@ -160,6 +163,8 @@ func placeModulo(partitions, nodes int, _ []int) (out []int) {
 	return out
 }
 
+// placeBalanced runs VegaDB's real placement algorithm, with one replica per partition. previous is
+// the placement to start from, or nil for a new cluster.
 func placeBalanced(partitions, nodes int, present []int) (out []int) {
 	id := func(i int) ring.NodeID { return ring.NodeID{byte(i + 1)} }
 	var members []ring.Member

@@ -7,6 +7,10 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
+// This file narrates the life cycle of a node's process in a simulator run: starting, exiting,
+// writing snapshots, and recovering from disk. The handlers add marks to the diagram and sentences
+// to the story.
+
 // onProcess handles a node's process starting or exiting.
 func (t *narrator) onProcess(n *nodeView, up bool) {
 	n.starting = up
@@ -52,8 +56,8 @@ func (t *narrator) onHalted(n *nodeView) {
 		"It **halts**, but keeps its files.", n)
 }
 
-// gist shortens an error message to its first sentence, dropping the leading context and any advice
-// that follows.
+// shortError shortens an error message to its first sentence, dropping the leading context and any
+// advice that follows.
 func gist(err string) string {
 	for _, end := range []string{"\n", ". ", ": was ", "`"} {
 		err, _, _ = strings.Cut(err, end)
@@ -84,10 +88,11 @@ func (t *narrator) onSnapshot(n *nodeView, index uint64) {
 	t.addState(n)
 }
 
-// togetherMs is the window within which the restarts of several nodes are narrated as one step.
+// restartWindowMs is the window within which the restarts of several nodes are narrated as one
+// step.
 const togetherMs = 100
 
-// tellRecovery narrates what a node read from disk during startup.
+// narrateRecovery narrates what a node read from disk during startup.
 func (t *narrator) tellRecovery(n *nodeView) {
 	n.starting = false
 	if n.starts == 1 {
@@ -103,7 +108,8 @@ func (t *narrator) tellRecovery(n *nodeView) {
 	}
 	from := choose(n.snapshot > 0, "its newest **snapshot**", "the cluster's initial snapshot")
 	entries := choose(n.replayed == 1, "entry", "entries")
-	// Such a story has few steps, so it can afford more detail.
+	// A story with repeated operations omits routine events, so it has space to describe recovery
+	// in two steps.
 	if t.bulk > 0 {
 		t.step("", "datadir.Open", "%s starts again. Its memory is empty, so it must recover its data from disk.", n)
 		t.stepAt(1, "good", "replay.Group", "It loads %s, and then replays **%d** %s from its log.",

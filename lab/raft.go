@@ -10,6 +10,10 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
+// This file translates the Raft messages of a simulator run into labeled arrows, and narrates
+// elections and leadership checks. Most messages, such as heartbeats, are unimportant to the story.
+// Their arrows are flagged as minor, and the page shows them only on request.
+
 // onFrame draws one arrow for a frame, which carries one or more messages between two nodes.
 func (t *narrator) onFrame(n *nodeView, f *world.Frame) {
 	a := t.arrow(n.at, f.Message, "raft")
@@ -105,8 +109,8 @@ func (t *narrator) describe(a *Arrow, m *raftgroup.Message) (text string, matter
 	return "", false
 }
 
-// tellReadIndex narrates a leader checking with a majority before it serves a read. It does so once
-// per read.
+// narrateReadIndex narrates a leader checking with a majority before it serves a read. It does so
+// once per read.
 func (t *narrator) tellReadIndex(a *Arrow) {
 	p := t.reader(a.From)
 	// If the read moves on to another node, that node's check is not narrated again.
@@ -124,8 +128,8 @@ func (t *narrator) tellReadIndex(a *Arrow) {
 const wouldVote = "%s has not heard from a leader for a while. Before it starts an election, it asks: " +
 	"**would** you vote for me?"
 
-// tellElection narrates an election. If a node fails repeatedly, only its first two attempts are
-// narrated.
+// narrateElection narrates a node's attempt to become the leader. phase is "pre" for a pre-vote, or
+// "vote". If a node fails repeatedly, only its first two attempts are narrated.
 func (t *narrator) tellElection(n *nodeView, how string, term uint64) {
 	before := n.seeks
 	termBefore := n.seeksIn
@@ -154,7 +158,7 @@ func (t *narrator) tellElection(n *nodeView, how string, term uint64) {
 		"%s has not heard from a leader for a while. %sIt starts **term %d** and requests votes.", n, asked, term)
 }
 
-// tellRole narrates a node becoming the leader or stepping down.
+// narrateRole narrates a node becoming the leader or stepping down.
 func (t *narrator) tellRole(n *nodeView, now *world.Replica) {
 	switch {
 	case now.Leads == n.state.Leads, t.story.Nodes == 1:

@@ -9,6 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
+// This file formats operations and their results as short labels for the diagram.
+
 // result returns the text that the story shows for a successful operation's outcome.
 func (t *narrator) result(op history.Op) string {
 	switch {
@@ -27,6 +29,7 @@ func (t *narrator) result(op history.Op) string {
 // notMe is the label for a reply that tells the client to try another node.
 const notMe = "not me"
 
+// responseText returns the label for the arrow of a node's reply.
 func (t *narrator) responseText(r *world.Response) string {
 	switch r.Status {
 	case wire.OK:
@@ -55,6 +58,7 @@ func entryText(r *world.Request) string {
 // The maximum lengths, in runes, of log entries and values in a story.
 const entryRunes, valueRunes = 12, 24
 
+// truncate shortens text to at most maxRunes runes, ending it with an ellipsis if it was too long.
 func clipped(text string, most int) string {
 	if r := []rune(text); len(r) > most {
 		return string(r[:most-1]) + "…"
@@ -62,6 +66,7 @@ func clipped(text string, most int) string {
 	return text
 }
 
+// nothing returns the text that the story shows for a missing value.
 func (t *narrator) nothing() string {
 	return cmp.Or(t.order.Nothing, "nothing")
 }

@@ -10,9 +10,12 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// Story contains everything that a page needs to display a run. Times are in milliseconds since the
-// start of the scenario. They may differ from the simulator's times by less than 1 µs, because
-// simultaneous events are shifted slightly to put them in order.
+// Story is the presentation of a simulator run in the laboratory's web page. It consists of a
+// space-time diagram with one lane for each node and each person (client), a status card for each
+// node, and a narration.
+//
+// Times are in milliseconds since the start of the scenario. They may differ from the simulator's
+// times by less than 1 µs, because simultaneous events are shifted slightly to put them in order.
 type Story struct {
 	People []string `json:"people"`
 	Nodes  int      `json:"nodes"`
@@ -123,12 +126,13 @@ func Run(o *Order, simulate func(world.Config) *world.Result) (*Story, error) {
 	r := simulate(c)
 	told := *o
 	for _, b := range r.Broken {
-		// The order is at fault here, not VegaDB.
+		// A bit flip that could not be injected is a mistake in the order, not a bug in VegaDB.
 		if _, why, missed := strings.Cut(b, world.NoFlip); missed {
 			return nil, fmt.Errorf("cannot flip a bit at that time: %s", why)
 		}
 	}
-	// Such a run has thousands of operations, so keep the story brief.
+	// A run given by simulator flags has thousands of operations, so keep its story brief. If it
+	// violated a guarantee, focus on the affected key.
 	if o.Flags != "" {
 		told.Brief = true
 		if problems := r.History.Problems; o.Key == "" && len(problems) > 0 {

@@ -6,14 +6,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// values tracks what clients have written to one key, in the form that the story displays.
+// values tracks what clients have written to one key, in the form that the story displays. The
+// narrator uses it to point out reads that return a stale value (Answer.Old), or a value that no
+// client wrote (Answer.Foreign).
 type values struct {
 	sent         []string // all values sent, regardless of the outcome
 	acknowledged []string // oldest first, starting with the text for a missing value
 	computed     bool     // the key can hold values that no client sent, as a counter does
 }
 
-// called records the start of an operation.
+// recordCall records the start of an operation.
 func (t *narrator) called(p *person, op history.Op) {
 	v := t.values[op.Key]
 	if v == nil {
@@ -29,13 +31,14 @@ func (t *narrator) called(p *person, op history.Op) {
 	}
 }
 
-// compare records an acknowledged write. For a read, it compares the result with the recorded
+// checkOutcome records an acknowledged write. For a read, it compares the result with the recorded
 // writes, and sets a.Old and a.Foreign.
 func (t *narrator) compare(p *person, op history.Op, a *Answer) {
 	v := t.values[op.Key]
 	switch {
 	case op.Kind == history.Do && t.accounts != nil: // the operation spans several keys
 	case !p.writes():
+		// A value is stale if it had already been replaced when the read began.
 		a.Old = slices.Contains(v.acknowledged, a.Value) && !slices.Contains(v.acknowledged[p.known-1:], a.Value)
 		a.Foreign = op.Found && !v.computed && !slices.Contains(v.sent, a.Value)
 	case a.Value == "refused", a.Do == "lock": // a lock expires without a write

@@ -20,6 +20,8 @@ type Verdict struct {
 	Note    string   `json:"note,omitempty"`    // shown instead of the default text for a legal run
 }
 
+// judge converts the checkers' results into a Verdict. If several consistency violations were
+// found, it reports the last one.
 func (t *narrator) judge(r *world.Result) Verdict {
 	v := Verdict{Legal: !r.Failed()}
 	for _, b := range r.Broken {

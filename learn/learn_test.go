@@ -94,6 +94,8 @@ func TestCourse_HasAtMost1500LinesInEachPart(t *testing.T) {
 	}
 }
 
+// A step must not import a later step, and steps 1 to 4 may import only the standard library and
+// the course itself.
 func TestSteps_BuildOnEarlierOnesAndAtFirstOnlyOnTheStandardLibrary(t *testing.T) {
 	for i, step := range steps(t) {
 		for _, path := range goFiles(t, step) {
@@ -147,6 +149,7 @@ func TestPages_QuoteTheSource(t *testing.T) {
 	}
 }
 
+// Every identifier that a page mentions in backquotes must occur somewhere in the course's source.
 func TestPages_NameOnlyCodeThatExists(t *testing.T) {
 	var code strings.Builder
 	for _, path := range goFiles(t, ".") {

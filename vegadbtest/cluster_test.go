@@ -14,6 +14,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// The test increments a counter three times, and stops a node after the first increment. Every
+// increment must succeed and be applied exactly once.
 func TestCluster_StoppingANodeIsTransparentToClients(t *testing.T) {
 	cluster := vegadbtest.StartCluster(t, 3)
 	db, err := client.Open(t.Context(), client.Options{Addresses: cluster.Addrs()})

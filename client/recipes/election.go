@@ -44,6 +44,7 @@ func Leader(ctx context.Context, db *client.Client, key string) (owner string, o
 	if errors.Is(err, client.ErrNotFound) {
 		return "", false, nil
 	}
+	// The value is a random ID, a space, and the owner's name.
 	_, name, _ := bytes.Cut(value, []byte(" "))
 	return string(name), err == nil, err
 }

@@ -138,7 +138,7 @@ func (l *Lock) Release() {
 // renew extends the lock every third of its TTL until the lock's context is canceled, and then
 // releases it.
 //
-// If no renewal succeeds before the time until, renew declares the lock lost. That time is measured
+// If no renewal succeeds before expiry, renew declares the lock lost. The expiry time is measured
 // from just before the last successful write was sent. The server starts counting the TTL later, so
 // the holder always gives up the lock before the server expires it.
 func (l *Lock) renew(until time.Time) {

@@ -18,6 +18,7 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// open starts a node and returns a client that is connected to it.
 func open(t testing.TB) *client.Client { return connect(t, vegadbtest.Start(t).Addr()) }
 
 func connect(t testing.TB, addr string) *client.Client {
@@ -25,6 +26,7 @@ func connect(t testing.TB, addr string) *client.Client {
 	return inprocess.Open(t, client.Options{Addresses: []string{addr}})
 }
 
+// longTTL configures a lock that does not expire during a test.
 var long = recipes.Options{TTL: time.Minute}
 
 // Eight workers compete for one lock. Only one may hold it at a time, and each holder's fencing
@@ -138,6 +140,8 @@ func TestSemaphore_LimitsTheNumberOfHolders(t *testing.T) {
 	})
 }
 
+// When the first leader's context is canceled, the second candidate must be elected with a higher
+// term.
 func TestElection_NextCandidateTakesOver(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

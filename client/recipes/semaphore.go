@@ -18,6 +18,7 @@ func AcquireOneOf(ctx context.Context, db *client.Client, key string, n int, o O
 	// The hash tag keeps all the permits in one partition.
 	prefix := "{" + key + "}:"
 	keys := make([]string, n)
+	// Try the permits in random order, so that callers do not all compete for the first one.
 	for i, place := range rand.Perm(n) {
 		keys[i] = prefix + strconv.Itoa(place)
 	}

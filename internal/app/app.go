@@ -66,10 +66,11 @@ type Node struct {
 	console  *console.Console // nil if there is no admin port
 	traces   *otlp.Exporter   // nil if tracing is disabled
 	archiver archiver         // nil if the node cannot archive
+	// archived is the archiver's view of this node.
 	archived archivedNode
 	users    *auth.Manager
 
-	stopBudget func() // nil unless the node created its own budget
+	stopBudget func() // nil unless the node created its own memory budget
 
 	redisClusterAddr string // empty if the port is not open
 	sentinelAddr     string // empty if the port is not open
@@ -295,8 +296,9 @@ const majorityTimeout = 2 * time.Second
 
 // awaitUsers starts the user manager and waits until the node has loaded the current users and
 // accepts logins. If that takes too long, it returns nil and the manager keeps trying in the
-// background. The limit is majorityTimeout if the node is not in contact with the meta group's
-// leader, and ten times as long if it is.
+// background. The limit is majorityTimeout if the node is not in contact with the leader of the
+// meta group (the Raft group that stores the users and other cluster metadata), and ten times as
+// long if it is.
 //
 // awaitUsers returns an error if the node cannot apply its access control settings, in which case
 // it must not serve clients.

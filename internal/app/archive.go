@@ -16,10 +16,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
+// This file connects a node to its archiver, which continuously copies the node's data to a
+// directory or an object store so that an earlier state can be restored.
+
 var errNoObjectStore = errors.New("this binary does not support object storage")
 
-// inBrowser is true in the WebAssembly build, which runs the simulator for the browser laboratory.
-// Because it is a constant, the linker can omit the archive code from that build.
+// inBrowser is true in the WebAssembly build, which runs the simulator in a web page. Because it is
+// a constant, the linker can omit the archive code from that build.
 const inBrowser = runtime.GOARCH == "wasm"
 
 // archiver is the subset of *archive.Archiver that a Node uses.

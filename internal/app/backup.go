@@ -32,7 +32,9 @@ func (n *Node) backup(ctx context.Context, w io.Writer) error {
 	return err
 }
 
-// writeRDB implements server.Options.WriteRDB.
+// writeRDB writes the cluster's contents to w in Redis's RDB format, for clients that download it
+// with SYNC. If withEntries is false, it writes only the function libraries. It implements
+// server.Options.WriteRDB.
 func (n *Node) writeRDB(ctx context.Context, w io.Writer, entries bool) error {
 	db, err := n.connectCluster(ctx, "sync")
 	if err != nil {

@@ -76,6 +76,9 @@ func maxRecordBytes(c *config.Server) int64 {
 }
 
 const (
+	// segmentOverhead is the safety margin, in bytes, that is subtracted from half a log segment.
 	segmentOverhead = 1 << 20
-	recordOverhead  = 1 << 20
+	// recordOverhead is the space, in bytes, that a record needs for the key and headers in
+	// addition to the value.
+	recordOverhead = 1 << 20
 )

@@ -9,6 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
+// For any combination of segment size and maximum value size, the record size limit must leave
+// space for the largest value without exceeding what the log format can encode.
 func TestLogRecords_HoldTheLargestValueAndStayWithinTheFormat(t *testing.T) {
 	for _, tc := range []struct{ segment, value int64 }{
 		{1 << 20, 1 << 10}, {64 << 20, 64 << 20}, {1 << 20, 512 << 20}, {4 << 30, 1 << 20}, {4 << 30, 512 << 20},

@@ -17,6 +17,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
 )
 
+// This file opens the source from which a new node imports its initial data (see Config.Import).
+
 // checkImport returns an error if Config.Import names a location that this binary cannot read.
 func (c *Config) checkImport() error {
 	if backup.IsObjectURL(c.Import) && c.ObjectStore == nil {
@@ -71,6 +73,8 @@ func (c *Config) openImport(ctx context.Context) (from importer.Source, err erro
 }
 
 // importArchive opens the archive in dir as an import source that restores the most recent state.
+// If the archive holds several timelines (histories that have diverged), Config.ImportTimeline
+// selects one.
 func (c *Config) importArchive(ctx context.Context, dir backup.Folder) (from importer.Source, err error) {
 	if inBrowser {
 		return from, archive.ErrNoArchive

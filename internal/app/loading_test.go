@@ -35,9 +35,10 @@ type startingNode struct {
 	release func()
 }
 
-// holdInRecovery stores some keys on a new node, shuts it down, and launches it again with a file
+// startPausedNode stores some keys on a new node, shuts it down, and launches it again with a file
 // system that blocks reads of the last partition's snapshot. It returns once the recovery is
-// blocked.
+// blocked. Key "k" holds the value "precious", which the tests search for in replies to detect
+// leaked data.
 func holdInRecovery(t *testing.T, peerAddr, password string) *startingNode {
 	t.Helper()
 	cfg := app.Config{Server: config.Default()}

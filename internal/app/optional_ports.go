@@ -8,6 +8,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 )
 
+// This file opens two optional ports that exist for compatibility with Redis clients. The Redis
+// Cluster port serves clients that route requests by slot themselves. The Sentinel port serves
+// clients that ask Redis Sentinel for the server's address.
+
 // redisClusterPortOffset is added to the client port to obtain the default Redis Cluster port. For
 // example, client port 8342 gives 8345.
 const redisClusterPortOffset = 3

@@ -37,6 +37,11 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file checks that access control gives the same result no matter how a request reaches the
+// cluster. It calls each such route an interface: a port combined with a way of sending the
+// command, such as in a transaction or from a script. The tests generate a request for every entry
+// in the command table, so new commands are covered automatically.
+
 // role is a test user's privilege level. Each role includes the permissions of the roles before it.
 type role int
 
@@ -46,7 +51,7 @@ const (
 	administers
 )
 
-// testUser describes a user of a guardedCluster. The password is the same as the name.
+// testUser describes a user of a securedCluster. The password is the same as the name.
 type testUser struct {
 	name   string
 	role   role
@@ -58,7 +63,7 @@ var testUsers = []testUser{
 	{"shop", writes, "shop:"}, {"guest", reads, "shop:"},
 }
 
-// guardedCluster is a two-node, single-partition cluster and a router, all of which require clients
+// securedCluster is a two-node, single-partition cluster and a router, all of which require clients
 // to log in as one of testUsers. It implements io.Writer to collect their logs.
 type guardedCluster struct {
 	t        *testing.T
@@ -84,6 +89,8 @@ func (c *guardedCluster) takeLog() []string {
 	return strings.Split(c.log.String(), "\n")
 }
 
+// startSecuredCluster starts a securedCluster. Its "client port" belongs to the follower, so
+// requests sent there are forwarded to the leader.
 func startGuarded(t *testing.T) *guardedCluster {
 	t.Helper()
 	must := func(err error) {
@@ -151,6 +158,7 @@ func exchange(conn *redis.Conn, commands ...[]string) (text string) {
 	return text
 }
 
+// flatten returns all the strings in v, each followed by a space.
 func flatten(v resp.Value) string {
 	texts := []string{string(v.Bulk) + " "}
 	for _, e := range v.Elements {
@@ -163,10 +171,13 @@ func flatten(v resp.Value) string {
 // text of the reply.
 type sendFunc func(args []string) string
 
+// vegaExec wraps args in the VEGA subcommand with the given name, EXEC or COMMIT, which servers use
+// to forward transactions.
 func vegaExec(name string, args []string) []string {
 	return append([]string{"VEGA", name, "0", strconv.Itoa(len(args))}, args...)
 }
 
+// inScript wraps args in a Lua script that executes them.
 func inScript(args []string) []string {
 	return append([]string{"EVAL", "return redis.call(unpack(ARGV))", "0"}, args...)
 }
@@ -219,6 +230,8 @@ func (c *guardedCluster) open(addr, user string) *client.Client {
 	return inprocess.Open(c.t, o)
 }
 
+// console returns a sendFunc that runs commands as user through n's web console. It retries if it
+// hits the console's rate limit.
 func (c *guardedCluster) console(n *vegadb.Node, user string) sendFunc {
 	browser := &http.Client{Transport: &http.Transport{DialContext: bubble.Dialer(c.t)}}
 	return func(args []string) string {
@@ -297,7 +310,7 @@ func shortestRequest(spec *command.Spec, name string) (args []string, named bool
 	return args, named
 }
 
-// leastRole returns the lowest role that may run the command. It does not use command.Access, so
+// requiredRole returns the lowest role that may run the command. It does not use command.Access, so
 // that it is independent of the code under test.
 func leastRole(spec *command.Spec) role {
 	switch spec.FullName() {
@@ -321,6 +334,7 @@ func containsAny(text string, parts ...string) bool {
 	return slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(text, part) })
 }
 
+// denied reports whether reply is a permission error from any of the interfaces.
 func denied(reply string) bool {
 	return containsAny(reply, "NOPERM ", "PERMISSION_DENIED", "ACL failure in script")
 }
@@ -349,7 +363,8 @@ func unavailable(reply string) bool {
 		"use vega-client or redis-cli", "MOVED ", "CLUSTERDOWN ")
 }
 
-// eachRequest calls f with a minimal request for every command and subcommand.
+// eachRequest calls f with a minimal request for every command and subcommand. The name and named
+// parameters are as described for shortestRequest.
 func eachRequest(t *testing.T, name string, f func(spec *command.Spec, args []string, named bool)) {
 	for id := range types.Table().MaxID() + 1 {
 		spec := types.Table().ByID(uint16(id))
@@ -390,6 +405,8 @@ func TestRights_AreTheSameForEveryCommandRoleAndInterface(t *testing.T) {
 					}
 					turn++
 					port := []string{"Redis Cluster port", "client port", "router", "console"}[turn%4]
+					// A user with a key prefix may neither name a key outside it nor run a write
+					// that names no keys.
 					foreign := u.prefix != "" && ((named && name == "other") || (!named && leastRole(spec) == writes))
 					// Search commands get their keys from an index, which does not exist in this
 					// test.

@@ -20,6 +20,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
 )
 
+// This file tests the router's admin HTTP port: health checks, statistics and Prometheus metrics.
+
 // get sends a GET request to the router's admin server.
 func (r *testRouter) get(path string) (code int, body string) {
 	r.t.Helper()
@@ -36,8 +38,11 @@ func (r *testRouter) get(path string) (code int, body string) {
 	return resp.StatusCode, string(text)
 }
 
+// withAdmin is a settings change that opens the admin port.
 func withAdmin(s *config.Router) { s.Front.AdminAddr = "127.0.0.1:0" }
 
+// After three forwarded commands, one of which fails, each endpoint's response must contain the
+// listed substrings.
 func TestAdmin_ServerReportsTheStateOfTheRouter(t *testing.T) {
 	f := newFakeProxyClient(t)
 	r := startRouter(t, f, withAdmin)

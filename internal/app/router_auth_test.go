@@ -31,8 +31,11 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// usersFile writes a users file and returns its path. The default user may read all keys, app may
-// write keys that start with "app:", and ops may do everything. All three have the password
+// This file tests logins, permissions and TLS on a router. The router fetches its users from a real
+// node and enforces their permissions itself.
+
+// usersFile writes a users file and returns its path. User "default" may read all keys, "app" may
+// write keys that start with "app:", and "ops" may do everything. All three have the password
 // "secret".
 func usersFile(t testing.TB) string {
 	t.Helper()
@@ -41,6 +44,8 @@ func usersFile(t testing.TB) string {
 	return path
 }
 
+// writeUsers writes a users file that contains only the named users, with the permissions described
+// for usersFile.
 func writeUsers(t testing.TB, path string, names ...string) {
 	t.Helper()
 	hash, err := auth.HashIterations("secret", 10_000)
@@ -57,8 +62,8 @@ func writeUsers(t testing.TB, path string, names ...string) {
 	}
 }
 
-// guardedRouter starts a node with the given users file, and a router that logs in to the node as
-// ops.
+// startSecuredRouter starts a node with the given users file, and a router that logs in to the node
+// as "ops".
 func guardedRouter(t *testing.T, users string, change ...func(*config.Router)) (*testRouter, *vegadb.Node) {
 	t.Helper()
 	node := vegadbtest.Start(t, func(c *vegadb.Config) { c.UsersFile = users })
@@ -167,7 +172,7 @@ func TestAuth_NativeUsersMayDoWhatTheirRulesAllow(t *testing.T) {
 	if got := status(err); got != "PERMISSION_DENIED" {
 		t.Errorf("DoRaw(GET other) = %s, want PERMISSION_DENIED", got)
 	}
-	// Functions are shared by all users, so app must not be able to delete them.
+	// Functions are shared by all users, so user "app" must not be able to delete them.
 	for _, command := range []string{"FUNCTION FLUSH", "FUNCTION DELETE all"} {
 		reply, err := app.DoRaw(t.Context(), bytes.Fields([]byte(command)), false, 2)
 		if status(err) != "PERMISSION_DENIED" {
@@ -240,7 +245,7 @@ func TestAuth_FailedLoginsAreLimited(t *testing.T) {
 	}
 }
 
-// certificate creates a self-signed certificate for 127.0.0.1 and returns the paths of the
+// selfSignedCert creates a self-signed certificate for 127.0.0.1 and returns the paths of the
 // certificate and key files.
 func certificate(t testing.TB) (cert, key string) {
 	t.Helper()
@@ -272,6 +277,8 @@ func certificate(t testing.TB) (cert, key string) {
 	return cert, key
 }
 
+// tlsConfigTrusting returns a client TLS configuration that trusts the certificate in the file
+// cert.
 func trusting(t testing.TB, cert string) *tls.Config {
 	t.Helper()
 	text, err := os.ReadFile(cert)
@@ -367,6 +374,7 @@ func TestAuth_InvalidRouterSettingsAreRejected(t *testing.T) {
 	}
 }
 
+// usedPort returns an address that stays in use until the test ends.
 func usedPort(t testing.TB) string {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

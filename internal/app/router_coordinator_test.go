@@ -13,6 +13,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file tests how a router handles commands whose keys are in different partitions. Such a
+// write must go to the coordinator, which executes it atomically across partitions. The router
+// addresses the coordinator by setting the wire.CommandAcross flag. If the flag is needed but
+// missing, the fake cluster replies NEEDS_COORDINATOR and counts a redirect.
+
 // The router forwards a multi-key command as a single request. Only a write that spans partitions
 // is addressed to the coordinator; reads and single-partition writes are not.
 func TestMultiKeyCommands_OnlyCrossPartitionWritesUseCoordinator(t *testing.T) {
@@ -56,6 +61,8 @@ func TestScripts_KeepTheirOrderAndRunOnceIfSomeNeedTheCoordinator(t *testing.T) 
 	var attempts atomic.Int64
 	f.losesReply = func() bool { return attempts.Add(1)%7 == 0 }
 	c := startRouter(t, f).dial()
+	// The fake executes any script by appending its argument to its key and returning the new
+	// length, so the final value records the execution order.
 	var lines []string
 	var want strings.Builder
 	for i := range 60 {

@@ -15,6 +15,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// This file implements the Redis commands of fakeProxyClient, the fake cluster in
+// router_fake_test.go. It supports only a few string commands. A bundle is a group of pipelined
+// commands that the router sends as a single VEGA EXEC request.
+
 // commandArgs decodes the body of a COMMAND request into its arguments and RESP version.
 func commandArgs(t testing.TB, req *wire.Request) (args []string, proto int) {
 	var in wire.CommandArgs
@@ -48,6 +52,7 @@ func (f *fakeProxyClient) command(partition int, req *wire.Request) []byte {
 	if len(commands) == 1 && slices.ContainsFunc(commands[0], isQuery) {
 		writes = false
 	}
+	// Requests flagged with CommandJob are sent as writes even if they only read.
 	if storesReply := writes || req.OpFlags&wire.CommandJob != 0; storesReply != req.Writes() {
 		f.t.Errorf("%q was sent with read flag = %v, want the opposite", commands, !req.Writes())
 	}

@@ -11,9 +11,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
+// This file implements the native protocol operations of fakeProxyClient, the fake cluster in
+// router_fake_test.go.
+
 // native executes a native protocol operation against the fake's data. f.mu must be held.
 func (f *fakeProxyClient) native(partition int, req *wire.Request, reply *wire.Response) (err error) {
 	lim := wire.DefaultLimits()
+	// Derive the receipt's term and index from the partition, so that tests can tell which
+	// partition replied.
 	if req.Flags&wire.FlagReceipt != 0 {
 		reply.Flags |= wire.ReplyReceipt | wire.ReplyIndex
 		reply.Term = uint64(partition + 1)
@@ -168,8 +173,9 @@ func (f *fakeProxyClient) scan(partition int, req *wire.Request, lim *wire.Limit
 	return page, nil
 }
 
-// The high bits of a cursor identify the partition to scan next, and the low bits hold a position
-// within that partition. See SCAN in docs/protocol.md.
+// The high bits of a cursor, starting at bit cursorBits, identify the partition to scan next.
+// startedBit is set once the scan of that partition has started, and the position within it is
+// stored above the lowest spareBits bits. See SCAN in docs/protocol.md.
 const cursorBits, begun, spareBits = 48, 1 << 34, 9
 
 func startOf(partition int) uint64  { return uint64(partition) << cursorBits }

@@ -124,7 +124,7 @@ func launch(t testing.TB, o app.RouterOptions, cluster string, change []func(*co
 	return tr
 }
 
-// eventually waits until holds returns true, and fails the test if it never does.
+// eventually waits until cond returns true, and fails the test if it never does.
 func (r *testRouter) eventually(what string, holds func() bool) {
 	r.t.Helper()
 	suite.Eventually(r.t, what, holds)
@@ -151,6 +151,7 @@ func (c orderedConn) Read(p []byte) (int, error) {
 	return c.Conn.Read(p)
 }
 
+// dial opens a RESP connection to the router. It is closed when the test ends.
 func (r *testRouter) dial() *resptest.Client {
 	r.t.Helper()
 	conn, err := bubble.Dial(r.t, r.Addr())

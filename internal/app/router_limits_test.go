@@ -18,6 +18,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 )
 
+// This file tests that a router bounds the memory and requests that a client can consume, and that
+// it shuts down gracefully. The router runs against a fake cluster, in which a blocker stalls
+// selected requests. A connection's request window is the number of requests that the router
+// forwards for it at a time.
+
 // wantClosedFor waits until the router has closed its only connection for the given reason and has
 // released all of that connection's requests and replies.
 func (r *testRouter) wantClosedFor(reason metrics.CloseReason) {
@@ -64,7 +69,8 @@ func largeValues(f *fakeProxyClient, n int) []byte {
 	return sent.Bytes()
 }
 
-// narrowOutput lowers the router's output limit to 16 MiB, which holds only a few large values.
+// withSmallOutputLimit lowers the router's output limit to 16 MiB, which holds only a few large
+// values.
 func narrowOutput(s *config.Router) {
 	s.Front.MaxValueBytes = 1 << 20
 	s.Front.OutputLimit = 16 << 20

@@ -17,6 +17,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// This file tests the commands that a router handles itself instead of forwarding to a single
+// partition, and its behavior when the cluster is slow or unreachable. The router runs against a
+// fake cluster. c.Want(reply, command) sends a command and checks its reply.
+
 func TestRouter_HandlesKeylessCommandsLocally(t *testing.T) {
 	f := newFakeProxyClient(t)
 	r := startRouter(t, f)

@@ -19,6 +19,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
+// This file tests how a router serves VegaDB's native binary protocol. The tests exchange raw
+// frames with a router that runs against a fake cluster.
+
 // nativeConn is a raw native protocol connection. It bypasses the client library, so that tests can
 // control and inspect individual frames.
 type nativeConn struct {
@@ -50,6 +53,7 @@ func (r *testRouter) native() *nativeConn {
 	}
 }
 
+// fill reads more input into c.buf.
 func (c *nativeConn) fill() {
 	c.t.Helper()
 	buf := make([]byte, 64<<10)
@@ -72,6 +76,7 @@ func (c *nativeConn) send(requests ...wire.Request) {
 	}
 }
 
+// reply reads and decodes the next response frame.
 func (c *nativeConn) reply() wire.Response {
 	defer ordering.Add(1)
 	c.t.Helper()
@@ -246,6 +251,7 @@ func batchOf(keys []string) []byte {
 	return b
 }
 
+// items decodes the per-item results in the reply to a batch request.
 func items(t *testing.T, r wire.Response) (out []wire.ItemResult) {
 	t.Helper()
 	var results wire.ItemResults
@@ -316,6 +322,8 @@ func TestNative_BatchIsSplitByPartitionInItsSession(t *testing.T) {
 	}
 }
 
+// An unsplit batch keeps its partition's receipt. For partition 3, the fake reports index 1003 and
+// term 4.
 func TestNative_BatchOfOnePartitionIsNotSplit(t *testing.T) {
 	f := newFakeProxyClient(t)
 	r := startRouter(t, f)
@@ -359,6 +367,8 @@ func TestNative_ItemsReportTheStatusOfTheirFailedPart(t *testing.T) {
 	}
 }
 
+// A router's clients must never be redirected to a node, so the router replaces NOT_LEADER with
+// UNAVAILABLE and removes the leader's address.
 func TestNative_NotLeaderNeverReachesAClient(t *testing.T) {
 	f := newFakeProxyClient(t)
 	f.before = func(_ context.Context, _ int, _ *wire.Request, reply *wire.Response) (bool, error) {

@@ -22,6 +22,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file tests the ordering of pipelined commands. A router forwards a connection's commands to
+// different partitions concurrently, but the replies must be the same as if the commands had run
+// one at a time. The tests use a shuffler or a blocker to control when the fake cluster executes
+// each request.
+
 // shuffler delays the requests that reach a fake cluster and releases them in random order.
 type shuffler struct {
 	mu     sync.Mutex
@@ -56,8 +61,8 @@ func newShuffler(seed uint64) *shuffler {
 	return s
 }
 
-// release unblocks one randomly chosen request if at least the given number are parked. It reports
-// whether it did.
+// release unblocks one randomly chosen request if at least minParked requests are parked. It
+// reports whether it did.
 func (s *shuffler) release(least int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -189,8 +194,8 @@ func newBlocker() *blocker {
 	return &blocker{release: make(chan struct{}), waiting: make(chan struct{}, 10_000)}
 }
 
-// on installs b in f, where it blocks every request that contains a command for which hold returns
-// true.
+// install sets b as f's before hook. It blocks every request that contains a command for which
+// shouldBlock returns true.
 func (b *blocker) on(f *fakeProxyClient, hold func(args []string) bool) {
 	f.before = func(ctx context.Context, _ int, req *wire.Request, _ *wire.Response) (bool, error) {
 		commands := [][]string{{req.Op.Name()}}

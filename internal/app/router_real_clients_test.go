@@ -21,6 +21,9 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file holds subtests of TestRouter_ServesARealCluster that use real client libraries, or many
+// clients at a time, through a router.
+
 // testGoRedis checks that go-redis works through the router with both RESP2 and RESP3. Retries are
 // disabled because the test counts increments, and a slow machine could otherwise cause one to be
 // sent twice.
@@ -41,6 +44,8 @@ func testGoRedis(t *testing.T, r *testRouter) {
 	}
 }
 
+// exerciseGoRedis runs basic commands, a function, a pipeline and a scan through c and checks the
+// results.
 func exerciseGoRedis(t *testing.T, c redis.UniversalClient) {
 	ctx, cancel := context.WithTimeout(t.Context(), waitLimit)
 	defer cancel()
@@ -73,6 +78,7 @@ func exerciseGoRedis(t *testing.T, c redis.UniversalClient) {
 		return nil
 	})
 	must(err)
+	// The 300 increments rotate over seven keys, so n0 receives 43 of them.
 	if got := results[300].(*redis.StringCmd).Val(); got != "43" {
 		t.Fatalf(`GET after pipelined INCRBY = %q, want "43"`, got)
 	}
@@ -226,6 +232,7 @@ func testManyClients(t *testing.T, routers []*testRouter) {
 				n := c.Next()
 				ok := c.Next()
 				own := c.Next()
+				// The counter values are decimal strings, so compare their lengths first.
 				if ok != "OK" || own != fmt.Sprint(j) || len(n) < len(last) || (len(n) == len(last) && n <= last) {
 					t.Errorf("client %d: INCR = %s after %s, SET = %s, GET = %s; want a larger counter, OK and %d",
 						i, n, last, ok, own, j)

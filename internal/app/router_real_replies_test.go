@@ -21,6 +21,7 @@ func randomDataCommand(r *rand.Rand) []string {
 	value := func() string {
 		return pick("", "1", "-7", "9223372036854775807", "word", "\x00\r\n\xff", strings.Repeat("x", r.IntN(3000)))
 	}
+	// Expiration times: two in the year 2100, three in the past, and two invalid ones.
 	at := func() string { return pick("4102444800", "4102444801", "1", "0", "-5", "x", "99999999999999999999") }
 	args := []string{pick("SET", "set", "GET", "GETSET", "GETDEL", "GETEX", "APPEND", "STRLEN", "INCR", "DECR", "INCRBY", "DECRBY",
 		"SETNX", "SETEX", "PSETEX", "MSET", "MGET", "DEL", "UNLINK", "EXISTS", "TOUCH", "TYPE", "EXPIREAT", "PEXPIREAT", "PERSIST",

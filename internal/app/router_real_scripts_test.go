@@ -11,6 +11,8 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
+// This file holds the subtests of TestRouter_ServesARealCluster that run Lua scripts.
+
 // testPipelinedScripts pipelines many scripts, mixed with failing scripts and plain commands. The
 // router may combine them into fewer requests, but that must not change the replies.
 func testPipelinedScripts(t *testing.T, c redis.UniversalClient) {
@@ -90,6 +92,8 @@ func testScriptsUnknownToNodes(t *testing.T, c redis.UniversalClient) {
 	}
 }
 
+// testScriptKill checks that SCRIPT KILL, sent to a router, aborts an endless script on a node. It
+// repeats the command because the script may not have started yet.
 func testScriptKill(t *testing.T, r *testRouter) {
 	c := redis.NewClient(&redis.Options{Addr: r.Addr(), ReadTimeout: waitLimit, MaxRetries: -1})
 	defer c.Close()

@@ -84,6 +84,7 @@ func TestRouter_ServesARealCluster(t *testing.T) {
 	}
 }
 
+// startRealRouter starts a router in front of the nodes at addresses and waits until it is ready.
 func startRealRouter(t *testing.T, addresses []string, change ...func(*config.Router)) *testRouter {
 	t.Helper()
 	change = slices.Insert(change, 0, func(s *config.Router) { s.RequestTimeout = waitLimit })
@@ -126,6 +127,8 @@ func testCursors(t *testing.T, routers []*testRouter) {
 	}
 }
 
+// testSessionReads checks that a connection reads its own writes at the session consistency level,
+// and that VEGA CONSISTENCY accepts every valid level and rejects invalid ones.
 func testSessionReads(t *testing.T, r *testRouter) {
 	c := r.dial()
 	c.Want("+OK", "SET k before")
@@ -153,6 +156,7 @@ func testSessionReads(t *testing.T, r *testRouter) {
 	c.Want("-ERR the age is not a number of milliseconds up to 3600000", "VEGA CONSISTENCY BOUNDED -1")
 }
 
+// testInfoKeyspace checks that INFO reports cluster-wide key counts for each database.
 func testInfoKeyspace(t *testing.T, r *testRouter) {
 	c := r.dial()
 	c.Want("+OK", "MSET a 1 b 2 c 3 d 4")

@@ -11,8 +11,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// testWaiting checks blocking commands through a router. Blocked clients must be woken by other
-// clients' pushes, and each element must be delivered exactly once.
+// testBlockingCommands checks blocking commands through a router. Blocked clients must be woken by
+// other clients' pushes, and each element must be delivered exactly once. It is a subtest of
+// TestRouter_ServesARealCluster.
 func testWaiting(t *testing.T, r *testRouter) {
 	other := r.dial()
 	for _, test := range []struct{ request, push, want string }{
@@ -42,6 +43,8 @@ func testWaiting(t *testing.T, r *testRouter) {
 	}
 	testWaitingForNewEntries(t, r)
 
+	// Several workers block on the same two lists, which share the hash tag {q}. Each job must
+	// reach exactly one worker.
 	const workers, jobs = 8, 400
 	done := make(chan string, jobs)
 	for range workers {
@@ -74,8 +77,8 @@ func testWaiting(t *testing.T, r *testRouter) {
 	}
 }
 
-// testWaitingForNewEntries checks that XREAD with the ID $ skips existing entries. The stream must
-// already contain the entry [f v]. A client cannot tell when the server resolves $, so the test
+// testXReadNewEntries checks that XREAD with the ID "$" skips existing entries. The stream must
+// already contain the entry [f v]. A client cannot tell when the server resolves "$", so the test
 // keeps adding entries until one arrives after that point.
 func testWaitingForNewEntries(t *testing.T, r *testRouter) {
 	c := r.dial()

@@ -25,6 +25,8 @@ func TestMultiKeyCommands_ClusterFailuresMapToRedisErrors(t *testing.T) {
 	}
 	c := startRouter(t, f).dial()
 	const unstable = "-CLUSTERDOWN partition 1 has no stable leader; nothing was executed, try again"
+	// In each case, the fake cluster returns status, body and err, and the client must receive
+	// want.
 	for _, tc := range []struct {
 		status wire.Status
 		body   string

@@ -18,6 +18,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 )
 
+// This file tests the two ways in which a router speeds up a pipeline, and how they behave after
+// failures. With streaming, the router sends requests to a partition without waiting for earlier
+// replies. With bundling, it combines several short commands into one request. In both cases, each
+// write must be executed at most once and in order, and the executed writes must have no holes:
+// after a write fails with an uncertain outcome, later writes to its key must not run.
+
 // The router streams a connection's writes to a partition without waiting for earlier replies. Each
 // request names its predecessor, so that the node can execute them in order.
 func TestStream_WritesAndScriptsAreSentBeforeTheFirstReply(t *testing.T) {
@@ -73,6 +79,7 @@ func TestBundle_ShortCommandsOfOnePartitionShareRequests(t *testing.T) {
 	for i := range 2 * n {
 		want := fmt.Sprint(min(i+1, n))
 		if i >= n && i%2 == 1 {
+			// STRLEN of the final value, "3000".
 			want = "4"
 		}
 		if got := c.Next(); got != want {
@@ -102,6 +109,8 @@ func TestBundle_CombinesAlternatingReadsAndWrites(t *testing.T) {
 	}
 }
 
+// The cluster rejects a bundle of two reads for one of several reasons. The router must then send
+// the reads one by one, so that each gets its own reply.
 func TestBundle_RejectedReadsAreResentSeparately(t *testing.T) {
 	for what, refusal := range map[string]wire.Response{
 		"an invalid read":  {Status: wire.InvalidArgument},
@@ -149,7 +158,7 @@ func TestStream_FailingWritesAreNotResentEndlessly(t *testing.T) {
 }
 
 // After a write fails with an unknown outcome, a timeout or an unavailable partition, all later
-// writes to the same key in that pipeline must fail too, so that the executed writes have no gaps.
+// writes to the same key in that pipeline must fail too, so that the executed writes have no holes.
 // The pipeline is longer than the connection's request window, so it also covers commands that had
 // not been sent yet.
 func TestPipeline_HasNoHolesAfterAFailure(t *testing.T) {
@@ -179,6 +188,8 @@ func TestPipeline_HasNoHolesAfterAFailure(t *testing.T) {
 	}
 }
 
+// The cluster rejects any request that contains APPEND. The writes that were bundled with it must
+// still succeed.
 func TestPipeline_RejectedWritesAreResentSeparately(t *testing.T) {
 	f := newFakeProxyClient(t)
 	f.before = func(_ context.Context, _ int, req *wire.Request, reply *wire.Response) (bool, error) {

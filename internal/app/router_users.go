@@ -15,6 +15,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file keeps a router's copy of the cluster's users (its ACL) up to date. A router
+// authenticates clients and checks their permissions itself, so it needs the same users as the
+// nodes. The users are distributed as a text document with a revision number.
+
 // introduce is the router's rawclient.Handshake. It runs on every new connection to a node and
 // fetches that node's latest users before any client request is sent on the connection. See
 // session.Shared.IntroduceRouter for the node's side.
@@ -46,8 +50,8 @@ func (r *Router) introduce(send func(*wire.Request) ([]byte, error)) error {
 type usersFollower struct {
 	*Router
 
-	// failure is the last failure message that was logged, which is used to suppress duplicates. It
-	// is empty if the last request succeeded.
+	// lastFailure is the last failure message that was logged, which is used to suppress
+	// duplicates. It is empty if the last request succeeded.
 	failure string
 }
 

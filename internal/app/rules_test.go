@@ -16,8 +16,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// change runs an ACL command on the leader as ops, and waits until every port reports the updated
-// users.
+// This file checks that fine-grained ACL rules are enforced on every interface, that is, on every
+// port and for every way of sending a command. See permissions_test.go for the securedCluster
+// fixture.
+
+// changeUsers runs an ACL command on the leader as user "ops", and waits until every port reports
+// the updated users.
 func (c *guardedCluster) change(args ...string) {
 	c.t.Helper()
 	conn := c.dial(c.leader.Addr(), "ops")

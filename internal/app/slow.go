@@ -11,6 +11,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
+// This file builds the cluster-wide list of slow requests by collecting and merging the slow logs
+// of all nodes.
+
 // slowRequestsQuery is the body of a peers.CallReport request that asks a node for its
 // wire.SlowRequests.
 const slowRequestsQuery = `{"slow_requests":true}`
@@ -66,11 +69,14 @@ const joinWithinMs = 1000
 // records the execution attempts. Entries that have no counterpart are left unchanged. requests
 // must be sorted newest first.
 func joinForwarded(requests []wire.SlowRequest) []wire.SlowRequest {
+	// Once the executing node's entry has been merged, it is marked by setting RanAt, and is
+	// deleted at the end.
 	isJoined := func(r wire.SlowRequest) bool { return r.Forwarded && r.RanAt != "" }
 	// first is the index of the newest entry that is within joinWithinMs of the current one.
 	first := 0
 	for i := range requests {
 		received := &requests[i]
+		// Skip entries that were executed on the node that logged them.
 		if received.Forwarded || received.Attempts > 0 {
 			continue
 		}
@@ -103,6 +109,7 @@ func mayBeExecutionOf(executed, received *wire.SlowRequest) bool {
 	return sameWork && bytes.Equal(firstKey(executed), firstKey(received))
 }
 
+// firstKey returns the request's first key, or nil if it has no keys.
 func firstKey(r *wire.SlowRequest) []byte {
 	if len(r.Keys) == 0 {
 		return nil

@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/otlp"
 )
 
-// startTraces starts the exporter of traces, if there is a collector.
+// startTraces starts the OpenTelemetry trace exporter if otlp-endpoint is set.
 func (n *Node) startTraces() (err error) {
 	if n.cfg.OTLPEndpoint == "" {
 		return nil
@@ -27,7 +27,7 @@ func (n *Node) startTraces() (err error) {
 	return nil
 }
 
-// stopTraces sends the last spans, until ctx ends.
+// stopTraces flushes the remaining spans and stops the exporter. ctx limits how long it waits.
 func (n *Node) stopTraces(ctx context.Context) {
 	if n.traces != nil {
 		n.traces.Close(ctx)

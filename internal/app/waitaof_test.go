@@ -15,8 +15,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
-// With fsync set to never, WAITAOF must still force a write to disk on a single-node Raft cluster.
-// The test verifies this by restarting from a copy of the disk that contains only synced data.
+// With fsync set to "never", WAITAOF must still force a write to disk on a single-node Raft
+// cluster. The test verifies this by restarting from a copy of the disk that contains only synced
+// data.
 func TestWaitAOF_SingleRaftNodeWriteSurvivesPowerFailure(t *testing.T) {
 	start := func(disk *vfs.Mem) *redis.Conn {
 		cfg := app.Config{Server: config.Default()}

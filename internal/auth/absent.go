@@ -26,7 +26,7 @@ const absentNames = `
 const absentModules = "_ft cf cms ft search tdigest timeseries topk ts"
 
 // IsAbsent reports whether name is a Redis command or category that VegaDB does not implement. The
-// name must be in lowercase. It may include a first argument, as in debug|sleep.
+// name must be in lowercase. It may include a first argument, as in "debug|sleep".
 func IsAbsent(name string) bool {
 	names := strings.Fields(absentNames)
 	container, _, _ := strings.Cut(name, "|")

@@ -22,6 +22,7 @@ import (
 // selector early.
 
 const (
+	// Limits on the size of a users file.
 	maxFileBytes = 1 << 20
 	maxUsers     = 10_000
 )
@@ -46,6 +47,7 @@ func (d dialect) parse(text string) (userSet, error) {
 	return users, nil
 }
 
+// parseLine parses one user's line and adds that user to users.
 func (d dialect) parseLine(users userSet, line string) error {
 	words, err := splitWords(line)
 	switch {
@@ -72,9 +74,9 @@ func (s *Users) ParseUser(settings *config.Server, name string, rules []string) 
 	return user, withoutRule(err)
 }
 
-// fileDialect returns the dialect for parsing files. Clear-text passwords in a file are hashed with
-// plain SHA-256. A slow hash would not protect a password that is already on disk, and would delay
-// every startup.
+// fileDialect returns the dialect (the set of parsing options) for users files. Clear-text
+// passwords in a file are hashed with plain SHA-256. A slow hash would not protect a password that
+// is already on disk, and would delay every startup.
 func (s *Users) fileDialect(settings *config.Server) dialect {
 	return dialect{commands: s.commands, allChannels: settings.ACLPubSubDefault == config.AllChannels}
 }
@@ -122,6 +124,7 @@ func splitWords(line string) (words []string, err error) {
 	}
 }
 
+// cutQuoted removes the quoted string at the start of line and returns it unquoted.
 func cutQuoted(line string) (word, rest string, err error) {
 	quoted, err := strconv.QuotedPrefix(line)
 	if err != nil {

@@ -59,8 +59,8 @@ type actionSet uint32
 
 func (s actionSet) has(a Action) bool { return s>>a&1 != 0 }
 
-// deriveActions recomputes s.actions from the selector's commands. Flush also requires access to
-// all databases.
+// deriveActions recomputes s.actions from the commands that the selector (one of a user's sets of
+// permissions) allows. Flush also requires access to all databases.
 func (s *selector) deriveActions() {
 	s.actions = 0
 	for a, c := range actionCommands {
@@ -77,8 +77,8 @@ func (u *User) May(a Action) bool {
 }
 
 // MayOnKey reports whether the user may perform an action on a stored key, that is, a key with its
-// database prefix. more specifies permissions that are required in addition to the action's own.
-// For example, a Set that returns the old value also requires UseRead.
+// database prefix. The extra argument specifies permissions that are required in addition to the
+// action's own. For example, a Set that returns the old value also requires UseRead.
 func (u *User) MayOnKey(a Action, stored []byte, more KeyUse) bool {
 	use := actionCommands[a].use | more
 	return u.allows(func(s *selector) bool {
@@ -113,7 +113,7 @@ func (u *User) MayOnChannel(a Action, name []byte) bool {
 }
 
 // MayReceive reports whether a message published to channel may be delivered to the user through a
-// subscription of kind a. Guests never receive messages.
+// subscription of kind a. Guests (see User.Guest) never receive messages.
 func (u *User) MayReceive(a Action, channel []byte) bool {
 	return u.allows(func(s *selector) bool { return s.actions.has(a) && s.allowsChannel(channel, false) }) &&
 		!u.Guest

@@ -8,6 +8,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
+// This file decides whether a user may run a Redis command. A user has one or more selectors, each
+// a set of commands with the keys, channels and databases that they may access. A command is
+// allowed if a single selector allows all of it.
+
 // AnyDatabase can be passed to Authorize to skip the database check for commands that have no keys.
 const AnyDatabase = -1
 
@@ -27,6 +31,7 @@ func (u *User) authorizeBySelectors(spec *command.Spec, args [][]byte, db int) e
 	if u == nil {
 		u = &User{}
 	}
+	// A user returned by Narrow is a chain of users, all of which must allow the command.
 	for ; u != nil; u = u.also {
 		if u.all || spec.CheckedAs().Flags&command.FlagNoAuth != 0 {
 			continue
@@ -76,6 +81,7 @@ func (r rejection) denial(user string, spec *command.Spec, args [][]byte) *Denia
 	case r.reason == NoDatabase, r.reason == NoCommand:
 		d.Object = d.Command
 	case r.sort:
+		// Find out whether the denied pattern belongs to SORT's BY or GET option.
 		d.option = "BY"
 		for i := 2; i < len(args); i++ {
 			if string(args[i]) == d.Object && resp.EqualFold(args[i-1], "get") {
@@ -158,6 +164,7 @@ func (s *selector) checkDatabases(
 		db, _ := database.Split(keys.At(i))
 		switch {
 		case s.allowsDatabase(db):
+		// A later key in another database, as in COPY with the DB option, was named explicitly.
 		case i > 0 && db != selected:
 			return db, false
 		default:

@@ -13,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// resolve splits a command line into arguments and looks up the command's specification.
 func resolve(t testing.TB, line string) (spec *command.Spec, args [][]byte) {
 	t.Helper()
 	for word := range strings.FieldsSeq(line) {
@@ -36,6 +37,8 @@ func verdict(t testing.TB, u *User, line string) string {
 	return "ok"
 }
 
+// wantVerdicts checks the verdict for each command line in verdicts, which maps a line to its
+// expected result.
 func wantVerdicts(t *testing.T, u *User, verdicts map[string]string) {
 	t.Helper()
 	for line, want := range verdicts {
@@ -45,6 +48,9 @@ func wantVerdicts(t *testing.T, u *User, verdicts map[string]string) {
 	}
 }
 
+// The table maps a user's ACL rules to command lines and their expected verdicts. In the rules, "~"
+// grants access to a key pattern ("%R~" for reading only, "%W~" for writing only) and "&" to a
+// channel pattern. Parentheses enclose a selector, which is an alternative set of permissions.
 func TestAuthorize_MatchesRedis(t *testing.T) {
 	for rules, verdicts := range map[string]map[string]string{
 		"": {"GET a": "command get", "PING": "command ping", "AUTH p": "ok", "RESET": "ok"},
@@ -77,8 +83,9 @@ func TestAuthorize_MatchesRedis(t *testing.T) {
 	}
 }
 
-// This test checks the fast path's prefix comparison for every combination of prefix length, key
-// length and position of a mismatched byte.
+// Authorization has a fast path that compares a key with a literal prefix instead of matching glob
+// patterns. This test checks that comparison for every combination of prefix length, key length and
+// position of a mismatched byte.
 func TestQuickRights_CompareEachByteOfAPrefix(t *testing.T) {
 	const letters = "abcdefghijklmnopqrst"
 	spec, _ := resolve(t, "GET k")
@@ -121,6 +128,8 @@ func eachCommand(key []byte, f func(spec *command.Spec, args [][]byte)) {
 	}
 }
 
+// For randomly generated rules, the fast path must never allow a command that the full check,
+// authorizeBySelectors, would deny.
 func TestQuickRights_AllowOnlyWhatTheSelectorsAllow(t *testing.T) {
 	random := rand.New(rand.NewPCG(2, 2))
 	for range 40 {
@@ -189,6 +198,8 @@ func TestPatterns_LimitAUserToAPrefix(t *testing.T) {
 	}
 }
 
+// Requests that are not Redis commands are authorized as actions, such as Get or Set, which require
+// the same permissions as the equivalent command. Every expression in the table must be true.
 func TestActions_RequirePermissionsOfEquivalentCommands(t *testing.T) {
 	u := userWith(t, "+get +set +incrby %R~r* %W~w* ~g? db=0,1 (+del ~d*)")
 	in := func(db int, key string) []byte { return database.AppendKey(nil, db, []byte(key)) }

@@ -11,9 +11,12 @@ import (
 )
 
 // This file implements the changes to users that clients request, such as ACL SETUSER. In each
-// method, by is the requesting user, and the caller must already have checked that this user is
-// allowed to make the change. The methods block while they hash passwords and wait for a majority
-// to commit the change.
+// method, the parameter "by" is the requesting user, and the caller must already have checked that
+// this user is allowed to make the change. The methods block while they hash passwords and wait for
+// a majority of the nodes to commit the change.
+//
+// The "stored" users are the ones that the cluster has committed. The "configured" users are the
+// ones in this node's users file and settings (see configured.go).
 
 // Errors returned when a change is rejected.
 const (
@@ -26,8 +29,8 @@ const (
 		"nobody could change the users again")
 )
 
-// clientDialect returns the dialect for ACL SETUSER rules and for requirepass. Unlike fileDialect,
-// it hashes passwords with PBKDF2 unless the settings select SHA-256.
+// clientDialect returns the parsing options for ACL SETUSER rules and for requirepass. Unlike
+// fileDialect, it hashes passwords with PBKDF2 unless the settings select SHA-256.
 func (m *Manager) clientDialect() dialect {
 	settings := m.live.Load()
 	d := m.fileDialect(settings)

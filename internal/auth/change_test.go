@@ -9,8 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// usersWith returns a Manager for an in-memory server that uses cheap SHA-256 password hashes. If
-// change is not nil, it is called first to adjust the settings.
+// newTestManager returns a Manager for an in-memory server that uses cheap SHA-256 password hashes.
+// If configure is not nil, it is called first to adjust the settings.
 func usersWith(t testing.TB, fs vfs.FS, change func(*config.Server)) *Manager {
 	t.Helper()
 	settings := &config.Server{ACLPasswordHash: config.HashSHA256, InMemory: true}
@@ -47,6 +47,9 @@ func TestDefault_ClearedPasswordDoesNotAdmitRemoteClients(t *testing.T) {
 	}
 }
 
+// Checking a login must cost one PBKDF2 derivation, however many passwords the user has. The rules
+// add "a" twice, add and then remove "b", add "c", and add "p" by its SHA-256 hash, which leaves
+// three passwords.
 func TestPasswords_ShareOneDerivationPerUser(t *testing.T) {
 	d := dialect{commands: testTable, iterations: minIterations}
 	u, err := d.edit("u", nil, []string{">a", ">b", ">a", ">c", "<b", "#" + hashOfP})

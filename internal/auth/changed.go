@@ -17,8 +17,8 @@ const (
 	// or when it is not known which ones did. It cannot collide with a real user, because names are
 	// never empty.
 	anyUser = ""
-	// changedPrefix begins the line that stores a changedUsers set in the node's record. Release
-	// 0.1.0 treats that line as a comment.
+	// changedPrefix begins the line that stores a changedUsers set in the node's record, the local
+	// file that preserves this state across restarts. Release 0.1.0 treats that line as a comment.
 	changedPrefix = "# changed users"
 )
 

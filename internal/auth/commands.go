@@ -6,6 +6,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
+// This file precomputes, from the command table, the data that permission checks need: the commands
+// in each ACL category, and the access that each command requires to its keys.
+
 // KeyUse is a set of key permissions, corresponding to the %R~ and %W~ rules. It describes both
 // what a command requires and what a pattern grants. A command that only reveals metadata, such as
 // EXISTS, requires the empty set, so either permission is sufficient.

@@ -38,7 +38,7 @@ import (
 //
 // On a standalone node, no other node can have applied the edit, so edits to the command line or
 // redis.conf never conflict. As in Redis, such an edit simply replaces the affected users (see
-// settingsDecide). The exception is a password rotation, where a client has explicitly asked for
+// settingsOverride). The exception is a password rotation, where a client has explicitly asked for
 // both passwords to work.
 
 // record is the state that a node persists across restarts in order to detect edits to its
@@ -220,14 +220,16 @@ func (m *Manager) isRotating(stored, configured userSet) bool {
 	return onlyPassword && added
 }
 
+// errWouldOpen rejects an edit that would let clients connect without a password when they
+// currently need one.
 const errWouldOpen = reason("the default user has a password or is disabled, but the new settings would " +
 	`allow access without a password; start with --requirepass, and then run CONFIG SET requirepass "" if ` +
 	"you really want no password")
 
-// settingsDecide reports whether an edit to the settings overrides changes that clients have made.
-// This is true on a standalone node, unless only the users file was edited. Conflicts with the file
-// are left to the operator, who can resolve them with SIGHUP or ACL LOAD. The caller must hold
-// m.changing.
+// settingsOverride reports whether an edit to the settings overrides changes that clients have
+// made. This is true on a standalone node, unless only the users file was edited. Conflicts with
+// the file are left to the operator, who can resolve them with SIGHUP or ACL LOAD. The caller must
+// hold m.changing.
 func (m *Manager) settingsDecide() bool {
 	newPassword := m.required.edited && m.file.usesRequirePass()
 	return !m.started.HasPeers() && (m.started.UsersFile == "" || newPassword)

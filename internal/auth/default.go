@@ -5,6 +5,10 @@ import (
 	"maps"
 )
 
+// This file determines the configured default user from two sources, the users file and the
+// requirepass setting. A set of users is "open" if its default user is enabled and needs no
+// password.
+
 // requirePass tracks the requirepass setting, which sets the default user's password unless the
 // users file already does.
 //
@@ -39,6 +43,7 @@ func (m *Manager) complete(file userSet, required requirePass, before, stored us
 	if required.password == "" || !users.open() {
 		return users, nil
 	}
+	// Unless requirepass has been edited, the default user keeps its previous passwords.
 	hashes := before.defaultPasswords()
 	if required.edited || len(hashes) == 0 {
 		// A fresh hash would have a new salt and so would look like a password change. Reuse an

@@ -68,6 +68,7 @@ func (s *Users) compile(text []byte) (*User, error) {
 	}
 	s.allowSources(user)
 
+	// userBytes is an estimate of a User's fixed overhead.
 	const userBytes = 2 << 10
 	size := userBytes + user.bytes + 2*len(text)
 	d.mu.Lock()
@@ -81,9 +82,9 @@ func (s *Users) compile(text []byte) (*User, error) {
 	return user, nil
 }
 
-// allowSources allows EVAL in every selector that allows EVALSHA, and likewise for the read-only
-// variants. This is necessary because, if the executing node does not have a script, the sender
-// rewrites EVALSHA as EVAL after it has authorized the client's command.
+// allowEvalForEvalSHA allows EVAL in every selector that allows EVALSHA, and likewise for the
+// read-only variants. This is necessary because, if the executing node does not have a script, the
+// sender rewrites EVALSHA as EVAL after it has authorized the client's command.
 func (s *Users) allowSources(u *User) {
 	for _, selector := range u.selectors {
 		for _, suffix := range []string{"", "_ro"} {
@@ -99,6 +100,8 @@ func (s *Users) allowSources(u *User) {
 func (u *User) Narrow(other *User) *User {
 	both := &User{Name: u.Name, all: u.all, writes: u.writes, selectors: u.selectors, perms: u.perms}
 	switch {
+	// The fast path data (see quick.go) is valid for the intersection only if one of the two users
+	// is unrestricted.
 	case other.Unrestricted():
 		both.quickCommands = u.quickCommands
 		both.quick = u.quick

@@ -7,8 +7,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// Reason identifies the kind of permission that a user is missing. If every selector rejects a
-// command, the highest Reason is reported, because that selector came closest to allowing it.
+// Reason identifies the kind of permission that a user is missing. A user can have several
+// selectors (independent sets of permissions). If all of them reject a command, the highest Reason
+// is reported, because that selector came closest to allowing it.
 type Reason uint8
 
 // The reasons, in the order in which they are checked.

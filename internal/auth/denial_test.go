@@ -7,6 +7,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 )
 
+// A permission error starts with the text that Redis uses, so that clients recognize it, and then
+// names the user, the command and the key, channel or database. Keys come from the client, so they
+// are escaped and truncated. The table maps each expected message to the error that should produce
+// it.
 func TestDenial_HasRedisPrefixAndNamesUserCommandAndKey(t *testing.T) {
 	u := userWith(t, "+@all -del ~a* &a* db=0")
 	authorize := func(line string) error {

@@ -17,6 +17,8 @@ func hash(t testing.TB, password string) string {
 	return text
 }
 
+// A malformed users file may contain a plaintext password where the parser expects something else.
+// Each parse error must fit on one line and identify the problem without quoting that password.
 func TestUsersFile_ErrorsExplainTheProblemWithoutLeakingSecrets(t *testing.T) {
 	const secret = "hunter2-hunter2"
 	for name, tc := range map[string]struct{ text, want string }{

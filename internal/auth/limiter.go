@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// maxTracked is the maximum number of addresses that a Limiter tracks. That many use about 1
-	// MiB.
+	// maxTracked is the maximum number of addresses that a Limiter tracks. A full Limiter uses
+	// about 1 MiB.
 	maxTracked = 8192
 	// evictSample is the number of addresses that are sampled to choose one for eviction.
 	evictSample = 16
@@ -46,6 +46,7 @@ type Limiter struct {
 // lock held and must not call the Limiter.
 type RejectFunc func(addr netip.Addr, report bool)
 
+// bucket is the token bucket for one address. Each failed login consumes one token.
 type bucket struct {
 	tokens   float64
 	at       time.Time // when tokens was last updated
@@ -137,8 +138,8 @@ func (l *Limiter) evict(now time.Time) {
 	delete(l.buckets, victim)
 }
 
-// network returns the key under which an address is tracked: the whole address for IPv4, or the /64
-// prefix for IPv6.
+// limiterKey returns the key under which an address is tracked: the whole address for IPv4, or the
+// /64 prefix for IPv6.
 func network(addr netip.Addr) netip.Addr {
 	addr = addr.Unmap()
 	if addr.Is6() {

@@ -11,6 +11,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
+// These tests cover Limiter, which limits failed logins with one token bucket per client address.
+// Each login attempt takes a token, and a successful login refunds it. An address without tokens is
+// locked out until its bucket refills.
+
 func TestLimiter_ZeroDisablesTheLimit(t *testing.T) {
 	l := NewLimiter(0, time.Now, nil)
 	for range 1000 {
@@ -21,6 +25,8 @@ func TestLimiter_ZeroDisablesTheLimit(t *testing.T) {
 	l.Refund(netip.Addr{})
 }
 
+// IPv4 addresses are limited individually, whereas all IPv6 addresses in a /64 network share one
+// bucket.
 func TestLimiter_AddressesOfOneNetworkShareALimit(t *testing.T) {
 	for _, tc := range []struct {
 		a, b string
@@ -40,6 +46,8 @@ func TestLimiter_AddressesOfOneNetworkShareALimit(t *testing.T) {
 	}
 }
 
+// A flood of distinct addresses must neither grow the limiter without bound nor evict an address
+// that is locked out.
 func TestLimiter_MemoryIsBounded(t *testing.T) {
 	now := time.Unix(0, 0)
 	l := NewLimiter(10, func() time.Time { return now }, nil)
@@ -89,6 +97,8 @@ func TestLimiter_AddressNeverExceedsItsRate(t *testing.T) {
 	})
 }
 
+// The callback runs for every rejected attempt, but its report argument is true at most once a
+// minute, which makes three reports in 150 seconds.
 func TestLimiter_ReportsALockoutOnceAMinute(t *testing.T) {
 	now := time.Unix(0, 0)
 	rejections := 0

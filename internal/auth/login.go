@@ -12,6 +12,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file verifies logins. Hashing a password is deliberately slow, so results are cached,
+// identical concurrent attempts share one check, and failures are rate limited for each client
+// address.
+
 // ErrWrong is returned for a wrong password, an unknown user or a disabled user. The three cases
 // are deliberately indistinguishable.
 var ErrWrong = errors.New("wrong user name or password")
@@ -34,6 +38,8 @@ type attempt struct {
 	err  error
 }
 
+// attemptKey identifies identical attempts: those from the same network with the same name and
+// password.
 type attemptKey struct {
 	network netip.Addr
 	mac     [sha256.Size]byte
@@ -53,6 +59,7 @@ func (s *Users) WithoutPassword(addr netip.Addr, name string) *User {
 	return s.withoutPassword(addr, name)
 }
 
+// withoutPassword is like WithoutPassword but also works before the users are known.
 func (s *Users) withoutPassword(addr netip.Addr, name string) *User {
 	u := s.Find(name)
 	protected := name == DefaultName && s.protected && !isLoopback(addr)
@@ -100,8 +107,8 @@ func (s *Users) Login(l *Limiter, addr netip.Addr, name, password string) (*User
 		if err != nil {
 			return nil, err
 		}
-		// A check can take seconds, including time spent waiting for its turn. If the password was
-		// changed during that time, the result is stale, so check again.
+		// A check can take seconds, including time spent waiting behind other checks. If the
+		// password was changed during that time, the result is stale, so check again.
 		if now := s.Current(u); now != nil && now.sameLogin(u.credentials) {
 			return now, nil
 		}
@@ -184,6 +191,7 @@ func (s *Users) check(t *table, mac [sha256.Size]byte, name, password string) (*
 	}
 	matching := hashes.matching(password, s.derive)
 	right := len(matching) > 0
+	// Pad the check to t.cost iterations, the most that any user requires.
 	if spent := hashes.cost(); spent < t.cost && (!right || spent > 0) {
 		if _, err := s.derive(password, make([]byte, saltBytes), t.cost-spent); err != nil {
 			return nil, ErrWrong

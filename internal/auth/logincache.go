@@ -31,15 +31,18 @@ func (c *loginCache) matches(mac [sha256.Size]byte, hashes passwords) bool {
 	return known && slices.ContainsFunc(hashes, hash.equal)
 }
 
+// add records that the login identified by mac matched hash. If the cache is full, it evicts a
+// random entry.
 func (c *loginCache) add(mac [sha256.Size]byte, hash pwHash) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	putBounded(c.verified, mac, hash)
 }
 
-// awaitEqual deduplicates concurrent checks of the same login. If a check is already running,
-// awaitEqual waits for it to finish. Otherwise it registers the caller's check, and identical
-// logins wait until the caller calls finish.
+// beginCheck deduplicates concurrent checks of the same login. If a check is already running,
+// beginCheck waits for it to finish, after which the caller should consult the cache again.
+// Otherwise it registers the caller's check, and identical logins wait until the caller calls
+// finish.
 func (c *loginCache) awaitEqual(mac [sha256.Size]byte) (finish func()) {
 	c.mu.Lock()
 	if done, running := c.checking[mac]; running {

@@ -37,6 +37,10 @@ type Store interface {
 
 // Manager keeps a node's Users in sync with the cluster, and carries out all changes to the users,
 // whether they come from ACL commands or from the node's settings. It is safe for concurrent use.
+//
+// The cluster stores its users as a single document in ACL file format, with a revision number that
+// increases on every change. The "configured" users are the ones in this node's users file and
+// settings. The Manager keeps a local record of them in order to detect edits (see configured.go).
 type Manager struct {
 	*Users
 	fs      vfs.FS // used to access the users file
@@ -194,6 +198,8 @@ func (m *Manager) Run(ctx context.Context) error {
 // Accepting returns a channel that is closed when the node starts accepting logins.
 func (m *Manager) Accepting() <-chan struct{} { return m.accepting }
 
+// acceptLogins puts the newest users into effect and closes m.accepting. It must be called only
+// once.
 func (m *Manager) acceptLogins() {
 	m.latestMu.Lock()
 	defer m.latestMu.Unlock()
@@ -234,7 +240,7 @@ func (m *Manager) Receive(update wire.UsersUpdate) {
 func (m *Manager) learn(update wire.UsersUpdate) {
 	m.logUnusable(m.Learn(update))
 	if !m.serving && !m.Known() && update.Document != "" && update.Document != m.FirstUsers() {
-		// The cluster now has users of its own, so guests are no longer admitted.
+		// The cluster now has users of its own, so guests (see User.Guest) are no longer admitted.
 		m.Clear()
 	}
 }
@@ -252,6 +258,7 @@ func (m *Manager) trackChanges(document string, revision uint64) {
 	}
 }
 
+// logUnusable logs err, if it is not nil, as a failure to load the users.
 func (m *Manager) logUnusable(err error) {
 	if err != nil {
 		m.logger.Error("cannot load the users; this node is rejecting all logins", "err", err)
@@ -339,6 +346,8 @@ func (m *Manager) update(ctx context.Context, by string, edit func(stored userSe
 	}
 }
 
+// swap stores document as revision seen+1. It returns false if another change has already created
+// that revision.
 func (m *Manager) swap(ctx context.Context, seen uint64, document string) (swapped bool, err error) {
 	if _, err := m.parseStored(document); err != nil { // enforces the size limits
 		return false, err

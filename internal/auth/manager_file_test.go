@@ -8,8 +8,17 @@ import (
 	"testing/synctest"
 )
 
-// These tests cover how edits to a node's users file reach the cluster's replicated users. Most run
-// twice through bothWays, applying the file once with a restart and once with a reload.
+// These tests cover how edits to a node's users file reach the users that the cluster replicates.
+// Users can change in two ways: an operator edits the file on each node, or a client runs a command
+// such as ACL SETUSER. Each edit must be applied at most once, and must never silently undo a
+// client's change. To tell a new edit from a stale file, each node keeps a record of the file that
+// it last saw.
+//
+// The fixture is in manager_helpers_test.go. In short, add starts a node with a users file, edit
+// rewrites that file, and setUser acts as a client. wantPasswords checks which of the passwords
+// "a", "b" and "c" a user can log in with, where "" means none. Most tests run twice through
+// withRestartAndReload, which applies the file once by restarting the node and once by reloading
+// it.
 
 func TestFile_EditReachesAllNodesAndStaleFileDoesNotRevertIt(t *testing.T) {
 	bothWays(t, func(t *testing.T, r *fakeMeta, apply func(*testNode)) {
@@ -79,6 +88,8 @@ func TestFile_CanBeEditedAfterACLSave(t *testing.T) {
 	})
 }
 
+// An edit is rejected if it would allow logins without a password or leave no administrator.
+// Removing the users-file setting altogether leaves the users unchanged.
 func TestFile_NeverOpensTheClusterOrLocksItsAdministratorsOut(t *testing.T) {
 	bothWays(t, func(t *testing.T, r *fakeMeta, apply func(*testNode)) {
 		const ops = "user ops on >a ~* &* +@all\n"
@@ -258,6 +269,8 @@ func TestFile_TemporaryUsersDoNotBlockOtherEdits(t *testing.T) {
 	})
 }
 
+// A node that skipped revisions of the users cannot tell whether its edit was applied and then
+// undone in the meantime, so it must not apply the edit.
 func TestFile_EditIsNotAppliedAfterSkippedRevisions(t *testing.T) {
 	inBubble(t, func(t *testing.T, r *fakeMeta) {
 		first := r.add(opsWith("a"), "")

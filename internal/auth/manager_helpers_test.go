@@ -15,8 +15,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// fakeMeta is a fake meta group. It stores every revision of the users and delivers the revisions
-// to its nodes.
+// fakeMeta is a fake of the meta group, the Raft group that replicates cluster metadata, including
+// the users. It stores every revision of the users and delivers the revisions to its nodes in
+// order.
 type fakeMeta struct {
 	t         *testing.T
 	mu        sync.Mutex
@@ -34,8 +35,10 @@ type testNode struct {
 	stop     func()
 	runErr   chan error // receives the result of Run
 
-	applied  int    // last revision that the node has applied
-	record   string // contents of the USERS file
+	applied int // last revision that the node has applied
+	// record holds the contents of the USERS file, in which the Manager saves the configuration
+	// that it last saw.
+	record   string
 	isolated bool
 }
 
@@ -61,11 +64,15 @@ func (r *fakeMeta) add(file, password string) *testNode {
 	return n
 }
 
+// edit replaces the contents of the node's users file. The change takes effect at the next restart
+// or reload.
 func (n *testNode) edit(file string) {
 	n.settings.UsersFile = "users.acl"
 	writeFile(n.r.t, n.files, "users.acl", file)
 }
 
+// restart replaces the node's Manager with a new one that uses the current settings and files, and
+// waits until it is idle. Like a real node, it starts from the last revision that it had applied.
 func (n *testNode) restart() {
 	n.stop()
 	synctest.Wait()
@@ -117,6 +124,7 @@ func (n *testNode) SyncUsers(context.Context) error {
 	return nil
 }
 
+// SwapUsers appends document as a new revision, provided that seen is still the latest revision.
 func (n *testNode) SwapUsers(_ context.Context, seen uint64, document string) (bool, error) {
 	n.r.mu.Lock()
 	defer n.r.mu.Unlock()
@@ -136,7 +144,7 @@ func (n *testNode) SaveUsersRecord(_ context.Context, lines string) error {
 	return nil
 }
 
-// set runs ACL SETUSER with the space-separated arguments in line.
+// setUser runs ACL SETUSER with the space-separated arguments in line.
 func (n *testNode) set(line string) {
 	n.r.t.Helper()
 	words := strings.Fields(line)
@@ -144,8 +152,9 @@ func (n *testNode) set(line string) {
 	synctest.Wait()
 }
 
-// want tries the passwords "a", "b" and "c" for a user on every node, and checks that exactly those
-// listed in passwords are accepted. For example, "ab" means that "a" and "b" work but "c" does not.
+// wantPasswords tries the passwords "a", "b" and "c" for a user on every node, and checks that
+// exactly those listed in passwords are accepted. For example, "ab" means that "a" and "b" work but
+// "c" does not.
 func (r *fakeMeta) want(name, passwords string) {
 	r.t.Helper()
 	for i, n := range r.nodes {
@@ -177,8 +186,8 @@ func opsWith(password string) string {
 	return "user default off\nuser ops on >" + password + " ~* &* +@all\n"
 }
 
-// bothWays runs test twice, once for each way of applying a users file: restarting the node, and
-// reloading the file as SIGHUP does.
+// withRestartAndReload runs test twice, once for each way of applying a users file: restarting the
+// node, and reloading the file as SIGHUP does.
 func bothWays(t *testing.T, test func(t *testing.T, r *fakeMeta, apply func(*testNode))) {
 	inBubble(t, func(t *testing.T, r *fakeMeta) { test(t, r, (*testNode).restart) })
 	inBubble(t, func(t *testing.T, r *fakeMeta) {

@@ -7,6 +7,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 )
 
+// These tests cover the requirepass setting, which sets the default user's password. Each node has
+// its own copy of the setting, but the password is replicated and clients can change it too. A node
+// therefore applies requirepass only when the setting has been edited, and reports a problem if the
+// edit conflicts with a client's change.
+//
+// The fixture is in manager_helpers_test.go. The second argument of add is the node's requirepass.
+// wantPasswords lists which of the passwords "a", "b" and "c" must work, so "ab" means both "a" and
+// "b".
+
 func TestRequirePass_IsAppliedOnlyWhenEdited(t *testing.T) {
 	inBubble(t, func(t *testing.T, r *fakeMeta) {
 		first := r.add("", "")

@@ -5,6 +5,13 @@ import (
 	"testing"
 )
 
+// These tests cover how a Manager behaves when its node starts, joins a cluster or falls behind. In
+// all of these cases the node's copy of the users may be out of date, and must not be trusted until
+// a majority has confirmed it.
+//
+// The fixture is in manager_helpers_test.go. wantPasswords lists which of the passwords "a", "b"
+// and "c" a user can log in with on every node, where "" means none.
+
 func TestStart_RejectsLoginsUntilAMajorityConfirmsTheUsers(t *testing.T) {
 	inBubble(t, func(t *testing.T, r *fakeMeta) {
 		first := r.add(opsWith("a"), "")
@@ -28,9 +35,9 @@ func TestStart_RejectsLoginsUntilAMajorityConfirmsTheUsers(t *testing.T) {
 	})
 }
 
-// A node that last knew the cluster to be open admits anonymous clients as guests, with limited
-// permissions, until it can confirm the current users. The guests must lose access if the cluster
-// has started to require a login.
+// A cluster is open if it requires no login. A node that last knew the cluster to be open admits
+// anonymous clients as guests, with limited permissions, until it can confirm the current users.
+// The guests must lose access if the cluster has started to require a login.
 func TestStart_KeepsAnonymousClientsOnlyIfClusterIsStillOpen(t *testing.T) {
 	for rules, stays := range map[string]bool{"default on": true, "app on >a": false, "default >a": false} {
 		inBubble(t, func(t *testing.T, r *fakeMeta) {
@@ -79,6 +86,8 @@ func TestJoin_NeverAppliesTheUsersOfTheNewNode(t *testing.T) {
 	})
 }
 
+// A node's disk is restored from a backup taken before a password change, with or without the
+// node's record of its users file. The old file must not be mistaken for a new edit.
 func TestSetBack_RolledBackNodeDoesNotRestoreOldPassword(t *testing.T) {
 	inBubble(t, func(t *testing.T, r *fakeMeta) {
 		r.add(opsWith("a"), "")
@@ -117,6 +126,8 @@ func TestChange_ByDeletedAdminOnLaggingNodeIsRejected(t *testing.T) {
 	})
 }
 
+// The operator is a built-in user for recovery, whose password is stored on the node's disk instead
+// of being replicated.
 func TestOperator_LogsInWithoutAMajorityButOnlyFromTheSameMachine(t *testing.T) {
 	inBubble(t, func(t *testing.T, r *fakeMeta) {
 		n := r.add(opsWith("a"), "")

@@ -108,9 +108,9 @@ const errHash = reason("The password hash must be exactly 64 characters and " +
 // parseHash decodes the hash in an ACL rule. It accepts both Redis's hex-encoded SHA-256 format and
 // the output of Hash.
 func parseHash(text string) (pwHash, error) {
-	// Accept an extra leading #. hash-password prints a complete rule, including the #, so the
-	// prefix is repeated when a script written for release 0.1.0 adds its own #, or when ! is put
-	// in front to remove the hash.
+	// Accept an extra leading "#". The hash-password command prints a complete rule, including the
+	// "#". The prefix is therefore repeated when a script written for release 0.1.0 adds its own
+	// "#", or when "!" is put in front to remove the hash.
 	if slow := strings.TrimPrefix(text, "#"); strings.HasPrefix(slow, scheme) {
 		return parseStored(slow)
 	}

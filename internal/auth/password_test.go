@@ -49,6 +49,8 @@ func TestHash_IsSaltedAndCostly(t *testing.T) {
 	}
 }
 
+// A stored hash has the form "pbkdf2-sha256$iterations$salt$key". The cases corrupt each part in
+// turn. The error must not quote the input, which could be a plaintext password entered by mistake.
 func TestHash_MalformedHashesAreRejectedWithoutBeingQuoted(t *testing.T) {
 	good, err := HashIterations("x", minIterations)
 	if err != nil {

@@ -15,8 +15,8 @@ const separators = " \t\n\v\f\r\x00"
 type pattern struct {
 	text string
 	use  KeyUse // permissions granted; unused for channels
-	// glob is the compiled pattern. It is nil for simple prefix patterns such as shop:*, which are
-	// the most common kind. Those patterns match every name that begins with prefix.
+	// glob is the compiled pattern. It is nil for simple prefix patterns such as "shop:*", which
+	// are the most common kind. Those patterns match every name that begins with prefix.
 	glob   *glob.Pattern
 	prefix string
 }
@@ -69,6 +69,7 @@ func (p *pattern) matches(name []byte) bool {
 	return hasPrefix(name, p.prefix)
 }
 
+// compiled returns the pattern as a glob, building one if it is a simple prefix pattern.
 func (p *pattern) compiled() *glob.Pattern {
 	if p.glob != nil {
 		return p.glob
@@ -84,9 +85,9 @@ func hasPrefix(name []byte, prefix string) bool {
 	return len(name) >= len(prefix) && string(name[:len(prefix)]) == prefix
 }
 
-// admitsSubscription reports whether the channel pattern p allows a PSUBSCRIBE to the pattern
-// other. As in Redis, the two patterns must be identical unless p is *. As an extension, a prefix
-// followed by two stars also allows narrower patterns. For example, shop:** allows shop:news:*.
+// allowsSubscription reports whether the channel pattern p allows a PSUBSCRIBE to the pattern
+// other. As in Redis, the two patterns must be identical unless p is "*". As an extension, a prefix
+// followed by two stars also allows narrower patterns. For example, "shop:**" allows "shop:news:*".
 func (p *pattern) admitsSubscription(other []byte) bool {
 	if p.text == "*" || p.text == string(other) {
 		return true

@@ -7,10 +7,14 @@ import (
 )
 
 // This file implements the authorization fast path for commands with a single key, which make up
-// most requests. The key patterns from all of a user's selectors are flattened into one list, and
-// each pattern is stored with the commands and databases that it permits. The list never allows
-// anything that the selectors would deny, but it may miss requests that they allow. Those requests
-// fall back to the full check.
+// most requests. The key patterns from all of a user's selectors (its independent sets of
+// permissions) are flattened into one list of "quick" patterns, and each pattern is stored with the
+// commands and databases that it permits. The list never allows anything that the selectors would
+// deny, but it may miss requests that they allow. Those requests fall back to the full check.
+//
+// A key is matched in two steps. Begins cheaply compares the start of the key with the start of the
+// pattern. If that is not enough to decide the match (see glob.Pattern.Decided), MatchRest checks
+// the rest.
 
 // quickPattern is a key pattern together with the databases (a bit mask) and the single-key
 // commands that it permits.

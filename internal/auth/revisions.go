@@ -73,6 +73,7 @@ func (r *revisions) addReplacement(revision uint64, at time.Time) bool {
 			return false
 		}
 	}
+	// Remove the entries that the new one makes redundant.
 	implied := func(old replacement) bool { return old.revision <= revision && !old.at.Before(at) }
 	all := append(slices.DeleteFunc(slices.Clone(r.replaced), implied), replacement{revision, at})
 	slices.SortFunc(all, func(a, b replacement) int { return cmp.Compare(a.revision, b.revision) })
@@ -151,7 +152,8 @@ func (s *Users) Expired(revision uint64) bool {
 	return s.revisions.Load().expiredAt(revision, time.Now())
 }
 
-// epoch holds the context returned by Users.Epoch and the function that cancels it.
+// epoch is a period during which this server has not been found to use an expired revision. It
+// holds the context returned by Users.Epoch and the function that cancels it.
 type epoch struct {
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -162,6 +164,7 @@ func newEpoch() *epoch {
 	return &epoch{ctx, cancel}
 }
 
+// endEpoch cancels the current epoch's context and starts a new epoch.
 func (s *Users) endEpoch() { s.epoch.Swap(newEpoch()).cancel() }
 
 // Epoch returns a context that is canceled when this server discovers that it has been using an
@@ -218,9 +221,9 @@ func (s *Users) changedSince(u *User, loginAt time.Time) bool {
 	return now == nil || now.perms != u.perms || s.Revoked(u, loginAt)
 }
 
-// While returns a context that is canceled shortly after holds starts to return false. holds should
-// test a condition on the users, and is called from another goroutine. While is intended for work
-// that has no natural point at which to recheck its permissions.
+// While returns a context that is canceled shortly after cond starts to return false. The function
+// cond should test a condition on the users, and is called from another goroutine. While is
+// intended for work that has no natural point at which to recheck its permissions.
 func (s *Users) While(ctx context.Context, holds func() bool) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	go func() {

@@ -9,6 +9,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// These tests cover how a server tracks numbered revisions of the cluster's users. A revision that
+// has been replaced stays valid for gracePeriod, so that the change has time to reach every server.
+// A change that arrives after that period is late, and the server must then revoke whatever it
+// allowed in the meantime on the basis of the outdated users.
+
+// usersWithAnn returns Users at revision 1, with a single user, ann, whose password is "old".
 func usersWithAnn(t *testing.T) *Users {
 	s := NewUsers(types.Table(), false)
 	must(t, s.Install("user ann on >old ~* +get", 1))
@@ -81,6 +87,8 @@ func TestRevoked_ReportsOnlyLoginsAffectedByALateChange(t *testing.T) {
 	}
 }
 
+// An epoch is a context that lasts until the next late change. Work started with InEpoch is
+// canceled when the epoch ends.
 func TestEpoch_IsCanceledOnlyByALateChange(t *testing.T) {
 	for ago, want := range map[time.Duration]bool{time.Second: false, time.Minute: true} {
 		s := usersWithAnn(t)

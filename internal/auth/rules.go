@@ -6,6 +6,10 @@ import (
 	"strings"
 )
 
+// This file builds a user from a list of ACL rules, as in ACL SETUSER. It handles the rules that
+// concern the user as a whole, such as "on" and ">password". Rules that grant permissions apply to
+// a selector, which is one set of commands, keys and channels; see selector_rules.go.
+
 // Per-user limits.
 const (
 	maxNameBytes = 256
@@ -50,7 +54,7 @@ type dialect struct {
 	// hashed caches hashes by password, so that an edit that has to be retried does not hash its
 	// passwords again. It may be nil.
 	hashed map[string]pwHash
-	// lenient accepts a key pattern after ~*, which Redis writes when saving but rejects when
+	// lenient accepts a key pattern after "~*", which Redis writes when saving but rejects when
 	// loading.
 	lenient bool
 	// anyName accepts unknown command names. It is used for rules that may have been validated by a
@@ -108,7 +112,7 @@ func (d dialect) edit(name string, old *User, rules []string) (*User, error) {
 	return e.user, nil
 }
 
-// spend adds to the user's rule count and memory usage, and returns an error if either exceeds its
+// charge adds to the user's rule count and memory usage, and returns an error if either exceeds its
 // limit.
 func (e *editor) spend(rules, bytes int) error {
 	e.rules += rules
@@ -150,6 +154,7 @@ func (e *editor) apply(rule string) error {
 	return nil
 }
 
+// addSelector adds a selector that is built from rules, the text between a pair of parentheses.
 func (e *editor) addSelector(rules string) error {
 	const selectorBytes = 1 << 10
 	if err := e.spend(1, selectorBytes); err != nil {
@@ -169,7 +174,7 @@ func (e *editor) addSelector(rules string) error {
 // because a pattern may contain a character such as a no-break space.
 func isSeparator(r rune) bool { return r < 0x80 && strings.ContainsRune(separators, r) }
 
-// addPassword applies a >password or #hash rule.
+// addPassword applies a ">password" or "#hash" rule.
 func (e *editor) addPassword(rule string) error {
 	u := e.user
 	if len(u.passwords) == maxPasswords {
@@ -192,6 +197,7 @@ func (e *editor) addPassword(rule string) error {
 	return nil
 }
 
+// hash returns the hash of password, using the e.hashed cache if there is one.
 func (e *editor) hash(password string) (pwHash, error) {
 	if p, ok := e.hashed[password]; ok {
 		return p, nil
@@ -203,7 +209,7 @@ func (e *editor) hash(password string) (pwHash, error) {
 	return p, err
 }
 
-// removePassword applies a <password or !hash rule.
+// removePassword applies a "<password" or "!hash" rule.
 func (e *editor) removePassword(rule string) error {
 	u := e.user
 	var removed passwords

@@ -12,7 +12,7 @@ import (
 
 var testTable = newCommandTable(types.Table())
 
-// fast returns a rule parser that hashes passwords with SHA-256 instead of the slower PBKDF2.
+// fastParser returns a rule parser that hashes passwords with SHA-256 instead of the slower PBKDF2.
 func fast() dialect { return dialect{commands: testTable} }
 
 // userWith returns a user named "u" built from space-separated ACL rules.
@@ -25,9 +25,11 @@ func userWith(t testing.TB, rules string) *User {
 	return u
 }
 
+// hashOfP is the SHA-256 hash of the password "p".
 const hashOfP = "148de9c5a7a44d19e56cd9ae1a554bf67847afb0c58f6e12fa29ac7ddfca9940"
 
-// The expected lines are the output of Valkey 9.1.2.
+// The table maps the rules given to ACL SETUSER to the normalized form that ACL LIST prints. The
+// expected lines are the output of Valkey 9.1.2.
 func TestRules_ListingMatchesValkey(t *testing.T) {
 	for rules, want := range map[string]string{
 		"":                                     "off resetchannels -@all",
@@ -87,6 +89,8 @@ func randomRules(random *rand.Rand) (rules []string) {
 	return rules
 }
 
+// Users are stored and replicated as text. A user built from random rules must have the same
+// permissions after it has been formatted and parsed again.
 func TestStoredUsers_KeepTheirPermissions(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 1))
 	d := fast()

@@ -16,13 +16,14 @@ import (
 type selector struct {
 	table    *commandTable
 	commands commandSet
-	// commandRules lists the rules that produced commands. The first is always +@all or -@all.
+	// commandRules lists the rules that produced the commands field. The first is always "+@all" or
+	// "-@all".
 	commandRules []string
 	firstArgs    []firstArg
 
 	keys, channels []pattern
-	// allKeys and allChannels are set by ~* and &* respectively. Adding another pattern after that
-	// is an error.
+	// allKeys and allChannels are set by the rules "~*" and "&*" respectively. Adding another
+	// pattern after that is an error.
 	allKeys, allChannels bool
 
 	limitsDatabases bool
@@ -80,6 +81,8 @@ func (s *selector) allowsDatabase(db int) bool {
 }
 
 func (s *selector) allowsAllDatabases() bool {
+	// The list is sorted and has no duplicates, so it is complete if the last database is at its
+	// own index.
 	const last = database.Count - 1
 	return !s.limitsDatabases || (len(s.databases) > last && s.databases[last] == last)
 }

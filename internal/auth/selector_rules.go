@@ -10,6 +10,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/glob"
 )
 
+// This file applies the ACL rules that grant or revoke permissions: rules for commands ("+get"),
+// keys ("~shop:*"), channels ("&news") and databases ("db=0,1"). Each rule modifies one selector,
+// which is a self-contained set of permissions.
+
 // Errors reported in a RuleError. Their texts match Redis and Valkey.
 var (
 	errSyntax   = reason("Syntax error")
@@ -22,12 +26,14 @@ var (
 		"does not have any effect. Try 'resetchannels' to start with an empty list of channels")
 )
 
-// reason is an error that consists only of a message. Being a string type, it can be declared as a
-// constant.
+// constError is an error that consists only of a message. Being a string type, it can be declared
+// as a constant.
 type reason string
 
 func (r reason) Error() string { return string(r) }
 
+// newSelector returns a selector that allows no commands or keys. It allows all channels if
+// acl-pubsub-default is set that way.
 func (e *editor) newSelector() *selector {
 	s := &selector{table: e.commands, commandRules: []string{"-@all"}}
 	if e.allChannels {
@@ -81,6 +87,7 @@ func (e *editor) applyToSelector(s *selector, rule string) error {
 	return nil
 }
 
+// setDatabases restricts s to a comma-separated list of database numbers.
 func (s *selector) setDatabases(list string) error {
 	var databases []int
 	for text := range strings.SplitSeq(list, ",") {
@@ -179,6 +186,7 @@ func (e *editor) applyToCommands(s *selector, rule string) error {
 	return nil
 }
 
+// putCategory allows or denies all the commands in a category.
 func (e *editor) putCategory(s *selector, name string, allow bool) error {
 	members := e.commands.categories[name]
 	if members == nil {

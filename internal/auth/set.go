@@ -60,6 +60,7 @@ func (s userSet) differing(other userSet) (names []string) {
 // differingLines is like differing but compares two documents produced by String line by line,
 // without fully parsing them.
 func differingLines(document, other string) (names []string) {
+	// A line that occurs only once is in just one of the two documents.
 	count := map[string]int{}
 	for line := range strings.Lines(document + other) {
 		count[line]++

@@ -8,6 +8,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// These tests cover how a standalone node applies the users in its configuration. Unlike a cluster
+// member, it lets an edit to its command line or redis.conf override a change that a client made,
+// because no other node can have applied the edit already.
+//
+// The fixture is in manager_helpers_test.go. wantPasswords lists which of the passwords "a", "b"
+// and "c" a user can log in with, so "" means none and "abc" means that any password works.
+
 // standalone starts a node that has no peer port and therefore cannot be part of a larger cluster.
 func (r *fakeMeta) standalone(file, password string) *testNode {
 	n := r.add(file, password)
@@ -83,6 +90,8 @@ func TestStandalone_DoesNotStartWithoutItsPasswordUntilAClientRemovesIt(t *testi
 	})
 }
 
+// Commands listed in the RemovedCommands setting are denied to every user, whatever the user's
+// rules allow, until the setting is cleared.
 func TestRemovedCommands_CannotBeEnabledByRules(t *testing.T) {
 	inBubble(t, func(t *testing.T, r *fakeMeta) {
 		n := r.add("", "")

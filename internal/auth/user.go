@@ -14,6 +14,9 @@ const DefaultName = "default"
 // User is an immutable snapshot of a user's credentials and permissions. Every change to the users
 // creates new User values; call Users.Current to obtain the latest one. A nil or zero User has no
 // permissions.
+//
+// The permissions consist of one or more selectors, each a set of commands with the keys, channels
+// and databases that they may access. A request is allowed if a single selector allows all of it.
 type User struct {
 	Name string
 	// Guest marks a provisional default user for clients that connect while a node is starting. It
@@ -37,8 +40,8 @@ type User struct {
 
 	credentials
 
-	// generation is the generation of the table that contains this User. It is zero if the User
-	// does not come from a table.
+	// generation is the generation of the table (one version of a server's users) that contains
+	// this User. It is zero if the User does not come from a table.
 	generation uint64
 	// created is the generation in which this user was created. It distinguishes the user from an
 	// earlier, deleted user with the same name.
@@ -114,7 +117,7 @@ func (u *User) without(rules []string) *User {
 	return limited
 }
 
-// allowsAWrite reports whether the selector allows any command that can modify data.
+// allowsAnyWrite reports whether the selector allows any command that can modify data.
 func (s *selector) allowsAWrite() bool {
 	hasKeys := slices.ContainsFunc(s.keys, func(p pattern) bool { return p.use&UseWrite != 0 })
 	writes := s.table.categories["write"]
@@ -217,6 +220,7 @@ func (u *User) Line() string { return strings.Join(u.words(), " ") }
 // Rules returns the part of Line that describes the user's permissions.
 func (u *User) Rules() string { return strings.Join(rulesOf(u.selectors), " ") }
 
+// words returns the words of the user's line in an ACL file.
 func (u *User) words() []string {
 	d := u.Describe()
 	words := append([]string{"user", u.Name}, d.Flags...)

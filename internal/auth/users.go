@@ -22,8 +22,10 @@ type Users struct {
 	// removed holds deny rules, such as -flushall, that this server appends to every user. They are
 	// local to this server and are never stored in the cluster.
 	removed []string
+	// changed is the callback registered with OnChange.
 	changed atomic.Pointer[func()]
 
+	// derive hashes passwords. Tests can replace it.
 	derive deriveFunc
 	slots  chan struct{} // semaphore that limits concurrent password checks
 	macKey [32]byte      // random per-process key for mac
@@ -169,6 +171,7 @@ func (s *Users) replace(users userSet, revision uint64) {
 	s.notify()
 }
 
+// notify calls the OnChange callback, if there is one.
 func (s *Users) notify() {
 	if changed := s.changed.Load(); changed != nil {
 		(*changed)()

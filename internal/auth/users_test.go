@@ -15,9 +15,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// someUsers returns a Manager with two users: alice (password "wonder"), who may run every command,
-// and bob (password "build"), who may only read and whose hash uses twice as many iterations. spent
-// counts the PBKDF2 iterations that the Manager performs.
+// newAliceAndBob returns a Manager with two users: alice (password "wonder"), who may run every
+// command, and bob (password "build"), who may only read and whose hash uses twice as many
+// iterations. It also returns the file system that holds the users file, and a counter of the
+// PBKDF2 iterations that the Manager performs.
 func someUsers(t *testing.T) (s *Manager, fs vfs.FS, spent *atomic.Int64) {
 	t.Helper()
 	fs = vfs.NewMem()
@@ -120,6 +121,8 @@ func TestLogin_CachesAreBounded(t *testing.T) {
 	}
 }
 
+// sharedAddr is the address of a load balancer, from which many different clients appear to
+// connect.
 var balancer = netip.MustParseAddr("192.0.2.1")
 
 // frozenLimiter returns a Limiter whose clock never advances, so its tokens never refill.
@@ -127,6 +130,9 @@ func frozenLimiter(perMinute int) *Limiter {
 	return NewLimiter(perMinute, func() time.Time { return time.Unix(1000, 0) }, nil)
 }
 
+// Each failed login normally consumes one of its address's tokens in the Limiter. A client that
+// keeps retrying the same outdated password must be charged only once, so that it does not lock out
+// other clients at the same address.
 func TestLogin_OneStalePasswordCostsOneTokenAndOneHash(t *testing.T) {
 	// The cost must be the same whether or not the user exists.
 	for _, name := range []string{"alice", "nobody"} {
@@ -326,6 +332,9 @@ func BenchmarkDerivation(b *testing.B) {
 	}
 }
 
+// A server that jumps from revision 1 to 3 cannot tell whether ann was deleted and recreated in
+// revision 2. Her session survives such a gap only if she still has the password that she logged in
+// with.
 func TestInstall_RevokesUserPossiblyDeletedInMissedRevision(t *testing.T) {
 	for _, tc := range []struct {
 		revision uint64

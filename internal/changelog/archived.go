@@ -1,20 +1,23 @@
 package changelog
 
-// This file defines the metadata that a node passes to its archiver, which stores it as JSON. See
-// package archive.
+// This file defines the metadata that a node passes to its archiver, which stores it as JSON. The
+// archiver copies snapshots and change log files to external storage, so that the cluster can later
+// be restored to a point in time. See package archive.
 
 // ArchivedSnapshot describes a snapshot in the archive. Its Holder field identifies the process
 // that uploaded it.
 type ArchivedSnapshot struct {
 	BaseSnapshot
-	// Needs is a position that follows the remaining parts of every cross-partition transaction
-	// that the snapshot includes a part of. A state built on this snapshot is free of partial
-	// transactions once it has reached both the Index and the Passed value of every cursor.
+	// Needs is the position that a restore from this snapshot must reach. Partitions are
+	// snapshotted independently, so a snapshot may contain one part of a cross-partition
+	// transaction whose other parts lie ahead in other partitions. The restored state is free of
+	// such partial transactions once it has reached both the Index and the Passed value of every
+	// cursor in Needs.
 	Needs Position
 	// Raft is set if the snapshot was written by a replica in a cluster. In that case, Needs does
 	// not cover transactions from the period when the cluster was still a single node.
 	Raft bool
-	// At is a time, in Unix milliseconds, such that every state from then on has reached Needs.
+	// At is the earliest restore time, in Unix milliseconds, that is known to satisfy Needs.
 	At      int64
 	Bytes   int64
 	Entries uint64

@@ -15,8 +15,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-// logs is a Source that serves the records of a model cluster. The Ops of each record hold the
-// sequence number of its write.
+// modelCluster is a Source that serves randomly generated logs to the Merger under test. The Ops of
+// each record hold the sequence number of its write, so that a test can tell which records belong
+// together.
 type logs struct {
 	records  [][]Record // indexed by partition
 	last     []uint64
@@ -36,7 +37,8 @@ func (l *logs) Read(_ context.Context, partition int, after uint64) (Page, error
 }
 
 // step appends a random event to the logs: a write to one or more partitions, an entry with no
-// effect, or a split.
+// effect, or a split. If standalone is set, a batch identifies its records by index, as on a
+// standalone node, rather than by a BatchID.
 func (l *logs) step(t *rapid.T, singlePart bool) {
 	chosen := rapid.SliceOfNDistinct(rapid.IntRange(0, len(l.last)-1), 1, 3, rapid.ID).Draw(t, "partitions")
 	slices.Sort(chosen)
@@ -89,6 +91,7 @@ func drawLogs(t *rapid.T) (l *logs, uneven Position) {
 	return l, uneven
 }
 
+// startPosition returns the position at the beginning of a log with three partitions.
 func start() Position { return Position{{Partition: 0}, {Partition: 1}, {Partition: 2}} }
 
 // orderChecker verifies that transactions are complete and that each partition's records arrive in
@@ -100,6 +103,7 @@ type orderChecker struct {
 	seen []int // sequence numbers of the delivered writes
 }
 
+// check is the callback for Drain. It verifies txn and records that it was delivered.
 func (j *orderChecker) each(txn *Transaction) error {
 	write := txn.Parts[0].Ops[0]
 	if (len(txn.Parts) != j.logs.parts[write]) != txn.Partial {
@@ -176,6 +180,8 @@ func TestMerger_StopAtOnePartHoldsBackTheWholeBatch(t *testing.T) {
 	})
 }
 
+// Complete is the minimum over all partitions, and a page counts only after all of its records have
+// been delivered.
 func TestMerger_IsCompleteUpToTheTimeOfItsSlowestPartition(t *testing.T) {
 	m := NewMerger(start()[:2])
 	steps := []struct {
@@ -217,6 +223,7 @@ func TestTransaction_CommandsIncludeEachFlushOnceAndInOrder(t *testing.T) {
 	}
 }
 
+// samplePage has a record that belongs to a batch and a record that splits the partition.
 var samplePage = Page{After: 4, Last: 9, Changed: 2, Passed: BatchID{2, 6}, Timelines: TimelineHistory{{1, 0}, {7, 2}}, Records: []Record{
 	{Index: 5, Time: 1766080012345, Ops: []byte("ops"), AllKeys: true, Batch: Batch{BatchID{2, 7}, []Member{{0, 0}, {3, 0}}}},
 	{Index: 8, Time: 1766080000000, Ops: []byte{}, Split: Split{Into: 4, At: 8192}, TimeBefore: 1766080012345},
@@ -259,6 +266,8 @@ func TestPosition_NamesEachTimelineOnce(t *testing.T) {
 	}
 }
 
+// The log is on timeline 1 from index 0, on timeline 7 from index 10 and on timeline 8 from index 20.
+// The second half of the test overflows the history, so that timelines 1 and 7 are discarded.
 func TestTimelineHistory_RejectsACursorAfterAFork(t *testing.T) {
 	l := TimelineHistory{{1, 0}, {7, 10}, {8, 20}}
 	for c, valid := range map[Cursor]bool{

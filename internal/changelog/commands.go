@@ -69,6 +69,8 @@ func (t *Transaction) Commands() (all []Command, err error) {
 		}
 	}
 	for {
+		// Each iteration emits the keyed commands at the front of every part, followed by the one
+		// flush or swap at which all the parts have stopped.
 		var shared *Command
 		for i, rest := range parts {
 			for len(rest) > 0 && len(rest[0].Keys) > 0 {

@@ -9,6 +9,10 @@ import (
 	"slices"
 )
 
+// This file reads and writes change log files. Each file stores consecutive pages of one partition,
+// as a header followed by one checksummed block per page. The package documentation describes the
+// layout.
+
 const (
 	fileMagic   = "VegaHist"
 	fileVersion = 1
@@ -66,7 +70,8 @@ func AppendBlockHead(dst []byte, head Page, parts ...[]byte) []byte {
 	return dst
 }
 
-// BlockHead describes a block whose checksum has not been verified yet.
+// BlockHead describes a block whose checksum has not been verified yet. The block holds the records
+// with an index in the range (After, Last].
 type BlockHead struct {
 	After, Last uint64
 	Next        int64 // offset of the next block

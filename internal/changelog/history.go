@@ -8,19 +8,19 @@ import (
 
 // HistoryOptions configure a History. All fields are optional.
 type HistoryOptions struct {
-	Flags uint8 // wire.HistoryCommands, wire.HistoryConfirm
+	Flags uint8 // Flags is a bitmask of request flags, such as wire.HistoryCommands and wire.HistoryConfirm.
 	// WaitMs is how long Read waits for the first record of a page. If it is zero, Read does not
 	// wait.
 	WaitMs int64
-	// Lazy allows Read to set Record.Unread, which remains valid until the context passed to Read
-	// is done.
+	// Lazy allows Read to leave the ops of a large record out of memory and expose them through
+	// Record.Unread, which remains valid until the context passed to Read is done.
 	Lazy bool
 	// Search allows nodes to omit records that do not match this text (see Search.Text). It
 	// requires the wire.HistoryUndo flag. Nodes running release 0.3.0 return all records, so the
 	// caller must still filter the result.
 	Search []byte
-	// KnownGap reports whether the caller expects a gap after the given index. If so, Read does not
-	// wait for nodes that are down.
+	// KnownGap reports whether the caller already expects the records after the given index to be
+	// missing. If so, Read does not wait for nodes that are down.
 	KnownGap func(partition int, after uint64) bool
 }
 

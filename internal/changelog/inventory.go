@@ -7,6 +7,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file determines how far back in time a cluster can be restored. A past state of a partition
+// is rebuilt by loading a base snapshot and replaying the records that follow it. Each node lists
+// the snapshots and records that it stores in an Inventory, and Reach combines this information
+// into the earliest time that is restorable for every partition.
+
 // A BaseSnapshot is a partition snapshot from which any later state can be rebuilt by replaying
 // records. Index 0 denotes the partition's initial empty state, for which there is no file.
 type BaseSnapshot struct {
@@ -85,11 +90,12 @@ type Request struct {
 	Client  string // the client's address
 }
 
-// A RetentionHold prevents the change log from being trimmed during an undo. The state at Time
-// remains restorable for as long as the hold exists.
+// A RetentionHold prevents the change log from being trimmed during an undo, an operation that
+// returns keys to an earlier state. The state at Time remains restorable for as long as the hold
+// exists.
 type RetentionHold struct {
 	Time     int64 // in Unix milliseconds
-	ReadOnly bool  // the run that placed the hold does not modify the cluster
+	ReadOnly bool  // the undo that placed the hold does not write
 	Until    int64 // when the hold expires, in Unix milliseconds
 	// Tag is chosen by the client to distinguish holds with the same Time. Nodes running 0.3.0
 	// discard it.
@@ -109,7 +115,7 @@ type Inventory struct {
 	// Oldest is the earliest restore target that the "history" setting allows, in Unix
 	// milliseconds. Zero means no limit.
 	Oldest int64 `json:",omitempty"`
-	// VersionOffset is the cluster's version offset.
+	// VersionOffset is the cluster's version offset (see wire.VersionOffset).
 	VersionOffset wire.VersionOffset
 }
 
@@ -121,8 +127,8 @@ type Inventory struct {
 // do not affect since.
 func Reach(partitions int, spans []Span, stalls []Stall) (since int64, missing []int) {
 	spans = slices.SortedFunc(slices.Values(spans), func(a, b Span) int { return cmp.Compare(b.Last, a.Last) })
-	// Each element is the union of the spans that connect to the partition's newest span without a
-	// gap.
+	// For each partition, chains holds the union of the spans that connect to its newest span
+	// without a gap. Older spans are useless, because replay cannot cross a gap.
 	chains := make([]*Span, partitions)
 	for _, s := range spans {
 		if s.Partition < 0 || s.Partition >= partitions {

@@ -5,6 +5,10 @@ import (
 	"testing"
 )
 
+// The fields of each span are Partition, After, Last, Since and SharedAt. Partition 0 can be
+// restored only from time 700, because a gap cuts off its oldest span. Partition 1 can be restored
+// from time 300. Partition 2 has no base snapshot after its gap, and partition 3 has no spans, so
+// both are missing.
 func TestReach_JoinsSpansFromSeveralNodesUpToAGap(t *testing.T) {
 	since, missing := Reach(4, []Span{
 		{0, 0, 50, 0, 0}, {0, 60, 80, 700, 0}, {0, 75, 99, 900, 0}, // a gap from 50 to 60
@@ -16,6 +20,9 @@ func TestReach_JoinsSpansFromSeveralNodesUpToAGap(t *testing.T) {
 	}
 }
 
+// A snapshot that may include one part of a cross-partition transaction (SharedAt is set) is usable
+// only after the other parts have committed. That takes UsualCommitMs, or lasts until the end of
+// any stall that was in progress when the snapshot was taken.
 func TestReach_WaitsForTheOtherPartsOfATransactionInABaseSnapshot(t *testing.T) {
 	shared := Span{Last: 9, Since: 10_000, SharedAt: 10_000}
 	for _, c := range []struct {

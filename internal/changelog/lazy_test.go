@@ -7,6 +7,8 @@ import (
 	"testing"
 )
 
+// The block mixes records below, at and above LargeOpsBytes. Only those above the limit may be left
+// unread, and the checksum must cover their bytes as well.
 func TestReadBlockLazily_LeavesLargeOpsUnreadAndDetectsCorruption(t *testing.T) {
 	sizes := []int{3, LargeOpsBytes + 1, 0, LargeOpsBytes, 600_000, 600_000, 3 * LargeOpsBytes}
 	var records []byte

@@ -28,9 +28,13 @@ func (t *Transaction) Time() (latest int64) {
 	return latest
 }
 
-// A Merger combines the records of all partitions into a single sequence of transactions. The
-// caller asks Wanted which pages are needed, supplies them with Add, and calls Next until it
-// returns nil. Drain and Follow run this loop against a Source.
+// A Merger combines the records of all partitions into a single sequence of transactions. A write
+// that spans several partitions (a Batch) has one record in each of them, and the Merger delivers
+// it only when it is the next record in all of them. The consumer therefore never sees half of a
+// transaction.
+//
+// The caller asks Wanted which pages of records are needed, supplies them with Add, and calls Next
+// until it returns nil. Drain and Follow run this loop against a Source.
 //
 // A Merger buffers at most one page per partition. It is not safe for concurrent use.
 type Merger struct {
@@ -66,7 +70,7 @@ func NewMerger(from Position) *Merger {
 	return m
 }
 
-// follow starts tracking the partition of c. It does nothing if the partition is already tracked.
+// track starts tracking the partition of c. It does nothing if the partition is already tracked.
 func (m *Merger) follow(c Cursor) {
 	at, found := slices.BinarySearchFunc(m.queues, c.Partition, func(q *queue, n int) int { return q.Partition - n })
 	if !found {
@@ -136,8 +140,9 @@ func (m *Merger) Add(partition int, page Page) error {
 	return nil
 }
 
-// addResult is like Add, but takes the results of Source.Read. A fork can also show up as a gap, so
-// if the read failed and the timelines differ, it returns the more informative *TimelineError.
+// addResult is like Add, but takes the results of Source.Read. A log that has diverged from the
+// cursor can also look like a gap, so if the read failed and the timelines differ, it returns the
+// more informative *TimelineError.
 func (m *Merger) addResult(partition int, page Page, err error) error {
 	if err != nil {
 		return cmp.Or(page.Timelines.Check(m.byNumber[partition].Cursor), err)
@@ -224,6 +229,7 @@ func (m *Merger) ready(q *queue) bool {
 	return (len(batch.Members) == 0 && !m.stops(q)) || q.isMember(batch)
 }
 
+// stops reports whether Stop ends the merge at the first record of q.
 func (m *Merger) stops(q *queue) bool { return m.Stop != nil && m.Stop(q.Partition, &q.records[0]) }
 
 // isMember reports whether b lists q's partition as a member whose part is still pending. This is

@@ -14,9 +14,10 @@ import (
 type Cursor struct {
 	Partition int
 	Index     uint64
-	// Passed is the ID of the last batch before the cursor. Batches with a higher ID come after it.
-	// It is needed only when a position can fall between the parts of a batch, as happens when each
-	// partition starts from its own snapshot. See statemachine.Group.Passed.
+	// Passed is the ID of the last batch (cross-partition write) before the cursor. Batches with a
+	// higher ID come after it. It is needed only when a position can fall between the parts of a
+	// batch, as happens when each partition starts from its own snapshot. See
+	// statemachine.Group.Passed.
 	Passed BatchID
 	// Timeline is the timeline of the entry at Index. Zero matches any timeline.
 	Timeline Timeline
@@ -77,8 +78,9 @@ func (p Position) find(partition int) *Cursor {
 	return nil
 }
 
-// Check verifies that a reader can resume at p in a cluster whose partitions have the given ends.
-// It returns a *TimelineError if any partition has forked.
+// Check verifies that a reader can resume at p in a cluster whose partitions have the given ends: p
+// must have a cursor for every partition that existed at that point. It returns a *TimelineError if
+// the log of any partition has diverged from the one that p was taken from.
 func (p Position) Check(ends []End) error {
 	later := map[int]bool{} // partitions created by a split after p
 	for _, end := range ends {

@@ -60,7 +60,8 @@ func (s *Search) ReadBlock(r io.ReaderAt, offset, size int64) (p Page, next int6
 	return p, h.Next, nil
 }
 
-// skipPlainRecords skips the records that have no optional fields, but never the last record.
+// skipPlainRecords skips the records that have no optional fields (a flags byte of zero), because
+// they cannot be events or splits. It never skips the last record, which ReadBlock always returns.
 func (d *decoder) skipPlainRecords() {
 	for ahead := *d; ahead.Byte() == 0; *d = ahead {
 		ahead.Number() // the index
@@ -90,10 +91,11 @@ func (s *Search) readLargeBlock(r io.ReaderAt, offset, size int64) (p Page, next
 	return p, next, err
 }
 
+// matchesText reports whether ops contain s.Text. An empty text matches nothing.
 func (s *Search) isIn(ops []byte) bool { return len(s.Text) > 0 && bytes.Contains(ops, s.Text) }
 
-// isInStream reports whether large ops contain s.Text. It reads them in chunks that overlap by the
-// length of the text, so that a match across a chunk boundary is not missed.
+// streamMatchesText reports whether large ops contain s.Text. It reads them in chunks that overlap
+// by the length of the text, so that a match across a chunk boundary is not missed.
 func (s *Search) isInStream(ops *io.SectionReader) (bool, error) {
 	const chunkBytes = 256 << 10
 	in := bufio.NewReaderSize(io.NewSectionReader(ops, 0, ops.Size()), chunkBytes+len(s.Text))

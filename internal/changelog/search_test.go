@@ -7,6 +7,9 @@ import (
 	"testing"
 )
 
+// Each case encodes its records as one block, numbered from 1, and searches it for "key". Records
+// that contain the text, flushes and splits are returned with their ops. The first and last records
+// are always returned, but with empty ops unless they match.
 func TestSearch_ReturnsMatchesAndTheFirstAndLastRecords(t *testing.T) {
 	other := Record{Ops: []byte("other")}
 	flush := Record{Ops: []byte("f"), AllKeys: true}

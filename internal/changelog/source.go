@@ -29,12 +29,14 @@ func (e *GapError) Error() string {
 	return fmt.Sprintf("the change log of partition %d has a gap after index %d", e.Partition, e.After)
 }
 
-// Drain calls each for every transaction, and returns when the source has no more pages that could
-// complete another one. If Merger.Stop ends a partition, Drain does not read beyond that page. It
-// stops at the first error and returns it.
+// Drain reads pages from source into m and calls fn for every transaction. It returns when the
+// source has no more pages that could complete another transaction, or at the first error. Once
+// Merger.Stop has stopped a partition, Drain reads no further pages from it.
 func Drain(ctx context.Context, source Source, m *Merger, each func(*Transaction) error) error {
 	ended := map[int]bool{}
 	for {
+		// A page may contain no records, so keep reading until every partition either has buffered
+		// records or is exhausted.
 		for read := true; read; {
 			read = false
 			for _, c := range m.Wanted() {
@@ -59,7 +61,8 @@ func Drain(ctx context.Context, source Source, m *Merger, each func(*Transaction
 	}
 }
 
-// deliver calls each for every transaction that can be completed from the pages already buffered.
+// deliver calls fn for every transaction that can be completed from the pages already buffered, and
+// reports whether there was any.
 func deliver(m *Merger, each func(*Transaction) error) (delivered bool, err error) {
 	for t := m.Next(); t != nil; t = m.Next() {
 		if err := each(t); err != nil {
@@ -70,14 +73,14 @@ func deliver(m *Merger, each func(*Transaction) error) (delivered bool, err erro
 	return delivered, nil
 }
 
-// fetched holds the result of one call to Source.Read.
+// readResult holds the result of one call to Source.Read.
 type fetched struct {
 	partition int
 	page      Page
 	err       error
 }
 
-// Follow calls each for every transaction as it arrives, and calls idle, if it is not nil, whenever
+// Follow calls fn for every transaction as it arrives, and calls idle, if it is not nil, whenever
 // everything received so far has been delivered. Both callbacks run on the caller's goroutine and
 // may use m.
 //

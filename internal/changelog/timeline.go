@@ -11,9 +11,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/varint"
 )
 
-// A Timeline identifies a stretch of a log, as in PostgreSQL. If two logs are on the same timeline
-// at some index, they are identical up to that index. Zero means that the timeline is unknown. See
-// decision 0085.
+// A Timeline identifies a stretch of a log, as in PostgreSQL. After a log has been rolled back, its
+// indexes are reused for different writes, so an index alone does not identify an entry. If two
+// logs are on the same timeline at some index, however, they are identical up to that index. Zero
+// means that the timeline is unknown. See decision 0085.
 type Timeline uint32
 
 // FirstTimeline is the timeline on which every new cluster begins.

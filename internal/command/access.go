@@ -56,10 +56,14 @@ func (a Access) Changes() bool { return a != AccessRead && a != AccessInspect }
 // Spec.PermissionsOf is set.
 func (s *Spec) CheckedAs() *Spec { return cmp.Or(s.checkedAs, s) }
 
-// Restricted returns the index at which the wrapped command starts in the arguments of VEGA AS, or
-// 0 if the arguments are invalid.
+// WrappedCommandIndex returns the index at which the wrapped command starts in the arguments of
+// VEGA AS, or 0 if the arguments are invalid. VEGA AS runs another command with a given user's
+// permissions. Its fourth argument is the number of further arguments that come before that
+// command.
 func Restricted(args [][]byte) int {
-	const before, least = 4, 3 // arguments before the counted ones; minimum length of the wrapped command
+	// A request starts with headerArgs fixed arguments, and the wrapped command has at least
+	// minWrapped.
+	const before, least = 4, 3
 	n, ok := resp.ParseInt(args[before-1])
 	if !ok || n < 0 || n > int64(len(args)-before-least) {
 		return 0
@@ -82,6 +86,7 @@ func (t *Table) categoriesOf(s *Spec, group Group) []string {
 		"admin":     s.Flags&FlagAdmin != 0,
 		"dangerous": s.Flags&FlagAdmin != 0,
 	}
+	// A container, such as CLIENT, does not join its group's category; only its subcommands do.
 	has[group.Category] = len(s.Subs) == 0
 	for _, name := range strings.Fields(s.Categories) {
 		name, removed := strings.CutPrefix(name, "-")

@@ -13,6 +13,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
+// These tests apply hand-built log entries to an in-memory table (see newMachine), and check the
+// results and the stored keys. Times are small numbers of milliseconds, and a key's version is the
+// index of the entry that last wrote it.
+
+// findEntry returns a copy of the table entry for key, even if it has expired.
 func find(t *store.Table, key string) (e store.Entry, ok bool) {
 	h := t.Hash([]byte(key))
 	s := t.Stripe(h)
@@ -196,6 +201,7 @@ func TestBatch_IsAtomicForReaders(t *testing.T) {
 	wg.Wait()
 }
 
+// countSink counts results without allocating.
 type countSink struct{ n int }
 
 func (c *countSink) Result(int, *Result) { c.n++ }
@@ -303,6 +309,8 @@ func BenchmarkApply(b *testing.B) {
 			i := uint64(0)
 			for b.Loop() {
 				i++
+				// Multiplying by a prime visits the keys in a scattered order. The digits are
+				// written in place to avoid allocating.
 				for n, at := i*7919%keys, len(key)-1; n > 0; n, at = n/10, at-1 {
 					key[at] = '0' + byte(n%10)
 				}
@@ -325,6 +333,7 @@ func BenchmarkResolveAndEncodeSET(b *testing.B) {
 	}
 }
 
+// A write whose expiry time has already passed succeeds, but leaves no key behind.
 func TestApply_DoesNotStoreAnAlreadyExpiredKey(t *testing.T) {
 	x := newMachine(t)
 	key := []byte("k")
@@ -355,6 +364,7 @@ type lockRecorder struct {
 
 func (l *lockRecorder) Result(int, *Result) {
 	free := true
+	// The top bits of a hash select its stripe, so these 64 hashes cover every stripe.
 	for i := range uint64(64) {
 		s := l.t.Stripe(i << 58)
 		if s.TryLock() {

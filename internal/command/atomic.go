@@ -11,10 +11,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// This file keeps a transaction from being partially applied because one of its commands hits a
-// limit. For example, in LPOP q 1000 followed by DEL q, rejecting only the pop would let DEL
-// destroy the elements that the client never received. Apply cannot undo an op, so it checks an
-// atomic entry before executing any of it:
+// This file keeps a transaction from being partially applied because one of its commands exceeds a
+// limit on reply size, memory or work (see Limits). For example, in LPOP q 1000 followed by DEL q,
+// rejecting only the pop would let DEL destroy the elements that the client never received. Apply
+// cannot undo an op, so a transaction's log entry is marked as atomic, and Apply checks it before
+// executing any of it:
 //
 //  1. It computes an upper bound on the entry's cost from the sizes of the values involved. Nearly
 //     all entries are far below their limits and need no further checking.
@@ -33,7 +34,8 @@ import (
 func AppendAtomic(dst []byte) []byte { return append(dst, opAtomic, 0) }
 
 // mayBeAtomic is a fast test that is true for every atomic entry, and only rarely for any other
-// entry.
+// entry. It looks for the two-byte atomic op just before the limits, without decoding the entry, so
+// the end of another op can match by chance.
 func mayBeAtomic(entry []byte) bool {
 	return HasLimits(entry) && entry[len(entry)-limitsBytes-2] == opAtomic
 }
@@ -73,14 +75,17 @@ func (s *Spec) LimitError(args [][]byte, reply []byte) *resp.Error {
 	return s.limitErrorIn(reply)
 }
 
+// limitErrorIn is like LimitError, but does not exempt requests that Redis would also reject.
 func (s *Spec) limitErrorIn(reply []byte) *resp.Error {
 	if len(reply) > 0 && reply[0] == '*' && s.Growth != nil && !s.ReturnsData {
-		// BF.MADD puts the error last in its array
+		// BF.MADD reports the error as the last element of its array reply.
 		reply = reply[bytes.LastIndexByte(reply[:len(reply)-1], '\n')+1:]
 	}
 	return ParseLimitError(reply)
 }
 
+// failsInRedis reports whether the request exceeds one of Redis's own size limits. Such a failure
+// is an ordinary command error and does not abort a transaction.
 func (s *Spec) failsInRedis(args [][]byte) bool { return s.ExceedsRedis != nil && s.ExceedsRedis(args) }
 
 // ParseLimitError returns the limit error that a RESP reply consists of, or nil if the reply is
@@ -102,9 +107,9 @@ func ParseLimitError(reply []byte) *resp.Error {
 // at index, or nil if it would not be rejected. The caller must have called Lock. If the entry
 // passes, the next Apply does not check it again.
 //
-// The entries of a cross-partition transaction share a single reply limit. *replied holds the total
-// size in bytes of the replies of the entries checked so far. CheckLimits adds this entry's replies
-// to it, unless they are known to be far below the limit.
+// The entries of a cross-partition transaction share a single reply limit. *replyBytes holds the
+// total size of the replies of the entries checked so far. CheckLimits adds this entry's replies to
+// it, unless they are known to be far below the limit.
 func (a *Applier) CheckLimits(t *store.Table, index uint64, entry []byte, replied *int64) *resp.Error {
 	if !mayBeAtomic(entry) || a.checked == &entry[0] {
 		return nil
@@ -128,6 +133,8 @@ func (a *Applier) CheckLimits(t *store.Table, index uint64, entry []byte, replie
 // measure does a dry run of an entry. It returns the total size of the replies, and the error of
 // the first op that a limit rejected, if any.
 func (a *Applier) measure(t *store.Table, index uint64, entry []byte) (bytes int64, exceeded *resp.Error) {
+	// specs[i] is the command of the i-th op, or nil if its reply need not be checked for a limit
+	// error.
 	var specs []*Spec
 	_ = eachOp(a.Commands(), entry, func(o *op) {
 		spec := o.callSpec()
@@ -155,6 +162,7 @@ func (o *op) callSpec() *Spec {
 	return nil
 }
 
+// orUnlimited converts a limit of 0, which means no limit, to the largest int64.
 func orUnlimited(limit int64) int64 { return cmp.Or(limit, math.MaxInt64) }
 
 // needsDryRun reports whether an entry is atomic and might exceed its limits. The stripes of its
@@ -177,6 +185,7 @@ func (a *Applier) needsDryRun(t *store.Table, entry []byte, limits Limits) bool 
 		exceeds = exceeds || !b.add(o, h.valueLimit) || b.bytes > maxBytes || b.work > maxWork
 	})
 	b.sizes = Sizes{}
+	// a.op now holds the last op, which shows whether the entry really is atomic.
 	return exceeds && a.op.code == opAtomic
 }
 
@@ -200,10 +209,12 @@ func (b *costBound) Find(key []byte, e *store.Entry) (*store.Stripe, uint64, boo
 	return FindIn(b.sizes.data, key, e, b.now)
 }
 
-// selectedBytes returns how many of the stored bytes a read actually selects. For HGET on a large
-// hash, for example, that is far less than the size of the hash. Measuring against the current data
-// is safe because such a read looks up elements by name, so the entry's earlier ops can enlarge its
-// reply only by the bytes that they store.
+// selectedBytes returns how many bytes a read selects from values whose total size is stored. For
+// HGET on a large hash, for example, that is far less than the size of the hash. It finds out by
+// running the read with a small reply limit, and falls back to stored if the read fails.
+//
+// Measuring against the current data is safe because such a read looks up elements by name, so the
+// entry's earlier ops can enlarge its reply only by the bytes that they store.
 func (b *costBound) selectedBytes(o *op, stored int64) int64 {
 	const small = 16 << 10
 	if stored <= small || o.spec.ShortRead || o.spec.IsLongRead() {

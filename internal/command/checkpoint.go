@@ -1,7 +1,8 @@
 package command
 
-// Checkpoint lets the engine intervene in a long-running command. Commands do not interact with it
-// directly; they only report their work with Call.AddWork. See docs/decisions/0080.
+// Checkpoint lets the engine pause or abort a long-running command. Commands do not interact with
+// it directly. They report their work to Call.AddWork in steps, where one step is roughly one
+// element visited, and AddWork calls the Checkpoint periodically. See docs/decisions/0080.
 type Checkpoint interface {
 	// MayContinue is called whenever at least CheckpointSteps steps have accumulated, and is passed
 	// their number. It may block. If it returns false, the command is rejected with ErrWorkLimit,
@@ -18,14 +19,14 @@ const CheckpointSteps = 10_000
 // while it holds a lock that writers need. This also corresponds to at most about a millisecond.
 const KeysPerLock = 256
 
-// SetCheckpoint sets the Checkpoint for subsequent commands, or removes it if to is nil. Steps
+// SetCheckpoint sets the Checkpoint for subsequent commands, or removes it if cp is nil. Steps
 // accumulate across those commands.
 func (c *Call) SetCheckpoint(to Checkpoint) { c.checkpoint, c.unchecked = to, 0 }
 
 // SetCheckpoint calls Call.SetCheckpoint for the writes in subsequent entries.
 func (a *Applier) SetCheckpoint(to Checkpoint) { a.call.SetCheckpoint(to) }
 
-// stoppedRead is the panic value that check uses to abort a read; do recovers it. If check returned
+// abortedRead is the panic value that check uses to abort a read; do recovers it. If check returned
 // an error instead, every loop in every data type would have to test for it, and a loop that did
 // not would keep holding its locks.
 type stoppedRead struct{}
@@ -38,6 +39,7 @@ func (c *Call) check() {
 		return
 	}
 	c.rejection = ErrWorkLimit
+	// Only a read, which has no log index, can safely be aborted partway through.
 	if c.index == 0 {
 		panic(stoppedRead{})
 	}

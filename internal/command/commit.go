@@ -21,9 +21,9 @@ type Commit struct {
 	count int
 }
 
-// NewCommit returns an empty Commit. maxValue is passed to SetValueLimit. v must be the cluster
-// version under which the ops were executed on the copies; otherwise the replicas could compute
-// different results.
+// NewCommit returns an empty Commit. maxValue is the maximum size of a value that its ops may
+// build; see SetValueLimit. v must be the cluster version under which the ops were executed on the
+// copies; otherwise the replicas could compute different results.
 func NewCommit(maxValue int64, v clusterversion.Version) *Commit {
 	c := &Commit{entry: Begin(nil)}
 	SetValueLimit(c.entry, maxValue)
@@ -41,8 +41,9 @@ func (c *Commit) Check(key []byte, version uint64) {
 	c.count++
 }
 
-// Once makes the commit conditional on the group not having executed this session write before. If
-// the commit succeeds, the group stores the RESP reply so that it can be returned to a retry.
+// Once makes the commit conditional on the Raft group not having executed the client write
+// identified by s before. If the commit succeeds, the group stores the RESP reply so that it can be
+// returned to a retry.
 func (c *Commit) Once(s Session, reply []byte) {
 	SetOnce(c.entry)
 	c.entry = AppendOnce(c.entry, s, reply)
@@ -60,7 +61,8 @@ func (c *Commit) Execute(now int64, ops []byte, count int) {
 // Entry returns the finished entry. It must be called after Execute.
 func (c *Commit) Entry() []byte { return c.entry }
 
-// IsCommit reports whether a valid entry was built by a Commit.
+// IsCommit reports whether a valid entry was built by a Commit. It recognizes such an entry by the
+// time op that follows its check and once ops.
 func (t *Table) IsCommit(entry []byte) bool {
 	h, ops, err := decodeHeader(entry)
 	o := op{commands: t}

@@ -1,7 +1,10 @@
 package command
 
-// EachKey calls each for every key of every op in an entry, in order. For a shared entry, it visits
-// the ops of all members. The keys alias the entry.
+// This file inspects an encoded log entry without applying it.
+
+// EachKey calls fn for every key of every op in an entry, in order. For a shared entry, which
+// combines the entries of several requests, it visits the ops of all of them. The keys alias the
+// entry.
 func (t *Table) EachKey(entry []byte, each func(key []byte)) error {
 	for member := range Members(entry) {
 		if err := eachOp(t, member, func(o *op) { o.eachKey(each) }); err != nil {

@@ -8,8 +8,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// BenchmarkPrefetch measures the effect of Applier.Prefetches. It cycles through 64 tables, and
-// overwrites eight keys of one table with each entry.
+// BenchmarkPrefetch measures the effect of Applier.Prefetches, which loads an entry's keys into the
+// CPU cache before its ops are executed. It spreads a small and then a large number of keys over 64
+// tables. It then cycles through the tables, and overwrites eight keys of one table with each
+// entry.
 func BenchmarkPrefetch(b *testing.B) {
 	const tables, batch, value = 64, 8, 100
 	for _, keys := range []int{100_000, 2_000_000} {
@@ -40,6 +42,7 @@ func BenchmarkPrefetch(b *testing.B) {
 					entry = Begin(entry[:0])
 					SetCount(entry, batch)
 					for j := range batch {
+						// Multiplicative hashing scatters the accesses over the table's keys.
 						k := int(uint32(i+j)*2654435761) % (keys / tables)
 						entry = fill(k*tables+t, entry)
 					}
@@ -54,6 +57,7 @@ func BenchmarkPrefetch(b *testing.B) {
 	}
 }
 
+// EachKey must skip the session in the header and ops without a key, such as the clock op.
 func TestEachKey_VisitsKeysInOrder(t *testing.T) {
 	e := AppendPut(BeginSession(nil, Session{Seq: 1}), []byte("a"), []byte("1"), PutOp{ExpireAt: 5})
 	e = AppendDelete(e, []byte("b"), DeleteOp{})

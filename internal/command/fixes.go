@@ -25,7 +25,8 @@ const (
 	// FixJSONStaticPath makes JSON.SET with NX fail if its path can select more than one value.
 	// Previously, it returned nil if the path matched anything.
 	FixJSONStaticPath = Fix(clusterversion.V2)
-	// FixPendingEntries counts the pending entries that XREADGROUP creates against Limits.Scratch.
+	// FixPendingEntries makes the pending entries that XREADGROUP creates count against
+	// Limits.Scratch.
 	FixPendingEntries = Fix(clusterversion.V4)
 	// FixBitOffsets reports a bit offset that is valid in Redis but lies beyond max-value-bytes as
 	// a limit error, so that it aborts a transaction. GETBIT returns 0 for such an offset.
@@ -35,8 +36,8 @@ const (
 	// approach a limit, and return 31-bit cursors. Previously, a page held at most 10,000 elements
 	// and cursors had 48 bits.
 	FixScanPages = Fix(clusterversion.V4)
-	// FixIntegerOrder returns the members of a set in ascending order if there are at most 512 and
-	// all of them are integers.
+	// FixIntegerOrder makes commands return the members of a set in ascending order if there are at
+	// most 512 and all of them are integers.
 	FixIntegerOrder = Fix(clusterversion.V4)
 	// FixStreamNodes lets MAXLEN ~ and MINID ~ also trim blocks that have reached 4 KiB.
 	// Previously, they trimmed only blocks of 100 entries.

@@ -12,10 +12,10 @@ import (
 
 // Growth is an estimate of how much data an entry will add. Sizes are in bytes.
 type Growth struct {
-	Adds bool // see Table.Grows
+	Adds bool // whether any op may add data; see Table.Grows
 	// Least is the growth that is known in advance. For COPY, for example, it is the size of the
-	// source minus the size of the value being replaced. It is 0 for an entry with a time op,
-	// because the script that produced such an entry has already measured its own growth.
+	// source minus the size of the value being replaced. It is 0 for an entry that commits a script
+	// (recognized by its time op), because the script has already measured its own growth.
 	Least int64
 	// Computed is an upper bound on the data added by commands that define Spec.Growth. For all
 	// other commands, the length of the entry serves as the bound.
@@ -165,6 +165,7 @@ func (e *Estimator) overdraft(now int64) (overdraft Overdraft) {
 	return overdraft
 }
 
+// argumentBytes returns the total size of a call op's arguments, excluding the command name.
 func (o *op) argumentBytes() (n int64) {
 	for _, arg := range o.args[1:] {
 		n += int64(len(arg))
@@ -211,6 +212,8 @@ func (s *Sizes) recordEdit(key []byte) {
 	s.mayExpand(key)
 }
 
+// countExpansion adds the memory that decompressing the string at key would take to s.expansion.
+// Each key is counted only once.
 func (s *Sizes) mayExpand(key []byte) {
 	s.Visit(key, func(e *store.Entry) {
 		saved := e.Bytes() - e.StoredBytes()

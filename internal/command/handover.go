@@ -7,8 +7,11 @@ import (
 )
 
 // This file supports Spec.Pushes and Spec.Keeps, which describe how a write affects clients that
-// are blocked on its keys. A write that might remove a newly pushed element has to wait until those
-// clients have had the chance to take it; see request.RecentPushes.
+// are blocked on its keys, as in BLPOP. A write that might remove a newly pushed element has to
+// wait until those clients have had the chance to take it; see request.RecentPushes.
+//
+// A Keeps function returns the greatest length that a key can have without losing any element to
+// the write. If the key is no longer than that, the write does not need to wait.
 
 // PushKind identifies the kind of queue through which a write can pass work to another client; see
 // Spec.Pushes.
@@ -53,7 +56,7 @@ func KeepsOutsideRange(args [][]byte) int64 {
 func KeepsNothing([][]byte) int64 { return 0 }
 
 // KeepsIfTTL returns a Spec.Keeps function for commands such as EXPIRE. If the requested time to
-// live is at least least, the key will outlive the clients' wait for its elements, so the command
+// live is at least minTTL, the key will outlive the clients' wait for its elements, so the command
 // is treated as keeping all of them.
 func KeepsIfTTL(least int64) func(args [][]byte) int64 {
 	return func(args [][]byte) int64 {

@@ -7,6 +7,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
+// This file locates the keys among a request's arguments, both for the server's own use (KeyList)
+// and for clients that read COMMAND INFO (KeySpec).
+
 // KeyList is a view of the keys among a request's arguments.
 type KeyList struct {
 	args              [][]byte
@@ -168,6 +171,7 @@ func (s *Spec) deriveKeys() {
 		keys.Flags = s.OtherKeyFlags
 		keys.Index++
 	}
+	// LastKey is an argument index, whereas KeySpec.Last is relative to the first key.
 	if keys.Last > 0 {
 		keys.Last -= keys.Index
 	}

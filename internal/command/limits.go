@@ -175,8 +175,8 @@ func (c *Call) Rejected() bool { return c.rejection != nil }
 // none.
 func (c *Call) Rejection() *resp.Error { return c.rejection }
 
-// within rejects the command with the given error if used exceeds limit. It reports whether the
-// command may continue.
+// within rejects the command with the given error if used exceeds limit, where a limit of 0 means
+// no limit. It reports whether the command may continue.
 func (c *Call) within(used, limit int64, err *resp.Error) bool {
 	if limit != 0 && used > limit && c.rejection == nil {
 		c.rejection = err
@@ -215,7 +215,8 @@ func (c *Call) run(keepReply bool) {
 }
 
 // beginReply starts enforcing the reply limit as the reply is written. This is sufficient for a
-// read, which can be abandoned at any point.
+// read, which can be abandoned at any point; a write uses MayReply instead. If keep is false, the
+// limit is zero, so the reply is discarded.
 func (c *Call) beginReply(keep bool) {
 	c.replyLimit = resp.Limit{Account: c.Account}
 	switch {

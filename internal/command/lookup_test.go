@@ -53,6 +53,7 @@ func TestLookup_OnlyCommandsAreFound(t *testing.T) {
 
 func isASCII(b []byte) bool { return bytes.IndexFunc(b, func(r rune) bool { return r >= 0x80 }) < 0 }
 
+// Every ID from 0 to MaxID must belong to a command or subcommand, so that IDs can index a slice.
 func TestLookup_IDsAreDense(t *testing.T) {
 	seen := 0
 	for id := range theTable.MaxID() + 1 {

@@ -5,6 +5,9 @@ import (
 	"testing"
 )
 
+// These tests cover the "unknown command" error. It starts with Redis's text, and adds a hint if
+// the command exists in Redis but not in VegaDB.
+
 func TestMissing_ErrorExplainsUnsupportedRedisCommands(t *testing.T) {
 	for request, want := range map[string]string{
 		"FAILOVER a b": "unknown command 'FAILOVER', with args beginning with: 'a' 'b' (VegaDB does not have this command)",

@@ -14,6 +14,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
+// This file tests Apply against a model: a plain map that implements the same ops. The test
+// generates random log entries, applies them to both, and compares the outcomes.
+
 // model is a reference implementation of a table of string keys, written to be as simple as
 // possible. The only code that it shares with Apply is the op decoder.
 type model map[string]modelEntry
@@ -188,6 +191,7 @@ func (m model) checksPass(now int64, count uint32, ops []byte) bool {
 	return true
 }
 
+// incr applies an increment to the entry e, and stores the new value by calling set.
 func (m model) incr(out *opOutcome, o op, e modelEntry, live bool, set func(string, int64)) {
 	expireAt := o.expireAt
 	old := int64(0)
@@ -213,7 +217,7 @@ func (m model) incr(out *opOutcome, o op, e modelEntry, live bool, set func(stri
 }
 
 // drawOp appends a random op to dst. Keys are drawn from a small set, so that ops often affect the
-// same key.
+// same key. The keys that start with "\x00db" belong to databases 1 and 2.
 func drawOp(t *rapid.T, dst []byte, now int64, index uint64) []byte {
 	key := []byte(rapid.SampledFrom([]string{"", "a", "\x00db1a", "\x00db2a", "b", "c", "{a}d", "k\x00\r\n"}).Draw(t, "key"))
 	if rapid.IntRange(0, 20).Draw(t, "long key") == 0 {
@@ -258,6 +262,8 @@ func drawOp(t *rapid.T, dst []byte, now int64, index uint64) []byte {
 	return AppendClock(dst)
 }
 
+// drawEntry returns a random log entry with the timestamp now. Most entries have a single op, but
+// some have none or several, or flush or swap databases.
 func drawEntry(t *rapid.T, now int64, index uint64) []byte {
 	entry := Begin(nil)
 	if rapid.IntRange(0, 9).Draw(t, "session") == 0 {
@@ -281,6 +287,8 @@ func drawEntry(t *rapid.T, now int64, index uint64) []byte {
 	return entry
 }
 
+// collectOutcomes returns a Sink that appends each result to *outcomes. It panics if the results
+// arrive out of order.
 func collectOutcomes(into *[]opOutcome) Sink {
 	return SinkFunc(func(i int, r *Result) {
 		if i != len(*into) {
@@ -343,6 +351,8 @@ func TestApply_MatchesTheModel(t *testing.T) {
 	})
 }
 
+// compareWithModel fails the test unless the table and the model have the same unexpired keys, with
+// the same values, versions and expiry times.
 func compareWithModel(t *rapid.T, table *store.Table, m model, now int64) {
 	live := 0
 	for key, want := range m {
@@ -376,6 +386,9 @@ func compareWithModel(t *rapid.T, table *store.Table, m model, now int64) {
 	}
 }
 
+// Each case builds a table that differs from the base case in one way, and all fingerprints must be
+// distinct. A case gives n more ops to apply, the log index (which becomes the keys' version), and
+// the time at which to take the fingerprint.
 func TestFingerprint_DetectsEveryDifference(t *testing.T) {
 	base := []byte(nil)
 	base = AppendPut(base, []byte("a"), []byte("1"), PutOp{})

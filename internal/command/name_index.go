@@ -2,19 +2,22 @@ package command
 
 import "math/bits"
 
-// maxName is the length of the longest name that fits in two, possibly overlapping, 8-byte words.
+// maxPackedName is the length of the longest name that fits in two, possibly overlapping, 8-byte
+// words.
 const maxName = 16
 
 // packedName is a lowercased command name packed into two words. Together with the name's length,
 // the words identify the name.
 type packedName struct{ head, tail uint64 }
 
+// lowerCase has bit 5 set in every byte, which is the bit that distinguishes ASCII lowercase
+// letters from uppercase ones.
 const lowerCase = 0x2020202020202020
 
-// packName packs a name of 1 to maxName bytes. It lowercases the name by setting bit 5 of every
-// byte. That also changes some non-letters, but never turns them into letters. As a side effect,
-// the DEL character matches an underscore and byte 14 matches a dot, which is harmless because no
-// client sends them.
+// packName packs a name of 1 to maxPackedName bytes. It lowercases the name by setting bit 5 of
+// every byte. That also changes some non-letters, but never turns them into letters. As a side
+// effect, the byte 0x7f matches an underscore and the byte 0x0e matches a dot, which is harmless
+// because no client sends them.
 func packName(name []byte) packedName {
 	switch n := len(name); {
 	case n >= 8:
@@ -39,9 +42,11 @@ func packName(name []byte) packedName {
 type nameIndex struct {
 	shift   uint
 	buckets []nameBucket
-	long    []*Spec // the few commands whose names are longer than maxName
+	long    []*Spec // the few commands whose names exceed maxPackedName
 }
 
+// nameBucket is one slot of a nameIndex. n is the length of the name, and value is nil if the slot
+// is empty.
 type nameBucket struct {
 	name  packedName
 	n     int
@@ -67,6 +72,8 @@ func (x *nameIndex) add(name string, value *Spec) {
 // bucket returns the bucket that holds a name of n bytes, or the empty bucket in which the name
 // would be inserted.
 func (x *nameIndex) bucket(name packedName, n int) *nameBucket {
+	// This is multiplicative hashing: the constant is 2^64 divided by the golden ratio, and the
+	// shift keeps the top bits of the product.
 	h := ((name.head ^ bits.RotateLeft64(name.tail, 23)) + uint64(n)) * 0x9e3779b97f4a7c15 >> x.shift
 	for {
 		p := &x.buckets[h]
@@ -80,6 +87,7 @@ func (x *nameIndex) bucket(name packedName, n int) *nameBucket {
 // find returns the command with the given name, ignoring case, or nil if there is none.
 func (x *nameIndex) find(name []byte) *Spec {
 	n := len(name)
+	// The unsigned comparison also catches the empty name, which packName cannot handle.
 	if uint(n-1) >= maxName {
 		return findSpec(x.long, name)
 	}

@@ -114,6 +114,7 @@ func TestEntry_SetSessionAddsOrReplacesTheSession(t *testing.T) {
 	})
 }
 
+// The first eight bytes of a session ID hold its creation time, big-endian.
 func TestEntry_SessionContainsItsCreationTime(t *testing.T) {
 	s := Session{ID: [16]byte{6: 1, 7: 2, 15: 9}}
 	if got := s.CreatedAt(); got != 0x0102 {
@@ -152,6 +153,8 @@ func TestValueLimit_IsRoundedDownSlightly(t *testing.T) {
 // table. The error must identify both the problem and the log index.
 func TestEntry_ErrorNamesTheUnknownFeature(t *testing.T) {
 	valid := AppendPut(Begin(nil), []byte("key"), []byte("value"), PutOp{Flags: IfVersion, ExpireAt: 1})
+	// withByte returns a copy of valid with one byte replaced. Offset 0 holds the cluster version,
+	// and offsets 16 and 17 hold the op's code and flags.
 	changed := func(at int, b byte) []byte {
 		entry := append([]byte(nil), valid...)
 		entry[at] = b

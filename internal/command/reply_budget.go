@@ -13,8 +13,8 @@ type ReplyBudget struct {
 	Small, Large int64
 	// FewerSessions allows the group to discard old results and idle sessions.
 	FewerSessions bool
-	// NoMoreChanges stops the history of watched keys from growing: each new change replaces the
-	// oldest ones.
+	// NoMoreChanges stops the change history that the group keeps for watched keys from growing:
+	// each new change replaces the oldest ones.
 	NoMoreChanges bool
 }
 
@@ -73,7 +73,8 @@ func packBudget(bytes int64) byte {
 	}
 	below := uint64(max(bytes, least) - 1)
 	exponent := bits.Len64(below) - 4
-	return byte(exponent<<3 + int(below>>exponent) - 8 + 1) // the smallest encodable size that exceeds below
+	// Adding 1 to the encoding of below, rounded down, selects the next larger size.
+	return byte(exponent<<3 + int(below>>exponent) - 8 + 1)
 }
 
 func unpackBudget(packed byte) int64 {

@@ -2,8 +2,10 @@ package command
 
 import "testing"
 
-// SetReplyBudget may round a budget up by at most one eighth, and must preserve the entry's
-// timestamp. Setting the timestamp again clears the budget.
+// A ReplyBudget is packed into the upper bits of an entry's timestamp field, with reduced
+// precision. SetReplyBudget may therefore round a size up by at most one eighth, and must preserve
+// the timestamp. Setting the timestamp again clears the budget. The sizes tested grow by about 3%
+// at a time, up to the largest encodable size, 30 GiB.
 func TestReplyBudget_IsRoundedUpAndKeepsTheTimestamp(t *testing.T) {
 	const timestamp = 1_800_000_000_000
 	entry := AppendClock(Begin(nil))

@@ -41,13 +41,15 @@ func Members(entry []byte) iter.Seq[[]byte] {
 	}
 }
 
-// LockMembers is like Lock for a shared entry: it locks the stripes that any member needs. Unlike
-// Lock, it implies SetLocked(true), and leaves the evaluation of check ops to Apply.
+// LockMembers is like Lock for a shared entry: it validates every member, locks the stripes (the
+// table's lock shards) that any of them needs, and returns their mask. Unlike Lock, it implies
+// SetLocked(true), and leaves the evaluation of check ops to Apply.
 func (a *Applier) LockMembers(t *store.Table, entry []byte) (mask uint64, err error) {
 	// Reset these so that ChangedAllKeys does not describe an earlier entry if no member ends up
 	// being applied.
 	a.flushed = 0
 	a.swapped = false
+	// a.stripes clears this again if any member has a check op or returns stored data.
 	a.plain = true
 	for member := range Members(entry) {
 		var stripes uint64

@@ -5,8 +5,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// This file defines the ops for sideloaded values, which are too large for the log and are referred
-// to by number instead. Package sideload describes the mechanism.
+// This file defines the ops for sideloaded values. Such a value is too large for the log, so it is
+// stored outside the log and entries refer to it by number. A lend op associates a number with a
+// key's current value, and a take op stores the numbered value at a key. Package sideload describes
+// the mechanism.
 
 // AppendLend appends an op that changes no data, but tells recovery that the sideloaded value with
 // the given number is the current value of key. The caller must call SetSideload on the entry.
@@ -47,7 +49,8 @@ func Sideloads(entry []byte) (all []Sideload) {
 	return all
 }
 
-// take executes opTake.
+// take executes opTake. The result is InvalidArgument if no value with the op's number has been
+// offered to the table.
 func (a *Applier) take(s *store.Stripe, h uint64) {
 	o := &a.op
 	if !s.PutOffered(h, o.key, uint64(o.delta), store.Meta{Version: a.index, ExpireAt: o.expireAt, Kind: o.kind}) {

@@ -2,8 +2,9 @@ package command
 
 import "bytes"
 
-// Split instructs a partition to transfer its slots, starting at At, to a new partition. Package
-// replica describes how splits work.
+// Split instructs a partition to transfer the upper part of its range of hash slots, starting at
+// slot At, to a new partition. It is written to the partition's log as a split op. Package replica
+// describes how splits work.
 type Split struct {
 	At   uint16
 	Into int // number of the new partition
@@ -29,10 +30,9 @@ func decodeSplit(entry []byte) (s Split, ok bool) {
 	return Split{At: uint16(o.delta), Into: int(o.delta >> 16)}, ok
 }
 
-// Uses reports whether an entry uses any key for which the predicate is returns true. For a command
-// that accesses keys through a pattern, the predicate is called with the part of the pattern before
-// the first asterisk, which contains the hash tag. SWAPDB counts as using every key. The entry must
-// be valid.
+// Uses reports whether an entry uses any key for which match returns true. For a command that
+// accesses keys through a pattern, match is called with the part of the pattern before the first
+// asterisk, which contains the hash tag. SWAPDB counts as using every key. The entry must be valid.
 func (a *Applier) Uses(entry []byte, is func(key []byte) bool) (uses bool) {
 	h, ops, _ := decodeHeader(entry) // an invalid header yields no ops
 	try := func(key []byte) { uses = uses || is(key) }

@@ -39,8 +39,8 @@ func AppendStaged(dst []byte, e *store.Entry) []byte {
 	return AppendBytes(append(dst, e.Kind, e.Part), e.Value)
 }
 
-// StagedSum returns the running checksum after adding chunk to the checksum before. The result is
-// never 0, because 0 marks the first chunk.
+// StagedSum returns the running checksum that results from adding chunk to the previous checksum,
+// prev. Bit 32 of the result is always set, so that it is never 0, which marks the first chunk.
 func StagedSum(before int64, chunk []byte) int64 {
 	return 1<<32 | int64(crc32.Update(uint32(before), crc32.IEEETable, chunk))
 }
@@ -57,7 +57,7 @@ func stagingOf(c *Call, key []byte) staging {
 	return staging{c, value, buffer}
 }
 
-// waiting returns the buffered bytes of the incomplete entry. ok is false unless the checksum of
+// buffered returns the buffered bytes of the incomplete entry. ok is false unless the checksum of
 // the chunks staged so far equals sum.
 func (s staging) waiting(sum int64) (bytes []byte, ok bool) {
 	e := s.call.Entry(s.buffer)
@@ -67,6 +67,7 @@ func (s staging) waiting(sum int64) (bytes []byte, ok bool) {
 	return e.Value[sumBytes:], true
 }
 
+// discard deletes both staging keys.
 func (s staging) discard() {
 	for _, key := range [][]byte{s.value, s.buffer} {
 		stripe, h, _ := s.call.data.Find(key, &s.call.entry)
@@ -85,6 +86,8 @@ func (s staging) load(b []byte, expireAt int64) (rest []byte, ok bool) {
 			break
 		}
 		stripe, h, found := c.data.Find(s.value, &c.entry)
+		// The first entry must start a new value, and every later entry must continue it with the
+		// same kind.
 		inSequence := found == (e.Part == store.NextPart) && (!found || c.entry.Kind == e.Kind)
 		if !inSequence || c.Table().TypeOf(e.Kind) == nil || stripe.Load(h, &e) != nil {
 			return nil, false
@@ -110,6 +113,7 @@ func Stage(c *Call, key []byte, sum int64, chunk []byte) bool {
 	stripe.WriteAt(h, s.buffer, 0, head, m)
 	stripe.Append(h, s.buffer, chunk, m)
 
+	// Move the complete entries from the buffer into the staged value.
 	all := c.Entry(s.buffer).Value[sumBytes:]
 	rest, ok := s.load(all, m.ExpireAt)
 	if !ok {
@@ -119,6 +123,7 @@ func Stage(c *Call, key []byte, sum int64, chunk []byte) bool {
 	if len(rest) < len(all) {
 		stripe.Put(h, s.buffer, append(head, rest...), m)
 	}
+	// Renew the staged value's expiry, even if this chunk did not complete an entry.
 	if _, h, found := c.data.Find(s.value, &c.entry); found {
 		m.Kind = c.entry.Kind
 		stripe.SetMeta(h, s.value, m)

@@ -16,8 +16,8 @@ type Steps struct {
 	steps []step
 }
 
-// step locates one step in Steps.bytes. Its key is bytes[from:middle], and its log entry is
-// bytes[middle:to].
+// step locates one step in Steps.bytes. Its key is bytes[start:keyEnd], and its log entry is
+// bytes[keyEnd:end].
 type step struct{ from, middle, to int }
 
 // Len returns the number of steps.

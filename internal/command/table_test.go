@@ -9,6 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
+// theTable is the full command table, which TestMain provides through SetTestTable.
 var theTable *Table
 
 // Fingerprint is set to commandtest.Fingerprint by TestMain.
@@ -71,6 +72,8 @@ func TestNewTable_LikeInheritsUnsetFields(t *testing.T) {
 	}
 }
 
+// Each case makes one change that invalidates a complete type. The map key is text that the
+// resulting error must contain.
 func TestNewTable_RejectsAnInvalidType(t *testing.T) {
 	for want, spoil := range map[string]func(*Type){
 		"lacks Dump":              func(typ *Type) { typ.Dump = nil },

@@ -40,7 +40,7 @@ const (
 	EndsTransaction                    // releases the commands queued since MULTI
 	NeverPaused                        // exempt from CLIENT PAUSE
 	NeedsNode                          // rejected by routers
-	Unbatched                          // a proxy never batches it into a job with earlier requests
+	Unbatched                          // never batched with earlier requests by a proxy
 	Envelope                           // wraps other commands; see request.Request.Unwrap
 	ScriptBySource                     // takes a script as its first argument
 	ScriptByDigest                     // takes a script's SHA-1 digest as its first argument
@@ -105,6 +105,7 @@ func (s *Spec) deriveTraits() {
 	}
 }
 
+// checkTraits returns an error if the command's Role or Scope is missing or contradicts its flags.
 func (s *Spec) checkTraits() error {
 	switch {
 	case len(s.Subs) > 0:

@@ -62,6 +62,8 @@ func (t *Table) SplitCommit(entry []byte) (c CommitParts, err error) {
 		return c, err
 	}
 	c.header = entry[:HeaderBytes]
+	// A commit consists of check ops and once ops (replies to store for retries), then a time op,
+	// and then the writes. c.writes is nil until the time op has been seen.
 	o := op{commands: t}
 	for range h.count {
 		rest, err := o.decode(ops)
@@ -117,6 +119,8 @@ func (c *CommitParts) Replies() []byte {
 	return entry
 }
 
+// entryOf builds an entry from the commit's header and count encoded ops. It clears every header
+// flag except the RESP version, and returns nil if count is 0.
 func (c *CommitParts) entryOf(ops []byte, count int) []byte {
 	if count == 0 {
 		return nil
@@ -128,7 +132,7 @@ func (c *CommitParts) entryOf(ops []byte, count int) []byte {
 	return entry
 }
 
-// CheckPasses evaluates a check at the given log time, in Unix milliseconds. holds reports whether
+// CheckPasses evaluates a check at the given log time, in Unix milliseconds. passed reports whether
 // the check is satisfied, and expires reports whether the key or any of its fields has an expiry.
 func (a *Applier) CheckPasses(t *store.Table, check KeyVersion, timestamp int64) (holds, expires bool) {
 	s, h := t.LockKey(check.Key)
@@ -140,8 +144,8 @@ func (a *Applier) CheckPasses(t *store.Table, check KeyVersion, timestamp int64)
 	return e.Version == check.Version, e.ExpireAt != 0 || t.HasExpiringFields(e)
 }
 
-// Touches reports whether an entry may read or modify any key for which the predicate is returns
-// true. Flushes, swaps, splits and commands with key patterns count as touching every key. Touches
+// Touches reports whether an entry may read or modify any key for which match returns true.
+// Flushes, swaps, splits and commands with key patterns count as touching every key. Touches
 // returns false for an invalid entry.
 func (a *Applier) Touches(entry []byte, is func(key []byte) bool) (touches bool) {
 	h, ops, err := decodeHeader(entry)

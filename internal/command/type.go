@@ -72,7 +72,7 @@ type Type struct {
 	Preview Preview
 }
 
-// Family is a set of commands that are defined together.
+// Family is a set of commands that are defined together, such as all commands of one data type.
 type Family struct {
 	// Groups declares the values of Spec.Group that this family introduces.
 	Groups   []Group

@@ -1,8 +1,10 @@
 package command
 
-// Unconditional reports whether an entry is a single put that has no session, no condition and no
-// ReturnOld flag. The result of such an entry is known before it is applied. The entry must have
-// passed Validate.
+// This file predicts what applying an encoded log entry will do, without looking at the data.
+
+// Unconditional reports whether an entry is a single put whose result is known before it is
+// applied. Such a put has no condition, does not return the old value, and does not belong to a
+// client session, in which it could turn out to be a retry. The entry must have passed Validate.
 func Unconditional(entry []byte) bool {
 	h, ops, err := decodeHeader(entry)
 	if err != nil || h.count != 1 || entry[offFlags]&entryHasSession != 0 || len(ops) < 2 {
@@ -11,7 +13,8 @@ func Unconditional(entry []byte) bool {
 	return ops[0] == opPut && OpFlags(ops[1])&^(hasExpiry|KeepTTL) == 0
 }
 
-// MayRemove reports whether applying an entry could remove a key. It returns true for an invalid entry.
+// MayRemove reports whether applying an entry could remove a key. It is conservative: it returns
+// true for an invalid entry, and for any entry that calls a command.
 func MayRemove(entry []byte) bool {
 	h, ops, err := decodeHeader(entry)
 	if err != nil || StepsBack(entry) {
@@ -32,6 +35,7 @@ func MayRemove(entry []byte) bool {
 		case opDelete, opExpire, opFlush, opSwap, opCall:
 			return true
 		case opPut, opIncr, opStore, opTake:
+			// Writing a value that has already expired deletes the key.
 			if Expired(o.expireAt, h.timestamp) {
 				return true
 			}

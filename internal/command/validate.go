@@ -33,6 +33,7 @@ func (s *Spec) Validate(args [][]byte, maxValue int64) error {
 	if s.Flags&FlagWrite == 0 {
 		return nil
 	}
+	// An argument of at most this length is valid as either a key or a value.
 	short := int(min(maxValue, wire.MaxKeyBytes))
 	for i, arg := range args {
 		if len(arg) <= short {
@@ -86,7 +87,7 @@ func CheckValue(v *rdb.Value, maxValue int64) error {
 	return nil
 }
 
-// leastExpansion is the number of bytes by which a payload may always expand when it is
+// minExpansionLimit is the number of bytes by which a payload may always expand when it is
 // decompressed, even if max-value-bytes is lower. That setting limits individual elements, so a
 // collection may legitimately exceed it.
 const leastExpansion = 16 << 20
@@ -101,6 +102,7 @@ func CheckPayload(payload []byte, maxValue int64) error {
 	case size-int64(len(payload)) > max(maxValue, leastExpansion):
 		return errExpands
 	}
+	// The value as a whole exceeds maxValue, so decode it and check each element.
 	v, err := new(rdb.Restorer).RestoreAtMost(payload, len(payload)+leastExpansion/partBytes)
 	switch {
 	case errors.Is(err, rdb.ErrTooManyParts):

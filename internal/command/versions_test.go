@@ -14,8 +14,8 @@ import (
 // version that introduced it. Otherwise, it could be written to the log while older nodes are
 // unable to apply it.
 func TestOps_AddedAfterRelease010HaveAClusterVersion(t *testing.T) {
-	// first maps each op code to the flags that it supported in release 0.1.0. Never change this
-	// table.
+	// originalFlags maps each op code to the flags that it supported in release 0.1.0. Never change
+	// this table.
 	first := map[int]OpFlags{
 		1: 0x3f, 2: 0x54, 3: 0x20, 4: 0, 5: 0x1f, 6: 0x10, 7: 0, 8: 0x1f, 9: 0x20, 10: 0x04, 11: 0,
 		12: 0, 13: 0x20, 14: 0x03, 15: 0x01, 16: 0xff, 17: 0, 18: 0, 19: 0x20, 20: 0, 21: 0, 22: 0,
@@ -40,8 +40,8 @@ func TestOps_AddedAfterRelease010HaveAClusterVersion(t *testing.T) {
 	}
 }
 
-// laterTable returns a command table in which a type, a command and a command option were all
-// introduced in cluster version 4.
+// newV4Table returns a command table in which a type, a command (T.MOVE) and a command option
+// (LOUD) were all introduced in cluster version 4.
 func laterTable(t *testing.T) *Table {
 	// mark implements T.MARK key value [QUIET] [LOUD], where LOUD is the option that version 4
 	// added.
@@ -81,12 +81,17 @@ func laterTable(t *testing.T) *Table {
 	return table
 }
 
+// callAt returns a log entry of cluster version v that calls the command in line.
 func callAt(v clusterversion.Version, line string) []byte {
 	entry := AppendCall(Begin(nil), bytes.Fields([]byte(line)))
 	SetVersion(entry, v)
 	return entry
 }
 
+// While nodes a and b run an older release, CheckEntry must reject entries that use version 4
+// features, and name those nodes. An empty want means that the entry is accepted; in the first
+// case, "loud" is a key and a value rather than the option. A nil gate stands for a fully upgraded
+// cluster.
 func TestCheckEntry_RejectsEntriesThatOlderNodesCannotApply(t *testing.T) {
 	table := laterTable(t)
 	gate := &clusterversion.Gate{Behind: func(clusterversion.Version) []string { return []string{"a", "b"} }}
@@ -154,6 +159,8 @@ func TestApply_RunsAnEntryAtItsOwnVersionAndRecordsEffectsOfVersion1(t *testing.
 	}
 }
 
+// The cluster version shares the first byte of an entry with two flags. Adding a session or
+// splitting a commit must preserve all of them.
 func TestSetVersion_SurvivesASessionAndATransaction(t *testing.T) {
 	entry := SetSession(callAt(2, "get k"), Session{Seq: 2, After: 1})
 	if s, _ := EntrySession(entry); VersionOf(entry) != 2 || s.After != 1 {

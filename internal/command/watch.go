@@ -1,5 +1,9 @@
 package command
 
+// This file encodes and recognizes the log entries that affect watches. A watch lets a client
+// follow the changes to a set of keys; it is unrelated to Redis's WATCH command. Watches are
+// started through the log, so that every replica records the same changes.
+
 // Watch asks a Raft group to record the changes to a key, or to all keys with a given prefix.
 type Watch struct {
 	Key    string
@@ -40,7 +44,8 @@ func AppendForget(dst []byte, upTo int64) []byte {
 }
 
 // ForgetOf returns the time in an entry built with AppendForget, and reports whether the entry is
-// of that kind.
+// of that kind. Such an entry is a clock op that carries a time, which an ordinary clock op does
+// not.
 func ForgetOf(entry []byte) (upTo int64, ok bool) {
 	if len(entry) <= HeaderBytes || entry[HeaderBytes] != opClock {
 		return 0, false

@@ -7,6 +7,8 @@ import (
 )
 
 // This file contains the admission checks shared by standaloneConn.admit and clusterConn.admit.
+// Admission is the first step of every request: it validates the request and plans how to execute
+// it.
 //
 // Admit rejects a request for reasons that depend on the request itself: its user, arguments,
 // options and keys. Limits of the node or of a partition are enforced by the admit function of
@@ -86,6 +88,8 @@ func (c *conn) checkSession(r *request.Request) error {
 	if !r.NamesPredecessor {
 		return nil
 	}
+	// Only a retryable write command may name a predecessor. It must also have a key, unless it
+	// runs as a job.
 	switch own, _ := r.Locate(c.plan.Slots); {
 	case !r.Retryable, own < 0 && !r.AsksForJob, len(r.Ops) > 0, !r.DeclaresWrite:
 		return errPredecessor

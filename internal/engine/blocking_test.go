@@ -15,6 +15,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file tests blocking commands such as BLPOP and XREAD BLOCK from a client's point of view.
+//
+// Most tests run on a standalone node. Those that call harness.NewWithPeer replace Raft with a
+// fake, p, on which a write stays pending until the test calls p.Commit or p.Fail. In those tests,
+// Try sends a command and Ready collects replies. Neither one waits, so an empty result means that
+// there is no reply yet.
+
 // Each case blocks a client on empty keys, performs writes from another connection, and checks the
 // reply. A PING that is pipelined behind the blocking command must not be executed until that
 // command has completed.
@@ -84,6 +91,8 @@ func TestBLMoveM_WaitingForMoreElementsDoesNotDelayOtherClients(t *testing.T) {
 // streamEntry returns the element of an XREAD reply for a stream with one entry.
 func streamEntry(key string, entry ...any) []any { return []any{key, []any{entry}} }
 
+// XREADGROUP with the CLAIM option must wake up when a pending entry becomes claimable, either
+// because it has been idle for long enough or because XNACK has released it.
 func TestXReadGroup_WaitsUntilAnEntryCanBeClaimed(t *testing.T) {
 	claimed := func(idleMs any, deliveries int) []any {
 		return []any{streamEntry("s", "1-1", []any{"f", "v"}, idleMs, deliveries)}
@@ -151,6 +160,7 @@ func TestBLPop_ServesClientsInOrderOfArrival(t *testing.T) {
 			// also waits for a key of its own, so that the test can tell when it has joined.
 			clients[i].Send(fmt.Sprintf("BLPOP a b own-%d 0", i))
 			suite.Eventually(t, fmt.Sprint("the queue position of client ", i), func() bool {
+				// Expect the keys "a" and "b", plus one key for each of the i+1 clients.
 				keys, _ := h.Engine.AwaitedKeys(0)
 				return keys == i+3
 			})
@@ -205,6 +215,7 @@ func TestBLPop_BlockedClientFollowsTheLeader(t *testing.T) {
 	if got := c.Ready(); !strings.HasPrefix(got, "-UNKNOWN") && !strings.HasPrefix(got, "-ERR") {
 		t.Errorf("the blocked client received %q, want an UNKNOWN or ERR error", got)
 	}
+	// The failed pop left its element behind. Delete the list so that BLPOP blocks again.
 	p.Node.PartitionSet().Writer.Submit(h.Engine.Partition([]byte("a")), h.Server.NowMs(),
 		command.AppendDelete(command.Begin(nil), []byte("a"), command.DeleteOp{}), nil)
 

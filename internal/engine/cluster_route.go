@@ -12,12 +12,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// locateAnywhere determines which partitions a request uses, and records in c.plan how it must be
-// executed. It returns an error if the request belongs on another node.
+// This file routes a request in a cluster: it finds the partitions that hold the request's keys,
+// and decides whether this node may execute it. A request within one partition normally runs on
+// that partition's leader. A request that spans partitions must run as a job, which executes on
+// copies of the keys and then verifies that they have not changed.
+
+// route determines which partitions a request uses, and records in c.plan how it must be executed.
+// It returns an error if the request belongs on another node.
 //
-// A request whose keys span partitions runs as a job. If it only reads, it can run on any node
-// (optimistic.TwoStep). Otherwise, it must run on the coordinator, which is the leader of partition
-// 0 (optimistic.Coordinated).
+// If a request that spans partitions only reads, it can run on any node (optimistic.TwoStep).
+// Otherwise, it must run on the coordinator, which is the leader of partition 0
+// (optimistic.Coordinated).
 func (c *clusterConn) locateAnywhere(r *request.Request) error {
 	e := c.engine
 	forCoordinator := r.ForCoordinator && isJob(r)
@@ -33,6 +38,8 @@ func (c *clusterConn) locateAnywhere(r *request.Request) error {
 			return err
 		}
 	}
+	// The request spans partitions or was sent to the coordinator, so discard any partition that
+	// locate found.
 	c.plan.Partition = nil
 	c.plan.Slot = request.NoSlot
 	switch {
@@ -44,13 +51,13 @@ func (c *clusterConn) locateAnywhere(r *request.Request) error {
 	}
 	c.plan.Scope = optimistic.Coordinated
 	if r.OnlyReads() {
-		// The job switches to Coordinated if it later needs a reservation.
+		// The job switches to Coordinated if it later has to reserve its keys to avoid conflicts.
 		c.plan.Scope = optimistic.TwoStep
 	}
 	return e.Leadership.Leader(e.Partitions[0])
 }
 
-// isJob reports whether r can be executed as an optimistic job.
+// canRunAsJob reports whether r can be executed as an optimistic job.
 func isJob(r *request.Request) bool {
 	if r.Form != request.Single {
 		return r.Form == request.Transaction || r.Form == request.AllOrNothing || r.Form == request.Queued
@@ -77,7 +84,8 @@ func (c *clusterConn) locate(r *request.Request) error {
 			return err
 		}
 	}
-	// A job without keys that is part of a proxy's stream runs in partition 0.
+	// A proxy may ask for a request to run as a job, to keep it in order with earlier scripts. If
+	// such a request has no keys, it runs in partition 0.
 	if c.plan.Partition == nil && r.AsksForJob {
 		c.plan.Partition = c.engine.Partitions[0]
 		c.plan.Slot = 0

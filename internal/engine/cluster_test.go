@@ -13,6 +13,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// This file tests how the engine orders, redirects and fails requests in a cluster.
+//
+// The tests replace Raft with a fake, p. A write stays pending until the test calls p.Commit or
+// p.Fail. A read waits at its read barrier (the check that the local replica is up to date) until
+// the test calls p.Grant. Try and Ready return only the replies that are available so far. "Native"
+// refers to VegaDB's own binary protocol, as opposed to RESP.
+
 // In a pipeline that alternates between writes and reads, each read must wait for the writes before
 // it, and each write must wait for the reads before it.
 func TestCluster_ReadsAndWritesOfAConnectionKeepTheirOrder(t *testing.T) {
@@ -102,6 +109,9 @@ func TestCluster_WriteDuringALeaderTransferWaitsForItsRedirection(t *testing.T) 
 	}
 }
 
+// When a proposal fails, the client must be able to tell whether to go to another node (MOVED), try
+// again later (CLUSTERDOWN), or treat the outcome as unknown (ERR). The failure must not affect
+// later writes in the same pipeline.
 func TestCluster_FailedWritesReportTheirOutcome(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.Connect()
@@ -276,6 +286,7 @@ func TestCluster_ScansAndCountsCoverLedPartitions(t *testing.T) {
 			t.Errorf("%s: SCAN returned %d keys, want %d", what, got, want)
 		}
 	}
+	// Each partition holds 10 keys. The node leads five partitions and has replicas of seven.
 	check("as a leader", 50)
 	c.Try("READONLY")
 	check("after READONLY", 70)

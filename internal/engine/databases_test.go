@@ -12,6 +12,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// This file tests numbered databases: SELECT, MOVE, SWAPDB and FLUSHDB, and their interaction with
+// transactions and scripts. Each call to Connect opens a new connection in database 0. In an
+// expected reply, a trailing "..." matches any suffix.
+
 func TestDatabases_AreSeparate(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	// The steps must run in this order, because each one uses the keys left behind by the earlier

@@ -12,6 +12,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// This file tests that no reply acknowledges or reveals a write before the write is as durable as
+// promised. The tests use an in-memory disk. CrashClone copies only its synced data, which
+// simulates a power failure. A StallingDisk blocks fsync until it is released, and BeforeSync
+// returns the replies that a connection sends in the meantime.
+
 // This test simulates a power failure immediately after the replies. Writes that requested
 // DurabilityAlways must survive it, regardless of the node's fsync policy.
 func TestDurability_WriteCanRequestStrongerDurability(t *testing.T) {
@@ -58,6 +63,7 @@ func TestDurability_WriteCanRequestStrongerDurability(t *testing.T) {
 	})
 }
 
+// parseReply decodes the first native reply frame in out.
 func parseReply(t *testing.T, out string) (reply wire.Response) {
 	t.Helper()
 	frame, n, err := wire.ParseFrame([]byte(out), 1<<20)
@@ -165,7 +171,7 @@ func TestDurability_WritesAreInvisibleUntilDurable(t *testing.T) {
 	}
 }
 
-// sibling returns a nonexistent key that is in the same partition as key.
+// siblingKey returns a nonexistent key that is in the same partition as key.
 func sibling(h *harness.Harness, key string) string {
 	for i := 0; ; i++ {
 		if other := fmt.Sprint("sibling-", i); h.Engine.Partition([]byte(other)) == h.Engine.Partition([]byte(key)) {

@@ -14,6 +14,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest"
 )
 
+// This file tests admission, the step in which the engine decides whether a request may start now
+// and chooses the strategy that executes it. The package documentation describes the strategies.
+
 // fixture is an Engine with a single connection. In these tests, the hash tags {a} and {b} map to
 // different partitions.
 type fixture struct {
@@ -44,8 +47,13 @@ func (f fixture) do(r *request.Request) {
 	}
 }
 
-// choice admits a request and returns a description of the chosen strategy or of the error.
-// Semicolons in lines separate the commands of a transaction.
+// admit admits a request and describes the outcome. Semicolons in lines separate the commands of a
+// transaction. The result is the name of a strategy, the text of an error, or one of the following:
+//   - "job": the optimistic strategy, which runs on copies of the keys.
+//   - "two steps": a read-only job that copies keys from several partitions and then confirms that
+//     they are unchanged.
+//   - "coordinator": the request must be sent to the two-phase commit coordinator.
+//   - "not yet": the request must wait for an earlier request on the connection.
 func (f fixture) choice(lines string) string {
 	switch err := f.backend.Admit(f.Request(strings.Split(lines, ";")...)); {
 	case err == request.ErrNeedsCoordinator:
@@ -126,8 +134,9 @@ func TestAdmit_DelaysRequestsThatCouldOvertakePendingOnes(t *testing.T) {
 	}
 }
 
-// Write 2 of a stream arrives before write 1 and must be rejected. When it is retried after write
-// 1, it succeeds.
+// A stream is a sequence of writes from a proxy in which each write names its predecessor. Here,
+// write 2 arrives before write 1 and must be rejected. When it is retried after write 1, it
+// succeeds.
 func TestStream_RejectsAWriteBeforeItsPredecessor(t *testing.T) {
 	for name, open := range map[string]func(testing.TB) *dataset.Dataset{
 		"standalone": enginetest.Standalone, "replicated": enginetest.Replicated,

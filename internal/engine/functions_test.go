@@ -8,6 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// counters is a function library with three functions: "raise" increments a key, "read" is a
+// read-only GET, and "endless" writes a key and then loops forever.
 const counters = `#!lua name=counters
 redis.register_function('raise', function(keys, args) return redis.call('INCRBY', keys[1], args[1]) end)
 redis.register_function{function_name='read', flags={'no-writes'}, callback=function(keys) return redis.call('GET', keys[1]) end}
@@ -37,6 +39,8 @@ func TestFCall_RunsTheFunctionsOfALibrary(t *testing.T) {
 	c.Want(notAllowed, "EVAL", "return redis.call('FUNCTION', 'FLUSH')", 0)
 }
 
+// Each case loads libraries that collide with a dump, by library name or by function name, and then
+// restores the dump with one of the three policies. Function names are case-insensitive.
 func TestFunctionRestore_RestoresLibraries(t *testing.T) {
 	c := harness.New(t, harness.Options{}).Connect()
 	c.Want("counters", "FUNCTION LOAD", counters)

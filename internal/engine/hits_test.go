@@ -9,7 +9,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 )
 
-// The expected counts were taken from Redis 8.
+// Each key that a read looks up must add one to either keyspace_hits or keyspace_misses in INFO.
+// This includes repeated keys and keys that SORT derives from a pattern. The expected counts were
+// taken from Redis 8.
 func TestInfo_EachKeyOfAReadIsOneHitOrMiss(t *testing.T) {
 	c := harness.New(t, harness.Options{}).Connect()
 	c.DoAll("SET s 12", "RPUSH l 1 2", "SADD {z}t a", "ZADD {z}z 1 a", "SET w_1 1")

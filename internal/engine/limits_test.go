@@ -16,7 +16,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// entriesOf returns the total number of log entries across all partitions.
+// This file tests the limits on a request's reply size, memory and work. The central rule is that a
+// request that exceeds a limit has no effect at all, even if it is a transaction or a script whose
+// earlier commands succeeded.
+
+// logEntryCount returns the total number of log entries across all partitions.
 func entriesOf(h *harness.Harness) (n uint64) {
 	for _, p := range h.Engine.Present() {
 		n += p.State().Index
@@ -67,6 +71,8 @@ func TestLimits_ApplyToCommandsTransactionsAndScripts(t *testing.T) {
 		"ZUNIONSTORE other 100" + strings.Repeat(" {k}sorted", 100):     "work-limit",
 		"ZUNION 100" + strings.Repeat(" {k}sorted", 100):                "work-limit",
 	} {
+		// The "job" case adds a script to the transaction, which forces it to run on copies of the
+		// keys before it is logged. Where {k}n is incremented first, that write must be discarded.
 		for way, request := range map[string]string{
 			"alone":       line,
 			"transaction": "MULTI\r\nINCR {k}n\r\n" + line + "\r\nEXEC",
@@ -190,7 +196,11 @@ func TestBackpressure_OneReplyCannotExceedTheOutputLimit(t *testing.T) {
 }
 
 // A proxy receives its replies in native frames, whose size is limited. A write must not take
-// effect if its reply would be too large to send.
+// effect if its reply would be too large to send. Two of the 400 KiB values fit in a frame, but
+// three do not.
+//
+// VEGA EXEC and VEGA COMMIT send a whole transaction in one request. Their arguments are the number
+// of watched keys, and then each command preceded by its word count.
 func TestBackpressure_RejectsWritesWhoseReplyExceedsAFrame(t *testing.T) {
 	const size = 400 << 10
 	h := harness.New(t, harness.Options{Settings: func(c *config.Server) { c.Partitions = 1 }})
@@ -209,6 +219,7 @@ func TestBackpressure_RejectsWritesWhoseReplyExceedsAFrame(t *testing.T) {
 		{"VEGA EXEC 0 2 GET k 3 LPOP l 1 2 GET n 2 LLEN l", "*4 value *1 value $-1 :2 "},
 	} {
 		r := n.RoundTrip(harness.Command(0, 2, strings.Fields(test.request)...))
+		// Abbreviate the large values and the two expected errors.
 		got := long.ReplaceAllString(string(r.Body), "value")
 		got = strings.NewReplacer("-"+command.ErrReplyLimit.Error(), "refused", "\r\n", " ",
 			"-"+request.Aborted(command.ErrReplyLimit).Error(), "aborted").Replace(got)

@@ -7,6 +7,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
+// This file executes the commands that list or count keys across partitions. A cross-partition
+// transaction that is prepared but not yet finished may be visible in only some of its partitions,
+// so a listing first waits for such transactions. Work that has to wait or may take long is
+// returned as a task, which runs on its own goroutine; see other.go.
+
 // executeListing executes a command that lists or counts keys, such as KEYS, SCAN or DBSIZE. It
 // returns a nil task if the reply is already complete.
 func (c *conn) executeListing(r *request.Request, out *request.Reply) (task, error) {

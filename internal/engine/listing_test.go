@@ -14,6 +14,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// This file tests the commands that list keys: KEYS, SCAN and RANDOMKEY. The tests fill the tables
+// with Preload, which bypasses the engine and the log.
+
 func TestKeys_EmptyPatternMatchesTheEmptyKeyOnly(t *testing.T) {
 	c := harness.New(t, harness.Options{}).Connect()
 	c.Want("+OK", "SET a 1")
@@ -70,6 +73,7 @@ func TestScan_ListingsOmitKeysMovedByASplit(t *testing.T) {
 		"RANDOMKEY":         "stays",
 	} {
 		h.Server.Slots.Store(before)
+		// Both key names end in "s", so this counts the keys in the reply.
 		if got := c.Do(command); command != "RANDOMKEY" && strings.Count(got, "s\r\n") != 2 {
 			t.Errorf("before the split, %s returned %q, want both keys", command, got)
 		}
@@ -120,6 +124,7 @@ func TestScan_WorksWithFloatingPointCursors(t *testing.T) {
 func TestScan_RejectsCursorsBeyondJavaScriptIntegers(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	c := h.Connect()
+	// The cursor is 2^53, one more than JavaScript's largest safe integer.
 	c.Want("-ERR invalid cursor", "SCAN 9007199254740992")
 }
 

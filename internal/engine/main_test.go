@@ -13,6 +13,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file contains TestMain and the helpers that the engine's black-box tests share. Those tests
+// use package harness, which runs a node and its client sessions inside the test process.
+
 // TestMain runs the tests and then verifies that they have not leaked any goroutines.
 func TestMain(m *testing.M) {
 	suite.Overlap(8)
@@ -64,6 +67,7 @@ func subscribeToAll(h *harness.Harness) *harness.Conn {
 	return c
 }
 
+// A message is a Pub/Sub message that a subscriber has received.
 type message struct{ channel, payload string }
 
 // takeMessages returns all messages that subscriber, a connection from subscribeToAll, has received

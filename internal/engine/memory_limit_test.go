@@ -14,6 +14,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// This file tests that writes respect the node's memory limit and the size limits on keys and
+// values, including writes that store far more data than the request itself contains.
+
 // Copies of a large collection can share memory while the node is running, but are loaded
 // separately after a restart. COPY must therefore be charged for the full size, so that the data
 // still fits within the memory limit after a restart.
@@ -61,7 +64,10 @@ func TestCopy_IsChargedForTheMemoryNeededAfterARestart(t *testing.T) {
 // value is a list with one element if list is true, and a string otherwise.
 func compressedZeros(list bool, runs int) string {
 	length := func(n int) string { return string([]byte{0x80, byte(n >> 24), byte(n >> 16), byte(n >> 8), byte(n)}) }
+	// The LZF stream is one literal zero, followed by back-references of 264 bytes each.
 	lzf := "\x00\x00" + strings.Repeat("\xe0\xff\x00", runs)
+	// The payload starts with the RDB type and, for a list, the element count. The byte 0xc3
+	// introduces an LZF-compressed string.
 	raw := "\x00"
 	if list {
 		raw = "\x01\x01"

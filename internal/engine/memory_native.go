@@ -25,6 +25,7 @@ const (
 	// memoryStepKeys is the number of keys that a scan visits before it releases the lock stripe
 	// and yields.
 	memoryStepKeys = 32
+	// A page ends after memoryPageKeys keys or memoryPageTime, whichever comes first.
 	memoryPageKeys = 128 << 10
 	memoryPageTime = 100 * time.Millisecond
 	// memoryScanTimeout is the maximum time that a page waits for the pages of other scans to
@@ -32,11 +33,13 @@ const (
 	memoryScanTimeout = time.Second
 )
 
+// tallies pools the accumulators for the statistics of a page.
 var tallies = sync.Pool{New: func() any { return keystats.NewTally() }}
 
 // scanMemory returns the task that computes one page for a native MEMORY request.
 func (e *Engine) scanMemory(r *request.Request) (task, error) {
 	body := r.Query.Memory
+	// The request may carry ACL rules that further restrict the keys to include.
 	delegated, err := e.Users.Delegated(r.Permissions().Name, body.Rules)
 	if err != nil {
 		return nil, wire.Errorf(wire.InvalidArgument, "invalid rules: %v", err)

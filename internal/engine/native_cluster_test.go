@@ -14,6 +14,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 )
 
+// This file tests requests in the native protocol, VegaDB's binary alternative to RESP, on a
+// cluster node.
+//
+// The tests replace Raft with a fake, p. A write stays pending until the test calls p.Commit or
+// p.Fail. A read waits at its read barrier (the check that the local replica is up to date) until
+// the test calls p.Grant. TryRequest sends a request without waiting, Poll lets the connection make
+// progress, and Frames returns the replies so far.
+
 // Every kind of native read must wait for its read barrier. The test covers a barrier that
 // succeeds, one that fails, and one that completes after the request's deadline.
 func TestNative_ReadsWaitForReadIndex(t *testing.T) {
@@ -104,6 +112,8 @@ func TestNative_GetBatchUsesOneBarrierPerPartition(t *testing.T) {
 	}
 }
 
+// Each kind of proposal failure maps to its own status. A WRITEBATCH is atomic only within a
+// partition, so its items in other partitions still succeed.
 func TestNative_FailedWritesReportTheirOutcome(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.ConnectNative()
@@ -276,12 +286,14 @@ func TestNative_ReceiptsReportTheGuaranteesProvided(t *testing.T) {
 	}
 }
 
-// Every kind of native write must store its idempotency key in each of its log entries. Invalid
-// idempotency keys are rejected.
+// Every kind of native write must store its idempotency key (a session ID and a sequence number) in
+// each of its log entries, so that a retry can be recognized. Invalid idempotency keys are
+// rejected.
 func TestNative_SessionsAreStoredInLogEntries(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.ConnectNative()
 	var id wire.SessionID
+	// A session ID begins with the session's start time in big-endian order.
 	now := h.Server.NowMs()
 	for i := range 8 {
 		id[i] = byte(now >> (56 - 8*i))

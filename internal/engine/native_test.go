@@ -9,6 +9,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 )
 
+// This file tests the key-value operations of the native protocol, VegaDB's binary alternative to
+// RESP, on a standalone node. OnNativePolicies repeats a test in memory and with each of two fsync
+// policies. WantReply takes a label for failure messages, the reply, and the expected status and
+// body.
+
 func TestNative_PutsHonorTheirConditions(t *testing.T) {
 	harness.OnNativePolicies(t, func(t *testing.T, c *harness.Conn) {
 		put := func(flags uint8, value string, expiry, version uint64) wire.Response {
@@ -31,6 +36,7 @@ func TestNative_PutsHonorTheirConditions(t *testing.T) {
 				now.Body, now.Version,
 				right.Version, version)
 		}
+		// With WriteReturnOld, the body is the byte 1 followed by the previous value.
 		harness.WantReply(t, "return old", put(wire.WriteReturnOld, "three", 0, 0), wire.OK, "\x01two")
 		harness.WantReply(t, "a failed condition returns the old value",
 			put(wire.WriteIfAbsent|wire.WriteReturnOld, "x", 0, 0), wire.AlreadyExists, "\x01three")
@@ -104,6 +110,8 @@ func TestNative_DeletesIncrementsExpiresAndPersists(t *testing.T) {
 		expire := func(flags uint8, ms uint64) wire.Status {
 			return c.Call(wire.OpExpire, flags|wire.WriteTTL, wire.AppendExpire(nil, "word", ms)).Status
 		}
+		// The steps build on each other. The key starts without an expiry, which counts as later
+		// than any deadline.
 		for i, step := range []struct {
 			flags uint8
 			ms    uint64

@@ -10,7 +10,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 )
 
-// putOther stores a value whose type is not string directly in the table, bypassing the log.
+// The native protocol's GET, GETBATCH and SCAN return only string values. This file tests how they
+// treat a key of another type, whose internal encoding must never reach a client.
+
+// putNonString stores a hash with version 7 directly in the table, bypassing the log. The bytes
+// "packed" take the place of its encoded contents.
 func putOther(h *harness.Harness, key string) {
 	p := h.Engine.Partition([]byte(key))
 	hash := p.Table.Hash([]byte(key))

@@ -8,8 +8,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 )
 
-// Each line of testdata/events.txt contains a command and the keyspace events that Redis emits for
-// it. The same commands must emit the same events here.
+// Each line of testdata/events.txt contains a command, the separator "=>", and the keyspace events
+// that Redis emits for the command. The same commands must emit the same events here. Single
+// lowercase letters in the file are key names, and each event is written as its name followed by
+// its key.
 func TestKeyspaceEvents_MatchRedis(t *testing.T) {
 	recorded, err := os.ReadFile("testdata/events.txt")
 	if err != nil {

@@ -60,6 +60,8 @@ func (s taskStep) Resume(*request.Reply, int64) (complete bool) {
 	return true
 }
 
+// executeQuery executes a query of the native protocol. It returns a nil task if the reply is
+// already complete.
 func (c *conn) executeQuery(r *request.Request, out *request.Reply) (task, error) {
 	e := c.engine
 	switch r.Query.Code {
@@ -75,6 +77,7 @@ func (c *conn) executeQuery(r *request.Request, out *request.Reply) (task, error
 	case wire.OpHistory:
 		return e.History(r.Query, c.client)
 	}
+	// The only remaining query is FLUSH.
 	db := r.Query.Database
 	session := idempotencyKeyOf(r)
 	return e.inEpoch(func(ctx context.Context, _ *request.Reply) error {
@@ -94,6 +97,8 @@ func (e *Engine) inEpoch(work func(context.Context, *request.Reply) error) task 
 	}
 }
 
+// executeCommand is like executeQuery, for a Redis command. Its tasks may write OK before doing the
+// work, because an error discards the reply.
 func (c *conn) executeCommand(r *request.Request, out *request.Reply) (task, error) {
 	e := c.engine
 	cmd := &r.Commands[0]

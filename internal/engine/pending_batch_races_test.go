@@ -25,6 +25,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file tests races between cross-partition transactions and other requests, in a real
+// three-node cluster.
+//
+// Under two-phase commit, a transaction is first prepared, which locks its keys, and is applied
+// later. The lockedPartition fixture (pending_batch_test.go) lets a test pause between the two
+// phases; in its commands, "#" stands for the partition's hash tag. Other tests act as a job (a
+// request that runs on copies of its keys) by using a remote.View directly. A job can reserve keys
+// or whole partitions, which blocks other writes to them for a limited time.
+
 // A cross-partition transaction is prepared, and could thus be acknowledged, while a read is
 // blocked on a lock stripe. The read must notice the transaction's key locks after it acquires the
 // stripe, and return the new value.
@@ -54,7 +63,7 @@ func TestPendingBatch_ReadChecksKeyLocksUnderItsStripes(t *testing.T) {
 	reading.WantNext([]any{"new", "old"})
 }
 
-// noCopies is a remote.Workspace that discards the fetched values.
+// discardWorkspace is a remote.Workspace that discards the fetched values.
 type noCopies struct{}
 
 func (noCopies) Table() *store.Table { return nil }
@@ -73,6 +82,7 @@ func TestSecondStep_DetectsEveryChangeSinceTheFirst(t *testing.T) {
 		view := remote.NewClient(l.Engine.Dataset, func() {}).NewView(noCopies{})
 		defer view.End()
 		var last *remote.Confirmation
+		// isCurrent copies a key, calls between, and reports whether the copy is confirmed.
 		isCurrent := func(name string, meanwhile func()) bool {
 			key := l.tag + name
 			var version uint64

@@ -14,6 +14,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// This file tests requests on keys that are locked by a prepared transaction, that is, a
+// cross-partition transaction that has completed the first phase of two-phase commit but not the
+// second.
+
 // lockedPartition is the leader of partition 1 in a real cluster. The test plays the role of the
 // two-phase commit coordinator, so that it can leave a transaction prepared, with its keys locked,
 // for as long as it needs.
@@ -63,7 +67,7 @@ func (l *lockedPartition) prepare() {
 }
 
 // send sends a pipeline on a new connection and returns that connection. Commands are separated by
-// semicolons, and # is replaced with the partition's hash tag.
+// semicolons, and "#" is replaced with the partition's hash tag.
 func (l *lockedPartition) send(commands string) *resptest.Client {
 	c := l.Dial()
 	c.SendAll(strings.Split(strings.ReplaceAll(commands, "#", l.tag), "; ")...)
@@ -77,6 +81,8 @@ func TestPendingBatch_BlocksOnlyRequestsOnItsKeys(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		l := newLockedPartition(t)
+		// check sends commands while the transaction is prepared, verifies that unrelated requests
+		// and stale reads still complete, commits the transaction, and checks the replies.
 		check := func(commands string, want ...any) {
 			t.Helper()
 			reset := l.send("DEL #list #other #absent #c; MSET #a old #b old #free 0; RPUSH #other a")
@@ -108,6 +114,8 @@ func TestPendingBatch_BlocksOnlyRequestsOnItsKeys(t *testing.T) {
 	})
 }
 
+// If a transaction stays prepared for too long, the scripts that wait for its keys fail with
+// CLUSTERDOWN and write nothing.
 func TestPendingBatch_ScriptsThatWaitTooLongGetClusterDown(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

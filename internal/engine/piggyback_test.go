@@ -14,6 +14,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// This file tests piggybacked commands. In a cluster, scripts that share keys run one after another
+// in a queue called a lane, and must run again if another write changes those keys before they
+// commit. Job queue workers pop from the same keys all the time, so their commands are run in the
+// lane as well (piggybacked) instead of going straight to the log as direct writes.
+//
+// See scripts_pipeline_test.go for the pipedLane fixture, which lets a test decide when entries
+// commit.
+
 // A queue worker's pops and acknowledgments are piggybacked on the lane of the scripts that use the
 // same keys. A script that runs while they are uncommitted must therefore not conflict with them,
 // and runs only once.
@@ -68,6 +76,8 @@ func TestBLPop_DoesNotOvertakeAPopInTheLane(t *testing.T) {
 	})
 }
 
+// Piggybacking must be invisible to clients of a real cluster. The first argument of do is a
+// sequence number, and repeating one makes the request a retry.
 func TestBLPop_OnKeysUsedByScriptsInACluster(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -14,6 +14,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// This file tests when reads may share a read barrier. A read barrier is the check that the local
+// replica has applied every acknowledged write. It can take a round trip to other nodes, so
+// pipelined reads share one whenever that is safe.
+//
+// The tests replace Raft with a fake, p, which records each barrier request and keeps it pending
+// until the test calls p.Grant with the barrier's index among those still pending.
+
 // wantReadBarriers checks that, since the last call, read barriers were requested for exactly the
 // given partitions, in that order.
 func wantReadBarriers(p *harness.Peer, t *testing.T, partitions ...int) {
@@ -60,6 +67,8 @@ func TestReadBarrier_IsSharedByTheReadsOfAPipeline(t *testing.T) {
 	}
 }
 
+// Native reads that arrive together share one barrier per partition. Two inputs of 100 reads on two
+// partitions therefore need four barriers, each of which completes 50 reads.
 func TestReadBarrier_IsSharedByTheFramesOfAnInput(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	h.Preload("ballast", 2*harness.PrefetchBytes)

@@ -16,6 +16,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// This file tests that a retried write is executed at most once. A native client tags each write
+// with an idempotency key, which consists of a session ID and a sequence number. The partition
+// stores the reply under that key until the client acknowledges it, and returns the stored reply to
+// any retry.
+//
+// The first argument of nativeClient.do and of Numbered is the sequence number, so a call that
+// repeats a number is a retry.
+
 // This test checks that a retry with the same idempotency key returns the original reply and does
 // not execute the write again. The steps share one cluster, but each uses its own client sessions.
 func TestSessions_ExecuteRetriedWritesOnceInARealCluster(t *testing.T) {
@@ -47,6 +55,8 @@ func TestSessions_ExecuteRetriedWritesOnceInARealCluster(t *testing.T) {
 		for name, request := range pops {
 			bubble.Step(t, "a large reply is stored or the write is rejected: "+name, func(t *testing.T) {
 				c := connect()
+				// Pop large elements without acknowledging the replies, until there is no space
+				// left to store another reply and the write is rejected with BUSY.
 				job := strings.Repeat("j", 900<<10)
 				for sequence := uint64(1); ; sequence++ {
 					plain.Want(resptest.AnyInt, "RPUSH", key, job)
@@ -91,6 +101,8 @@ func TestSessions_ExecuteRetriedWritesOnceInARealCluster(t *testing.T) {
 			}
 		})
 
+		// Each of the following requests fails because its function or script is not loaded. Even
+		// after repair has loaded it, a retry must return the original error.
 		const set = "return redis.call('SET', KEYS[1], 1)"
 		load := func(name string) func() {
 			return func() { plain.Want(name, "FUNCTION LOAD", library(name, name, set)) }

@@ -23,7 +23,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// tablesOf returns a map from each key on the node to a description of its type, version, expiry
+// This file tests the in-place fast path. A script normally runs as a job, on private copies of its
+// keys. A standalone node first tries to run it in place instead, directly on the tables and with
+// an undo log. If that attempt takes too long or cannot finish, it is rolled back and the script
+// runs again as a job. Clients must not be able to tell the difference.
+//
+// Several tests open a node inside a subtest, which closes it, and then reopen the same disk to
+// simulate a restart.
+
+// dumpTables returns a map from each key on the node to a description of its type, version, expiry
 // and value.
 func tablesOf(h *harness.Harness) map[string]string {
 	all := map[string]string{}
@@ -105,7 +113,7 @@ func TestInPlaceAttempt_LeavesSortedSetsInTheSameFormAfterARestart(t *testing.T)
 	}
 }
 
-// writeThen is a script that writes keys in several partitions, publishes a message, and then
+// writeThenCount is a script that writes keys in several partitions, publishes a message, and then
 // counts to ARGV[1] in order to take a controllable amount of time.
 const writeThen = `redis.call('INCR', 'n') redis.call('RPUSH', 'list', 'x') redis.call('DEL', 'old')
 redis.call('PUBLISH', 'news', 'x')

@@ -14,6 +14,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file tests the limits on a script's running time and memory. Unlike in Redis, a script runs
+// on private copies of its keys, so it can be aborted at any point without leaving writes behind.
+
 // A script that calls KEYS blocks other writes while it runs. If it runs for too long, it is
 // aborted and its writes are discarded.
 func TestEval_ListingKeysCannotBlockWritesForLong(t *testing.T) {
@@ -25,6 +28,8 @@ func TestEval_ListingKeysCannotBlockWritesForLong(t *testing.T) {
 	c.Want(1, "SETNX mine 2")
 }
 
+// With lua-time-limit set, a script that exceeds it causes other clients to receive BUSY errors
+// until the script is killed, as in Redis.
 func TestEval_WithAThresholdASlowScriptMakesTheNodeBusy(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	c := h.Connect()
@@ -62,8 +67,9 @@ func TestKeys_InAReadOnlyUsersScriptBlocksWritesOnlyBriefly(t *testing.T) {
 	}
 }
 
-// An endless script is aborted once another request has to wait for it, either in its lane or for
-// one of the limited slots in which slow scripts run.
+// An endless script is aborted once another request has to wait for it. The request may be waiting
+// in the script's lane (the queue of scripts that use the same keys), or for one of the limited
+// slots in which slow scripts run.
 func TestScript_IsAbortedWhenOthersWaitForIt(t *testing.T) {
 	const loop = "for i = 1, tonumber(ARGV[1]) do end return 1"
 	for name, test := range map[string]struct {
@@ -145,6 +151,7 @@ func TestScript_CanUseTheLargestValue(t *testing.T) {
 	h.Connect().Want(67108864, "EVAL", "return #redis.call('GET', 'k')", "0")
 }
 
+// smallBuffers lowers the limits so that a script can exceed them with a few MiB of data.
 func smallBuffers(c *config.Server) {
 	c.MaxValueBytes = 1 << 20
 	c.OutputLimit = 2 << 20

@@ -13,6 +13,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file tests scripts and cross-partition commands on large collections. Both run on copies of
+// their keys, yet their cost in log space and memory must not grow with the size of the collection.
+// A large result is sideloaded, which means that it is stored in a separate file instead of the
+// log.
+
 // fillLarge executes command n times, substituting the numbers 0 to n-1 for its format verb.
 func fillLarge(c *harness.Conn, command string, n int) {
 	var b strings.Builder
@@ -67,6 +72,7 @@ func TestEval_CrossPartitionCommandsDoNotLogLargeCollections(t *testing.T) {
 			t.Errorf("%s wrote %d bytes to the log, want at most 2000", request, logged()-before)
 		}
 	}
+	// Compare all keys, and then compare them again after a simulated power failure.
 	for range 2 {
 		for _, tag := range []string{"{a}", "{b}", "{c}"} {
 			for _, kind := range "lzhxs" {

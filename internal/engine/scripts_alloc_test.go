@@ -11,14 +11,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// Running a script in a lane must not allocate. The test is excluded from race builds, in which
-// sync.Pool randomly discards items.
+// In a cluster, scripts on the same key are queued in a lane, which runs and commits them in
+// batches. This path must not allocate for each script. The test is excluded from race builds, in
+// which sync.Pool randomly discards items.
 func TestLane_DoesNotAllocatePerScript(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	p.AutoComplete(t, rand.New(rand.NewPCG(1, 2)))
 	c := h.Connect()
 	const scripts = 200
 	requests := strings.Repeat(resptest.Command("EVAL", "return redis.call('INCR', KEYS[1])", "1", "n"), scripts)
+	// Warm up the script cache and the pools.
 	for range 5 {
 		c.Exchange(requests)
 	}

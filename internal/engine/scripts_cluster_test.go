@@ -12,6 +12,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// This file tests scripts, mostly in a real three-node cluster and with a focus on retries. A
+// partition stores the reply to each request that carries a session ID and a sequence number. If
+// the same request arrives again, it must return that reply and have no further effect.
+
 // ledKey returns a key in a partition that s leads, along with the number of that partition.
 func ledKey(t *testing.T, s *harness.Harness) (key string, partition int) {
 	for i := range 1000 {
@@ -138,6 +142,9 @@ func TestEval_LateFirstAttemptOfAScriptWritesNothing(t *testing.T) {
 	})
 }
 
+// VEGA COMMIT, an all-or-nothing transaction, is rolled back because its INCR fails. A duplicate
+// that arrives after the key has been deleted would succeed, but it must return the stored error
+// instead.
 func TestExec_LateFirstAttemptOfARolledBackTransactionWritesNothing(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -158,7 +165,8 @@ func TestExec_LateFirstAttemptOfARolledBackTransactionWritesNothing(t *testing.T
 	})
 }
 
-// A script that exceeds buffer-limit must not cause the other scripts in its batch of jobs to fail.
+// Scripts that share a key are committed together as a batch. A script that exceeds buffer-limit
+// must not cause the other scripts in its batch to fail.
 func TestEval_ScriptThatIsTooLargeFailsAlone(t *testing.T) {
 	h := harness.New(t, harness.Options{Dir: "data", FS: vfs.NewMem(), Settings: smallBuffers})
 	// The first script takes several seconds under the race detector.

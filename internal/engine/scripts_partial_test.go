@@ -12,9 +12,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// In a cluster, a job copies only the pages of a long string that it actually uses. This test runs
-// random scripts on such a string, and checks that the replies are the same as on a single node,
-// which runs most of the scripts in place without copying.
+// In a cluster, a script runs on private copies of its keys, but copies only the pages of a long
+// string that it actually uses. This test runs random scripts on such a string. It checks that the
+// replies are the same as on a single node, which runs most of the scripts directly on its tables,
+// without copying.
 func TestEval_PartiallyCopiedStringsMatchASingleNode(t *testing.T) {
 	const length = 40_000
 	rng := rand.New(rand.NewPCG(1, 2))
@@ -22,7 +23,8 @@ func TestEval_PartiallyCopiedStringsMatchASingleNode(t *testing.T) {
 	p.AutoComplete(t, rand.New(rand.NewPCG(3, 4)))
 	leader := h.Connect()
 	model := harness.New(t, harness.Options{}).Connect()
-	// place returns a random offset close to a page boundary.
+	// offset returns a random offset just past a page boundary. Some calls below add almost a whole
+	// page (506 bytes or 4070 bits), so that the access straddles the next boundary.
 	place := func() int { return rng.IntN(length+2000)/512*512 + rng.IntN(5) }
 	calls := []func() string{
 		func() string { return fmt.Sprintf("'GETBIT', k, %d", 8*place()+rng.IntN(8)) },
@@ -69,6 +71,8 @@ func TestEval_PartiallyCopiedStringsMatchASingleNode(t *testing.T) {
 	}
 }
 
+// The string is twice as large as buffer-limit, so a script can succeed only if it does not copy
+// the whole string.
 func TestEval_InAClusterCopiesOnlyTheUsedPartsOfALongString(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{Settings: func(s *config.Server) { s.BufferLimit = 8 << 20 }})
 	p.AutoComplete(t, rand.New(rand.NewPCG(1, 2)))
@@ -83,6 +87,8 @@ func TestEval_InAClusterCopiesOnlyTheUsedPartsOfALongString(t *testing.T) {
 	}
 }
 
+// Each script must see the uncommitted changes that earlier scripts have made to a partially copied
+// string. See scripts_pipeline_test.go for the fixture.
 func TestLane_BatchesInFlightShareAPartialCopy(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		l := newPipedLane(t)

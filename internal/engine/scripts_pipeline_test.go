@@ -15,6 +15,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file tests pipelined commits. Scripts that share keys are queued in a lane, which runs them
+// in batches on copies of the keys. Each batch becomes one log entry, which takes effect only if
+// the copied keys are still unchanged; otherwise its scripts run again. In a cluster, a lane starts
+// its next batch without waiting for Raft to commit the previous entry.
+//
+// A typical test sends scripts with eval, waits for their entries with awaitAppend, and then calls
+// finish to commit everything and check the replies.
+
 // pipedLane is a connection to a leader whose Raft commits are controlled by the test. All of its
 // scripts use keys in the same partition, so they run in one lane.
 type pipedLane struct {
@@ -32,9 +40,9 @@ func (c *lineCounter) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// newPipedLane must be called inside a synctest bubble. On the real clock, a short pause of the
-// process could make a job count as slow. A slow job waits for the commits in flight, which the
-// test is holding back.
+// newPipedLane returns a pipedLane on a new node. It must be called inside a synctest bubble. On
+// the real clock, a short pause of the process could make a script count as slow, and a slow script
+// waits for the commits in flight, which the test is holding back.
 func newPipedLane(t *testing.T) *pipedLane {
 	logged := new(lineCounter)
 	h, p := harness.NewWithPeer(t,
@@ -55,7 +63,7 @@ func newPipedLane(t *testing.T) *pipedLane {
 	return &pipedLane{c, p, logged}
 }
 
-// appended waits until n entries are in flight, and then assigns a log index to the last one, as
+// awaitAppend waits until n entries are in flight, and then assigns a log index to the last one, as
 // Raft would.
 func (l *pipedLane) appended(n int) {
 	l.T.Helper()
@@ -83,8 +91,8 @@ func (l *pipedLane) evalAndAwaitRun(script string) {
 	suite.Eventually(l.T, "the script runs", func() bool { return l.logged.Load() > before })
 }
 
-// idle gives the lane time to do something that it must not do, by running scripts in another
-// partition.
+// settle runs scripts in another partition to give the lane time to act. Tests call it before they
+// check that the lane has not proposed another entry.
 func (l *pipedLane) idle() {
 	c := l.Harness.Connect()
 	for range 20 {
@@ -92,7 +100,7 @@ func (l *pipedLane) idle() {
 	}
 }
 
-// other sends a command from another client, and waits until it is the nth entry in flight.
+// sendFromOther sends a command from another client, and waits until it is the nth entry in flight.
 func (l *pipedLane) other(n int, args ...string) {
 	l.Harness.Connect().TryRaw(resptest.Command(args))
 	l.appended(n)
@@ -115,6 +123,7 @@ func (l *pipedLane) finish(want ...any) {
 	resptest.Check(l.T, got+l.Take(), want...)
 }
 
+// wantEntries checks the total number of entries that have been proposed.
 func (l *pipedLane) wantEntries(want int) {
 	l.T.Helper()
 	if got := l.peer.Proposed(); got != want {
@@ -129,6 +138,7 @@ func TestLane_ProposesTheNextBatchBeforeTheLastOneIsCommitted(t *testing.T) {
 		l.appended(1)
 		l.eval("r('DEL', '{a}gone') r('INCR', '{a}n') return tonumber(r('LPOP', '{a}list'))")
 		l.appended(2)
+		// Each digit of the result, 103, shows one uncommitted write of the earlier scripts.
 		l.eval("return r('INCR', '{a}n') + 10 * r('EXISTS', '{a}gone') + 100 * r('LLEN', '{a}list')")
 		l.appended(3)
 		if got := l.Ready(); got != "" {
@@ -139,6 +149,7 @@ func TestLane_ProposesTheNextBatchBeforeTheLastOneIsCommitted(t *testing.T) {
 	})
 }
 
+// A lane has at most eight entries in flight. Further scripts wait for a commit.
 func TestLane_LimitsTheBatchesInFlight(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		l := newPipedLane(t)
@@ -200,6 +211,8 @@ func TestLane_BatchFailsIfThePreviousBatchFails(t *testing.T) {
 	})
 }
 
+// Another client's SET precedes both scripts in the log, but the first script runs before it is
+// applied. Both scripts must run again and increment the new value.
 func TestLane_ChecksTheIndexAssignedByRaft(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		l := newPipedLane(t)

@@ -13,6 +13,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// This file tests EVAL and related commands on a standalone node. In an expected reply, "..."
+// matches any remaining text.
+
 func TestEvalSha_WorksThroughAClient(t *testing.T) {
 	const noScript = "-NOSCRIPT No matching script. Please use EVAL."
 	c := harness.New(t, harness.Options{Dir: t.TempDir(), Policy: wal.Always}).Connect()
@@ -103,6 +106,8 @@ func TestEval_IsAtomic(t *testing.T) {
 	auditor.Want(total, "EVAL", sum, len(accounts), accounts)
 }
 
+// A transaction that contains a script holds its writes in memory until it commits. If they exceed
+// buffer-limit, it must fail without writing anything.
 func TestEval_DataIsBounded(t *testing.T) {
 	c := harness.New(t, harness.Options{}).Connect()
 	c.Want("+OK", "CONFIG SET buffer-limit 256MiB")

@@ -6,14 +6,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// executeSearch returns the task for a search query, or for a command that drops an index together
-// with its documents. All other FT.* commands run as ordinary jobs.
+// executeSearch returns the background task for a search query, or for a command that drops an
+// index together with its documents. The other FT.* commands change only index definitions. They
+// run like transactions, in package optimistic, and do not come here.
 func (c *conn) executeSearch(r *request.Request) task {
 	if r.Commands[0].DeletesDocuments() {
 		return c.connectJobs().DropWithDocuments(r, c.plan.Target, func(r *request.Request) ([][]byte, error) {
 			return c.engine.search.Keys(r, c.client)
 		})
 	}
+	// Copy the request, because the task runs after Execute has returned.
 	saved := new(request.Copy)
 	saved.Set(r)
 	return func(later *request.Reply) error {

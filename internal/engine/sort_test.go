@@ -8,6 +8,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// This file tests commands that use keys beyond a single partition, or keys that do not appear in
+// their arguments: SORT with BY and GET patterns, RANDOMKEY, RENAME and COPY. Within a test, each
+// pipeline uses a new connection but builds on the data left by the previous ones.
+
 // On a single node, partitions must be invisible to clients. Commands whose keys span partitions,
 // including SORT with patterns, behave as if all keys were in one table.
 func TestSort_CommandsReachAllKeysOfANode(t *testing.T) {

@@ -13,6 +13,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// VEGA EXEC and VEGA COMMIT send a whole transaction in one request. Their arguments are the number
+// of watched keys, each key with its expected version (0 for a missing key, "*" for any version),
+// and then each command preceded by its word count.
+//
 // If one command fails, VEGA EXEC keeps the writes of the other commands, as EXEC does. VEGA COMMIT
 // discards them.
 func TestVegaExec_RunsATransactionInOneRequest(t *testing.T) {
@@ -128,6 +132,8 @@ func TestMultiKeyCommands_AreAtomic(t *testing.T) {
 	}
 }
 
+// A reply that exceeds output-limit aborts a transaction that writes. In a read-only transaction,
+// only the offending command fails.
 func TestExec_RepliesOfATransactionAreBounded(t *testing.T) {
 	const size = 600_000
 	c := harness.New(t, harness.Options{Settings: func(c *config.Server) { c.OutputLimit = 1 << 20 }}).Connect()

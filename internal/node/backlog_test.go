@@ -24,6 +24,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// When a node's log is out of disk space, the Raft loop queues its records in an in-memory backlog.
+// These tests check that nothing that depends on those records happens before they have been
+// written.
+
 // holdRecords fills the log of node i, so that the records of its Raft groups queue up in the
 // backlog until release is called. The disk is left with enough space for a snapshot, but not for
 // another log segment.
@@ -32,6 +36,7 @@ func (c *testCluster) holdRecords(i int) (release func()) {
 	n := c.nodes[i]
 	c.disks[i].SetLimit(c.disks[i].Used() + 64<<10)
 	rec := wal.Record{Group: unknownGroup, Type: 200, Index: 1}
+	// Append ever smaller filler records until not even one byte fits.
 	for size := 8 << 10; size > 0; {
 		rec.Payload = make([]byte, size)
 		if _, err := n.log.AppendReserved(&rec); errors.Is(err, wal.ErrNoSpace) {

@@ -14,6 +14,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file tests backups of a cluster. The coordinator, which is the leader of partition 0, starts
+// a backup and returns a token. Each partition's snapshot is then read from that partition's
+// leader.
+
 // backUp backs up every partition from its current leader and returns all keys and values in the
 // backup.
 func (c *testCluster) backUp() map[string]string {

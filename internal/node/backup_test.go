@@ -18,6 +18,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// This file tests backups of a single node. BeginAll starts a backup and returns a token, Read
+// returns part of one partition's snapshot file, and End closes that file.
+
 // readAll returns the whole file of an open backup. It reads in chunks of an odd size, so that
 // reads are not aligned with the file's blocks.
 func readAll(t testing.TB, n *Node, info nodeapi.BackupInfo) []byte {

@@ -30,8 +30,8 @@ func freeAddrs(t *testing.T, n int) []string {
 	return addrs
 }
 
-// seeded returns the options for a node with an empty disk, the peer address addr and the given
-// seed list.
+// seedOptions returns the options for a node with an empty disk, the peer address addr and the
+// given seed list (the --join addresses).
 func seeded(t *testing.T, addr string, seeds []string) Options {
 	o := peerOptions(t, vfs.NewMem(), wal.Always, seeds...)
 	o.Cluster.PeerAddr = addr
@@ -80,7 +80,7 @@ func TestBootstrap_NodesWithTheSameSeedsCreateOneCluster(t *testing.T) {
 
 // This is a regression test. A cluster's first node, which has no seeds, restarted with an empty
 // disk, created a second cluster and served it. Such a node must reject writes for as long as the
-// old cluster claims its address.
+// old cluster claims its address, that is, keeps connecting to it in search of the lost member.
 func TestBootstrap_NodeRejectsWritesWhileAnotherClusterClaimsItsAddress(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -17,6 +17,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file tests how a node that was down catches up with its peers, either from the leader's log
+// or from a snapshot. File system hooks block or slow down reads in order to hold a node in one
+// phase.
+
 // missWrites starts a three-node cluster with one partition and makes node 2 fall behind. It stops
 // that node, writes more entries than the others cache in memory, and calls save on them
 // periodically to write snapshots. It returns the cluster and the data written.

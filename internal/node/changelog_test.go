@@ -14,8 +14,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// Freeing disk space deletes a recorded change, which leaves a gap in the change log. The node must
-// report undo as unusable, and then promptly make it usable again by writing a new base snapshot.
+// Undo needs a base snapshot and an unbroken change log from that snapshot onward. Here, freeing
+// disk space deletes a recorded change, which leaves a gap. The node must report undo as unusable,
+// and then promptly make it usable again by writing a new base snapshot.
 func TestChangeLog_WritesANewBaseSnapshotAfterAGap(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		began := time.Now()
@@ -48,6 +49,8 @@ func TestChangeLog_WritesANewBaseSnapshotAfterAGap(t *testing.T) {
 	})
 }
 
+// With five nodes and three replicas per partition, the last node to join hosts only some of the
+// partitions. Its change log must list exactly those.
 func TestChangeLog_NodeThatJoinsListsOnlyItsOwnPartitions(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := &testCluster{t: t, history: time.Hour}

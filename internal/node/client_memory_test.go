@@ -20,8 +20,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// This file tests stored replies. A replica stores the reply to each write in a client session, so
+// that a retry returns the same reply instead of executing again. The replies count against a
+// memory budget until the client acknowledges them.
+
 var returnOld = command.DeleteOp{Flags: command.ReturnOld}
 
+// sessionAt returns the first request of a session that the given client opened at time now, in
+// Unix milliseconds.
 func sessionAt(now int64, client int) command.Session {
 	id := command.Session{Seq: 1}
 	binary.BigEndian.PutUint64(id.ID[:], uint64(now))
@@ -29,7 +35,7 @@ func sessionAt(now int64, client int) command.Session {
 	return id
 }
 
-// take deletes key in the client session id and returns the result, which contains the old value.
+// getDel deletes key in the client session id and returns the result, which contains the old value.
 // The replicas store that reply in case the client retries.
 func (c *testCluster) take(key string, id command.Session) (r command.Result) {
 	suite.Eventually(c.t, "a leader replies", func() bool {
@@ -79,6 +85,8 @@ func TestStoredReplies_StayWithinEveryReplicasBudget(t *testing.T) {
 		})
 		used := small.Used()
 		rejected := c.take(strconv.Itoa(clients), sessionAt(began, clients))
+		// Skip the check if so much time has passed that the stored replies may have been
+		// discarded.
 		if inTime := c.nodes[0].Now()-began < 4000; inTime && (used < clients*job || rejected.Status != wire.Busy) {
 			t.Errorf("budget use = %d bytes and status = %v, want at least %d bytes and Busy",
 				used, rejected.Status, clients*job)

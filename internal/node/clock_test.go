@@ -16,6 +16,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
+// This file tests key expiry when the wall clock jumps. Keys expire by log time, which is the
+// timestamp of a partition's latest log entry, and a background sweeper deletes them.
+
 // fakeClock provides a wall clock and a monotonic clock. A test can step the wall clock in either
 // direction, while the monotonic clock only moves forward.
 type fakeClock struct {
@@ -55,6 +58,7 @@ func (c *fakeClock) step(d time.Duration) {
 	c.wall = c.wall.Add(d)
 }
 
+// clockedOptions returns smallOptions with c as the node's clock.
 func clockedOptions(c *fakeClock, disk vfs.FS, policy wal.SyncPolicy) Options {
 	o := smallOptions(disk, policy)
 	o.Clock = c.now

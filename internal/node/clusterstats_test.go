@@ -62,6 +62,8 @@ func TestClusterStats_MatchTheStateOfTheCluster(t *testing.T) {
 				sum.Snapshots.SentBytes += s.Snapshots.SentBytes
 				sum.Snapshots.Sending += s.Snapshots.Sending
 			}
+			// Each partition and the meta group must have one leader and two followers, and every
+			// snapshot that was sent must have been received and installed.
 			x := &sum.Snapshots
 			return sum.Raft.Leaders == partitions+1 && sum.Raft.Followers == 2*(partitions+1) && sum.Raft.Applied >= 30 &&
 				sum.Reads.ByLevel["linearizable"] >= 30 && x.Installed >= 2 && x.Installed == x.Received && x.Sent == x.Received &&

@@ -12,6 +12,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 )
 
+// This file tests partition.Set.Confirm, which confirms that a node's replicas have every write
+// that was acknowledged before the call. If its last argument is true, it also syncs the log,
+// regardless of the fsync policy.
+
+// Each node uses a different fsync policy. After Confirm, a power failure must not remove anything
+// from any node's log.
 func TestConfirm_SyncedWriteSurvivesPowerLossUnderEveryPolicy(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -17,14 +17,18 @@ import (
 // been written in the other mode. In that case, recovery converts the directory before the node
 // becomes ready, by appending a few log records for each partition:
 //
-//	to Raft         an entry that starts this process's timeline, and the first hard state
-//	to standalone   a hard state that commits the whole log, RecordStandalone, and the same entry
+//   - To convert to Raft, it appends an entry that starts a new timeline, followed by the
+//     partition's first Raft hard state.
+//   - To convert to standalone, it appends a hard state that commits the whole log, a
+//     RecordStandalone record, and the same kind of entry.
+//
+// A timeline is a random ID for the entries that one process writes. The entry must start a new one
+// because the directory may be an old copy, in which case a lost write may have used the same log
+// index.
 //
 // The entry serves two purposes. It prevents the other records from being truncated until a
 // snapshot has been taken in the new mode. It also ensures that a new replica with an empty log is
 // behind the leader, so that peers receive the standalone entries only in the form of a snapshot.
-// The entry must start a new timeline because the directory may be an old copy, in which case a
-// lost write may have used the same log index.
 //
 // The records for one partition are appended together. If the node crashes during the conversion,
 // the remaining partitions are converted at the next startup. See docs/decisions/0099.
@@ -33,6 +37,8 @@ import (
 func (r *recovery) convert(ctx context.Context) error {
 	state := r.describe()
 	toRaft := r.opts.hasPeerAddr()
+	// Select the partitions that are in the other mode. Group 0 is the meta group, and NeedsCommits
+	// reports whether a group uses Raft.
 	groups := slices.DeleteFunc(slices.Clone(r.groups[1:]), func(g *datadir.GroupRecovery) bool {
 		if toRaft {
 			return state.StatusOf(g) != statusStandalone
@@ -42,8 +48,9 @@ func (r *recovery) convert(ctx context.Context) error {
 	if len(groups) == 0 {
 		return nil
 	}
-	// Until its file has been written, a sideloaded value depends on the log of another partition,
-	// which could later move to a peer.
+	// A sideloaded value is a large collection that has moved between partitions. Until its file
+	// has been written, it depends on the log of its source partition, which could move to a peer
+	// after the conversion.
 	if err := r.sideloaded.Flush(ctx); err != nil {
 		return err
 	}
@@ -62,7 +69,7 @@ func (r *recovery) convert(ctx context.Context) error {
 	}
 	for _, records := range batches {
 		_, err := r.log.AppendReserved(records...)
-		// The log's next segment file is not ready yet.
+		// ErrBusy means that the log's next segment file is not ready yet, so retry.
 		for errors.Is(err, wal.ErrBusy) && timeutil.Sleep(ctx, time.Millisecond) {
 			_, err = r.log.AppendReserved(records...)
 		}
@@ -82,8 +89,8 @@ func (r *recovery) convert(ctx context.Context) error {
 	return nil
 }
 
-// conversionOf returns the log records that convert one partition. The partition's only replica
-// must be on this node.
+// conversionRecords returns the log records that convert one partition. The partition's only
+// replica must be on this node.
 func (r *recovery) conversionOf(g *datadir.GroupRecovery, toRaft bool) (records []*wal.Record, err error) {
 	machine := r.partitions[g.Group()-1].Group()
 	if g.NeedsCommits() {
@@ -101,8 +108,8 @@ func (r *recovery) conversionOf(g *datadir.GroupRecovery, toRaft bool) (records 
 		records = append(records, &committed, &wal.Record{Group: g.Group(), Type: raftgroup.RecordStandalone})
 	}
 	entry := new(wal.Record)
-	// No other process has written to this directory, so there is no need for a new timeline, but
-	// the log needs a timestamp.
+	// If this process created the directory, there is no need for a new timeline, so the entry only
+	// records the current time.
 	if r.dir.Created {
 		machine.Prepare(entry, r.set.Now(), command.AppendClock(command.Begin(nil)))
 	} else {

@@ -20,6 +20,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file tests the conversion of a data directory between standalone mode and Raft mode, which
+// happens at startup when a peer address is added or removed (see convert.go).
+
 // modeOptions returns the options for a single node. If raft is true, the node has a peer address
 // and runs Raft groups. Otherwise it is standalone.
 func modeOptions(t *testing.T, disk vfs.FS, raft bool) Options {
@@ -103,6 +106,9 @@ func TestConvert_EntryIsOnTheTimelineOfItsProcess(t *testing.T) {
 	})
 }
 
+// A standalone node moves a large list between partitions, which sideloads it: the list is stored
+// in a separate file instead of in the destination's log. After the conversion, new peers must
+// receive the list.
 func TestConvert_PeersReceiveValuesSideloadedInStandaloneMode(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 1, wal.Always)

@@ -21,6 +21,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file tests how a standalone node recovers from corrupt files and power failures. Each test
+// builds a data directory on an in-memory disk, corrupts a clone of it, and starts a node on the
+// clone. The node must either recover every acknowledged write or fail to start.
+
 func newRand(t *testing.T) *rand.Rand {
 	seed := suite.Seed(t)
 	return rand.New(rand.NewPCG(seed, 0))
@@ -53,7 +57,8 @@ func TestDamage_OnlyTheTornLastRecordIsTruncated(t *testing.T) {
 	}
 }
 
-// differ returns the smallest range [begin, end) that contains every byte in which a and b differ.
+// diffRange returns the smallest range [begin, end) that contains every byte in which a and b
+// differ.
 func differ(a, b []byte) (begin, end int) {
 	for a[begin] == b[begin] {
 		begin++
@@ -198,6 +203,7 @@ func TestDamage_PartiallyLoadedSnapshotIsDiscarded(t *testing.T) {
 	}
 }
 
+// isNewest reports whether path is the newest snapshot of its group.
 func isNewest(t *testing.T, disk vfs.FS, path string) bool {
 	infos, err := snapshot.List(disk, "data/snapshots")
 	if err != nil {

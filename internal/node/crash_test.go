@@ -36,6 +36,7 @@ type crasher struct {
 	enabled   bool
 }
 
+// hook is a vfs.Inject hook that may record a crash before any operation that modifies the disk.
 func (c *crasher) hook(op vfs.Op) error {
 	switch op.Kind {
 	case vfs.OpWrite, vfs.OpSync, vfs.OpRename, vfs.OpSyncDir, vfs.OpCreate, vfs.OpRemove, vfs.OpTruncate:
@@ -51,9 +52,9 @@ func (c *crasher) hook(op vfs.Op) error {
 }
 
 // This test runs a random workload with snapshots, simulates power failures at random points
-// between file operations, and checks the recovered data. With the fsync policy always, the data
+// between file operations, and checks the recovered data. With the fsync policy "always", the data
 // must contain every acknowledged write, and the write in flight must be either complete or absent.
-// With everysec and never, the data may be an earlier state, but no older than the last sync.
+// With "everysec" and "never", the data may be an earlier state, but no older than the last sync.
 func TestPowerCut_LosesNoAcknowledgedWrite(t *testing.T) {
 	for _, policy := range policies {
 		t.Run(policy.String(), func(t *testing.T) {
@@ -64,6 +65,8 @@ func TestPowerCut_LosesNoAcknowledgedWrite(t *testing.T) {
 	}
 }
 
+// testPowerFailures runs one workload. states[i] holds the expected data after i writes, and
+// descriptions[i] describes the last of those writes.
 func testPowerFailures(t *testing.T, policy wal.SyncPolicy, seed uint64) {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	mem := vfs.NewMem()

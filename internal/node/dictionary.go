@@ -11,9 +11,14 @@ import (
 	clusterstatus "github.com/prakashpandey/vegadb/internal/cluster/status"
 )
 
-// openDictionary sets Options.Compression from the configured dictionary. Files hold only plain values, so any
-// dictionary can load them, and the choice affects only memory use. An unusable file therefore never prevents startup:
-// the node falls back to the copy in its data directory, and then to compression without a dictionary.
+// This file manages the optional dictionary that the node uses to compress values in memory. The
+// node keeps a copy of the configured dictionary in its data directory, because without it the data
+// may no longer fit in memory after a restart.
+
+// openDictionary sets Options.Compression from the configured dictionary. Snapshots and the log do
+// not depend on the dictionary, which affects only memory use. An unusable dictionary file
+// therefore never prevents startup: the node falls back to the copy in its data directory, and then
+// to compression without a dictionary.
 func (n *Node) openDictionary() {
 	o := &n.opts
 	if o.DictionaryFile == "" {
@@ -50,7 +55,7 @@ func (n *Node) dictionaryCopy() *compression.Dictionary {
 	return dictionary
 }
 
-// keepDictionary updates the copy of the dictionary in the data directory. It must be called only
+// saveDictionary updates the copy of the dictionary in the data directory. It must be called only
 // after the data has been loaded, because the operator needs the previous dictionary if the data
 // does not fit with the new settings.
 func (n *Node) keepDictionary() {

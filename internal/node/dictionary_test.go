@@ -43,7 +43,7 @@ func TestDictionary_FallsBackToItsCopy(t *testing.T) {
 		for i, step := range []struct {
 			before     func()
 			file       string
-			uses, kept string // the dictionary in use, and the one in the copy
+			uses, kept string // the dictionary in use, and the one in the saved copy
 			problem    string
 		}{
 			{file: "missing", problem: "without a dictionary"},
@@ -83,6 +83,7 @@ func TestDictionary_FallsBackToItsCopy(t *testing.T) {
 		o.DictionaryFile = "a"
 		closeNode(t, open(t, o))
 		disk.SetLimit(disk.Used())
+		// The disk is now full, so the copy cannot be updated. The outdated copy must not remain.
 		o.DictionaryFile = "b"
 		closeNode(t, open(t, o))
 		if d, err := compression.ReadDictionary(disk, dictionaryCopyPath); err == nil && d.ID() == ids["a"] {
@@ -91,6 +92,8 @@ func TestDictionary_FallsBackToItsCopy(t *testing.T) {
 	})
 }
 
+// If the operator removes the dictionary and the data then does not fit in memory, the error must
+// point to the copy, and the node must be able to start with that copy.
 func TestDictionary_IsKeptIfTheDataDoesNotFitWithoutIt(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		o, ids := dictionaryOptions(t, vfs.NewMem())

@@ -27,10 +27,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file tests a standalone node on a disk that fails, fills up or stalls. A log position is
+// safe once the write at that position may be acknowledged under the node's fsync policy.
+
 var policies = []wal.SyncPolicy{wal.Always, wal.EverySec, wal.Never}
 
-// switchable is a file system hook that a test can set and clear while a node is running, to make
-// operations fail or stall.
+// switchableHook is a file system hook that a test can set and clear while a node is running, to
+// make operations fail or stall.
 type switchable struct {
 	hook atomic.Pointer[func(vfs.Op) error]
 }
@@ -38,6 +41,7 @@ type switchable struct {
 func (s *switchable) set(hook func(vfs.Op) error) { s.hook.Store(&hook) }
 func (s *switchable) clear()                      { s.hook.Store(nil) }
 
+// wrap returns a file system that calls the current hook before each operation on fs.
 func (s *switchable) on(fs vfs.FS) vfs.FS {
 	return vfs.Inject(fs, func(op vfs.Op) error {
 		if hook := s.hook.Load(); hook != nil {

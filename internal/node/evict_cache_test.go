@@ -17,6 +17,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// This file tests eviction when VegaDB is used as a cache. The tests write far more than the memory
+// limit, and check that writes keep succeeding and that the data size stays close to the limit.
+
 const cacheLimit = 4 << 20
 
 // cacheNodes is a single node or a cluster that a test uses as a cache. Its methods submit writes
@@ -27,6 +30,7 @@ type cacheNodes struct {
 	leader func(key string) *Node
 }
 
+// singleCache starts one in-memory node with the given eviction policy and a limit of cacheLimit.
 func singleCache(t *testing.T, policy string, partitions int) *cacheNodes {
 	n := open(t, Options{Commands: types.Table(), Partitions: partitions, MemoryLimit: cacheLimit})
 	t.Cleanup(func() { n.Close() })
@@ -34,6 +38,7 @@ func singleCache(t *testing.T, policy string, partitions int) *cacheNodes {
 	return &cacheNodes{t, []*Node{n}, func(string) *Node { return n }}
 }
 
+// clusterCache starts a cluster with one node for each memory limit. A limit of 0 means no limit.
 func clusterCache(t *testing.T, policy string, limits ...int64) (*cacheNodes, *testCluster) {
 	c := startPeers(t, len(limits), wal.Never)
 	c.settled(3)
@@ -92,8 +97,8 @@ func (c *cacheNodes) write(key string, commands ...string) {
 	})
 }
 
-// fill uses the command kind to write a 6 KB value that expires in the year 2200. Collections of
-// this size are stored as trees.
+// fill writes a 6 KB value that expires in the year 2200. kind names the command to use, such as
+// "hset". Collections of this size are stored as trees.
 func (c *cacheNodes) fill(kind, key string) {
 	c.t.Helper()
 	var text strings.Builder
@@ -147,6 +152,8 @@ func TestEviction_KeepsTheCacheFullWithEveryTypeAndPolicy(t *testing.T) {
 	}
 }
 
+// An open view is the point-in-time image of a table that a snapshot or backup reads. It retains
+// evicted values, but must not cause the evictor to empty the cache.
 func TestEviction_KeepsTheCacheFullDuringASnapshot(t *testing.T) {
 	c := singleCache(t, "allkeys-lru", 1)
 	n := c.all[0]
@@ -211,6 +218,8 @@ func TestEviction_EvictsTheLeastRecentlyUsedKeys(t *testing.T) {
 	for i := range 450 {
 		c.fill("hset", fmt.Sprint("old", i))
 	}
+	// Touch the 20 oldest keys, half by writing and half by reading, so that they count as recently
+	// used.
 	for i := range 20 {
 		key := []byte(fmt.Sprint("old", i))
 		if i%2 == 0 {

@@ -28,6 +28,8 @@ func putWithRetry(t *testing.T, n *Node, key, value []byte) (err error) {
 	return err
 }
 
+// Under allkeys-lru, a frequently read key must survive while many other keys are evicted. Under a
+// policy that finds nothing to evict, writes must be rejected at the limit.
 func TestEviction_FreesMemoryAndKeepsHotKeys(t *testing.T) {
 	n := open(t, Options{Commands: types.Table(), Partitions: 4, MemoryLimit: 2 << 20})
 	n.set.Limiter.Evictor.SetEviction("allkeys-lru")
@@ -120,7 +122,9 @@ func TestEviction_IsNotTriggeredByADeadNode(t *testing.T) {
 	})
 }
 
-// evictions is a key observer that counts key changes by event class and name.
+// eventCounter is a key observer that counts keyspace events. The map key is the event's class
+// character, as in Redis's notify-keyspace-events, followed by its name, for example "$set" or
+// "eevicted".
 type evictions struct {
 	mu     sync.Mutex
 	events map[string]int // guarded by mu

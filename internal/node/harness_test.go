@@ -24,6 +24,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// This file contains the helpers for tests of a single node. Most tests run a node on an in-memory
+// disk, apply the same writes to the node and to a model, and compare the two after a restart. The
+// helpers for clusters are in peers_test.go.
+
 // smallOptions returns the options for a standalone node with four partitions, whose log segments
 // fill up after a few hundred writes.
 func smallOptions(fs vfs.FS, policy wal.SyncPolicy) Options {
@@ -118,6 +122,7 @@ func write(t testing.TB, n *Node, m *mutation) error {
 	return writeAt(t, n, n.Now(), m)
 }
 
+// writeAt is like write, but uses now as the write's timestamp.
 func writeAt(t testing.TB, n *Node, now int64, m *mutation) error {
 	t.Helper()
 	w := make(waiter, len(m.ops))
@@ -136,6 +141,8 @@ func writeAt(t testing.TB, n *Node, now int64, m *mutation) error {
 	if err != nil {
 		return err
 	}
+	// A standalone write is acknowledged once its log position is safe. A Raft write is
+	// acknowledged through the waiter, once for each partition.
 	if pos != 0 || !n.Clustered() {
 		return n.set.Log.AwaitSafe(t.Context(), pos)
 	}
@@ -174,6 +181,7 @@ func canonical(m map[string]string) string {
 	return b.String()
 }
 
+// snapshotNow writes snapshots of n's partitions and waits for them to finish.
 func snapshotNow(t testing.TB, n *Node) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

@@ -209,7 +209,7 @@ func TestHeal_PowerLossAtAnyPointKeepsTheCorruptFiles(t *testing.T) {
 	})
 }
 
-// holdsFile reports whether snapshots/ or damaged/ contains a file with the given contents.
+// containsFile reports whether snapshots/ or damaged/ contains a file with the given contents.
 func holdsFile(t *testing.T, disk vfs.FS, contents []byte) bool {
 	for _, dir := range []string{"snapshots", "damaged"} {
 		if _, err := disk.List("data/" + dir); err != nil {

@@ -14,6 +14,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/salvage"
 )
 
+// This file implements disaster recovery ("vega-server recover"). When a cluster has permanently
+// lost its quorum, RecoverLastCopy builds a new single-node cluster from the data directories that
+// survive. lastcopy_read.go reads those directories, package salvage chooses a replica of each
+// partition, and lastcopy_write.go writes the new directory.
+
 // LastCopyPaths specifies the data directories that RecoverLastCopy reads and writes.
 type LastCopyPaths struct {
 	From   []string // directories of stopped nodes from one cluster
@@ -29,8 +34,8 @@ type LastCopy struct {
 	Partitions int
 	Keys       int64
 	Missing    []int // partitions with no surviving replica; their data is lost
-	Behind     []int // partitions that may have lost recent writes; see salvage.Choice
-	Torn       []int // see salvage.Plan.Torn
+	Behind     []int // partitions that may have lost recent writes
+	Torn       []int // partitions missing their part of a committed transaction
 
 	// CommittedBatches and DroppedBatches count the unfinished cross-partition transactions that
 	// recovery committed and discarded. A discarded transaction may have been committed by nodes
@@ -88,6 +93,7 @@ func RecoverLastCopy(ctx context.Context, o Options, paths LastCopyPaths) (*Last
 				first.Path, path, first.dir.Cluster, dir.Cluster)
 		}
 	}
+	// Read each directory to find out which replicas it contains, and choose among them.
 	var dirs []*salvage.Directory
 	for _, source := range report.Sources {
 		err := source.load(ctx, o, func(_ *recovery, found *salvage.Directory) error {
@@ -122,10 +128,12 @@ func RecoverLastCopy(ctx context.Context, o Options, paths LastCopyPaths) (*Last
 	return report, errors.Join(o.FS.Rename(paths.unfinished(), to), o.FS.SyncDir(filepath.Dir(to)))
 }
 
-// unfinished returns the temporary name that the new directory has until it is complete. This
+// tempPath returns the temporary name that the new directory has until it is complete. This
 // prevents a node from starting with partial data.
 func (p LastCopyPaths) unfinished() string { return filepath.Clean(p.To) + ".unfinished" }
 
+// check verifies that the sources are distinct, that every preferred path is a source, and that the
+// destination neither exists nor is inside a source.
 func (p LastCopyPaths) check(fs vfs.FS) error {
 	for _, path := range p.Prefer {
 		if !slices.Contains(p.From, path) {

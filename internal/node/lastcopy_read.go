@@ -16,8 +16,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// load recovers the directory into a temporary in-memory node, calls use, and then frees the
-// memory.
+// This file implements the reading half of disaster recovery (see RecoverLastCopy). It runs the
+// normal recovery steps on a read-only view of an old data directory, and describes each replica
+// that it finds as a salvage.Copy, so that package salvage can choose the best one.
+
+// load recovers the directory into a temporary in-memory node, calls use with the recovered state
+// and a description of its replicas, and then frees the memory.
 func (s *LastCopySource) load(ctx context.Context, o Options, use func(*recovery, *salvage.Directory) error) error {
 	o.FS = s.readOnly
 	o.Dir = s.Path
@@ -58,6 +62,8 @@ func (s *LastCopySource) read(ctx context.Context, r *recovery) (*salvage.Direct
 		return nil, err
 	}
 	found := &salvage.Directory{Path: s.Path, Node: s.dir.Node}
+	// Record how far each group is committed, and then apply the rest of its log. Group 0 is the
+	// meta group, and group i+1 is partition i.
 	copies := make([]*salvage.Copy, len(r.groups))
 	for i, g := range r.groups {
 		hard, _ := g.Raft()
@@ -91,6 +97,8 @@ func (s *LastCopySource) read(ctx context.Context, r *recovery) (*salvage.Direct
 		}
 		c := copies[number+1]
 		r.describePartition(p, c)
+		// An empty replica counts only if its log is complete and it is not still waiting for its
+		// initial data from a peer.
 		neverFilled := len(c.Voters) == 0 && s.dir.HadPeers()
 		if c.Last.Index > 0 || (c.Complete && !neverFilled) {
 			found.Partitions = append(found.Partitions, c)
@@ -124,6 +132,7 @@ func (r *recovery) pointOf(group int) salvage.Point {
 	return salvage.Point{Term: g.State().Term, Index: g.State().Index, Lineage: g.Timelines()}
 }
 
+// votersOf returns the nodes that host the voting replicas in conf.
 func votersOf(conf *raftgroup.Configuration) (nodes []ring.NodeID) {
 	for _, replica := range conf.Replicas() {
 		if slices.Contains(conf.Voters, replica.ID) {
@@ -133,6 +142,7 @@ func votersOf(conf *raftgroup.Configuration) (nodes []ring.NodeID) {
 	return nodes
 }
 
+// describePartition records p's log position, voters, splits and any prepared transaction in c.
 func (r *recovery) describePartition(p *partition.Partition, c *salvage.Copy) {
 	g := p.Group()
 	c.Partition = p.Number
@@ -146,10 +156,12 @@ func (r *recovery) describePartition(p *partition.Partition, c *salvage.Copy) {
 	}
 }
 
+// noPause is the pause callback for work that does not need to be throttled.
 func noPause() error { return nil }
 
 // completeSplits populates the partitions that were split off in p's log, unless they already have
-// data of their own. copies is indexed by partition number.
+// data of their own. A fork is the view of the moved keys that replaying such a split leaves
+// behind. copies is indexed by partition number.
 func (r *recovery) completeSplits(p *partition.Partition, copies []*salvage.Copy) (err error) {
 	for _, f := range p.Recovered.Forks {
 		if f.Restored {

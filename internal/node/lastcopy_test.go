@@ -18,6 +18,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 )
 
+// This file tests disaster recovery. Each test runs a cluster, copies the disks of some of its
+// nodes at various times, and checks the data that RecoverLastCopy salvages from those copies.
+
 // A rescueDisk holds copies of several nodes' data directories, named a, b, c and so on, as input
 // for RecoverLastCopy.
 type rescueDisk struct {
@@ -26,7 +29,7 @@ type rescueDisk struct {
 	paths LastCopyPaths
 }
 
-// gather copies the data directory of each disk to a new rescueDisk.
+// newRescueDisk copies the data directory of each disk to a new rescueDisk.
 func gather(t *testing.T, disks ...*vfs.Mem) *rescueDisk {
 	d := &rescueDisk{t: t, fs: vfs.NewMem(), paths: LastCopyPaths{To: "data"}}
 	for i, disk := range disks {
@@ -76,6 +79,8 @@ func (d *rescueDisk) wantData(want map[string]string) *LastCopy {
 	return report
 }
 
+// wantError checks that RecoverLastCopy fails with an error that contains text, and does not create
+// the target directory.
 func (d *rescueDisk) wantError(text string) {
 	d.t.Helper()
 	_, err := RecoverLastCopy(d.t.Context(), smallOptions(d.fs, wal.Always), d.paths)
@@ -191,6 +196,8 @@ func TestLastCopy_OperatorResolvesConflictingCopies(t *testing.T) {
 	})
 }
 
+// A transaction is prepared on two partitions, each of which survives in a different directory.
+// Recovery must combine the evidence and commit it.
 func TestLastCopy_CommitsATransactionSpreadOverDirectories(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

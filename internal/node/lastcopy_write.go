@@ -18,8 +18,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// lastCopyWriter executes a salvage.Plan. If dir is nil, it performs a dry run that only counts the
-// keys.
+// lastCopyWriter implements the writing half of disaster recovery (see RecoverLastCopy). It
+// executes a salvage.Plan, which names the surviving replica to use for each partition, by loading
+// the old directories one at a time and writing a snapshot of each chosen replica to a new
+// directory. If dir is nil, it performs a dry run that only counts the keys.
 type lastCopyWriter struct {
 	opts   Options
 	plan   *salvage.Plan
@@ -91,6 +93,8 @@ func (w *lastCopyWriter) copyAll(ctx context.Context) error {
 // It also commits or aborts the replica's prepared transaction, according to the plan.
 func (w *lastCopyWriter) prepare(r *recovery, p *partition.Partition) error {
 	choice := w.plan.Partitions[p.Number]
+	// The chosen replica may belong to an ancestor of p that missed the split that created p. If
+	// there is no replica at all, p starts empty.
 	hasOwnCopy := choice.Copy != nil && choice.Partition == p.Number
 	if !hasOwnCopy {
 		p.Reset()
@@ -110,6 +114,7 @@ func (w *lastCopyWriter) prepare(r *recovery, p *partition.Partition) error {
 		}
 		p.SetGroup(g)
 	}
+	// Either drop the keys that splits have moved out of p, or copy p's keys from its ancestor.
 	if from == p {
 		return p.Splits.DropMoved(p.Table, p.Group().Moved(), noPause)
 	}

@@ -31,6 +31,8 @@ func (n *Node) Load(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
+	// A new data directory may mean that a member of an existing cluster has lost its disk. Give
+	// that cluster time to connect before this node accepts clients as a cluster of its own.
 	if o := n.opts.Cluster; o != nil && n.dir.Created && o.mayBeClaimed() {
 		n.progress.begin("looking for members of another cluster that expect a node here")
 		if !timeutil.Sleep(ctx, members.ClaimWait) {
@@ -64,6 +66,7 @@ func (n *Node) Load(ctx context.Context) error {
 func (n *Node) runPeriodicTasks(now time.Time) {
 	n.backups.Expire(now) // close backups that no client is reading
 	n.set.Idle.Tick(n.clock)
+	// Notify the peers when the idle-time setting, which directs reads to the leader, has changed.
 	if on := n.set.Idle.ReadsAtLeader(); n.own.ReadsAtLeader.Swap(on) != on {
 		n.loop.Do(n.gossip.Broadcast)
 	}
@@ -126,8 +129,8 @@ func (n *Node) Close() error {
 // spawn runs task on a new goroutine. Close cancels the task's context and waits for it to return.
 func (n *Node) spawn(task func(context.Context)) { n.wg.Go(func() { task(n.ctx) }) }
 
-// fatal reports an error after which the node cannot safely continue. Only the first such error is
-// reported, because later errors are usually caused by it.
+// fatal reports an error after which the node cannot safely continue. op names the operation that
+// failed. Only the first such error is reported, because later errors are usually caused by it.
 func (n *Node) fatal(doing string, err error) {
 	n.fatalOnce.Do(func() {
 		err = fmt.Errorf("node cannot continue: %s: %w", doing, err)

@@ -181,6 +181,8 @@ func TestClose_InterruptsASnapshot(t *testing.T) {
 	checkRecovers(t, disk, wal.Always, canonical(model))
 }
 
+// The cases run in order on one disk. Each requests a number of partitions, where 0 means the
+// default. An existing directory keeps the number that it was created with.
 func TestLifecycle_DirectoryDeterminesTheNumberOfPartitions(t *testing.T) {
 	// The default partition count must not depend on the number of CPUs.
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(16))

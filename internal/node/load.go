@@ -9,6 +9,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
+// This file defines the order of the steps in startup recovery. The steps themselves are in
+// recovery*.go and replay*.go.
+
 // loadProgress tracks the current phase of Load and how much of that phase is done. It is safe for
 // concurrent use.
 type loadProgress struct {
@@ -16,6 +19,7 @@ type loadProgress struct {
 	done, total atomic.Int64
 }
 
+// begin starts a new phase and resets the counters.
 func (l *loadProgress) begin(what string) {
 	l.set(0, 0)
 	l.what.Store(&what)
@@ -54,6 +58,8 @@ func (n *Node) load(ctx context.Context) error {
 		return err
 	}
 	n.keepDictionary()
+	// Tell the node's clock about the timestamps in the log, so that time does not move backward
+	// across the restart.
 	var newest int64
 	for _, p := range n.set.Partitions() {
 		// Most of the preallocated partitions do not exist yet, and have no timestamp.
@@ -74,8 +80,8 @@ func (n *Node) load(ctx context.Context) error {
 	}
 	if err := n.dir.MarkInUse(); err != nil {
 		if n.dir.HadPeers() {
-			// The node must not vote until the marker exists, because the loss of its log would go
-			// undetected.
+			// MarkInUse writes a marker that lets a later startup detect a missing log. A node with
+			// peers must not vote until that marker exists.
 			return err
 		}
 		n.logger.Warn("cannot record that the log is in use; if the log is lost, the next startup will not detect it",
@@ -89,7 +95,7 @@ func (n *Node) load(ctx context.Context) error {
 			return err
 		}
 	}
-	// This is not fatal. The node can still run, for example if the disk is full.
+	// A failure to truncate the log, for example because the disk is full, is not fatal.
 	if err := n.snapshots.Truncate(n.ctx); err != nil {
 		n.logger.Warn("cannot truncate the log", "err", err)
 	}

@@ -14,6 +14,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file tests log entries that take a long time to apply, such as the commit of a large script.
+// While one goroutine applies such an entry, another takes over the Raft loop, so that the other
+// partitions keep working.
+
 // blockingWaiter simulates a long-running entry. It blocks while the entry is being applied, with
 // all of the entry's locks held, until release is closed.
 type blockingWaiter struct {

@@ -19,6 +19,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file tests startup after log files have been deleted. The FLOORS file in the data directory
+// records how far the log must reach, which lets a node detect the loss.
+
 // A node whose log is missing must start neither as a new node nor from its snapshots alone,
 // because either would silently lose writes.
 func TestLostLog_NodeThatHasLostItsLogDoesNotStart(t *testing.T) {
@@ -128,6 +131,9 @@ func TestLostLog_FounderThatHasLostRecordsDoesNotServeAlone(t *testing.T) {
 	}
 }
 
+// testLostRecords deletes each contiguous range of log segments, together with each set of other
+// files, and starts the founder on the result. If newLog is true, it also creates an empty log in
+// place of the deleted one.
 func loseRecords(t *testing.T, rounds int) {
 	whole, o := memberDisk(t, 0, rounds)
 	segments := files(t, whole, "log", ".wal")

@@ -37,23 +37,23 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Node is a running node, consisting of a data directory and the components that operate on it. Its
-// methods are safe for concurrent use. Most of them simply return a component, which the caller
-// should retain.
+// Node is a running node, consisting of a data directory and the components that operate on it.
+// Create it with Open, recover its data with Load, and shut it down with Close. Its methods are
+// safe for concurrent use. Most of them simply return a component, which the caller should retain.
 type Node struct {
 	opts              Options
 	logger            *slog.Logger
 	dir               *datadir.Dir // nil if nothing is stored on disk
 	log               *wal.Log     // set by Load; nil if nothing is stored on disk
 	nodeID, clusterID ring.NodeID
-	timeline          changelog.Timeline     // timeline of the entries that this process appends
+	timeline          changelog.Timeline     // identifies the log entries that this process appends
 	defaultLayout     bool                   // whether the partition count was left at its default
 	firstVersion      clusterversion.Version // initial version if this node founds a cluster
 	now               monoclock.Clock
 	clock             timeutil.AlignedClock
 
 	dictionary        *compression.Dictionary // dictionary in use, or nil
-	dictionaryProblem string                  // see wire.NodeStatus.DictionaryProblem
+	dictionaryProblem string                  // why the dictionary file is unusable, if it is
 
 	// These fields hold the data and the node's view of its cluster.
 	set      *partition.Set
@@ -174,7 +174,8 @@ func (n *Node) Status() *status.Collector { return &n.status }
 // Starting reports whether the node has not yet passed its first readiness check.
 func (n *Node) Starting() bool { return n.status.Starting() }
 
-// ReportIndexes sets the function that supplies wire.NodeStatus.Indexes.
+// ReportIndexes sets the function that reports the state of each search index for
+// wire.NodeStatus.Indexes.
 func (n *Node) ReportIndexes(states func() map[string]string) { n.status.Indexes.Store(&states) }
 
 // LoadIndexRecord decodes the value last saved by StoreIndexRecord, if any, into record.
@@ -185,8 +186,9 @@ func (n *Node) LoadIndexRecord(record any) error {
 	return n.dir.Load(datadir.IndexesFile, record)
 }
 
-// StoreIndexRecord saves record in datadir.IndexesFile, replacing its contents. It does nothing if
-// the node has no data directory.
+// StoreIndexRecord saves record, in which the search service tracks its indexes, in
+// datadir.IndexesFile, replacing the file's contents. It does nothing if the node has no data
+// directory.
 func (n *Node) StoreIndexRecord(record any) error {
 	if n.dir == nil {
 		return nil

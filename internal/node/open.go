@@ -41,8 +41,9 @@ func Open(o Options) (*Node, error) {
 		o.Adjust(&o)
 	}
 	n := newNode(withDefaults(o))
-	// A node cannot tell whether its directory has been copied or rolled back, so every startup
-	// begins a new timeline.
+	// A timeline is a random ID that distinguishes this process's log entries from other entries
+	// with the same indexes. A node cannot tell whether its directory has been copied or rolled
+	// back, so every startup begins a new timeline.
 	var timeline uint32
 	if err := binary.Read(n.opts.Rand, binary.LittleEndian, &timeline); err != nil {
 		return nil, fmt.Errorf("choose a timeline: %w", err)
@@ -62,6 +63,7 @@ func Open(o Options) (*Node, error) {
 	return n, nil
 }
 
+// newNode returns a Node that has its clocks and contexts, but no data directory or components yet.
 func newNode(o Options) *Node {
 	n := &Node{opts: o, logger: o.Logger, clock: o.stopwatch()}
 	n.now = monoclock.Clock{Wall: o.Clock, Elapsed: o.Elapsed, Start: o.Clock()}
@@ -71,7 +73,8 @@ func newNode(o Options) *Node {
 	return n
 }
 
-// openDataDir opens or creates the data directory and locks it.
+// openDataDir opens or creates the data directory, locks it, and takes the node's identity and
+// partition count from it. A node without a data directory gets a random identity instead.
 func (n *Node) openDataDir() error {
 	if n.opts.Dir == "" {
 		if n.opts.Cluster != nil {

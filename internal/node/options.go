@@ -131,10 +131,10 @@ type ClusterOptions struct {
 	// LargeFrom is the number of members at which a cluster is considered large (see
 	// peers/relay.go). Zero means 13.
 	LargeFrom int
-	// KeepLeaders disables leadership transfers to preferred leaders. It is used by the
-	// laboratory's scenarios.
+	// KeepLeaders disables leadership transfers to preferred leaders. It is used by simulation
+	// tests.
 	KeepLeaders    bool
-	NoProbes       bool          // see peers.GossipConfig; also for the laboratory
+	NoProbes       bool          // for simulation tests; see peers.GossipConfig
 	RequestTimeout time.Duration // see raftgroup.Options
 	// SecretCreated is true if Secret was generated during this startup, so that no other node can
 	// know it.
@@ -176,6 +176,7 @@ type Archiver interface {
 // not yet written to disk.
 const defaultQueueBytes = 64 << 20
 
+// withDefaults returns o with its unset fields replaced by their defaults.
 func withDefaults(o Options) Options {
 	if o.FS == nil {
 		o.FS = vfs.OS()

@@ -25,6 +25,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// Followers report to their leaders when their memory is full, and the leaders then reject writes
+// or evict keys on their behalf. This file tests that a follower that has stopped applying entries
+// cannot block the cluster with an outdated report, and that it does not run out of memory when it
+// returns.
+
 const (
 	smallNode   = 2 // the only node with a memory limit
 	smallLimit  = 2 << 20
@@ -49,8 +54,8 @@ func startUnequal(t *testing.T) unequalCluster {
 
 func fillerKey(i int) string { return fmt.Sprint("filler-", i) }
 
-// onFillers runs a command on each of the first count filler keys. The %s in format is replaced by
-// the key.
+// forEachFiller runs a command on each of the first count filler keys. The %s in format is replaced
+// by the key.
 func (c unequalCluster) onFillers(count int, format string) {
 	c.t.Helper()
 	for i := range count {
@@ -82,6 +87,7 @@ func (c unequalCluster) followedKey() string {
 	return ""
 }
 
+// setFiller is the format of a command that sets a key to a value of fillerBytes bytes.
 var setFiller = "set %s " + strings.Repeat("x", fillerBytes)
 
 func (c unequalCluster) wantWritesInAllPartitions() {
@@ -234,6 +240,8 @@ func TestReturningReplica_PausesBeforeWritesThatWereQueuedForIt(t *testing.T) {
 	}
 }
 
+// AdmitEntries decides how many of a leader's entries a follower has enough memory to accept. It
+// must not admit an oversized entry while the partition is busy applying a long-running one.
 func TestReturningReplica_AdmitsNoEntryOfUnknownSizeDuringALongEntry(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

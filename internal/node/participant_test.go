@@ -68,6 +68,7 @@ func prepareSet(counter uint64, key string, now int64, participants ...int) *txn
 	return &txn.Prepare{ID: txn.ID{Epoch: 1, Counter: counter}, Participants: participants, Body: body.Entry()}
 }
 
+// commitMessage returns the message that commits the transaction with the given counter.
 func commitMessage(counter uint64) *txn.Finish {
 	return &txn.Finish{Epoch: 1, ID: txn.ID{Epoch: 1, Counter: counter}, Commit: true}
 }
@@ -102,6 +103,8 @@ func TestParticipant_PreparedTransactionSurvivesSnapshotsAndPowerLoss(t *testing
 	})
 }
 
+// A base is the snapshot from which an archived change log starts. Its time must cover every write
+// in it, even if an older transaction is still prepared.
 func TestBase_TimeCoversWritesMadeDuringAPreparedTransaction(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -123,6 +126,9 @@ func TestBase_TimeCoversWritesMadeDuringAPreparedTransaction(t *testing.T) {
 	})
 }
 
+// Finish resolves a prepared transaction, and Fence locks out earlier coordinators. Both must
+// succeed on nodes that are out of memory and disk space, or the transaction's keys would stay
+// locked.
 func TestParticipant_FinishAndFenceNeedNeitherMemoryNorDiskSpace(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -227,8 +233,8 @@ func TestSwapDatabases_TakesEffectOnceWhenRetriedOnOtherNodes(t *testing.T) {
 	})
 }
 
-// The eviction of a locked key would wait in the leader and take effect after FINISH, deleting the
-// value that the transaction has just written.
+// The eviction of a locked key would wait on the leader and take effect after the transaction
+// commits, deleting the value that it has just written.
 func TestParticipant_EvictionSkipsLockedKeys(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

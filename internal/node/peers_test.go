@@ -55,6 +55,8 @@ type testCluster struct {
 	partitions int
 }
 
+// peerOptions returns the options for a cluster node on the test's simulated network. join lists
+// the peer addresses of the cluster to join, if any.
 func peerOptions(t *testing.T, fs vfs.FS, policy wal.SyncPolicy, join ...string) Options {
 	o := smallOptions(fs, policy)
 	o.LogSegmentBytes = 256 << 10
@@ -64,6 +66,7 @@ func peerOptions(t *testing.T, fs vfs.FS, policy wal.SyncPolicy, join ...string)
 	return o
 }
 
+// startPeers starts a cluster of n nodes, without waiting for it to converge.
 func startPeers(t *testing.T, n int, policy wal.SyncPolicy) *testCluster {
 	c := &testCluster{t: t}
 	for range n {
@@ -101,6 +104,7 @@ func (c *testCluster) add(policy wal.SyncPolicy) *Node {
 	return c.nodes[i]
 }
 
+// start opens and loads node i with its current options and disk.
 func (c *testCluster) start(i int) {
 	c.t.Helper()
 	o := c.opts[i]
@@ -129,8 +133,8 @@ func (c *testCluster) start(i int) {
 	c.nodes[i] = n
 }
 
-// stop simulates a power failure on node i, which keeps its address for the next startup. The disk
-// is cut off before the node is closed, so the node cannot acknowledge records that would be
+// powerOff simulates a power failure on node i, which keeps its address for the next startup. The
+// disk loses power before the node is closed, so the node cannot acknowledge records that would be
 // missing after the restart.
 func (c *testCluster) stop(i int) {
 	n := c.nodes[i]
@@ -141,8 +145,8 @@ func (c *testCluster) stop(i int) {
 	c.disks[i], c.opts[i].FS = disk, c.hooks[i].on(disk)
 }
 
-// settled waits until every running node reports that the cluster has converged with the given
-// number of replicas.
+// awaitConverged waits until every running node reports that the cluster has converged with the
+// given number of replicas.
 func (c *testCluster) settled(replicas int) {
 	c.t.Helper()
 	suite.EventuallySucceeds(c.t, func() error {
@@ -258,6 +262,7 @@ func (c *testCluster) get(key string) (value string) {
 			}
 		}
 		value = lookUp(p, key)
+		// Retry if a transaction is writing the key, or if a split has moved it.
 		if l := p.Locks(); (l != nil && l.Writes([]byte(key))) || value != lookUp(p, key) {
 			return false
 		}
@@ -266,6 +271,8 @@ func (c *testCluster) get(key string) (value string) {
 	return value
 }
 
+// lookUp returns the value of key in p's local table, or "" if there is none. It does not pass a
+// read barrier.
 func lookUp(p *partition.Partition, key string) string {
 	h := p.Table.Hash([]byte(key))
 	s := p.Table.Stripe(h)
@@ -278,8 +285,8 @@ func lookUp(p *partition.Partition, key string) string {
 	return string(e.Value)
 }
 
-// holdEverywhere waits until every key in want has the wanted value on all running replicas of its
-// partition.
+// awaitReplicated waits until every key in want has the expected value on all running replicas of
+// its partition.
 func (c *testCluster) holdEverywhere(want map[string]string) {
 	c.t.Helper()
 	var why string

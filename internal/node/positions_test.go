@@ -12,6 +12,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
+// A standalone node applies a write to its table before the write is durable in the log. This file
+// tests that snapshots and the expiry sweeper do not act on such a write too early.
+
 // hangLog blocks all syncs of the log until release is called.
 func (s *switchable) hangLog() (release func()) {
 	released := make(chan struct{})

@@ -40,6 +40,9 @@ func (r *recovery) checkPowerLoss() {
 		last = new(n.power)
 	}
 	n.power.LostTerms = last.LostTerms
+	// Unsynced writes are at risk only if the page cache was lost too. If it appears to have
+	// survived, treat the stop as a process crash, unless a leader later proves that entries are
+	// missing.
 	terms := r.partitionTerms()
 	cacheSurvived := unrecorded || (last.CacheID != "" && last.CacheID == n.power.CacheID)
 	if last.Unsynced && !cacheSurvived {
@@ -53,6 +56,8 @@ func (r *recovery) checkPowerLoss() {
 			n.storePowerRecord()
 		})
 	}
+	// Without the record, the next startup could not detect a power failure, so no write may stay
+	// unsynced.
 	if (last.Unsynced || n.power.Unsynced) && !n.storePowerRecord() {
 		n.logger.Warn("until its next restart, this node syncs every write, as with fsync always")
 		host.SyncEverything()
@@ -72,6 +77,8 @@ func (r *recovery) partitionTerms() map[uint32]uint64 {
 	return terms
 }
 
+// recordPowerLoss logs a warning and records, in memory, the terms in which entries may have been
+// lost.
 func (n *Node) recordPowerLoss(terms map[uint32]uint64) {
 	n.logger.Warn("this node may have lost its newest writes in a power failure; it will fetch them from "+
 		"other replicas if they survived there", "see", "docs/recovery.md#after-a-power-failure")
@@ -88,6 +95,7 @@ func (n *Node) recordCleanStop() {
 	}
 }
 
+// storePowerRecord writes n.power to disk and reports whether it succeeded. It logs any error.
 func (n *Node) storePowerRecord() (ok bool) {
 	err := n.dir.Store(datadir.PowerFile, n.power)
 	if err != nil {

@@ -17,6 +17,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file tests how a node detects, by means of datadir.PowerFile, that a power failure may have
+// cost it unsynced log entries (see power_loss.go).
+
 // shutDown shuts node i down gracefully.
 func (c *testCluster) shutDown(i int) {
 	c.opts[i].Cluster.PeerAddr = c.nodes[i].network.PeerAddr()
@@ -36,11 +39,13 @@ func (c *testCluster) withoutPowerFile(i int, do func(int)) {
 	do(i)
 }
 
-// Under the fsync policy never, nodes 0 and 1 acknowledge a write while node 2 is down. Then node 0
-// stops, and node 1 restarts together with node 2. If node 1 may have lost the write in a power
+// Under the fsync policy "never", nodes 0 and 1 acknowledge a write while node 2 is down. Then node
+// 0 stops, and node 1 restarts together with node 2. If node 1 may have lost the write in a power
 // failure, the two must wait for node 0. Otherwise they must serve the write without it.
 func TestPowerCut_NodeWaitsOnlyIfItMayHaveLostEntries(t *testing.T) {
 	t.Parallel()
+	// These steps act on node 1. A process crash is simulated by a shutdown that cannot be
+	// recorded.
 	crash := func(c *testCluster) { c.withoutPowerFile(1, c.shutDown) }
 	cut := func(c *testCluster) { c.stop(1) }
 	start := func(c *testCluster) { c.start(1) }
@@ -96,6 +101,8 @@ func TestPowerCut_NodeWaitsOnlyIfItMayHaveLostEntries(t *testing.T) {
 	}
 }
 
+// After all three nodes lose power, the two that return must wait for the third. Forcibly removing
+// the third must let them continue.
 func TestPowerCut_RemovingTheMissingNodeEndsTheWait(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -25,6 +25,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file tests how a follower receives and installs snapshots. The tests build a snapshot as a
+// leader would, pass it directly to the follower's receiver, and use file system hooks to force
+// races and errors. A snapshot is published when its file is renamed to its final name.
+
 // A snapshotTransfer is a snapshot as a leader would send it to a follower.
 type snapshotTransfer struct {
 	header, file []byte
@@ -32,7 +36,7 @@ type snapshotTransfer struct {
 }
 
 // newTransfer builds a snapshot for the replica of p on n. It contains the replica's own replicated
-// state, is sent in a later term, and has an index that is ahead entries past the replica's.
+// state and is sent in a later term. Its index is the replica's index plus ahead.
 func newTransfer(t *testing.T, n *Node, p *partition.Partition, ahead uint64) snapshotTransfer {
 	t.Helper()
 	var st raftgroup.Status

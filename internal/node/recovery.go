@@ -19,11 +19,14 @@ import (
 // recovery restores the partitions and the meta group from a data directory, by loading their
 // snapshots and then replaying the log. Node.load calls its steps in order. A recovery exists only
 // during startup.
+//
+// All groups share one log. Group 0 is the meta group, which stores the cluster's state, and group
+// i+1 is partition i.
 type recovery struct {
 	*Node
 	partitions []*partition.Partition // all of the node's partitions
 	libraries  [][]byte               // source code of the imported function libraries
-	// salvages is true for "vega-server recover", which also needs the replicas that a normal
+	// salvaging is true for "vega-server recover", which also needs the replicas that a normal
 	// startup would discard.
 	salvages bool
 	memory   recoveryMemory
@@ -94,6 +97,8 @@ func (r *recovery) loadSnapshots(ctx context.Context) (err error) {
 			return fmt.Errorf("%s: %w", l.Path, err)
 		}
 		p.SetGroup(g)
+		// On the node that founded the cluster, an initial partition starts with this node as its
+		// only voter.
 		if r.dir.Joined.IsZero() && len(g.Configuration().Voters) == 0 && p.Number < r.dir.Partitions {
 			g.SetConfiguration(raftgroup.Alone(r.dir.Node))
 		}
@@ -182,8 +187,8 @@ func (r *recovery) prepareGroups() {
 	}
 }
 
-// alone reports whether no other node has ever relied on this one, judging by the FLOORS file and
-// the meta group's newest snapshot.
+// alone reports whether no other node has ever relied on this one, judging by the data directory's
+// HadPeers marker and the meta group's newest snapshot.
 func (r *recovery) alone() bool {
 	view := r.meta.View()
 	return !r.dir.HadPeers() && (view == nil || len(view.Members) == 1)
@@ -218,11 +223,14 @@ func (r *recovery) replayLog(ctx context.Context, o wal.Options, check func() er
 		}
 		return replayer.add(&rec)
 	})
-	// The whole log was replayed, and only opening it for appending failed.
+	// A read-only error means that the whole log was replayed, and only opening it for appending
+	// failed.
 	if datadir.IsReadOnly(err) {
 		err = nil
 	}
 	err = cmp.Or(err, replayer.finish())
+	// If the data did not fit, the replay was only a dry run that measured its size (see
+	// recoveryMemory).
 	if err == nil && r.memory.err() == nil { // a dry run must not quarantine replicas
 		err = check()
 	}

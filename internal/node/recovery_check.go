@@ -66,9 +66,10 @@ func (n *recoveredNode) CheckGroups(groups []*datadir.GroupRecovery) error {
 }
 
 // checkGone checks a partition for which the log contains no Raft replica. It returns an error if
-// there is evidence that this node did have one.
+// there is evidence that this node should have one.
 func (n *recoveredNode) checkGone(g *datadir.GroupRecovery) error {
-	// Look for a snapshot from a later replica than the one whose removal is recorded in the log.
+	// g.Gone is the ID of the last replica whose removal is recorded in the log. A snapshot from a
+	// later replica proves that records are missing.
 	for _, r := range n.Configuration(g.Group()).Replicas() {
 		if g.Gone() > 0 && r.Node == n.ID && r.ID > g.Gone() {
 			return raftgroup.StateLost(g.Group(),

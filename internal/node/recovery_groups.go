@@ -9,6 +9,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/datadir"
 )
 
+// This file contains the last steps of recovery, which turn the replayed groups into running Raft
+// replicas. Group 0 is the meta group, which stores the cluster's state, and group i+1 is partition
+// i.
+
 // describe summarizes the state of the node based on the data directory and the recovered groups.
 func (r *recovery) describe() *recoveredNode {
 	return &recoveredNode{
@@ -46,6 +50,7 @@ func (r *recovery) restoreGroups(ctx context.Context) error {
 	}
 	r.splitter.Resume()
 
+	// Start the meta group last.
 	g := r.groups[0]
 	start := g.RaftConfig()
 	if _, raft := g.Raft(); !raft {
@@ -74,9 +79,9 @@ func (r *recovery) setUpPartition(g *datadir.GroupRecovery, status replicaStatus
 	return nil
 }
 
-// quarantine handles a replica whose recovery failed with the error why. If other nodes can replace
-// the replica, it quarantines the replica and returns nil. Otherwise it returns why, with any
-// further explanation.
+// quarantine handles a replica whose recovery failed with the error cause. If other nodes can
+// replace the replica, quarantine sets it aside, so that the node can start without it, and returns
+// nil. Otherwise it returns cause, with any further explanation.
 func (r *recovery) quarantine(group int, why error) error {
 	g := r.groups[group]
 	if r.remover == nil || !r.dir.HadPeers() || g.Corruption == nil {

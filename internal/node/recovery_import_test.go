@@ -21,6 +21,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 )
 
+// This file tests starting a new node with the data from a Redis RDB file (Options.Import).
+
 // writeRDB writes a Redis RDB file with n keys of several types, a quarter of them expired, and
 // returns its path.
 func writeRDB(t *testing.T, n int) string {
@@ -59,6 +61,7 @@ func importOpener(file string) func(context.Context) (importer.Source, error) {
 	}
 }
 
+// importOptions returns the options for a standalone node on disk that imports the given RDB file.
 func importOptions(disk vfs.FS, file string) Options {
 	o := smallOptions(disk, wal.Always)
 	o.Import = file

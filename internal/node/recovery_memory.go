@@ -98,8 +98,9 @@ func (m *recoveryMemory) pin(p *partition.Partition) tableState {
 	return previous
 }
 
-// reserveValue implements snapshot.LoadOptions.Reserve. Values that are large enough to exceed the
-// budget together are read one at a time.
+// reserveValue implements snapshot.LoadOptions.Reserve. Large values are read one at a time,
+// because several together could exceed the budget. The caller must call release when it has read
+// the value.
 func (m *recoveryMemory) reserveValue(bytes int64) (release func(), err error) {
 	release = func() {}
 	if bytes > m.budget.Headroom()/32 {
@@ -110,8 +111,8 @@ func (m *recoveryMemory) reserveValue(bytes int64) (release func(), err error) {
 }
 
 // isShort reports whether allocating the given number of additional bytes would exceed the budget.
-// A running node starts delaying writes while a quarter of the headroom is still free, so recovery
-// is able to use more memory than the running node did.
+// A running node starts delaying writes while a quarter of the budget's headroom is still free.
+// Recovery leaves only a sixteenth free, so it can use more memory than the running node did.
 func (m *recoveryMemory) isShort(bytes int64) bool {
 	headroom := m.budget.Headroom()
 	return m.budget.Available()+headroom/4-bytes < headroom/16
@@ -188,9 +189,9 @@ func (m *recoveryMemory) discard(bytes int64) {
 // otherwise.
 func (m *recoveryMemory) err() error { return m.shortage("about") }
 
-// shortage is like err, but precision supplies the word that qualifies the estimate in the message.
-// The estimate is a container size at which the data stays below the default memory-limit, even in
-// a cluster.
+// shortage is like err, but takes the words that qualify the estimate in the message ("about" or
+// "at least"). The estimate is a container size at which the data stays below the default
+// memory-limit, even in a cluster.
 func (m *recoveryMemory) shortage(precision string) error {
 	const mib, fixedBytes = 1 << 20, 96 << 20
 	m.mu.Lock()

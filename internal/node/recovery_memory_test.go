@@ -24,6 +24,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file tests that recovery stays within the memory budget (see recoveryMemory). The tests
+// write large lists, and then restart the node with a budget that is too small to hold all of them
+// at the same time.
+
 // budgetWith returns a memory budget in which other consumers have used all but the given number of
 // bytes.
 func budgetWith(bytes int64) *footprint.Budget {
@@ -218,6 +222,7 @@ func TestRecovery_ReportsHowMuchMemoryItNeeds(t *testing.T) {
 			if !strings.Contains(err.Error(), "try --compression") {
 				t.Errorf("Load() = %v, want advice about compression", err)
 			}
+			// The estimate must be 1.5 times the data size plus a fixed 96 MiB.
 			named, _ := strconv.ParseInt(regexp.MustCompile(`\d+`).FindString(err.Error()), 10, 64)
 			if exact := data*3/2>>20 + 96; named < exact-1 || named > exact+2 {
 				t.Errorf("Load() = %v, want about %d MiB", err, exact)

@@ -19,7 +19,8 @@ import (
 
 // A split moves keys from a parent partition to a new child. This test crashes a follower at
 // various stages of a split, and restarts it with a memory budget that is too small for a second
-// copy of the moved keys. In the case names, a partition is saved once it has a snapshot.
+// copy of the moved keys. In the case names, a partition is saved once it has a snapshot. Keys with
+// the hash tag {b} stay in the parent.
 func TestSplit_StartupInAContainerNeverHoldsTheMovedKeysTwice(t *testing.T) {
 	// A quarter of the keys must add up to more than replayDrainBytes.
 	const keys = 6000

@@ -15,6 +15,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
+// This file tests the consistency checks that follow log replay, using hand-built log records
+// instead of a running node. Group 0 is the meta group, and group 1 is partition 0.
+
 var recoveredID = ring.NodeID{7}
 
 // recoveredFrom returns the recovery state of a group that has no snapshot and has replayed the
@@ -32,6 +35,8 @@ func recoveredFrom(t *testing.T, number uint32, records ...wal.Record) *datadir.
 	return g
 }
 
+// stateRecord returns a Raft hard state record for the replica with the given ID in the given
+// group.
 func stateRecord(number uint32, id uint64) wal.Record {
 	return raftgroup.StateRecord(number, raftgroup.HardState{Replica: id, Term: 1})
 }
@@ -43,6 +48,8 @@ func reportedView() *meta.State {
 	return st
 }
 
+// Each case describes what a node finds on disk. CheckGroups must fail if that evidence shows that
+// Raft state has been lost. A GoneRecord records the removal of a replica.
 func TestReplay_DetectsMissingReplicaState(t *testing.T) {
 	const lost = "the log has no record of its replica of the meta group"
 	for _, c := range []struct {
@@ -112,6 +119,8 @@ func TestReplay_ResetsStateBeforeReplayingANewerReplica(t *testing.T) {
 	}
 }
 
+// A group is complete only if recovery reaches both its low watermark (mark) and the snapshot's
+// MustReach index.
 func TestReplay_MustReachTheHighestKnownIndex(t *testing.T) {
 	for _, c := range []struct {
 		loaded   snapshot.Loaded

@@ -34,14 +34,14 @@ type replayer struct {
 	failed     atomic.Pointer[error]
 
 	memory   *store.Memory
-	numbered int64        // number of records added to batches so far
+	numbered int64        // sequence number for the next record added to a batch
 	waiting  atomic.Int32 // number of workers in awaitTurn
 	advanced *sync.Cond   // signals waiting workers when a replayWorker.next changes
 
 	partitions []*partition.Partition
 	sideloads  *sideload.Replay
 	joined     []wal.Record // buffered leading parts of a multi-partition write
-	salvages   bool         // see recovery.salvages
+	salvages   bool         // see recovery.salvaging
 
 	// unusedSnapshots holds the index of each group's snapshot until the replay reaches an entry
 	// that follows it. At that point, the replayer waits for all workers to become idle and calls
@@ -55,7 +55,7 @@ type replayer struct {
 type replayRecord struct {
 	wal.Record
 	joined []changelog.Member
-	number int64 // sequence number; see replayer.numbered
+	number int64 // sequence number; see replayer.nextNumber
 }
 
 // replayBatch is a sequence of log records for one worker. Their payloads are copied into a single
@@ -66,6 +66,8 @@ type replayBatch struct {
 	end  int64 // lower bound on the record numbers in later batches
 }
 
+// replayWorker is the state of one worker goroutine. The worker receives full batches from in and
+// returns them, emptied, on free.
 type replayWorker struct {
 	in, free chan *replayBatch
 	cur      *replayBatch   // the batch being filled
@@ -80,6 +82,7 @@ const (
 	replayDrainBytes = 8 << 20
 )
 
+// newReplayer starts up to the given number of workers. The caller must call finish to stop them.
 func newReplayer(
 	groups []*datadir.GroupRecovery, set *partition.Set, sideloaded *sideload.Files, workers int,
 ) *replayer {
@@ -191,9 +194,9 @@ func (r *replayer) dispatch(rec *wal.Record, joined []changelog.Member) error {
 	return nil
 }
 
-// addSideloads applies an entry that lends sideloaded values to another partition or takes them
-// from one. Such an entry depends on entries in other groups, so it is applied directly instead of
-// by a worker.
+// addSideloads applies an entry that lends sideloaded values (large collections that move between
+// partitions) to another partition or takes them from one. Such an entry depends on entries in
+// other groups, so it is applied directly instead of by a worker.
 func (r *replayer) addSideloads(rec *wal.Record, joined []changelog.Member, ops []command.Sideload) error {
 	t := r.partitions[rec.Group-1].Table
 	defer r.sideloads.After(rec.Group, rec.Index, t, ops)
@@ -201,8 +204,8 @@ func (r *replayer) addSideloads(rec *wal.Record, joined []changelog.Member, ops 
 }
 
 // addFork applies the first record of a partition that was created by a split. If the partition has
-// no snapshot, its initial data is copied from its parent, whose log has been replayed exactly up
-// to the split at this point.
+// no snapshot, its initial data is copied from a fork, which is a view of the keys that moved out
+// of its parent. At this point, the parent's log has been replayed exactly up to the split.
 func (r *replayer) addFork(rec *wal.Record) error {
 	r.drainAll()
 	if err := r.err(); err != nil {
@@ -236,7 +239,7 @@ func (r *replayer) addFork(rec *wal.Record) error {
 	return g.Add(rec)
 }
 
-// forkOf returns the replayed split that created q, or nil if there is none.
+// forkOf returns the fork left by the replayed split that created child, or nil if there is none.
 func (r *replayer) forkOf(origin raftgroup.Origin, q *partition.Partition) *fork.Fork {
 	if origin.Parent == 0 || int(origin.Parent) > len(r.partitions) {
 		return nil

@@ -18,6 +18,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// The log can be truncated only after snapshots have been written, so it must leave enough disk
+// space free for them. This file tests that a node on a small disk therefore recovers from a full
+// log without help.
+
 // smallDisk is a disk size that fits a dozen log segments. The tests write many times that amount,
 // and are configured so that the log's size never triggers a snapshot.
 const smallDisk = 12 * 32 << 10

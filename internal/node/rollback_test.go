@@ -21,9 +21,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// A node is set back, or rolled back, when its data directory is replaced with an older copy, such
-// as a restored volume snapshot. It has then lost votes and entries that it acknowledged, so its
-// peers must reject it.
+// A node is rolled back when its data directory is replaced with an older copy, such as a restored
+// volume snapshot. (Identifiers and messages call this "set back".) It has then lost votes and
+// entries that it acknowledged, so its peers must reject it. They detect the rollback by comparing
+// the node's startup history with what they have recorded about it.
 
 // setDisk replaces the disk of stopped node i.
 func (c *testCluster) setDisk(i int, disk *vfs.Mem) {
@@ -43,6 +44,8 @@ func (c *testCluster) awaitReason(i int, text string) {
 	})
 }
 
+// The test copies the disk of node 1, either stopped or running, and later restarts the whole
+// cluster with that copy. The peers must reject the node until its current disk is restored.
 func TestSetBack_NodeIsRejectedAfterAllNodesHaveRestarted(t *testing.T) {
 	t.Parallel()
 	for _, copied := range []string{"stopped", "running"} {
@@ -59,7 +62,7 @@ func TestSetBack_NodeIsRejectedAfterAllNodesHaveRestarted(t *testing.T) {
 				}
 				c.put("key", "value")
 				c.settled(3)
-				// Give the peers time to store the node's mark.
+				// Give the peers time to record the node's latest state.
 				time.Sleep(time.Second)
 				for i := range c.nodes {
 					c.stop(i)
@@ -181,7 +184,7 @@ func TestSetBack_IsNeverReportedFalsely(t *testing.T) {
 	})
 }
 
-// filesOf returns the contents of a group's snapshot files, by path.
+// snapshotContents returns the contents of a group's snapshot files, by path.
 func filesOf(t *testing.T, disk vfs.FS, group uint32) map[string]string {
 	all := map[string]string{}
 	for _, path := range snapshotsOf(t, disk, group) {

@@ -24,6 +24,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file tests sideloading. When a large collection moves to another partition, it is stored in
+// a separate file instead of in the log entry. A value can also be lent, in which case the file is
+// written later and recovery copies the value from the source partition until then.
+
 // keyIn returns a key that belongs to the given partition.
 func keyIn(n *Node, partition int) []byte {
 	for i := 0; ; i++ {
@@ -47,9 +51,8 @@ func growList(t *testing.T, n *Node, partition, element int) {
 	}
 }
 
-// moveList renames the list in partition from, if it exists, to the list key of partition to. The
-// list is sideloaded, which means that it is stored in a separate file instead of in the log entry.
-// If lent is false, that file is written before the entry.
+// moveList renames the list in partition from, if it exists, to the list key of partition to,
+// sideloading the value. If lent is false, the value's file is written before the log entry.
 func moveList(t *testing.T, n *Node, from, to int, lent bool) error {
 	p := n.set.Partitions()[from]
 	q := n.set.Partitions()[to]
@@ -93,6 +96,7 @@ func lists(n *Node) string {
 	return canonical(all)
 }
 
+// listsOn starts a node on disk, writes snapshots, and returns the node's lists.
 func listsOn(t *testing.T, disk vfs.FS) string {
 	t.Helper()
 	n := open(t, smallOptions(disk, wal.Always))
@@ -101,6 +105,7 @@ func listsOn(t *testing.T, disk vfs.FS) string {
 	return lists(n)
 }
 
+// failSideloadWrites is a file system hook that prevents sideload files from being created.
 func failSideloadWrites(op vfs.Op) error {
 	if op.Kind == vfs.OpCreate && strings.Contains(op.Name, "sideloaded") {
 		return syscall.EIO

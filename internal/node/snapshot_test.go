@@ -18,6 +18,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file tests when snapshots are written and how they allow the log to be truncated. All
+// partitions share one log, so a segment can be deleted only when no partition needs it. A round is
+// one pass of the snapshot scheduler over the partitions.
+
 // This test writes to every partition and then to only one. The log must stay bounded even though
 // the other partitions receive no new writes.
 func TestSnapshot_IdlePartitionDoesNotPinTheLog(t *testing.T) {
@@ -26,6 +30,8 @@ func TestSnapshot_IdlePartitionDoesNotPinTheLog(t *testing.T) {
 	disk := vfs.NewMem()
 	n := open(t, smallOptions(disk, wal.Always))
 	model := map[string]string{}
+	// mutate applies a random write to the given partition only, or to any partitions if only is
+	// -1.
 	mutate := func(only int) {
 		for {
 			m := randomMutation(rng, n)

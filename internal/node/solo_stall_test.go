@@ -18,8 +18,9 @@ type resultHook struct {
 
 func (h resultHook) Result(int, *command.Result) { h.f() }
 
-// While a script's commit is being applied, its partitions must be excluded from Tables. Otherwise
-// the evictor would block on them, and all writes to a full cache would wait for the evictor.
+// A script's commit can take a long time to apply. In the meantime its partitions are marked as
+// stalled, and Set.Tables must leave them out. Otherwise the evictor would block on them, and all
+// writes to a full cache would wait for the evictor.
 func TestSubmitAll_StallsAllPartitionsOfAScriptsCommit(t *testing.T) {
 	o := smallOptions(nil, wal.Always)
 	o.Dir = ""

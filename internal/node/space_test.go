@@ -26,6 +26,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file tests clusters whose disks are full. The log rejects client writes while it still has
+// some space reserved for Raft's own records, such as votes, so that elections and reads continue
+// to work.
+
 // tryPut writes key on its partition's leader and returns the result. Like a client, it retries
 // while the leadership is moving or the node is busy. It also retries after an unknown outcome,
 // which can occur because a node with a full disk gives up its leaderships.
@@ -56,7 +60,7 @@ func (c *testCluster) putOnce(key, value string) error {
 	}
 }
 
-// fillDisk uses up the free space on the disk of node i.
+// fillDisk uses up the free space on the disk of node i, and freeDisk removes that limit again.
 func (c *testCluster) fillDisk(i int)  { c.disks[i].SetLimit(c.disks[i].Used()) }
 func (c *testCluster) emptyDisk(i int) { c.disks[i].SetLimit(math.MaxInt64) }
 
@@ -100,6 +104,7 @@ func (c *testCluster) readAll(want map[string]string) {
 	}
 }
 
+// read reads key once on its partition's leader, at the given consistency level.
 func (c *testCluster) read(key string, level wire.Consistency) (string, error) {
 	n := c.leader(c.partitionOf(key))
 	p := n.set.Partition([]byte(key))
@@ -193,7 +198,8 @@ func TestFullDisk_CompletelyFullLogDoesNotStopReads(t *testing.T) {
 	}
 }
 
-// allLed reports whether every replica knows its leader and no leadership transfer is in progress.
+// allHaveLeaders reports whether every replica knows its leader and no leadership transfer is in
+// progress.
 func (c *testCluster) allLed() bool {
 	led := true
 	for _, n := range c.nodes {
@@ -207,8 +213,8 @@ func (c *testCluster) allLed() bool {
 	return led
 }
 
-// emptyDisksWithoutLeader waits until some group has no leader. It then sets emptied and frees
-// space on all disks, so that an election can take place.
+// freeDisksIfLeaderless waits until some group has no leader. It then sets freed and frees space on
+// all disks, so that an election can take place.
 func (c *testCluster) emptyDisksWithoutLeader(ctx context.Context, emptied *atomic.Bool) {
 	for c.allLed() {
 		if !timeutil.Sleep(ctx, 20*time.Millisecond) {

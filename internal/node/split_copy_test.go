@@ -25,6 +25,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// A split moves part of a parent partition's slots to a new child partition. Each node copies the
+// moved keys to the child, and deletes them from the parent afterward. This file tests crashes,
+// memory limits and backups during that process.
+
 // reserveSplit proposes to the meta group that parent be split at the middle of its slot range, and
 // returns the number of the new partition.
 func (c *testCluster) reserveSplit(parent int) (into int) {
@@ -54,6 +58,7 @@ func (c *testCluster) failSnapshotsOf(number int) {
 	}
 }
 
+// putMany sets count keys with the given prefix to value, and records them in want.
 func (c *testCluster) putMany(want map[string]string, prefix string, count int, value string) {
 	c.t.Helper()
 	for i := range count {
@@ -75,6 +80,7 @@ func (c *testCluster) restartAll() {
 	wg.Wait()
 }
 
+// Until a child has a snapshot, recovery must rebuild it from its parent's log.
 func TestSplit_NewPartitionWithoutASnapshotServesAndSurvivesPowerLoss(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -200,7 +206,7 @@ func TestSplit_WaitsForMemory(t *testing.T) {
 	})
 }
 
-// backUpAtOneMoment takes a single backup of all partitions and returns its keys and values. It
+// backUpAtomically takes a single backup of all partitions and returns its keys and values. It
 // fails the test if a key appears in more than one file.
 func (c *testCluster) backUpAtOneMoment() (all map[string]string) {
 	c.t.Helper()

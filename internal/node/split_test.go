@@ -23,6 +23,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file tests partition splits in a cluster. Normally the meta group first reserves the number
+// of the new partition, and the parent's leader then appends a split entry to its log. Most tests
+// here submit that entry directly.
+
 // split submits an entry that moves the upper half of the parent's slots to the new partition into.
 // It retries until the leader has applied the split.
 func (c *testCluster) split(parent, into int) {
@@ -133,6 +137,7 @@ func TestSplit_NodesThatAreKilledDuringASplitLoseNothing(t *testing.T) {
 			}
 			c.split(0, into)
 			time.Sleep(time.Duration(rng.IntN(suite.Size(60, 20)*(round/2)+1)) * time.Millisecond)
+			// Odd rounds stop all nodes, and even rounds stop one at random.
 			var down []int
 			for i := range c.nodes {
 				if round%2 == 1 || i == rng.IntN(3) || (i == 2 && len(down) == 0) {

@@ -18,7 +18,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// transfer sends the node via an admin request to move the partition's leadership to the node to.
+// This file tests leadership transfers, both those that an operator requests and those that precede
+// a shutdown. Each partition has a preferred leader, to which the cluster normally moves its
+// leadership.
+
+// transfer asks node via to transfer the partition's leadership to node to, and retries until the
+// request succeeds.
 func (c *testCluster) transfer(via *Node, partition int, to *Node) (reply wire.AdminReply) {
 	c.t.Helper()
 	request := wire.AdminRequest{Op: wire.AdminTransfer, Node: to.nodeID.String(), Partition: &partition}

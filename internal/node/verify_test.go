@@ -26,6 +26,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file tests the verifier, which checks that the replicas of each partition hold the same
+// data. In each round, the leader appends a checksum marker to the log, every replica hashes its
+// table at that marker, and the results are stored in the meta group.
+
 // administer executes an admin request on node 0 and returns the reply.
 func (c *testCluster) administer(r wire.AdminRequest) []byte {
 	c.t.Helper()
@@ -47,6 +51,8 @@ func (c *testCluster) verify() *wire.ClusterStatus {
 	return c.awaitRound(started.Round)
 }
 
+// awaitRound waits until all running nodes have the results of the given round, and returns the
+// cluster status.
 func (c *testCluster) awaitRound(round uint64) *wire.ClusterStatus {
 	c.t.Helper()
 	pending := func(pl meta.Placement) bool { return pl.Verification.Round < round }
@@ -58,6 +64,7 @@ func (c *testCluster) awaitRound(round uint64) *wire.ClusterStatus {
 	return c.nodes[0].status.ClusterStatus(c.t.Context())
 }
 
+// wantAllEqual checks that every partition in st has three verified replicas with equal hashes.
 func (c *testCluster) wantAllEqual(st *wire.ClusterStatus) {
 	c.t.Helper()
 	for _, p := range st.Partitions {
@@ -80,7 +87,7 @@ func corrupt(n *Node, key, value string) {
 }
 
 // wantProblem checks that every running node reports a problem containing text, both in the output
-// of cluster status --check and in the metric that alerts use.
+// of "cluster status --check" and in the metric that alerts use.
 func (c *testCluster) wantProblem(text string) {
 	c.t.Helper()
 	for i, n := range c.nodes {

@@ -37,6 +37,8 @@ func TestWorker_RequestsFailImmediatelyAfterTheLoopHasExited(t *testing.T) {
 		}
 		n.loop.Do(func() {
 			st, _ := n.loop.Host().Status(partition.GroupID(0))
+			// Make the loop fail with ErrAmnesia, by sending a heartbeat whose commit index is far
+			// beyond the end of the log.
 			n.loop.Host().Receive(n.dir.Node, &raftgroup.Message{Group: partition.GroupID(0), Raft: &raftpb.Message{
 				Type: raftpb.MsgHeartbeat.Enum(), To: &st.Replica, From: proto.Uint64(99), Term: proto.Uint64(st.Term + 1), Commit: proto.Uint64(1 << 40),
 			}})

@@ -11,6 +11,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
+// This file parses the arguments and formats the replies of commands that report on the keys in a
+// cluster: CLUSTERSCAN, CLUSTER SLOT-STATS and INFO keysizes.
+
 // ParseSlot parses a slot number.
 func ParseSlot(arg []byte) (uint16, *resp.Error) {
 	n, ok := resp.ParseInt(arg)
@@ -80,6 +83,8 @@ func (s *ClusterScan) narrowToPattern() {
 	}
 }
 
+// parseCursor parses a cursor of the form "0-{TAG}-NUMBER", and sets the scan's slot and position
+// from it.
 func (s *ClusterScan) parseCursor(cursor string, slots *ring.Table) *resp.Error {
 	_, rest, _ := strings.Cut(cursor, "-{")
 	tag, digits, _ := strings.Cut(rest, "}-")
@@ -218,8 +223,8 @@ var histogramNames = map[uint8]string{
 }
 
 // Field returns the name and value of the histogram's line in INFO keysizes, for example
-// db0_distrib_strings_sizes and 0=1,16=4,2K=1. known is false if Redis has no histogram for the
-// type.
+// "db0_distrib_strings_sizes" and "0=1,16=4,2K=1". Each bin is labeled with its smallest size.
+// known is false if Redis has no histogram for the type.
 func (sizes *KeySizes) Field() (name, value string, known bool) {
 	name, known = histogramNames[sizes.Kind]
 	if !known {

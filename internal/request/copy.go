@@ -9,8 +9,8 @@ type Copy struct {
 	Request
 	query *Query // allocated on first use
 	arena Arena
-	// oneOp and fewBytes provide inline storage, so that a read of one short key needs no further
-	// allocations. This matters when thousands of reads are waiting, because every separate
+	// inlineOp and inlineBytes provide inline storage, so that a read of one short key needs no
+	// further allocations. This matters when thousands of reads are waiting, because every separate
 	// allocation would later cause a cache miss.
 	oneOp    [1]Op
 	fewBytes [48]byte

@@ -34,18 +34,25 @@ const (
 	// OffsetBits is the width of the offset in a native scan cursor.
 	OffsetBits = 34
 
+	// These constants describe the native format. startedBit (bit 34) is clear only at the start of
+	// a partition.
 	offsetMask = 1<<OffsetBits - 1
 	begunBit   = 1 << OffsetBits
 	tagShift   = OffsetBits + 1
 	tagMask    = 1<<(CursorBits-tagShift) - 1
 
-	shortBit      = 1 << 8
-	highBit       = 1 << 43 // set in a short cursor's content for partitions 16 and up
-	placeBits     = 30      // bits of that content shared by the partition and the offset
+	shortBit = 1 << 8
+	// highBit is set in a short cursor's content for partitions 16 and up.
+	highBit = 1 << 43
+	// positionBits is the number of content bits shared by the partition and the offset.
+	placeBits     = 30
 	lowPartitions = 16
-	lowSpare      = OffsetBits - (placeBits - 4)
-	highSpare     = OffsetBits - (placeBits - 12)
+	// lowSpare and highSpare are the numbers of low offset bits that a short cursor omits when the
+	// partition number takes 4 and 12 bits, respectively.
+	lowSpare  = OffsetBits - (placeBits - 4)
+	highSpare = OffsetBits - (placeBits - 12)
 
+	// These constants describe the wide format.
 	maxCursor      = 1<<53 - 1
 	widePartitions = 32
 	wideSpareMask  = 1<<9 - 1
@@ -84,8 +91,10 @@ func respCursor(native uint64, v clusterversion.Version) uint64 {
 // nativeCursor is the inverse of respCursor.
 func nativeCursor(cursor uint64) (native uint64) {
 	switch high := cursor & wideSpareMask; {
+	// Wide cursors for partitions 0 to 31 are already in the native format.
 	case cursor&begunBit != 0 || high == 0:
 		return cursor
+	// This is a wide cursor for partition 32 or above.
 	case cursor&shortBit == 0:
 		native = cursor&^wideSpareMask | high*widePartitions<<CursorBits
 	default:

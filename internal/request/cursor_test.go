@@ -16,6 +16,8 @@ func TestCursor_SurvivesConversionToANumberInEveryPartition(t *testing.T) {
 		for partition := range maxPartitions {
 			start := uint64(partition) << CursorBits
 			spare := CursorSpare(partition)
+			// Choose a random nonzero position in the partition. Its lowest bits must be 0, because
+			// a RESP cursor omits them.
 			within := rng.Uint64N(1<<CursorBits)>>spare<<spare | begunBit | 1<<spare
 			for _, native := range []uint64{start, start | within} {
 				cursor := respCursor(native, version)

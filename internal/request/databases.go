@@ -26,6 +26,7 @@ func (k *Keyspace) StoreKeys(spec *command.Spec, args [][]byte) {
 			return // fast path: no keys, or one key that needs no prefix
 		}
 	}
+	// In a command such as COPY a b DB 3, the second key belongs to another database.
 	if spec.TargetDatabase != nil {
 		if db, ok := spec.TargetDatabase(args); ok {
 			args[2] = database.AppendKey(nil, db, args[2])
@@ -114,7 +115,7 @@ func RewriteMove(table *command.Table, args [][]byte) (Command, *resp.Error) {
 }
 
 // FlushedDatabase validates the arguments of FLUSHDB or FLUSHALL, and returns the database to
-// flush. The result is selected for FLUSHDB, and database.All for FLUSHALL.
+// flush: the selected database for FLUSHDB, and database.All for FLUSHALL.
 func FlushedDatabase(spec *command.Spec, args [][]byte, selected int) (db int, err *resp.Error) {
 	if spec.Tag == command.TagFlushAll {
 		selected = database.All

@@ -17,6 +17,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
+// This file defines the boundary between a server and its engine, which executes requests against
+// the node's data. The server calls the engine through Engine, and the engine calls back through
+// Host.
+
 // Environment holds the dependencies that a server provides to its Engine. All fields are required.
 type Environment struct {
 	Host     Host
@@ -91,6 +95,7 @@ type Engine interface {
 	Swapped()
 	LeadersChanged()
 
+	// These methods monitor and control scripts, functions and other expensive requests.
 	ScriptOverdue(anywhere bool) bool
 	BulkWait() time.Duration
 	UndoneAttempts() uint64
@@ -100,6 +105,7 @@ type Engine interface {
 	FindFunction(ctx context.Context, name []byte) (*script.Script, error)
 	RestoreFunctions(ctx context.Context, sources [][]byte) error
 
+	// These methods report statistics.
 	Databases() []wire.DatabaseCount
 	KeySizes() ([]KeySizes, error)
 	AwaitingClients() int64
@@ -107,6 +113,7 @@ type Engine interface {
 	FeedStats() (waiting int64, sent, compacted uint64)
 	SearchIndexes() []stats.SearchIndex
 
+	// These methods shut the engine down.
 	Drain()
 	Cancel()
 	Close()

@@ -21,10 +21,11 @@ func DefaultLevel(c *config.Server) (level wire.Consistency, arg uint64) {
 // ForwardedLevel returns the consistency level that a server uses when it forwards a read for a
 // client that has not chosen a level.
 //
-// This is normally the server's own default, but there are two exceptions in which the choice is
-// left to the leader. The lease level is not forwarded, because the leader's own setting may forbid
-// lease reads. The session level is not forwarded, because a proxy tracks log indexes only for
-// clients that have chosen that level explicitly.
+// This is normally the server's own default, as returned by DefaultLevel. For two levels, it
+// returns wire.ConsistencyDefault instead, which leaves the choice to the leader:
+//   - wire.Lease, because the leader's own setting may forbid lease reads.
+//   - wire.SessionReads, because a proxy tracks log indexes only for clients that have chosen that
+//     level explicitly.
 func ForwardedLevel(c *config.Server) (level wire.Consistency, arg uint64) {
 	level, arg = DefaultLevel(c)
 	if level == wire.Lease || level == wire.SessionReads {

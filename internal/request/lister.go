@@ -39,8 +39,8 @@ const (
 // KeySource supplies the keys for a Lister. It may represent a node's tables, a script's workspace
 // or a whole cluster.
 type KeySource interface {
-	// Walk visits approximately limit entries, starting at cursor. It returns the next cursor, or 0
-	// if it has reached the end.
+	// Walk visits approximately limit entries that pass the filter, starting at cursor. It returns
+	// the next cursor, or 0 if it has reached the end.
 	Walk(only *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) (next uint64)
 	// Failure returns an error if the listing must be aborted or its result would be incorrect.
 	Failure() error
@@ -159,12 +159,14 @@ func (l *Lister) walk(cursor uint64, found func(key []byte), more func(next uint
 	}
 }
 
+// keys executes KEYS.
 func (l *Lister) keys(w *resp.Writer, args [][]byte) error {
 	if invalid := l.Args.parseOption([]byte("match"), args[1]); invalid != nil {
 		return invalid
 	}
 	slots := l.Slots()
 	err := l.walk(0, l.list.Add, func(uint64) bool { return true })
+	// The walk may have visited a key twice if it was remote or if a partition split.
 	if err == nil && (l.Remote || l.Slots() != slots) {
 		err = l.list.RemoveDuplicates(l.Account)
 	}
@@ -174,6 +176,7 @@ func (l *Lister) keys(w *resp.Writer, args [][]byte) error {
 	return err
 }
 
+// scan executes SCAN.
 func (l *Lister) scan(w *resp.Writer, args [][]byte) error {
 	scan, invalid := ParseScan(args)
 	if invalid != nil {
@@ -320,7 +323,7 @@ func (l *Lister) randomCursor() (uint64, error) {
 	return cursor&^offsetMask | rand.Uint64N(1<<OffsetBits), err
 }
 
-// slot executes CLUSTER COUNTKEYSINSLOT and CLUSTER GETKEYSINSLOT.
+// listSlot executes CLUSTER COUNTKEYSINSLOT and CLUSTER GETKEYSINSLOT.
 func (l *Lister) slot(w *resp.Writer, args [][]byte) error {
 	slot, limit, invalid := ParseSlotListing(args)
 	if invalid != nil {

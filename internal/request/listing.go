@@ -73,6 +73,7 @@ func IsLongScan(args [][]byte) bool {
 	return false
 }
 
+// parseOption parses one COUNT, MATCH or TYPE option into s.
 func (s *Scan) parseOption(name, value []byte) (err *resp.Error) {
 	switch strings.ToLower(string(name)) {
 	case "count":
@@ -137,6 +138,7 @@ func (l *KeyList) Charge(account resp.Account, extra int, limit int64) error {
 	if limit > 0 && int64(l.Size()) > limit {
 		return resp.Errf("the matching keys exceed output-limit (%d bytes); use SCAN instead", limit)
 	}
+	// Round down to a multiple of step, so that small lists are not charged at all.
 	missing := 2*(l.Size()+extra)/step*step - l.charged
 	if missing <= 0 {
 		return nil

@@ -6,10 +6,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
+// unlimitedAccount is a fake memory account that grants every request.
 type unlimitedAccount struct{ resp.Account }
 
 func (unlimitedAccount) Take(int) bool { return true }
 
+// A KeyList stores its keys in RESP encoding, so the input includes an empty key and a key that
+// looks like the encoding of "b". The expected reply lists the four distinct keys in sorted order.
 func TestKeyList_RemoveRepeatsLeavesEachKeyOnce(t *testing.T) {
 	var list KeyList
 	for _, key := range []string{"b", "", "$1\r\nb\r\n", "b", "a", "", "b"} {

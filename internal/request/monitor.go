@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// MaxScriptCallBytes is the maximum total size of the MONITOR lines for the scripts in one
-	// request, which is enough for about 25,000 short commands. The limit is needed because the
-	// lines are sent along with the reply.
+	// MaxScriptCallBytes limits the total size of the MONITOR lines that describe the commands
+	// called by one request's scripts. It is enough for about 25,000 short commands. The limit is
+	// needed because the lines are sent along with the request's reply.
 	MaxScriptCallBytes = 1 << 20
 	// EndOfScript separates the lines of different scripts in a transaction. It never occurs within
 	// a line.
@@ -28,10 +28,12 @@ type MonitorLines struct {
 	full     bool // the limit was reached, and further commands are ignored
 }
 
-// Add appends the line for a command whose keys are in stored form. It skips administrative
-// commands and commands that contain a password. from is the client's address, or "lua" for a
-// command called by a script. Once Text reaches approximately limit bytes, Add truncates the line
-// and ignores all further commands.
+// Add appends the line for a command. The command's keys must be in stored form, that is, with
+// their database prefix, which Add removes for display. from is the client's address, or "lua" for
+// a command called by a script.
+//
+// Add skips administrative commands and commands that contain a password. Once Text reaches
+// approximately limit bytes, it truncates the line and ignores all further commands.
 func (m *MonitorLines) Add(from string, c Command, limit int) {
 	if m.full || c.Spec.Flags&(command.FlagAdmin|command.FlagNoAuth) != 0 {
 		return

@@ -14,9 +14,10 @@ type OneSlot struct {
 	chosen bool
 }
 
-// Add checks the keys of cmd, which must be in stored form, and returns an error if they violate
-// the rule. The rule also covers the keys that SORT looks up through a pattern. For example, SORT
-// {shop}ids BY {shop}price_* is allowed, because the hash tag keeps it within one slot.
+// Add checks the keys of cmd, which must be in stored form (with their database prefix), and
+// returns an error if they violate the rule. The rule also covers the keys that SORT looks up
+// through a pattern. For example, "SORT {shop}ids BY {shop}price_*" is allowed, because the hash
+// tag keeps it within one slot.
 func (s *OneSlot) Add(cmd Command) error {
 	for key := range cmd.Keys {
 		if !s.Admits(ring.Slot(key)) {

@@ -54,9 +54,10 @@ func (c *Caller) CheckIn(db int, spec *command.Spec, args [][]byte, maxValue int
 	return spec.Validate(args, maxValue)
 }
 
-// writesToStandby reports whether a command is one that a follower uses to write to a standby.
-// These commands require administrator permissions, because they bypass other checks. For example,
-// the ops inside a VEGA REPLAY are not authorized individually.
+// writesToStandby reports whether a command is one of those used to copy changes into a standby,
+// which is a cluster that mirrors another cluster. These commands require administrator
+// permissions, because they bypass other checks. For example, the ops inside a VEGA REPLAY are not
+// authorized individually.
 func writesToStandby(spec *command.Spec, args [][]byte) bool {
 	restoresFunctions := len(args) == 4 && spec.Tag == command.TagFunctionRestore
 	return spec.Tag == command.TagVegaReplay || (restoresFunctions && bytes.EqualFold(args[3], []byte("replay")))
@@ -79,6 +80,8 @@ func (c *Caller) Deny(op *Op) error { return c.User.DenyKey(NameOf(op.Code), op.
 // as "native.PUT".
 func NameOf(op wire.Op) string { return "native." + op.Name() }
 
+// mayExecute reports whether user may execute op. A write that returns the old value also requires
+// read access, and a PUT of a serialized value is checked like RESTORE.
 func mayExecute(user *auth.User, op *Op) bool {
 	var more auth.KeyUse
 	if op.Flags&wire.WriteReturnOld != 0 {

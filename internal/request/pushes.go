@@ -11,7 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// MaxHandover is the maximum time that a write waits for a blocked client to fetch its element.
+// MaxHandover is the maximum time that a write waits for a handover, in which a blocked client
+// fetches an element that was just pushed. See RecentPushes.
 const MaxHandover = 200 * time.Millisecond
 
 const (
@@ -43,6 +44,7 @@ type RecentPushes struct {
 	charged      int // bytes currently included in ClientState.BackendBytes
 }
 
+// pushGeneration is a bounded set of pushed keys, indexed by the hash of the key.
 type pushGeneration struct {
 	byHash   map[uint64]pushedKey
 	names    []byte // concatenated keys, so that a push does not need to allocate
@@ -62,6 +64,7 @@ type pushedKey struct {
 
 var pushSeed = maphash.MakeSeed()
 
+// scriptHash identifies a script call by hashing its source, digest or function name.
 func scriptHash(cmd *Command) uint32 { return uint32(maphash.Bytes(pushSeed, cmd.Args[1])) }
 
 // AtRisk returns copies of the keys from which r might remove a recently pushed element.
@@ -161,6 +164,7 @@ func (c *Command) destination() (key []byte, ok bool) {
 	return nil, false
 }
 
+// add merges push into the record for key, and moves that record to the newer generation.
 func (p *RecentPushes) add(key []byte, push pushedKey) {
 	hash := maphash.Bytes(pushSeed, key)
 	g := &p.newer
@@ -208,8 +212,9 @@ func (r *Request) removesAllKeys() bool {
 	return r.Query != nil && r.Query.Code == wire.OpFlush
 }
 
-// EachRemoval calls visit for each declared key from which r may remove elements. The key loses
-// elements only if it has more than keeps of them. certain is false for scripts, and for commands
+// EachRemoval calls visit for each declared key from which r may remove elements. The callback's
+// second argument is the number of elements that the command leaves in place, as LTRIM does, so the
+// key loses elements only if it has more than that. certain is false for scripts, and for commands
 // that usually add data, such as SET. Blocking commands are skipped, because they queue behind the
 // other blocked clients.
 func (r *Request) EachRemoval(visit func(key []byte, keeps int64, certain bool)) {

@@ -18,7 +18,8 @@ type Reply struct {
 	// client.
 	Err error
 	// Position is the position in this node's log of the newest write that the reply reflects. The
-	// reply must not be sent until the log is safe up to that position.
+	// reply must not be sent until the log is safe up to that position, meaning as durable as the
+	// fsync setting requires.
 	Position uint64
 	// Hits and Misses count the keys that reads found and did not find.
 	Hits, Misses uint32

@@ -12,9 +12,11 @@ import (
 // frame together with any reply.
 const maxUsedKeysBytes = 256 << 10
 
-// UsedKeys is a Tracker that collects the keys used by a job. A proxy requests it with
-// wire.CommandUsedKeys when it forwards a job for a client that uses client-side caching. The keys
-// are returned to the proxy as an additional RESP value after the reply:
+// UsedKeys is a Tracker that collects the keys that a script or transaction reads and writes.
+//
+// Client-side caching needs to know these keys, but a proxy that forwards the request cannot
+// determine them from its arguments. The proxy therefore sets wire.CommandUsedKeys, and the node
+// returns the keys as an additional RESP value after the reply:
 //
 //	[[read key ...] [written key, log index of the write ...]]
 type UsedKeys struct {
@@ -46,7 +48,8 @@ func (u *UsedKeys) Read(key []byte) {
 	}
 }
 
-// UsedUnknown implements Tracker.
+// UsedUnknown implements Tracker. It marks the list as incomplete by pushing its size over the
+// limit.
 func (u *UsedKeys) UsedUnknown() {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -7,7 +7,8 @@ import (
 )
 
 // CrossPartitionTTL is how long the client keeps sending a script directly to the coordinator after
-// a call of that script needed the coordinator.
+// a call of that script needed it. The coordinator is the node that executes requests whose keys
+// span several partitions.
 const CrossPartitionTTL = time.Minute
 
 // CrossPartitionScripts is a cache of the scripts that recently accessed keys in several partitions

@@ -2,6 +2,8 @@ package retry
 
 import "testing"
 
+// The test adds two scripts 30 seconds apart, and checks that each expires one minute after it was
+// added. The script "other" is never added.
 func TestCrossPartitionScripts_EntriesExpireAfterAMinute(t *testing.T) {
 	const start = 1_800_000_000_000
 	var c CrossPartitionScripts

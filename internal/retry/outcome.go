@@ -33,7 +33,7 @@ func (o Outcome) Lost() bool { return o == LostUnsent || o == LostSent || o == S
 type Request struct {
 	Writes   bool // may change data or settings
 	Numbered bool // has a session and sequence number, so the server can detect a retry
-	Own      bool // the session belongs to this client, which is free to replace it
+	Own      bool // the session belongs to this client, which may replace it
 	Stays    bool // cannot be redirected to another node
 	Pinned   bool // cannot be moved to another connection
 }
@@ -43,8 +43,9 @@ type Request struct {
 // twice.
 func (r Request) Idempotent() bool { return !r.Writes || r.Numbered }
 
-// Decides reports whether status s is the result of executing a write. Every other status explains
-// why the server has no result to return.
+// Decides reports whether status s is the result of executing a write, and so settles its outcome.
+// This includes errors that depend on the stored value, such as WrongType. Every other status
+// explains why the server has no result to return.
 func Decides(s wire.Status) bool {
 	return s < wire.InvalidArgument || s == wire.WrongType || s == wire.NotInteger || s == wire.Overflow
 }

@@ -40,7 +40,7 @@ func (p *Partition[N]) Set(leader *N, term uint64, replicas, near []*N) {
 }
 
 // KeepNewer carries the leader over from old if p was built from a stale topology. This can happen
-// because the client fetches topologies from many nodes, some of which lag behind. The named
+// because the client fetches topologies from many nodes, some of which lag behind. The inTopology
 // callback reports whether a node is part of the new topology.
 //
 // A redirect names a leader but not its term. If the new topology has the same term as the old one,
@@ -83,6 +83,7 @@ func (p *Partition[N]) Pick(relaxed bool, rotation *uint32, random func() uint64
 	return p.pick(relaxed, rotation, random, health)
 }
 
+// pick is the slow path of Pick.
 func (p *Partition[N]) pick(relaxed bool, rotation *uint32, random func() uint64, health func(*N) Health) *N {
 	if relaxed {
 		if n := p.Replica(random(), health); n != nil {
@@ -130,8 +131,8 @@ func Any[N any](nodes []*N, random uint64, health func(*N) Health) *N {
 	return anyHealthy(nodes, random, func(*N) Health { return Healthy }) // ignore health
 }
 
-// Redirect records that the node from rejected a request and named another node as the leader. If
-// from does not know the leader, named is nil. The result elsewhere reports whether there is
+// Redirect records a NOT_LEADER reply. from is the node that sent it, and newLeader is the leader
+// that it named, or nil if it does not know one. The result elsewhere reports whether there is
 // another node to try immediately, and changed reports whether the known leader was updated.
 func (p *Partition[N]) Redirect(from, named *N) (elsewhere, changed bool) {
 	switch leader := p.leader.Load(); {
@@ -147,8 +148,8 @@ func (p *Partition[N]) Redirect(from, named *N) (elsewhere, changed bool) {
 	return named != nil, true
 }
 
-// Elsewhere reports whether a request that is waiting for the unresponsive node silent could be
-// served by a different node.
+// Elsewhere reports whether a request that is waiting for the given silent node could be served by
+// a different node.
 func (p *Partition[N]) Elsewhere(relaxed bool, silent *N, health func(*N) Health) bool {
 	if relaxed && p.Replica(0, health) != nil {
 		return true

@@ -9,6 +9,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
+// This file tests how a client chooses among a partition's replicas, and how it tracks the leader
+// through redirects and topology updates. A "relaxed" read is one that any replica may serve, a
+// "near" replica is in the client's zone, and a "silent" node is connected but not replying.
+
 // peer is a fake node.
 type peer struct {
 	name   string
@@ -27,6 +31,7 @@ func (p *peer) String() string {
 	return p.name
 }
 
+// peers returns three healthy nodes.
 func peers() (a, b, c *peer) {
 	return &peer{"a", Healthy, true}, &peer{"b", Healthy, true}, &peer{"c", Healthy, true}
 }
@@ -75,6 +80,8 @@ func TestPick_ChoosesByRoleHealthAndZone(t *testing.T) {
 			p.Set(all[c.leader], 1, []*peer{pa, pb, pc}, near)
 			got := map[string]bool{}
 			var rotation uint32
+			// Pick uses the high bits of the random number, so shift i to spread the values over
+			// the whole range.
 			for i := range 30 {
 				n := p.Pick(c.relaxed, &rotation, random(uint64(i)<<59), (*peer).getHealth)
 				got[n.String()] = true
@@ -147,6 +154,8 @@ func TestRedirect_UpdatesTheLeader(t *testing.T) {
 	}
 }
 
+// In each case, the client's current leader is old, and a topology arrives that names b as the
+// leader in the given term. If moved is set, the client learned about old from a redirect.
 func TestPick_StaleTopologyDoesNotReplaceANewerLeader(t *testing.T) {
 	a, b, _ := peers()
 	gone := &peer{"gone", Healthy, false}
@@ -236,6 +245,8 @@ func TestPick_ConvergesOnTheLeader(t *testing.T) {
 		var p Partition[peer]
 		p.Set(nil, 0, all, nil)
 		var rotation uint32
+		// attempt sends one request and reports whether it reached the leader. Any other healthy
+		// node responds with a redirect to the leader of the latest term that it knows.
 		ask := func() bool {
 			n := p.Pick(false, &rotation, nil, (*peer).getHealth)
 			if n == nil {
@@ -252,6 +263,7 @@ func TestPick_ConvergesOnTheLeader(t *testing.T) {
 			p.Redirect(n, says)
 			return false
 		}
+		// refresh fetches the topology from n.
 		refresh := func(n *peer) {
 			var told Partition[peer]
 			told.Set(leaders[knows[n]], uint64(knows[n]), all, nil)
@@ -276,6 +288,7 @@ func TestPick_ConvergesOnTheLeader(t *testing.T) {
 				}
 			}
 		}
+		// Stabilize the cluster. Some followers fail, and the other nodes learn the current term.
 		up := all[:0:0]
 		for _, n := range all {
 			if n != leaders[len(leaders)-1] && rapid.IntRange(0, 2).Draw(t, "state") == 0 {

@@ -20,7 +20,7 @@ var RefreshPauses = backoff.Bounds{First: time.Millisecond, Last: 100 * time.Mil
 // DialPauses bounds the backoff between attempts to connect to a node.
 var DialPauses = backoff.Bounds{First: 5 * time.Millisecond, Last: 2 * time.Second}
 
-// below maps a uniformly distributed random number to the range [0, n).
+// scaleRandom maps a uniformly distributed random number to the range [0, n).
 func below(random, n uint64) uint64 {
 	high, _ := bits.Mul64(random, n)
 	return high

@@ -20,7 +20,7 @@ import (
 //
 //   - Each sequence number identifies one write and is reused for all attempts of that write.
 //   - acked never advances past a write that has not been released.
-//   - next - acked ≤ Window. A session therefore fills up if one write is blocked while thousands
+//   - last - acked ≤ Window. A session therefore fills up if one write is blocked while thousands
 //     of later writes complete. New writes must then use a new session.
 type Session struct {
 	ID        wire.SessionID
@@ -41,7 +41,7 @@ const Window = 4096
 type Ages struct {
 	Use     time.Duration // how long after its creation a session accepts new writes
 	Retry   time.Duration // how long after its creation a session's writes may be retried
-	Relearn time.Duration // minimum age of the server's timestamp for NeedsResync to return true
+	Relearn time.Duration // minimum age of the clock reading for NeedsResync to return true
 }
 
 // DefaultAges returns the default limits. They are well below the server's limit of 10 minutes to
@@ -86,6 +86,8 @@ func (s *Session) Release(sequence uint64) {
 		s.done[sequence/64%uint64(len(s.done))] |= 1 << (sequence % 64)
 		return
 	}
+	// Advance past this write and past any following writes that were released earlier, clearing
+	// their bits one word at a time.
 	s.acked++
 	for {
 		at := s.acked + 1

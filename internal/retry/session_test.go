@@ -59,6 +59,9 @@ func TestSession_WatermarkStopsAtTheOldestOutstandingWrite(t *testing.T) {
 	})
 }
 
+// A session ID consists of the server's estimated time (big-endian) and a random number
+// (little-endian). Here, the server reported 77,000 ms in its hello, and 1,500 ms have passed
+// since.
 func TestSession_IDUsesTheServersClock(t *testing.T) {
 	told := time.Unix(5000, 0)
 	now := told.Add(1500 * time.Millisecond)
@@ -81,6 +84,8 @@ func TestSession_IDUsesTheServersClock(t *testing.T) {
 	}
 }
 
+// A session first stops accepting new writes, and later stops allowing retries. Both must happen
+// long before the server discards it.
 func TestSession_ExpiresWellBeforeTheServersLimit(t *testing.T) {
 	ages := DefaultAges()
 	born := time.Unix(5000, 0)

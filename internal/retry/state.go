@@ -26,8 +26,8 @@ type State struct {
 	// MayHaveExecuted is set once any attempt may have been executed without the client receiving
 	// its result.
 	MayHaveExecuted bool
-	// AtLeader is set once a replica has rejected the read. Later attempts must go to the leader,
-	// even if the consistency level would allow another replica.
+	// AtLeader is set once a replica has rejected the request. Later attempts must go to the
+	// leader, even if the request is a read that another replica could serve.
 	AtLeader bool
 
 	redirects       uint8 // consecutive NOT_LEADER replies, capped at 2
@@ -64,8 +64,9 @@ func (s *State) Retriable(r Request, open bool) bool {
 		case wire.NotLeader, wire.WrongEpoch:
 			return !r.Stays
 		case wire.Busy:
-			// A proxy passes BUSY back to the session's owner instead of retrying, because the
-			// owner may need to acknowledge replies first.
+			// A session that the client does not own is being forwarded by a proxy. The proxy
+			// passes BUSY back to the session's owner instead of retrying, because the owner may
+			// need to acknowledge replies first.
 			return r.Own || !r.Numbered || s.MayHaveExecuted
 		case wire.Unavailable, wire.ShuttingDown, wire.Loading, wire.NoReplicas:
 			return true

@@ -72,6 +72,8 @@ func TestRetry_RetriableDependsOnOutcomeAndRequest(t *testing.T) {
 	}
 }
 
+// If an attempt may have been executed and its session then expires, retrying in a new session
+// could execute the write twice. The client must report an unknown outcome instead.
 func TestRetry_DoesNotRenewASessionAfterAnUnknownOutcome(t *testing.T) {
 	s := State{Outcome: LostSent}
 	if !s.Retriable(numbered, true) {
@@ -84,6 +86,8 @@ func TestRetry_DoesNotRenewASessionAfterAnUnknownOutcome(t *testing.T) {
 	}
 }
 
+// A write has an unknown outcome if any attempt may have been executed and no reply has carried the
+// write's result. A read never has an unknown outcome.
 func TestRetry_ReportsUnknownOutcomes(t *testing.T) {
 	for _, c := range []struct {
 		name    string
@@ -158,6 +162,8 @@ func TestRetry_NextDependsOnTheStatus(t *testing.T) {
 	}
 }
 
+// Only the first of several consecutive NOT_LEADER replies is followed immediately. A reply such as
+// BUSY ends the sequence, but an expired session or a lost connection does not.
 func TestRetry_BacksOffOnConsecutiveRedirects(t *testing.T) {
 	s := State{Outcome: Replied, Status: wire.NotLeader}
 	learn := func() time.Duration { return s.Next(true, 0, 1<<63).Wait }
@@ -223,6 +229,8 @@ func TestRetry_BacksOffLongerForABusyServerThanForAnElection(t *testing.T) {
 	}
 }
 
+// A write that may have been executed can be resent only if the server can recognize it as a retry,
+// which requires session support and a session that is young enough.
 func TestRetry_ResendsOnlyWhenItIsSafe(t *testing.T) {
 	ages := DefaultAges()
 	now := time.Unix(1_000_000, 0)
@@ -302,6 +310,7 @@ func TestRetry_NothingIsExecutedTwice(t *testing.T) {
 				key = [2]uint64{uint64(session.CreatedAt.UnixNano()), number}
 			}
 			before := executed[key]
+			// Like a real server, execute ignores a repeated session and sequence number.
 			execute := func() {
 				if key == ([2]uint64{}) || executed[key] == 0 {
 					executed[key]++

@@ -2,8 +2,9 @@ package script
 
 import lua "github.com/yuin/gopher-lua"
 
-// This file contains the helpers that native functions use to create Lua values. They report the
-// size of the values to the meter, so that the memory limit can be enforced.
+// This file contains the helpers that native functions (Lua functions implemented in Go) use to
+// create Lua values. Each helper reports the size of its value to the meter, which enforces the
+// script's memory limit, and allocates from the machine's reusable arena where possible.
 
 // pushNumber pushes f as the only result of a native function, and returns 1.
 func (L thread) pushNumber(f float64) int {

@@ -7,9 +7,9 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// An arena provides the memory for the first values that native functions create during a run. The
-// next run reuses that memory, so a short script does not allocate. Once the arena is full, further
-// values are allocated on the heap.
+// An arena provides the memory for the first Lua values that Go code creates during a run (one
+// execution of a script). The next run reuses that memory, so a short script does not allocate.
+// Once the arena is full, further values are allocated on the heap.
 //
 // Because the memory is reused, Go code must copy any Lua string that it retains after the run.
 type arena struct {
@@ -78,6 +78,7 @@ func recycle(t *lua.LTable) bool {
 // meter does not count.
 func (a *arena) releaseTables() { clear(a.tables[:a.usedTables]) }
 
+// emptyTable allocates a table on the heap, without reserving capacity for any entries.
 func emptyTable() *lua.LTable {
 	t := &lua.LTable{Metatable: lua.LNil}
 	// The array and map must not be nil, or gopher-lua would allocate 32 entries on first use.

@@ -7,8 +7,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// One script fills every kind of arena table and sets metatables. The next script, which reuses
-// those tables, must not see any of that state.
+// These tests cover the arena, which supplies the tables, strings and numbers that a script creates
+// and is reused by the next run to avoid allocations. A value must stay intact until its run ends,
+// and must never be visible to a later run.
+
+// The first script fills every kind of arena table and sets metatables. The second script reuses
+// those tables and counts the leftover entries that it can see, which must be 0.
 func TestArena_TablesAreEmptyInTheNextRun(t *testing.T) {
 	const spoil = `for _, t in ipairs({KEYS, ARGV, {}, {1, 2}, {a = 1}, redis.call('PING')}) do
 			for i = 1, tonumber(ARGV[1]) do t[i + 1] = i t['k' .. i] = i t[i + 0.5] = i end
@@ -36,6 +40,8 @@ func TestArena_TablesAreEmptyInTheNextRun(t *testing.T) {
 }
 
 func TestArena_ValuesLiveUntilTheEndOfTheRun(t *testing.T) {
+	// The script creates thousands of values and then verifies them all. It returns the index of
+	// the first corrupt value, or 0 if there is none.
 	const source = `local all = {}
 		for i = 1, 3000 do all[i] = {text = ('x'):rep(i % 40) .. i, number = math.floor(i + 0.5)} end
 		for i, v in ipairs(all) do
@@ -47,6 +53,9 @@ func TestArena_ValuesLiveUntilTheEndOfTheRun(t *testing.T) {
 	}
 }
 
+// Function names, descriptions, log messages and errors are used after the run that created them.
+// The scripts build each of these by concatenation, so that it is allocated in the arena, and
+// another script then overwrites the arena.
 func TestArena_StringsThatOutliveARunAreCopied(t *testing.T) {
 	e := New(Options{})
 	var texts []string

@@ -2,10 +2,13 @@ package script
 
 import lua "github.com/yuin/gopher-lua"
 
-// This file contains the helpers that native functions use to read their arguments. They check and
-// convert values in the same way as the luaL_check and luaL_opt functions of Lua's auxiliary
-// library, and raise the same errors. Arguments are numbered from 1.
+// This file contains the helpers that native functions (Lua functions implemented in Go) use to
+// read their arguments. They check and convert values in the same way as the luaL_check and
+// luaL_opt functions of Lua's auxiliary library. A check helper raises a Lua error if the argument
+// is missing or has the wrong type. An opt helper returns the default def if the argument is
+// missing or nil. Arguments are numbered from 1.
 
+// typeName returns the type of argument n for use in an error message.
 func typeName(L thread, n int) string {
 	if n > L.GetTop() {
 		return "no value"
@@ -13,10 +16,12 @@ func typeName(L thread, n int) string {
 	return L.Get(n).Type().String()
 }
 
+// badType raises the error for an argument of the wrong type. It does not return.
 func (L thread) badType(n int, want string) {
 	L.badArgument(n, "%s expected, got %s", want, typeName(L, n))
 }
 
+// checkAny returns argument n, which may be nil but must be present.
 func (L thread) any(n int) lua.LValue {
 	if n > L.GetTop() {
 		L.badArgument(n, "value expected")
@@ -24,6 +29,7 @@ func (L thread) any(n int) lua.LValue {
 	return L.Get(n)
 }
 
+// checkString returns argument n as a string, converting it if it is a number.
 func (L thread) text(n int) string {
 	s, ok := toText(L.Get(n))
 	if !ok {
@@ -32,6 +38,7 @@ func (L thread) text(n int) string {
 	return s
 }
 
+// checkNumber returns argument n as a number, converting it if it is a numeric string.
 func (L thread) number(n int) float64 {
 	f, ok := toNumber(L.Get(n))
 	if !ok {
@@ -40,10 +47,10 @@ func (L thread) number(n int) float64 {
 	return float64(f)
 }
 
-// integer returns argument n as a 64-bit integer, like luaL_checkinteger.
+// checkInteger returns argument n as a 64-bit integer, like luaL_checkinteger.
 func (L thread) integer(n int) int { return int(toInt64(L.number(n))) }
 
-// int32 returns the low 32 bits of integer argument n, like luaL_checkint.
+// checkInt32 returns the low 32 bits of integer argument n, like luaL_checkint.
 func (L thread) int32(n int) int { return int(int32(L.integer(n))) }
 
 func (L thread) optInteger(n, def int) int {
@@ -61,8 +68,8 @@ func (L thread) table(n int) *lua.LTable {
 	return t
 }
 
-// content is like table, but for callers that only read. If the argument is a read-only proxy,
-// content returns the underlying table.
+// readTable is like checkTable, but for callers that only read. If the argument is a read-only
+// proxy, readTable returns the underlying table.
 func (L thread) content(n int) *lua.LTable { return L.open(L.table(n)) }
 
 func (L thread) function(n int) *lua.LFunction {

@@ -23,7 +23,7 @@ type cache struct {
 	changed func(bytes int)
 	bytes   int // guarded by mu, as are the fields below
 	scripts map[string]*cached
-	queue   list.List // of *cached, in eviction order
+	queue   list.List // of *cacheEntry, in eviction order
 }
 
 type cached struct {
@@ -36,6 +36,8 @@ const (
 	frontSize   = 1 << 10
 )
 
+// frontIndex returns the slot in cache.front for a digest. A digest is already uniformly
+// distributed, so its first three characters are enough.
 func frontIndex[T string | []byte](digest T) int {
 	return (int(digest[0])*529 + int(digest[1])*23 + int(digest[2])) % frontSize
 }
@@ -88,6 +90,8 @@ func (c *cache) put(s *Script) {
 	}
 	before := c.bytes
 	c.bytes += s.bytes
+	// A recently used script moves to the back of the queue instead of being evicted. Second
+	// chances are limited to one pass, because concurrent hits can keep setting the flags.
 	for chances := c.queue.Len(); c.bytes > c.limit() && c.queue.Len() > 0; chances-- {
 		first := c.queue.Front()
 		entry := first.Value.(*cached)
@@ -106,7 +110,8 @@ func (c *cache) put(s *Script) {
 	c.changed(c.bytes - before)
 }
 
-// followFlushes empties the cache if the result of Options.Flushes has changed.
+// flushIfRequested empties the cache if the counter returned by Options.Flushes has changed since
+// the last flush.
 func (c *cache) followFlushes() {
 	if c.flushes == nil || c.flushes() == c.flushed.Load() {
 		return

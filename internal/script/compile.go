@@ -184,7 +184,8 @@ func (c *chunk) locate(instruction int) (*lua.FunctionProto, int) {
 	return c.funcs[f], instruction - c.first[f]
 }
 
-// size estimates the chunk's memory usage in bytes.
+// size estimates the chunk's memory usage in bytes. The constants approximate the sizes of
+// gopher-lua's structures.
 func (c *chunk) size() int {
 	n := 500 + 4*cap(c.lines)
 	for _, f := range c.funcs {

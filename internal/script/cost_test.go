@@ -7,8 +7,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// workloads lists typical application scripts, followed by loops that each exercise one language
-// feature.
+// workloads lists the scripts that the allocation test and the benchmark run. The first four
+// resemble application scripts: a constant, an expiring counter, a token bucket and a job queue.
+// Each of the rest is a loop that exercises one language feature or library.
 var workloads = []struct {
 	name        string
 	allocations float64 // maximum per run
@@ -71,7 +72,8 @@ var workloads = []struct {
 		return n`},
 }
 
-// cannedReply returns fixed replies to the commands that the workloads issue.
+// cannedReply is a fake Input.Call. It appends a fixed reply to each command that the workloads
+// issue, so that the measurements cover only the script engine.
 func cannedReply(dst []byte, _ int, args [][]byte) []byte {
 	switch string(args[0]) {
 	case "TIME":
@@ -90,8 +92,8 @@ func cannedReply(dst []byte, _ int, args [][]byte) []byte {
 	return append(dst, ":4711\r\n"...)
 }
 
-// newRunner returns a function that looks up the script by its digest and runs it with a quota, as
-// EVALSHA does.
+// newRunner loads source and returns a function that runs it once. Like EVALSHA, that function
+// looks up the script by its digest and runs it with a step quota.
 func newRunner(t testing.TB, source string) func() {
 	e := New(Options{})
 	digest := []byte(load(t, e, source).Digest())

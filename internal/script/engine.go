@@ -34,7 +34,8 @@ type Options struct {
 	IdleVMs int
 }
 
-// An Engine compiles, caches and runs scripts. It is safe for concurrent use.
+// An Engine compiles, caches and runs Lua scripts. Each run borrows a machine (a reusable Lua
+// state) from the engine's pool. An Engine is safe for concurrent use.
 type Engine struct {
 	options       Options
 	natives       natives
@@ -187,6 +188,7 @@ type Input struct {
 	ExternalBytes func() int
 }
 
+// stopped returns the reason for which the caller wants the run aborted, or nil.
 func (in *Input) stopped() error {
 	if in.Control != nil && in.Control.Cause() != nil {
 		return in.Control.Cause()
@@ -223,7 +225,7 @@ type StopError struct{ Cause error }
 func (e *StopError) Error() string { return e.Cause.Error() }
 func (e *StopError) Unwrap() error { return e.Cause }
 
-// take returns an idle machine from the pool, or creates a new one.
+// acquire returns an idle machine from the pool, or creates a new one.
 func (e *Engine) take() *machine {
 	for i := range e.idle {
 		if vm := e.idle[i].Load(); vm != nil && e.idle[i].CompareAndSwap(vm, nil) {

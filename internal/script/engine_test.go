@@ -14,6 +14,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// These tests run Lua scripts on an Engine without a server. Expected replies are written in raw
+// RESP, so ":1\r\n" is the integer 1 and "$-1\r\n" is nil. The helper evaluate runs a script and
+// returns its reply, and echo is a fake command handler that supports only ECHO and PING.
+
+// load compiles source and adds it to e's script cache. It fails the test on error.
 func load(t testing.TB, e *Engine, source string) *Script {
 	t.Helper()
 	s, err := e.Load(source)
@@ -23,6 +28,9 @@ func load(t testing.TB, e *Engine, source string) *Script {
 	return s
 }
 
+// The scripts run in order on one engine. Some of them change KEYS, ARGV, the RESP version, the
+// cjson options or the random seed, and the later ones must still see the defaults. For example,
+// math.random(1000) always returns 171 with the default seed.
 func TestRun_StateDoesNotLeakBetweenRuns(t *testing.T) {
 	e := New(Options{})
 	for _, c := range []struct{ source, want string }{
@@ -43,6 +51,8 @@ func TestRun_StateDoesNotLeakBetweenRuns(t *testing.T) {
 	}
 }
 
+// The reply depends on random numbers, table iteration order and table addresses. All of these must
+// be the same in every run, on a new engine or a reused one.
 func TestRun_IsDeterministic(t *testing.T) {
 	source := `local r, t = {}, {}
 		for _, word in ipairs({"z", "a", "m", 5, 1, true, "b"}) do t[word] = math.random() end
@@ -57,6 +67,8 @@ func TestRun_IsDeterministic(t *testing.T) {
 	}
 }
 
+// Each case supplies a raw reply to redis.pcall. The script describes the Lua value that it
+// receives, printing every scalar as its type followed by its value.
 func TestRun_ConvertsCommandRepliesToLuaValues(t *testing.T) {
 	show := `local function show(v)
 		if type(v) ~= 'table' then return type(v) .. ' ' .. tostring(v) end
@@ -99,6 +111,8 @@ func TestRun_ConvertsCommandRepliesToLuaValues(t *testing.T) {
 	}
 }
 
+// Each script runs forever or for a very long time. Some try to catch the abort with pcall or
+// xpcall, and others spend their time inside a library function.
 func TestRun_StopAbortsAnyScript(t *testing.T) {
 	e := New(Options{})
 	for _, source := range []string{
@@ -129,6 +143,8 @@ func TestRun_StopAbortsAnyScript(t *testing.T) {
 	}
 }
 
+// Each script in the list exceeds MaxMemory in a different way and must be aborted. Garbage does
+// not count toward the limit.
 func TestMemory_IsBounded(t *testing.T) {
 	e := New(Options{MaxMemory: 16 << 20})
 	for _, source := range []string{
@@ -155,6 +171,7 @@ func TestMemory_IsBounded(t *testing.T) {
 	}
 }
 
+// Each case pushes a value of roughly 1 MB onto the Lua stack, which vm.reachable must find.
 func TestMemory_EveryKindOfMemoryIsCounted(t *testing.T) {
 	vm := newVM(Options{MaxMemory: 1 << 30, Version: "7.2.0"}, newNatives())
 	vm.begin(&Script{chunk: &chunk{}}, &Input{})
@@ -172,6 +189,7 @@ func TestMemory_EveryKindOfMemoryIsCounted(t *testing.T) {
 	}
 }
 
+// addStringKeys adds 10,000 entries to the hash part of t.
 func fill(t *lua.LTable) {
 	for i := range 10000 {
 		t.RawSetString(fmt.Sprint("key", i), lua.LNumber(i))
@@ -260,14 +278,18 @@ func TestRun_UsesTheCallbacksOfItsInput(t *testing.T) {
 		Log:     func(level int, text string) { logged = append(logged, fmt.Sprint(level, text)) },
 		Allowed: func(args [][]byte) (bool, bool) { return len(args) == 2 && string(args[1]) == "k", true },
 	})
+	// GET is allowed and SET is denied (false becomes nil). 459269 is 0x070205, which encodes
+	// version 7.2.5.
 	if want := "*4\r\n:1\r\n$-1\r\n:459269\r\n$1\r\n\x00\r\n"; err != nil || string(w.Buf) != want {
 		t.Errorf("Run returned %v and replied %q, want no error and %q", err, w.Buf, want)
 	}
+	// The leading 3 is the level LOG_WARNING. redis.log skips the boolean argument.
 	if len(logged) != 1 || logged[0] != "3a 1 b" {
 		t.Errorf(`Log received %q, want the single message "3a 1 b"`, logged)
 	}
 }
 
+// FuzzScript checks that arbitrary source never causes a panic or an internal error.
 func FuzzScript(f *testing.F) {
 	for _, source := range []string{
 		"return {KEYS[1], ARGV[1], #KEYS}",

@@ -58,7 +58,7 @@ func (L thread) fail(format string, args ...any) {
 	L.raiseText(L.where(1) + message(format, args))
 }
 
-// message formats an error message. As in C, string arguments are truncated at their first zero
+// formatError formats an error message. As in C, string arguments are truncated at their first zero
 // byte.
 func message(format string, args []any) string {
 	for i, arg := range args {
@@ -93,8 +93,8 @@ func (L thread) onError() {
 	panic(&lua.ApiError{Type: lua.ApiErrorRun, Object: value, StackTrace: "-"})
 }
 
-// failedAt records the position of the error for the suffix of the error reply, such as "on
-// @user_script:3.".
+// recordErrorPosition records the position of the error for the suffix of the error reply, such as
+// "on @user_script:3.".
 func (L thread) failedAt() {
 	for level := range 2 {
 		if c, instruction, ok := L.site(level); ok {
@@ -105,7 +105,9 @@ func (L thread) failedAt() {
 	L.position = "=[C]:-1"
 }
 
-// explain translates an error message from the VM into the wording of Lua 5.1.
+// translateVMError translates an error message from the VM into the wording of Lua 5.1. For a type
+// error, it inspects the failed instruction to find the offending operand, so that the message can
+// name the variable.
 func (L thread) explain(raw string) string {
 	_, text, _ := strings.Cut(raw, ": ")
 	c, instruction, ok := L.site(0)
@@ -138,7 +140,7 @@ func (L thread) explain(raw string) string {
 	return c.position(instruction) + ": " + o.typeError(verb, operand, o.value(operand))
 }
 
-// plainTexts maps gopher-lua's messages to Lua's, for errors that do not name a variable.
+// luaMessages maps gopher-lua's messages to Lua's, for errors that do not name a variable.
 var plainTexts = map[string]string{
 	"for statement init must be a number":  "'for' initial value must be a number",
 	"for statement limit must be a number": "'for' limit must be a number",
@@ -148,6 +150,7 @@ var plainTexts = map[string]string{
 	"registry overflow":                    "stack overflow",
 }
 
+// translateMessage returns Lua's wording for a gopher-lua error that does not name a variable.
 func plainText(text string) string {
 	if other, ok := plainTexts[text]; ok {
 		return other
@@ -167,6 +170,7 @@ type operands struct {
 	pc    int
 }
 
+// value returns the current value of an operand, which is either a constant or a register.
 func (o operands) value(operand int) lua.LValue {
 	if operand&constantBit != 0 {
 		return o.proto.Constants[operand&^constantBit]

@@ -2,8 +2,9 @@ package script
 
 import "testing"
 
-// A node that was isolated during SCRIPT FLUSH sees only that the flush count has changed. It must
-// empty its cache exactly once, and keep the scripts loaded afterward.
+// A node that was unreachable during SCRIPT FLUSH never receives the command. It only sees later
+// that the cluster's flush count (Options.Flushes) has changed. It must then empty its script cache
+// exactly once, and keep the scripts that are loaded afterward.
 func TestCache_IsEmptiedOnceWhenTheFlushCountChanges(t *testing.T) {
 	flushes := uint64(0)
 	e := New(Options{Flushes: func() uint64 { return flushes }})

@@ -43,6 +43,7 @@ func (L thread) parseDirective(s string) (d directive, n int) {
 	return d, n + 1
 }
 
+// stringFormat implements string.format.
 func stringFormat(L thread) int {
 	format := L.text(1)
 	b := L.arena.buffer[:0]
@@ -75,6 +76,7 @@ func stringFormat(L thread) int {
 	return L.pushBuffer(b)
 }
 
+// format appends argument number arg to b, formatted according to d.
 func (L thread) format(b []byte, d directive, arg int) []byte {
 	switch d.verb {
 	case 'c':
@@ -116,6 +118,7 @@ func toUint64(f float64) uint64 {
 	return uint64(toInt64(f))
 }
 
+// sign returns the prefix for a signed number, taking the '+' and ' ' flags into account.
 func (d directive) sign(negative bool) string {
 	switch {
 	case negative:
@@ -144,6 +147,8 @@ func (d directive) pad(b []byte, prefix, text string) []byte {
 	return append(b, text...)
 }
 
+// integer appends a formatted integer to b. As in C, a precision specifies the minimum number of
+// digits and disables the '0' flag.
 func (d directive) integer(b []byte, prefix, numerals string) []byte {
 	if d.prec >= 0 {
 		d.zero = false
@@ -155,6 +160,7 @@ func (d directive) integer(b []byte, prefix, numerals string) []byte {
 	return d.pad(b, prefix, numerals)
 }
 
+// unsigned implements %o, %u, %x and %X.
 func (d directive) unsigned(b []byte, v uint64) []byte {
 	prefix := ""
 	base := 10
@@ -179,6 +185,7 @@ func (d directive) unsigned(b []byte, v uint64) []byte {
 	return d.integer(b, prefix, numerals)
 }
 
+// float implements %e, %E, %f, %g and %G.
 func (d directive) float(b []byte, f float64) []byte {
 	prec := d.prec
 	if prec < 0 {

@@ -10,8 +10,13 @@ import (
 	"pgregory.net/rapid"
 )
 
-// gen generates random, syntactically valid Lua code for differential tests against Redis. It draws
-// from rapid, so a failing input is shrunk automatically.
+// gen generates random Lua code for the differential tests in redis_test.go, which run the code in
+// both Redis and the engine and compare the replies. Its methods return Lua source text: number
+// returns a numeric literal, text returns a string literal, and so on. The code is always
+// syntactically valid, but may fail at run time, in which case the errors are compared.
+//
+// All randomness comes from the property testing library rapid, which automatically shrinks a
+// failing input.
 type gen struct{ *rapid.T }
 
 func (g gen) intn(n int) int { return rapid.IntRange(0, n-1).Draw(g.T, "n") }
@@ -46,6 +51,7 @@ func (g gen) numeric() string {
 	return "(" + g.number() + ")"
 }
 
+// arithmetic returns an arithmetic expression that is nested at most depth levels deep.
 func (g gen) arithmetic(depth int) string {
 	if depth == 0 {
 		return g.numeric()
@@ -61,8 +67,9 @@ func (g gen) arithmetic(depth int) string {
 	left := g.arithmetic(depth - 1)
 	operator := g.pick("+", "-", "*", "/", "%")
 	right := g.arithmetic(depth - 1)
-	// Adding 0 normalizes -0. The sign of zero is a known difference from Redis, which math.max of
-	// the quotient would expose.
+	// Adding 0 turns a divisor of -0 into 0. The engine is known to differ from Redis in the sign
+	// of zero. Dividing by zero would turn that into inf versus -inf, and math.max would then
+	// return different values.
 	if operator == "/" {
 		right = "(" + right + " + 0)"
 	}
@@ -90,6 +97,8 @@ func quote(s string) string {
 	return b.String()
 }
 
+// pattern returns a Lua pattern literal. Half of the patterns are realistic, and the rest are
+// assembled from random pieces and may be malformed.
 func (g gen) pattern() string {
 	if g.intn(2) == 0 {
 		return quote(g.pick("%w+", "%d+", "(%w+)=(%w+)", "^%s*(.-)%s*$", "[^,]*", "%b()", "%f[%w]%w+", ".", "", "a*", "a-", "(a)(b?)", "%s", "()%d()",
@@ -103,6 +112,7 @@ func (g gen) pattern() string {
 	return quote(b.String())
 }
 
+// smallInt returns an integer from -5 to 10, for use as an index or a count.
 func (g gen) small() string { return strconv.Itoa(g.intn(16) - 5) }
 
 // value returns a string, a number, a boolean or nil.
@@ -116,6 +126,7 @@ func (g gen) value() string {
 	return g.number()
 }
 
+// list returns an array of up to six numbers and strings.
 func (g gen) list() string {
 	items := make([]string, g.intn(7))
 	for i := range items {
@@ -127,6 +138,7 @@ func (g gen) list() string {
 	return "{" + strings.Join(items, ", ") + "}"
 }
 
+// intArray returns a nonempty array of small integers, which often contains duplicates.
 func (g gen) numbers() string {
 	items := make([]string, 1+g.intn(20))
 	for i := range items {
@@ -166,12 +178,15 @@ func joined(call string) string {
 	return "(function(...) local r = {} for i = 1, select('#', ...) do r[i] = tostring((select(i, ...))) end return table.concat(r, '|') end)(" + call + ")"
 }
 
+// json returns a JSON text, which may be malformed. Unlike other results, it is not Lua source and
+// must be quoted.
 func (g gen) json() string {
 	return g.pick(`{"a":[1,2.5,-3e2,true,false,null]}`, `[]`, `{}`, `"\u00e9\ud83d\ude00\n\/"`, `[1,]`, `{"a" 1}`, `nul`, `[1 2]`, `"abc`, `{"a":}`, `[0x10,inf,-inf,+1,01]`,
 		` [ "x" , { "y" : [ ] } ] `, `1 2`, ``, `"\x"`, `"\ud800"`, `"\u12g4"`, `[nan]`, `{1:2}`, `tru`, `[1.5e3,1E-2,-0]`, `]`, `"a\u0000b"`, `[[[[]]]]`)
 }
 
-// kinds maps each category of expression to its generator.
+// expressionKinds maps each category of expression to its generator. Each category runs as a
+// subtest.
 var kinds = map[string]func(g gen) string{
 	"arithmetic": func(g gen) string { return g.arithmetic(1 + g.intn(3)) },
 	"compare": func(g gen) string {
@@ -337,12 +352,15 @@ func (g gen) program() string {
 	return b.String()
 }
 
+// key returns one of the two declared keys, or the undeclared key "c".
 func (g gen) key() string { return g.pick("KEYS[1]", "KEYS[2]", "'c'") }
 
 func (g gen) operand() string {
 	return g.pick("n", "s", "ARGV[1]", "ARGV[2]", "ARGV[3]", "#r", g.number(), g.text(), "(n + "+g.number()+")", "(s .. n)", "tostring(n)", "(tonumber(s) or 0)")
 }
 
+// command returns a redis.call or redis.pcall expression. All commands share three keys, so type
+// errors are common.
 func (g gen) command() string {
 	name := g.pick("SET", "GET", "INCRBY", "APPEND", "STRLEN", "DEL", "EXISTS", "RPUSH", "LRANGE", "LPOP", "SADD", "SCARD", "HSET", "HGET", "ZADD", "ZSCORE", "INCRBYFLOAT", "ECHO", "GETRANGE", "TYPE", "NOSUCH")
 	args := ", " + g.key()
@@ -361,6 +379,8 @@ func (g gen) condition() string {
 	return g.pick("n > 100", "s == 'x'", "n % 2 == 0", "s:find('a')", "#r > 3", "not "+g.command(), g.command()+" == false", "type("+g.command()+") == 'table'")
 }
 
+// statement returns a statement for program, with control structures nested at most depth levels
+// deep.
 func (g gen) statement(depth int) string {
 	if depth > 0 {
 		inner := func() string { return g.statement(depth - 1) }

@@ -8,9 +8,10 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// An instance is the result of running a library's code in one machine. It consists of the
-// registered callbacks and everything that is reachable from them. The machine caches the instance
-// so that it does not have to run the whole library again for every call.
+// An instance is the result of running the code of a function library (see Library) in one machine,
+// which is a reusable Lua state. It consists of the registered callbacks and everything that is
+// reachable from them. The machine caches the instance so that it does not have to run the whole
+// library again for every call.
 //
 // Every call must nevertheless start from the same state, so the machine undoes a call's changes
 // afterward. Lua has only two kinds of mutable state:
@@ -36,6 +37,7 @@ type instances struct {
 	frozen  lua.LValue // metatable shared by all frozen tables
 }
 
+// openInstances initializes the machine's instance cache.
 func (vm *machine) openInstances() {
 	vm.instances = instances{
 		byCode: map[*chunk]*instance{},
@@ -77,6 +79,7 @@ func (all *instances) fits(bytes int) bool {
 	return bytes <= min(all.limit-all.bytes, shared)
 }
 
+// charge adds bytes, which may be negative, to the machine's and the engine's totals.
 func (all *instances) charge(bytes int) {
 	all.bytes += bytes
 	all.engine.instanceBytes.Add(int64(bytes))
@@ -94,6 +97,7 @@ type libraryState struct {
 	bytes    int // size of an instance, or math.MaxInt if it cannot be cached
 }
 
+// stateOf finds all tables and Lua closures that are reachable from callbacks.
 func stateOf(callbacks map[string]*lua.LFunction) (state libraryState) {
 	w := walk{seen: map[uintptr]bool{}}
 	w.addCallbacks(callbacks)

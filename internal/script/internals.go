@@ -20,6 +20,7 @@ type tableFields struct {
 	k2i       map[lua.LValue]int // index of each key in keys
 }
 
+// fieldsOf exposes the unexported fields of t.
 func fieldsOf(t *lua.LTable) *tableFields { return (*tableFields)(unsafe.Pointer(t)) }
 
 // setField is like t.RawSet for a string key, but avoids allocating the key again. The capacity is
@@ -38,6 +39,8 @@ func setField(t *lua.LTable, key, value lua.LValue, capacity int) {
 		f.keys = make([]lua.LValue, 0, capacity)
 		f.k2i = make(map[lua.LValue]int, capacity)
 	}
+	// A new key must also be added to keys and k2i. If the map and keys had the same length before
+	// the assignment, the key is new exactly if the map grew, which saves a lookup in k2i.
 	complete := len(f.strdict) == len(f.keys) // no entry has been removed
 	f.strdict[name] = value
 	known := len(f.strdict) == len(f.keys)

@@ -7,6 +7,9 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
+// The engine accesses unexported fields of gopher-lua through unsafe pointers, using tableFields as
+// a mirror of lua.LTable. This test fails if an upgrade of the library changes the layout or the
+// types of those fields.
 func TestInternals_MatchTheLibrary(t *testing.T) {
 	theirs := reflect.TypeFor[lua.LTable]()
 	ours := reflect.TypeFor[tableFields]()
@@ -27,8 +30,9 @@ func TestInternals_MatchTheLibrary(t *testing.T) {
 	}
 }
 
-// tableLength must trim removed elements from the array. Otherwise every use of # would scan past
-// all of them, and emptying a stack would take quadratic time.
+// When the last element of a table is set to nil, gopher-lua leaves a nil slot in the array.
+// tableLength must trim those slots. Otherwise, every use of Lua's length operator (#) would scan
+// past all of them, and emptying a stack would take quadratic time.
 func TestTableLength_TrimsRemovedElements(t *testing.T) {
 	table := new(lua.LTable)
 	for i := 1; i <= 100; i++ {

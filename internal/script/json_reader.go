@@ -9,8 +9,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/jsonescape"
 )
 
-// jsonReader is the recursive descent parser behind cjson.decode. Its error messages use the same
-// token names as Lua CJSON.
+// jsonReader is the recursive descent parser behind cjson.decode. It converts JSON text directly to
+// Lua values, with one token of lookahead. On invalid input it raises a Lua error, which unwinds
+// the parser, so its methods do not return errors. The messages use the same token names as Lua
+// CJSON.
 type jsonReader struct {
 	*jsonOptions
 	thread
@@ -24,6 +26,7 @@ type jsonReader struct {
 	value lua.LValue // set for strings, numbers, booleans and null
 }
 
+// document parses the entire input, which must consist of exactly one value.
 func (r *jsonReader) document() lua.LValue {
 	if len(r.data) >= 2 && (r.data[0] == 0 || r.data[1] == 0) {
 		r.fail("JSON parser does not support UTF-16 or UTF-32")
@@ -39,6 +42,7 @@ func (r *jsonReader) expected(what string) {
 	r.fail("Expected %s but found %s at character %d", what, r.kind, r.start+1)
 }
 
+// descend enters an array or object, and enforces the nesting limit.
 func (r *jsonReader) descend() {
 	r.tick()
 	r.depth++
@@ -90,14 +94,14 @@ func (r *jsonReader) array() lua.LValue {
 	return t
 }
 
-// first advances to the first item of an array or object whose closing token is end. It returns
+// firstItem advances to the first item of an array or object whose closing token is end. It returns
 // false if the container is empty.
 func (r *jsonReader) first(end string) bool {
 	r.next()
 	return r.kind != end
 }
 
-// following is like first, but advances to a subsequent item, which must be preceded by a comma.
+// nextItem is like firstItem, but advances to a subsequent item, which must be preceded by a comma.
 func (r *jsonReader) following(end, expected string) bool {
 	if !r.first(end) {
 		return false
@@ -162,14 +166,15 @@ func (r *jsonReader) next() {
 	}
 }
 
+// setToken makes the next length bytes the current token.
 func (r *jsonReader) word(kind string, value lua.LValue, length int) {
 	r.kind = kind
 	r.value = value
 	r.at += length
 }
 
-// irregular reports whether s starts with a number that is invalid in JSON but that C's strtod may
-// accept, such as +1, 0x10, 01 or inf.
+// isNonstandardNumber reports whether s starts with a number that is invalid in JSON but that C's
+// strtod may accept, such as +1, 0x10, 01 or inf.
 func irregular(s string) bool {
 	if s[0] == '+' {
 		return true
@@ -190,8 +195,8 @@ func (r *jsonReader) number() {
 	r.word("T_NUMBER", r.arena.number(f), n)
 }
 
-// text scans a string token. On error, it moves the start of the token to the offending byte, so
-// that the message reports that position.
+// scanString scans a string token. On error, it moves the start of the token to the offending byte,
+// so that the message reports that position.
 func (r *jsonReader) text() {
 	r.at++
 	rest := r.data[r.at:]
@@ -231,4 +236,6 @@ func (r *jsonReader) text() {
 	}
 }
 
+// setError turns the current token into a lexical error. The parser reports it when it finds that
+// the token is not of the expected kind.
 func (r *jsonReader) bad(reason string) { r.kind, r.start = reason, r.at }

@@ -16,6 +16,11 @@ import (
 // results. The code concentrates on variables, closures and table constructors, where a compiler is
 // most likely to make register allocation mistakes.
 func TestStatements_MatchRedis(t *testing.T) {
+	// The template's first %s receives the generated statements, and the second receives an
+	// optional statement that is likely to raise an error, so that error messages are compared too.
+	// The Lua function note appends a description of its arguments to log, which is the script's
+	// reply. Closures that are stored in the table "later" are called at the end, to check the
+	// variables that they captured.
 	const frame = `local u, t, log, later = 'u', {x = 'x', 7, 8}, {}, {}
 local function show(v)
 	if type(v) ~= 'table' then return type(v) == 'function' and 'f' or tostring(v) end
@@ -51,6 +56,7 @@ return log`
 	})
 }
 
+// repeated calls item between minItems and maxItems times and joins the results with separator.
 func (g gen) several(minItems, maxItems int, separator string, item func() string) string {
 	items := make([]string, minItems+g.intn(maxItems-minItems+1))
 	for i := range items {
@@ -59,6 +65,8 @@ func (g gen) several(minItems, maxItems int, separator string, item func() strin
 	return strings.Join(items, separator)
 }
 
+// variable returns the name of a local variable, parameter or upvalue of the template's main
+// function.
 func (g gen) variable() string { return g.pick("a", "b", "c", "o", "p", "u") }
 
 func (g gen) values(minItems, maxItems, depth int) string {
@@ -90,6 +98,8 @@ func (g gen) term(depth int) string {
 	return inner()
 }
 
+// block returns an assignment, a declaration or a call, or a control structure that is nested at
+// most depth levels deep.
 func (g gen) block(depth int) string {
 	target := func() string { return g.pick(g.variable(), g.variable(), "t.x", "t.y", "t[show(a)]", "t[1]") }
 	if depth == 0 || g.intn(2) == 0 {

@@ -8,7 +8,10 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// baseFunctions is the subset of Lua's base library that Redis makes available to scripts.
+// baseFunctions is the subset of Lua's base library that Redis makes available to scripts. Each Go
+// function baseX implements the Lua function x, as described in section 5.1 of the Lua 5.1
+// reference manual. It reads its arguments from the stack of L, pushes its results, and returns
+// their count.
 var baseFunctions = map[string]function{
 	"assert":         baseAssert,
 	"collectgarbage": baseCollectGarbage,
@@ -46,6 +49,8 @@ func (vm *machine) openBase() {
 	vm.state.Env, vm.state.G.Global = vm.environment, vm.environment
 }
 
+// missingGlobal is the __index metamethod of the globals. As in Redis, reading an undefined global
+// is an error.
 func missingGlobal(L thread) int {
 	name, ok := toText(L.Get(2))
 	if !ok {
@@ -89,6 +94,8 @@ func baseError(L thread) int {
 	return 0
 }
 
+// baseGetMetatable implements getmetatable. It hides the internal metatables of strings, the global
+// environment and read-only proxies, and returns what a script would see in Redis.
 func baseGetMetatable(L thread) int {
 	meta := lua.LNil
 	switch v := L.any(1).(type) {
@@ -143,6 +150,7 @@ func baseIpairs(L thread) int {
 	return L.pushAll(L.ipairsStep, t, lua.LNumber(0))
 }
 
+// ipairsStep is the iterator function that ipairs returns.
 func ipairsStep(L thread) int {
 	i := L.int32(2) + 1
 	v := tableGet(L.content(1), i)
@@ -207,6 +215,7 @@ func basePcall(L thread) int {
 	return L.pushAll(lua.LFalse, value)
 }
 
+// baseXpcall implements xpcall. The handler runs after the stack has been unwound.
 func baseXpcall(L thread) int {
 	handler := L.any(2)
 	L.SetTop(1)
@@ -365,6 +374,7 @@ func baseLoadString(L thread) int {
 	return L.load(source, L.optText(2, source))
 }
 
+// baseLoad implements load, which calls a reader function repeatedly to obtain the source.
 func baseLoad(L thread) int {
 	reader := L.function(1)
 	name := L.optText(2, "=(load)")

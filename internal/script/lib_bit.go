@@ -9,7 +9,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// bitFunctions implements LuaJIT's bit library, which operates on 32-bit integers.
+// bitFunctions implements LuaJIT's bit library, which Redis exposes to scripts. All operations work
+// on 32-bit integers and return signed results.
 var bitFunctions = map[string]function{
 	"tobit":   func(L thread) int { return pushBits(L, L.bits(1)) },
 	"bnot":    func(L thread) int { return pushBits(L, ^L.bits(1)) },
@@ -31,11 +32,13 @@ func (L thread) bits(n int) uint32 {
 	return uint32(math.Float64bits(L.number(n) + 3<<51))
 }
 
+// pushBits pushes v as a signed 32-bit number, and returns the result count, 1.
 func pushBits(L thread, v uint32) int {
 	L.Push(lua.LNumber(int32(v)))
 	return 1
 }
 
+// fold returns a Lua function that combines any number of arguments with op.
 func fold(op func(a, b uint32) uint32) function {
 	return func(L thread) int {
 		v := L.bits(1)
@@ -46,10 +49,13 @@ func fold(op func(a, b uint32) uint32) function {
 	}
 }
 
+// shift returns a Lua function for a shift or rotation. Only the low 5 bits of the count are used.
 func shift(op func(v uint32, n int) uint32) function {
 	return func(L thread) int { return pushBits(L, op(L.bits(1), int(L.bits(2)&31))) }
 }
 
+// bitToHex implements bit.tohex(x, n), which formats the low n hex digits of x (at most 8, which is
+// also the default). A negative n selects uppercase digits.
 func bitToHex(L thread) int {
 	v := L.bits(1)
 	n := int32(8)

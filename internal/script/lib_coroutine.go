@@ -3,7 +3,9 @@ package script
 import lua "github.com/yuin/gopher-lua"
 
 // coroutineFunctions implements the coroutine library described in section 5.2 of the Lua 5.1
-// reference manual.
+// reference manual. Each coroutine is a gopher-lua thread (an LState) that shares the script's
+// meter, so the same limits apply to it. Much of this file works around differences between
+// gopher-lua's threads and Lua's.
 var coroutineFunctions = map[string]function{
 	"create": func(L thread) int { L.Push(L.newThread()); return 1 },
 	"resume": func(L thread) int {
@@ -77,6 +79,7 @@ func (L thread) mayYield() bool {
 	}
 }
 
+// arguments returns the running function's arguments, starting at number from.
 func arguments(L thread, from int) []lua.LValue {
 	var list []lua.LValue
 	for i := from; i <= L.GetTop(); i++ {
@@ -85,6 +88,7 @@ func arguments(L thread, from int) []lua.LValue {
 	return list
 }
 
+// status returns the result of coroutine.status for th, as seen from the running thread L.
 func status(L, th *lua.LState) string {
 	if th.Dead {
 		return "dead"
@@ -114,6 +118,8 @@ func (vm *machine) newStarter() *lua.LFunction {
 	return &main
 }
 
+// newThread creates a suspended coroutine for the Lua function in argument 1. The wrapped function
+// is stored in L.threads until the first resume.
 func (L thread) newThread() *lua.LState {
 	fn, ok := L.Get(1).(*lua.LFunction)
 	if !ok || fn.IsG {

@@ -9,6 +9,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/jsonescape"
 )
 
+// This file implements the cjson library: its configuration functions and the encoder. The decoder
+// is in json_reader.go.
+
 // jsonOptions holds the settings of one cjson module. They are reset to defaultJSON before every
 // run.
 type jsonOptions struct {
@@ -35,6 +38,8 @@ func (vm *machine) openJSON() {
 	vm.globals.RawSetString("cjson", vm.seal(vm.jsonModule(&vm.json)))
 }
 
+// jsonModule returns a cjson table whose functions use the settings in o. A script can create
+// additional modules with independent settings by calling cjson.new.
 func (vm *machine) jsonModule(o *jsonOptions) *lua.LTable {
 	limit := func(target *int, high int) function {
 		return func(L thread) int {
@@ -162,6 +167,7 @@ func (w *jsonWriter) reject(v lua.LValue, reason string) {
 // maxJSONDepth bounds the stack depth, regardless of the nesting limit that a script configures.
 const maxJSONDepth = maxStack - 3
 
+// value appends the encoding of v, which is nested inside depth tables.
 func (w *jsonWriter) value(v lua.LValue, depth int) {
 	w.tick()
 	w.buf = w.grow(w.buf, 2*numberTextBytes)
@@ -186,6 +192,8 @@ func (w *jsonWriter) value(v lua.LValue, depth int) {
 	}
 }
 
+// table encodes t as an array if its metatable marks it as one, or if all of its keys are positive
+// integers. Any other table, including an empty one, is encoded as an object.
 func (w *jsonWriter) table(t *lua.LTable, depth int) {
 	n := 0
 	marked := false
@@ -246,6 +254,8 @@ func (w *jsonWriter) arrayLength(t *lua.LTable) int {
 	return largest
 }
 
+// number encodes f. JSON cannot represent NaN or infinity, so encodeInvalid determines whether they
+// cause an error, become null, or are written anyway.
 func (w *jsonWriter) number(f float64) {
 	if math.IsInf(f, 0) || f != f {
 		switch {

@@ -6,6 +6,9 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
+// This file implements Lua's math library. math.random is seeded from Input.Seed, so that running a
+// script again produces the same numbers.
+
 // random is the state of the linear congruential generator used by C's lrand48. Redis uses this
 // generator on every platform, so math.random returns the same sequence here.
 type random uint64
@@ -21,6 +24,8 @@ func (r *random) next() float64 {
 	return float64((*r>>17)%math.MaxInt32) / math.MaxInt32
 }
 
+// mathRandom implements math.random. It returns a float in [0, 1) without arguments, an integer in
+// [1, m] for random(m), and an integer in [m, n] for random(m, n).
 func mathRandom(L thread) int {
 	r := L.random.next()
 	from := 1
@@ -98,6 +103,7 @@ func mathFunctions() map[string]function {
 	return functions
 }
 
+// extreme returns the implementation of math.max or math.min, given the comparison to use.
 func extreme(better func(a, b float64) bool) function {
 	return func(L thread) int {
 		best := L.number(1)

@@ -7,9 +7,12 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// messageFunctions implements the cmsgpack library, which supports MessagePack
+// msgpackFunctions implements the cmsgpack library, which supports MessagePack
 // (https://msgpack.org) except for the binary and extension types. As in Redis, tables nested more
 // than 16 levels deep are encoded as nil.
+//
+// Every encoded value starts with a type byte. The hexadecimal constants in this file are the type
+// bytes defined by the MessagePack specification.
 var messageFunctions = map[string]function{
 	"pack":   packMessage,
 	"unpack": func(L thread) int { return unpackMessage(L, 0, 0) },
@@ -28,6 +31,7 @@ const (
 	messageHeadBytes = 9 // maximum size of a number, or of another value's type and length
 )
 
+// packMessage implements cmsgpack.pack, which concatenates the encodings of its arguments.
 func packMessage(L thread) int {
 	if L.GetTop() == 0 {
 		L.badArgument(0, "MessagePack pack needs input.")
@@ -39,6 +43,8 @@ func packMessage(L thread) int {
 	return L.pushBuffer(b)
 }
 
+// appendMessage appends the encoding of v to b. Values that MessagePack cannot represent, such as
+// functions, are encoded as nil (0xc0).
 func (L thread) appendMessage(b []byte, v lua.LValue, depth int) []byte {
 	L.tick()
 	b = L.grow(b, messageHeadBytes)
@@ -79,6 +85,7 @@ func appendHeader(b []byte, n int, small byte, limit int, large byte) []byte {
 	return binary.BigEndian.AppendUint32(append(b, large+1), uint32(n))
 }
 
+// appendMessageNumber appends the shortest encoding that represents f exactly.
 func appendMessageNumber(b []byte, f float64) []byte {
 	i := toInt64(f)
 	if float64(i) != f {
@@ -109,6 +116,7 @@ func appendMessageNumber(b []byte, f float64) []byte {
 	return b
 }
 
+// appendMessageTable encodes t as an array if its keys are exactly 1 to n, and as a map otherwise.
 func (L thread) appendMessageTable(b []byte, t *lua.LTable, depth int) []byte {
 	entries, largest := L.shape(t)
 	if largest == float64(entries) {
@@ -126,6 +134,9 @@ func (L thread) appendMessageTable(b []byte, t *lua.LTable, depth int) []byte {
 	return b
 }
 
+// unpackMessage decodes up to limit values, starting at byte offset from. It returns them to the
+// script after the offset of the next value, which is -1 at the end of the input. If limit and from
+// are both 0, it returns all values and no offset.
 func unpackMessage(L thread, limit, from int) int {
 	data := L.text(1)
 	if from < 0 || limit < 0 {
@@ -154,7 +165,7 @@ func unpackMessage(L thread, limit, from int) int {
 	return n + 1
 }
 
-// messageReader decodes MessagePack data into Lua values.
+// msgpackReader decodes MessagePack data into Lua values. It raises a Lua error on invalid input.
 type messageReader struct {
 	thread
 	data  string
@@ -173,6 +184,7 @@ func (r *messageReader) take(n int) string {
 	return s
 }
 
+// unsigned reads a big-endian integer of size bytes.
 func (r *messageReader) unsigned(size int) uint64 {
 	var v uint64
 	for _, c := range []byte(r.take(size)) {
@@ -181,6 +193,8 @@ func (r *messageReader) unsigned(size int) uint64 {
 	return v
 }
 
+// value decodes the next value. Type bytes below 0xc0 and from 0xe0 up contain a small integer or a
+// length in their low bits.
 func (r *messageReader) value() lua.LValue {
 	r.tick()
 	switch c := r.take(1)[0]; {
@@ -203,7 +217,7 @@ func (r *messageReader) value() lua.LValue {
 	case c == 0xcb:
 		return r.arena.number(math.Float64frombits(r.unsigned(8)))
 	case c >= 0xcc && c <= 0xcf:
-		// Redis also reads uint64 as signed
+		// Like Redis, treat a uint64 as signed.
 		return r.arena.number(float64(int64(r.unsigned(1 << (c - 0xcc)))))
 	case c >= 0xd0 && c <= 0xd3:
 		unused := 64 - 8<<(c-0xd0)
@@ -224,6 +238,8 @@ func (r *messageReader) value() lua.LValue {
 // size reads a 16-bit length if large is 0, or a 32-bit length if large is 1.
 func (r *messageReader) size(large byte) int { return int(r.unsigned(2 << large)) }
 
+// descend enters an array or map, and enforces the nesting limit. function is the name of the C
+// function that Redis's error message would mention.
 func (r *messageReader) descend(function string) {
 	r.depth++
 	if r.depth > maxMessageDepth {

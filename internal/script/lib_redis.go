@@ -34,6 +34,7 @@ const (
 	LogWarning
 )
 
+// openRedis installs the redis and os tables, and creates the environment for loading libraries.
 func (vm *machine) openRedis(version string) {
 	fields := append(logLevels(), number("REPL_NONE", 0), number("REPL_AOF", 1),
 		number("REPL_SLAVE", 2), number("REPL_REPLICA", 2), number("REPL_ALL", 3))
@@ -111,7 +112,7 @@ func (L thread) commandLine() ([][]byte, string) {
 	return L.words, ""
 }
 
-// keepBytes is the maximum size of a redis.call buffer that is retained for reuse.
+// maxRetainedBytes is the maximum size of a redis.call buffer that is retained for reuse.
 const keepBytes = 64 << 10
 
 // dropCommandLine releases the arguments that commandLine returned.
@@ -124,6 +125,8 @@ func (vm *machine) dropCommandLine() {
 	}
 }
 
+// redisCall implements redis.call if raise is true, and redis.pcall otherwise. The former raises a
+// command's error, whereas the latter returns it as a table.
 func redisCall(L thread, raise bool) int {
 	result, failed := L.command()
 	if failed && raise {
@@ -148,8 +151,10 @@ func (L thread) command() (result lua.LValue, failed bool) {
 	L.dropCommandLine()
 	L.meter.building = building
 	L.meter.afterCommand()
+	// Reserving nothing raises an error if the command caused the script to be stopped.
 	L.reserve(0)
 	failed = len(reply) == 0 || reply[0] == '-'
+	// Skip converting a reply that the script will discard.
 	if !failed && resultsIgnored(L.LState) {
 		return lua.LNil, false
 	}
@@ -161,6 +166,7 @@ func (L thread) command() (result lua.LValue, failed bool) {
 	return result, failed
 }
 
+// redisAllowed implements redis.acl_check_cmd.
 func redisAllowed(L thread) int {
 	args, problem := L.commandLine()
 	if problem != "" {
@@ -179,6 +185,7 @@ func redisAllowed(L thread) int {
 	return 1
 }
 
+// redisDigest implements redis.sha1hex.
 func redisDigest(L thread) int {
 	if L.GetTop() != 1 {
 		L.raiseTable("wrong number of arguments")
@@ -196,8 +203,8 @@ func Digest(source string) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// oneText returns the argument of error_reply or status_reply, and reports whether there is exactly
-// one argument and it is a string.
+// singleStringArg returns the argument of error_reply or status_reply, and reports whether there is
+// exactly one argument and it is a string.
 func oneText(L thread) (string, bool) {
 	s, ok := L.Get(1).(lua.LString)
 	return string(s), ok && L.GetTop() == 1
@@ -263,6 +270,7 @@ func redisSetReplication(L thread) int {
 	return 0
 }
 
+// redisSetVersion implements redis.setresp, which selects the RESP version of command replies.
 func redisSetVersion(L thread) int {
 	if L.GetTop() != 1 {
 		L.raiseTable("redis.setresp() requires one argument.")

@@ -9,7 +9,11 @@ import (
 )
 
 // stringFunctions implements the string library described in section 5.4 of the Lua 5.1 reference
-// manual.
+// manual. Lua's string positions start at 1, and its ranges are inclusive. Pattern matching is in
+// pattern.go.
+//
+// The calls to reserve, work and scan charge memory and CPU time to the script, and raise an error
+// if it has exceeded a limit (see meter).
 var stringFunctions = map[string]function{
 	"byte":    stringByte,
 	"char":    stringChar,
@@ -28,7 +32,7 @@ var stringFunctions = map[string]function{
 	"upper":   func(L thread) int { return mapBytes(L, isLower) },
 }
 
-// mapBytes implements string.lower and string.upper. It flips the case of each letter for which
+// flipCase implements string.lower and string.upper. It flips the case of each letter for which
 // change returns true.
 func mapBytes(L thread, change func(byte) bool) int {
 	s := L.text(1)
@@ -94,6 +98,7 @@ func stringChar(L thread) int {
 	return 1
 }
 
+// stringDump always fails, because precompiled code is not supported.
 func stringDump(L thread) int {
 	L.function(1)
 	L.fail("unable to dump given function")
@@ -123,6 +128,7 @@ func stringFind(L thread, find bool) int {
 	s := L.text(1)
 	pattern := L.text(2)
 	from := min(max(offset(L.optInteger(3, 1), len(s))-1, 0), len(s))
+	// Use a substring search if the caller asked for one or the pattern has no special characters.
 	if find && (lua.LVAsBool(L.Get(4)) || !strings.ContainsAny(pattern, "^$*+?.([%-")) {
 		at := strings.Index(s[from:], pattern)
 		L.scan(len(pattern) + max(at, 0))
@@ -150,6 +156,8 @@ func stringFind(L thread, find bool) int {
 	return 1
 }
 
+// stringGmatch implements string.gmatch. It returns an iterator that yields the captures of each
+// successive match.
 func stringGmatch(L thread) int {
 	s := L.text(1)
 	pattern := L.text(2)
@@ -209,8 +217,8 @@ func stringGsub(L thread) int {
 	return L.pushAll(lua.LString(b), lua.LNumber(count))
 }
 
-// replace appends to b the gsub replacement for the match between from and to. The argument by is a
-// string, a table or a function.
+// replace appends to b the gsub replacement for the match between from and to. repl is a string, a
+// table or a function. If a table or function yields false or nil, the match is left unchanged.
 func (m *matcher) replace(b []byte, by lua.LValue, from, to int) []byte {
 	var value lua.LValue
 	building := m.meter.building

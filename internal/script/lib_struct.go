@@ -26,6 +26,7 @@ var structFunctions = map[string]function{
 	"unpack": structUnpack,
 }
 
+// maxIntegerSize is the largest N, in bytes, that the options iN and IN accept.
 const maxIntegerSize = 32
 
 // layout is a parser for a struct format string.
@@ -37,6 +38,7 @@ type layout struct {
 	sizing bool // set for struct.size, which ignores unknown letters
 }
 
+// layout returns a parser for the format string in argument 1.
 func (L thread) layout() *layout {
 	return &layout{thread: L, format: L.text(1), align: 1}
 }
@@ -88,6 +90,7 @@ func (l *layout) next() (option byte, size int) {
 	return ' ', 0
 }
 
+// count consumes the decimal number that follows an option, or returns def if there is none.
 func (l *layout) count(def int) int {
 	numDigits := span(l.format, isDigit)
 	if numDigits == 0 {
@@ -114,6 +117,7 @@ func (l *layout) padding(option byte, offset, size int) int {
 	return (size - offset&(size-1)) & (size - 1)
 }
 
+// structPack implements struct.pack(format, ...).
 func structPack(L thread) int {
 	l := L.layout()
 	L.Push(lua.LNil) // Redis reports a missing argument as nil
@@ -169,6 +173,7 @@ func (l *layout) significance(i, size int) int {
 	return i
 }
 
+// structSize implements struct.size(format).
 func structSize(L thread) int {
 	l := L.layout()
 	l.sizing = true
@@ -185,6 +190,8 @@ func structSize(L thread) int {
 	return L.pushNumber(float64(total))
 }
 
+// structUnpack implements struct.unpack(format, data [, position]). It returns the decoded values,
+// followed by the position of the first unread byte.
 func structUnpack(L thread) int {
 	l := L.layout()
 	data := L.text(2)
@@ -252,7 +259,7 @@ func (l *layout) unpack(data string, at int, option byte, size int) int {
 	return len(field)
 }
 
-// bytes decodes an integer of any size and returns its low 64 bits.
+// decodeUint decodes an integer of any size and returns its low 64 bits.
 func (l *layout) bytes(data string) uint64 {
 	var v uint64
 	for i := range min(len(data), 8) {
@@ -261,6 +268,7 @@ func (l *layout) bytes(data string) uint64 {
 	return v
 }
 
+// integer decodes an integer, extending its sign if it is signed.
 func (l *layout) integer(data string, signed bool) lua.LNumber {
 	v := l.bytes(data)
 	if !signed {

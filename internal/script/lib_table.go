@@ -9,6 +9,11 @@ import (
 
 // tableFunctions implements the table library described in section 5.5 of the Lua 5.1 reference
 // manual, including the Lua 5.0 functions that 5.1 still provides.
+//
+// gopher-lua stores integer keys below arrayLimit in a table's array part, and all other keys in
+// its hash part. Several functions therefore have a fast path for lists that fit in the array part,
+// and a general path for longer ones. The calls to tick, scan and reserve charge work and memory to
+// the script (see meter).
 var tableFunctions = map[string]function{
 	"concat":   tableConcat,
 	"foreach":  tableForeach,
@@ -51,6 +56,7 @@ func tableLength(t *lua.LTable) int {
 	return n
 }
 
+// tableGet returns t[i] without calling metamethods.
 func tableGet(t *lua.LTable, i int) lua.LValue {
 	if 0 < i && i < arrayLimit {
 		return t.RawGetInt(i)
@@ -277,6 +283,7 @@ type sorter struct {
 	values []lua.LValue
 }
 
+// sort sorts the values from low to high, inclusive.
 func (s *sorter) sort(low, high int) {
 	v := s.values
 	for low < high {

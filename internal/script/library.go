@@ -163,6 +163,8 @@ func (vm *machine) register(s *Script, in *Input) (*registration, error) {
 	return all, nil
 }
 
+// registerFunctions runs a library's top-level code as part of the current run, and returns the
+// functions that it registered.
 func (vm *machine) registerFunctions(s *Script) (*registration, *lua.ApiError) {
 	vm.registration = &registration{callbacks: map[string]*lua.LFunction{}}
 	vm.show(vm.loading)
@@ -189,7 +191,7 @@ func (vm *machine) pushFunction(s *Script, in *Input) *lua.ApiError {
 	return nil
 }
 
-// show redirects reads of global variables to the given table.
+// setGlobals redirects reads of global variables to the given table.
 func (vm *machine) show(globals *lua.LTable) {
 	vm.environment.Metatable.(*lua.LTable).RawSetString("__index", globals)
 	vm.sealed[vm.environment] = globals
@@ -213,8 +215,8 @@ func (vm *machine) openLibraries(version string, names []string) {
 }
 
 // registerFunction implements redis.register_function, which accepts either a name and a callback
-// or a single table of named arguments. The argument own is the name under which it appears in
-// error messages.
+// or a single table of named arguments. apiName is the name under which it appears in error
+// messages.
 func registerFunction(L thread, own string) int {
 	into := L.registration
 	if into == nil { // called after loading, through a saved reference

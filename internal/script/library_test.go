@@ -12,7 +12,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// loadFunction loads code as a library named lib and returns its only function.
+// These tests cover function libraries (FUNCTION LOAD and FCALL). To call a function, a Lua VM
+// first runs the library's top-level code, which produces an instance of the library. The VM caches
+// the instance for later calls, but changes that one call makes to the library's variables and
+// tables must not be visible to the next call.
+
+// loadFunction loads code as a library named "lib" and returns its first function.
 func loadFunction(t *testing.T, e *Engine, code string) *Function {
 	t.Helper()
 	l, err := e.LoadLibrary("#!lua name=lib\n" + code)
@@ -22,7 +27,7 @@ func loadFunction(t *testing.T, e *Engine, code string) *Function {
 	return l.Functions[0]
 }
 
-// callFunction calls f with the keys a and b and the argument c, and returns its reply.
+// callFunction calls f with the keys "a" and "b" and the argument "c", and returns the raw reply.
 func callFunction(e *Engine, f *Function) string {
 	w := resp.Writer{Proto: 2}
 	e.Run(&w, &f.Script, Input{Keys: [][]byte{[]byte("a"), []byte("b")}, Args: [][]byte{[]byte("c")}, Call: echo})
@@ -68,7 +73,8 @@ func TestFunctions_AreCalledWithTheirKeysAndArguments(t *testing.T) {
 	check("return register('g', function() end)",
 		"-ERR redis.register_function can only be called on FUNCTION LOAD command"+place)
 
-	// Scripts still have their own environment.
+	// EVAL scripts on the same engine still have their own globals: KEYS exists, and
+	// redis.register_function does not.
 	resptest.Check(t, evaluate(e, "return {type(KEYS), type(redis.register_function)}"), []any{"table", "nil"})
 }
 
@@ -117,8 +123,9 @@ func TestLibrary_StateDoesNotLeakBetweenCalls(t *testing.T) {
 	}
 }
 
-// A library that fits in the machine's instance cache runs its top-level code only once, whereas a
-// larger library runs it for every call. LibrariesChanged empties the cache.
+// A library that fits in the VM's instance cache runs its top-level code only once, whereas a
+// larger library runs it for every call. Here, 300 entries (3 MB) fit and 500 entries (5 MB) do
+// not. LibrariesChanged empties the cache, so the second round must behave like the first.
 func TestLibrary_RunsOnceIfItsInstanceCanBeCached(t *testing.T) {
 	e := New(Options{})
 	padding := strings.Repeat("x", 10_000)
@@ -141,6 +148,8 @@ func TestLibrary_RunsOnceIfItsInstanceCanBeCached(t *testing.T) {
 	}
 }
 
+// The tables that a library creates at load time are frozen so that calls can share them. Data that
+// a call stores in such a table must still count toward MaxMemory.
 func TestLibrary_CannotHideMemoryBehindAFrozenTable(t *testing.T) {
 	e := New(Options{MaxMemory: 2 << 20})
 	f := loadFunction(t, e, `local all = {} for i = 1, 100 do all[i] = {} end
@@ -183,6 +192,8 @@ func BenchmarkFunction(b *testing.B) {
 	}
 }
 
+// The memory of a cached instance is reported through Options.CacheChanged. LibrariesChanged must
+// release it, whether the VM is idle or in the middle of a call.
 func TestLibrary_IsChargedWhileItsInstanceIsCached(t *testing.T) {
 	charged := 0
 	e := New(Options{CacheChanged: func(n int) { charged += n }})

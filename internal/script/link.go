@@ -87,8 +87,8 @@ func removeFillers(p *lua.FunctionProto) {
 
 // resolve returns the native function that the GETGLOBAL at pc loads, either alone or together with
 // the next instruction, and the number of instructions involved. It returns nil if there is no such
-// function. The argument entered is true if the next instruction is a jump target, in which case
-// the two cannot be merged.
+// function. nextIsTarget is true if the next instruction is a jump target, in which case the two
+// cannot be merged.
 func (l linker) resolve(p *lua.FunctionProto, pc int, entered bool) (*lua.LFunction, int) {
 	name := p.Constants[argBx(p.Code[pc])].String()
 	register := argA(p.Code[pc])

@@ -10,7 +10,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// testBudget is a Budget of limit bytes that never grants spare memory.
+// These tests check the memory accounting of scripts against the real Go heap. Two limits apply:
+// Options.MaxMemory bounds a single script, and a Budget is shared by all scripts. A script charges
+// its memory to the Budget while it runs, and must release all of it when it finishes.
+
+// testBudget is a Budget of limit bytes that records its current and peak usage. It denies all
+// optional requests (TakeSpare).
 type testBudget struct{ limit, used, peak int }
 
 var errTestBudget = errors.New("the budget is used up")
@@ -27,6 +32,8 @@ func (b *testBudget) Take(n int) error {
 func (b *testBudget) TakeSpare(int) bool { return false }
 func (b *testBudget) Give(n int)         { b.used -= n }
 
+// heapBytes runs a garbage collection, and returns the size of the live heap and the total number
+// of bytes allocated since the process started.
 func heapBytes() (live, ever int) {
 	runtime.GC()
 	var m runtime.MemStats
@@ -34,6 +41,8 @@ func heapBytes() (live, ever int) {
 	return int(m.HeapAlloc), int(m.TotalAlloc)
 }
 
+// compileCost estimates from the source text how much memory compilation will allocate. The
+// estimate must be an upper bound for every kind of statement.
 func TestCompileCost_CoversTheCompiler(t *testing.T) {
 	shared := newNatives()
 	for _, piece := range []string{
@@ -59,6 +68,7 @@ func TestCompileCost_CoversTheCompiler(t *testing.T) {
 func TestLoad_RejectsSourceThatNeedsTooMuchMemory(t *testing.T) {
 	budget := &testBudget{limit: 2 << 20}
 	e := New(Options{MaxMemory: 4 << 20, Budget: budget})
+	// Compiling 100 functions exceeds the 2 MiB budget, and compiling 200 also exceeds MaxMemory.
 	for functions, want := range map[int]error{10: nil, 100: errTestBudget, 200: ErrMemory} {
 		source := strings.Repeat("f(function() end) ", functions)
 		if _, err := e.Load(source); !errors.Is(err, want) || budget.used != 0 {
@@ -152,6 +162,8 @@ func TestRun_AbortsBeforeALargeResultIsAllocated(t *testing.T) {
 	}
 }
 
+// MaxMemory also covers the script's arguments and the memory that the caller holds on its behalf
+// (ExternalBytes). A small script must run even when the shared budget is exhausted.
 func TestRun_CountsTheCallersMemoryAndTheBudget(t *testing.T) {
 	e := New(Options{MaxMemory: 4 << 20})
 	run := func(source string, in Input) error { return e.Run(&resp.Writer{Proto: 2}, load(t, e, source), in) }

@@ -47,7 +47,7 @@ type meter struct {
 	stopped error
 
 	left      int           // steps until the next poll; at most 0 once stopped
-	granted   int           // value of left when steps were last counted
+	granted   int           // value of stepsLeft when steps were last counted
 	stride    int           // steps between polls
 	unchecked int           // steps since the last check
 	began     time.Time     // first clock reading of this run, or zero
@@ -83,6 +83,7 @@ const (
 	longString  = 16 << 10
 )
 
+// start resets the meter for a new run of c.
 func (m *meter) start(in *Input, c *chunk) {
 	*m = meter{vm: m.vm, limit: m.limit, input: in, stride: longStride, granted: longStride, left: longStride}
 	if c.slowInstructions {
@@ -90,7 +91,7 @@ func (m *meter) start(in *Input, c *chunk) {
 	}
 }
 
-// watchClosely switches to the short stride for the rest of the run.
+// useShortStride switches to the short stride for the rest of the run.
 func (m *meter) watchClosely() {
 	if m.stride == shortStride {
 		return
@@ -233,8 +234,9 @@ func (m *meter) measure() {
 		return
 	}
 	// Count building twice, because a buffer briefly exists in two copies when it grows or is
-	// converted to a string. The run requires needed bytes to continue. If the budget has memory to
-	// spare, it receives ample bytes instead, so that it is measured less often.
+	// converted to a string. needed is the smallest allowance with which the run can continue. If
+	// the budget has memory to spare, the run receives the larger, preferred allowance instead, so
+	// that it is measured less often.
 	needed := m.retained + m.retained/8 + m.building + freeBytes/2
 	ample := max(needed, min(4*m.retained+4*freeBytes, m.measureAt()+m.building))
 	budget := m.input.Budget
@@ -257,8 +259,8 @@ func (m *meter) measure() {
 	m.next = m.allocated() + uint64(min(allowance-m.building, m.measureAt())-m.retained)
 }
 
-// fits is like reserve, for callers that cannot raise an error. It returns false if the script has
-// been stopped.
+// tryReserve is like reserve, for callers that cannot raise an error. It returns false if the
+// script has been stopped.
 func (m *meter) fits(n int) bool {
 	if !m.spend(n / bytesPerStep) {
 		return false

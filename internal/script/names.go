@@ -7,8 +7,13 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// This file analyzes bytecode to find the variable names that appear in error messages. The
-// following functions decode the fields of an instruction, as defined in gopher-lua's opcode.go.
+// This file analyzes bytecode to find the variable names that appear in error messages, such as the
+// x in "attempt to index field 'x' (a nil value)". The VM knows only which register held the bad
+// value, so describe finds the local variable in that register, or else the instruction that last
+// wrote to it.
+//
+// The following functions decode the fields of an instruction, as defined in gopher-lua's
+// opcode.go.
 
 func opcode(inst uint32) int { return int(inst >> 26) }
 func argA(inst uint32) int   { return int(inst>>18) & 0xff }
@@ -93,6 +98,7 @@ func localName(p *lua.FunctionProto, pc, register int) string {
 	return ""
 }
 
+// constantText returns the string constant that an operand refers to, or "?" if it is not one.
 func constantText(p *lua.FunctionProto, operand int) string {
 	if operand&constantBit != 0 {
 		if s, ok := p.Constants[operand&^constantBit].(lua.LString); ok {

@@ -18,6 +18,8 @@ type natives map[string]map[string]*lua.LFunction
 // valid identifier, so scripts cannot refer to it.
 const helperLibrary = "(helpers)"
 
+// newNatives wraps the functions of all shared libraries. cjson is not included, because its
+// functions refer to settings that belong to one machine (a reusable Lua state).
 func newNatives() natives {
 	all := natives{}
 	for library, functions := range map[string]map[string]function{
@@ -38,6 +40,7 @@ func newNatives() natives {
 	return all
 }
 
+// nativesOf applies native to each function.
 func nativesOf(functions map[string]function) map[string]*lua.LFunction {
 	values := make(map[string]*lua.LFunction, len(functions))
 	for name, f := range functions {

@@ -34,7 +34,7 @@ func numberText(n lua.LNumber) string {
 	return string(appendNumber(scratch[:0], float64(n)))
 }
 
-// negative reports whether C would see the sign bit of f as set. For invalid operations, C's math
+// hasSignBit reports whether C would see the sign bit of f as set. For invalid operations, C's math
 // functions return the x86 default NaN, whose sign bit is set, whereas Go's return math.NaN(). No
 // processor generates the bit pattern of math.NaN(), so that value can be recognized and its sign
 // inverted.
@@ -42,8 +42,8 @@ func negative(f float64) bool {
 	return math.Signbit(f) != (math.Float64bits(f)&^(1<<63) == math.Float64bits(math.NaN()))
 }
 
-// digits formats the absolute value of f like C's %e, %f or %g. The argument alt corresponds to the
-// '#' flag.
+// formatFloat formats the absolute value of f like C's %e, %f or %g. The argument alt corresponds
+// to the '#' flag.
 func digits(f float64, verb byte, prec int, alt bool) string {
 	f = math.Abs(f)
 	if math.IsInf(f, 0) {
@@ -111,6 +111,7 @@ func scanNumber(s string) (f float64, length int) {
 	return float64(whole), length
 }
 
+// span returns the length of the longest prefix of s whose bytes all satisfy the predicate.
 func span(s string, is func(byte) bool) int {
 	n := 0
 	for n < len(s) && is(s[n]) {

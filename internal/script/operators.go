@@ -6,8 +6,9 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// This file contains the helpers that the rewriter (rewrite.go) substitutes for operators and table
-// constructors.
+// This file implements the operators that gopher-lua evaluates differently from Lua 5.1. Before a
+// script is compiled, the rewriter (rewrite.go) replaces those operators, and short table
+// constructors, with calls to the helpers below. For example, a % b becomes a call to modulo.
 
 var helperFunctions = map[string]function{
 	concatName: concat, moduloName: modulo, lengthName: length, boundName: bound,
@@ -128,6 +129,7 @@ func metamethod(L thread, v lua.LValue, event string) lua.LValue {
 	return lua.LNil
 }
 
+// modulo implements the % operator.
 func modulo(L thread) int {
 	if a, ok := L.Get(1).(lua.LNumber); ok {
 		if b, ok := L.Get(2).(lua.LNumber); ok {
@@ -138,10 +140,12 @@ func modulo(L thread) int {
 	return 1
 }
 
+// remainder returns a % b as Lua defines it, with the sign of b.
 func remainder(a, b float64) float64 {
 	return a - float64(math.Floor(a/b)*b) // the conversion prevents a fused multiply-add
 }
 
+// length implements the # operator.
 func length(L thread) int {
 	switch v := L.Get(1).(type) {
 	case lua.LString:
@@ -192,6 +196,8 @@ var textArithmetic = map[string]func(a, b float64) float64{
 	"__mod": remainder,
 }
 
+// openStrings installs the metatable for strings, which provides arithmetic and method calls such
+// as s:upper().
 func (vm *machine) openStrings() {
 	meta := vm.state.NewTable()
 	for event, op := range textArithmetic {

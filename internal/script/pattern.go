@@ -20,6 +20,7 @@ type matcher struct {
 	depth    int
 }
 
+// capture is the part of the subject that a parenthesized subpattern has matched.
 type capture struct{ from, length int }
 
 // These special capture lengths mark a capture that has not been closed yet, and a position
@@ -122,8 +123,8 @@ func byteAt(s string, i int) byte {
 	return 0
 }
 
-// longest matches the item between p and end greedily, then backtracks until the rest of the
-// pattern matches.
+// matchGreedy matches the item between p and end as many times as possible, and then backtracks
+// until the rest of the pattern matches.
 func (m *matcher) longest(s, p, end int) int {
 	n := 0
 	for m.fits(s+n, p, end) {
@@ -138,7 +139,7 @@ func (m *matcher) longest(s, p, end int) int {
 	return -1
 }
 
-// shortest matches the item between p and end as few times as possible for the rest of the pattern
+// matchLazy matches the item between p and end as few times as possible for the rest of the pattern
 // to match.
 func (m *matcher) shortest(s, p, end int) int {
 	for {
@@ -152,7 +153,7 @@ func (m *matcher) shortest(s, p, end int) int {
 	}
 }
 
-// open starts a capture and matches the rest of the pattern.
+// openCapture starts a capture and matches the rest of the pattern.
 func (m *matcher) open(s, p int) int {
 	c := capture{s, unclosed}
 	p++
@@ -172,7 +173,7 @@ func (m *matcher) open(s, p int) int {
 	return e
 }
 
-// close closes the innermost open capture and matches the rest of the pattern.
+// closeCapture closes the innermost open capture and matches the rest of the pattern.
 func (m *matcher) close(s, p int) int {
 	for i := len(m.captures) - 1; i >= 0; i-- {
 		c := &m.captures[i]
@@ -258,7 +259,8 @@ func (m *matcher) itemEnd(p int) int {
 	return p
 }
 
-// fits reports whether the subject character at s exists and matches the item between p and end.
+// matchesItem reports whether the subject character at s exists and matches the item between p and
+// end.
 func (m *matcher) fits(s, p, end int) bool {
 	if s >= len(m.subject) {
 		return false

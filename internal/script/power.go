@@ -69,6 +69,7 @@ const maxExponent = 740
 
 func isPositiveAndFinite(x float64) bool { return x > 0 && x <= math.MaxFloat64 }
 
+// exponential implements math.exp.
 func exponential(x float64) float64 {
 	if math.Abs(x) < maxExponent {
 		return wideExp(wide{high: x})
@@ -76,6 +77,7 @@ func exponential(x float64) float64 {
 	return math.Exp(x)
 }
 
+// logarithm implements math.log.
 func logarithm(x float64) float64 {
 	if !isPositiveAndFinite(x) {
 		return math.Log(x)
@@ -91,6 +93,8 @@ func log10(x float64) float64 {
 	return y.high + y.low
 }
 
+// power implements math.pow and the ^ operator as e^(y ln x). It defers to math.Pow for special
+// values, and for cases that math.Pow already rounds correctly.
 func power(x, y float64) float64 {
 	whole := y == math.Trunc(y)
 	exactInGo := y == 2 || y == 0.5 || (x == 2 && whole)

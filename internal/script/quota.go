@@ -44,4 +44,6 @@ func (q *Quota) exhausted(elapsed time.Duration) bool {
 // Cancel aborts the run as soon as Input.Call returns. The reply from that call is ignored.
 func (q *Quota) Cancel() { q.Steps = canceled }
 
+// canceled is the value of Steps after Cancel. It leaves enough range for further deductions not to
+// overflow.
 const canceled = math.MinInt / 2

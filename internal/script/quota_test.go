@@ -7,10 +7,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// runWithQuota checks that a run fails with ErrQuota, writes no reply, and leaves its machine
-// usable.
+// These tests cover Quota, which limits the number of steps and the time that one run may use. A
+// run that exceeds its quota is aborted with ErrQuota, and the script must not be able to catch the
+// abort. Canceling a quota also aborts the run, and leaves Quota.Steps at or below the constant
+// named canceled.
+
+// checkQuotaAbort runs source and checks that it fails with ErrQuota, writes no reply, and leaves
+// its Lua VM usable for the next script.
 func runWithQuota(t *testing.T, e *Engine, source string, in Input) {
 	t.Helper()
+	// Find out which VM the run will use.
 	vm := e.take()
 	e.release(vm)
 	w := resp.Writer{Proto: 2, Buf: []byte("before")}
@@ -24,6 +30,9 @@ func runWithQuota(t *testing.T, e *Engine, source string, in Input) {
 	}
 }
 
+// The shared prefix fits in a quota of 3,000 steps, but each script that follows it does not. The
+// scripts either loop forever or call library functions, which must be charged in proportion to
+// their work.
 func TestQuota_AbortsAnyLongRun(t *testing.T) {
 	const prefix = "local s, t = ('a'):rep(2e4), {} for i = 1, 200 do t[i] = -i end "
 	e := New(Options{})
@@ -59,6 +68,8 @@ func TestQuota_AbortsAnyLongRun(t *testing.T) {
 	runWithQuota(t, e, "while true do end", Input{Quota: &Quota{Steps: 1 << 30, Time: time.Microsecond}})
 }
 
+// If a command exhausts or cancels the quota, the script must not issue another command, even from
+// an error handler or after pcall.
 func TestQuota_CommandAbortsTheRunImmediately(t *testing.T) {
 	e := New(Options{})
 	for _, source := range []string{

@@ -6,6 +6,9 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
+// This file measures a script's memory usage. Go's runtime cannot attribute memory to one script,
+// so the meter estimates it by walking all Lua values that the script can still reach.
+
 // These constants estimate the size in bytes of gopher-lua's data structures on a 64-bit processor.
 const (
 	slotBytes     = 16  // an array element, a register or a string header
@@ -59,6 +62,8 @@ type walk struct {
 	todo  []lua.LValue // tables, functions and coroutines that remain to be scanned
 }
 
+// add counts a number or string immediately, and queues any other new object for scanning. Strings
+// of up to 64 bytes are counted once per reference, without checking whether they have been seen.
 func (w *walk) add(v lua.LValue) {
 	switch typed := v.(type) {
 	case lua.LNumber:
@@ -84,7 +89,7 @@ func (w *walk) pop() lua.LValue {
 	return v
 }
 
-// first marks an address as visited and reports whether this is its first visit.
+// markSeen marks an address as visited and reports whether this is its first visit.
 func (w *walk) first(address uintptr) bool {
 	if w.seen[address] {
 		return false
@@ -93,6 +98,7 @@ func (w *walk) first(address uintptr) bool {
 	return true
 }
 
+// scan counts a table, function or coroutine, and adds the values that it refers to.
 func (w *walk) contents(v lua.LValue) {
 	switch v := v.(type) {
 	case *lua.LTable:
@@ -119,6 +125,7 @@ func (w *walk) table(t *lua.LTable) {
 	w.bytes += tableBytes + slotBytes*cap(array) + entryBytes*len(keys)
 	if len(keys) > 0 {
 		w.bytes += smallMapBytes
+		// A first key of "n" suggests that this is a vararg function's "arg" table.
 		if keys[0] == lua.LString("n") {
 			w.bytes += argTableBytes
 		}

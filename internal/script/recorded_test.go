@@ -11,11 +11,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// A record is one line of testdata/recorded.tsv. It contains a script and the reply that Redis 7.2
-// returned for it, as a quoted Go string. If the engine's reply is known to differ, it appears in a
-// third column. Those differences are explained in docs/redis-compatibility.md.
+// A record is one line of testdata/recorded.tsv, which lets the tests compare the engine with Redis
+// without running a Redis server. The first column is a script, with "⏎" in place of each newline.
+// The second is the reply that Redis 7.2 returned for it, as a quoted Go string. If the engine's
+// reply is known to differ, it appears in a third column. Those differences are explained in
+// docs/redis-compatibility.md.
 type record struct{ script, redis, ours string }
 
+// readRecords parses testdata/recorded.tsv. For a line without a third column, the expected engine
+// reply (record.ours) is the same as the Redis reply.
 func readRecords(t *testing.T) []record {
 	data, err := os.ReadFile("testdata/recorded.tsv")
 	if err != nil {
@@ -51,6 +55,7 @@ func evaluate(e *Engine, source string) string {
 	return string(w.Buf)
 }
 
+// echo is a fake Input.Call that implements ECHO and PING, and rejects all other commands.
 func echo(dst []byte, version int, args [][]byte) []byte {
 	w := resp.Writer{Buf: dst, Proto: version}
 	switch command := string(bytes.ToUpper(args[0])); {

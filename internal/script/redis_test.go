@@ -27,8 +27,10 @@ import (
 // These tests compare the engine with a real redis-server, version 7.2 or later. Run them with
 // "make test-redis".
 
-// A bench runs each script in both Redis and the engine. The engine's commands are sent to a second
-// database on the same Redis server, so that both sides start from identical data.
+// A diffHarness runs each script in both Redis and the engine, so that a test can compare the
+// replies. The engine has no data of its own. Its redis.call commands are sent to database 1 of the
+// same Redis server, while Redis's own scripts use database 0, so any difference comes from the
+// script engine.
 type bench struct {
 	redis  *resptest.Client
 	data   [4]*resptest.Client // the engine's connections, indexed by RESP version
@@ -37,6 +39,7 @@ type bench struct {
 	resp   int
 }
 
+// newDiffHarness starts a Redis server and returns a harness that uses the given RESP version.
 func newBench(t *testing.T, version int) *bench {
 	socket := realredis.Start(t)
 	hello := fmt.Sprintf("HELLO %d", version)
@@ -68,6 +71,8 @@ func (b *bench) replies(source string, keys []string, args ...string) (redis, ou
 	return redis, string(w.Buf)
 }
 
+// call implements Input.Call by forwarding the command to Redis. It translates the error for an
+// unknown command into the text that Redis uses inside scripts.
 func (b *bench) call(dst []byte, version int, args [][]byte) []byte {
 	words := make([]string, len(args))
 	for i, a := range args {
@@ -138,6 +143,8 @@ func equivalent(redis, ours string) bool {
 	return a == b || (err1 == nil && err2 == nil && math.Abs(x-y) <= 1e-15*math.Abs(x))
 }
 
+// ignoredText matches the parts of a reply that equivalent ignores: bulk string lengths, minus
+// signs and whitespace.
 var plain = regexp.MustCompile(`\$\d+\r\n|[-\r\n ]`)
 
 // TestExpressions_MatchRedis evaluates generated expressions in both Redis and the engine. For a

@@ -13,6 +13,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
+// This file converts between RESP and Lua values in both directions. replyReader converts the reply
+// to a redis.call into Lua values, and replyWriter converts the script's result into the reply for
+// the client.
+
 var errReply = errors.New("ERR malformed reply of a command")
 
 // A replyReader converts a command's RESP reply to Lua values, following the rules in the "Data
@@ -220,7 +224,7 @@ func (w *replyWriter) value(v lua.LValue) {
 	}
 }
 
-// fits charges a value that contains text against the script's memory limit. If it returns false,
+// charge counts a value that contains text against the script's memory limit. If it returns false,
 // the script has been stopped and its reply will be discarded.
 func (w *replyWriter) fits(text lua.LString) bool {
 	size := valueOverhead + len(text)
@@ -313,7 +317,7 @@ func entryCount(t *lua.LTable) int {
 	return n
 }
 
-// failure writes an error reply. The text must begin with the error code.
+// writeError writes an error reply. The text must begin with the error code.
 func (w *replyWriter) failure(text string) {
 	w.Buf = fmt.Appendf(w.Buf, "-%s\r\n", oneLine(text))
 }

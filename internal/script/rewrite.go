@@ -55,6 +55,8 @@ func rewriteChunk(chunk []ast.Stmt, source string) ([]ast.Stmt, error) {
 	return []ast.Stmt{&ast.ReturnStmt{Exprs: []ast.Expr{main}}}, r.err
 }
 
+// enter increments the depth and reports whether the walk may continue. The caller must decrement
+// the depth in either case.
 func (r *rewriter) enter() bool {
 	r.depth++
 	if r.depth > maxSyntaxDepth && r.err == nil {
@@ -91,6 +93,7 @@ func openCall(at ast.Expr, name string, args []ast.Expr) ast.Expr {
 	return c
 }
 
+// copyPosition gives new nodes the line numbers of src, so that errors point to the original code.
 func place(at ast.PositionHolder, nodes ...ast.PositionHolder) {
 	for _, n := range nodes {
 		n.SetLine(at.Line())
@@ -113,6 +116,7 @@ func (r *rewriter) exprs(list []ast.Expr) {
 	}
 }
 
+// expr rewrites e and its subexpressions, and returns the expression to use in its place.
 func (r *rewriter) expr(e ast.Expr) ast.Expr {
 	defer func() { r.depth-- }()
 	if !r.enter() {
@@ -175,6 +179,7 @@ func (r *rewriter) number(e *ast.NumberExpr) {
 	}
 }
 
+// concat replaces a chain such as a .. b .. c with a single helper call.
 func (r *rewriter) concat(e *ast.StringConcatOpExpr) ast.Expr {
 	args := []ast.Expr{r.expr(e.Lhs)}
 	rest := e.Rhs
@@ -194,6 +199,7 @@ func (r *rewriter) concat(e *ast.StringConcatOpExpr) ast.Expr {
 	return call(e, concatName, args...)
 }
 
+// maxOperands is the maximum number of arguments in a generated helper call.
 const maxOperands = 50
 
 // power replaces x ^ y with a helper call, or folds it if it is a constant expression such as 2^32.

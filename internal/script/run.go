@@ -9,8 +9,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// run executes one script and writes its reply to w. Afterward, none of the script's values remain
-// reachable.
+// This file executes one script on a machine, which is a reusable Lua state. A run has four phases:
+// begin resets the machine, the script is called with its keys and arguments, its result or error
+// is written as a reply, and end cleans up for the next run.
+
+// run executes one script and writes its reply to w. It returns ErrQuota, without writing a reply,
+// if the quota ran out. Otherwise, it returns a *StopError if the script was aborted, or an
+// ordinary error if the script failed. Afterward, none of the script's values remain reachable.
 func (vm *machine) run(w *resp.Writer, s *Script, in *Input) error {
 	vm.begin(s, in)
 	defer vm.end()
@@ -20,6 +25,7 @@ func (vm *machine) run(w *resp.Writer, s *Script, in *Input) error {
 	switch {
 	case !vm.meter.fits(listBytes(in.Keys) + listBytes(in.Args)):
 		failure = &lua.ApiError{Object: lua.LNil}
+	// This is an EVAL script, as opposed to a library function.
 	case s.function == "":
 		vm.showLists(true)
 		vm.fill(vm.keys, in.Keys)

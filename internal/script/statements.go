@@ -16,6 +16,8 @@ import (
 // variables and name the source of their value instead.
 const temporaryPrefix = "(temporary "
 
+// stmts rewrites a list of statements in place. A statement that declares variables in a nested
+// block is wrapped in scope markers (see scopes.go).
 func (r *rewriter) stmts(list []ast.Stmt) {
 	defer func() { r.depth-- }()
 	if !r.enter() {
@@ -32,6 +34,7 @@ func (r *rewriter) stmts(list []ast.Stmt) {
 	}
 }
 
+// stmt rewrites s and returns the statement to use in its place.
 func (r *rewriter) stmt(s ast.Stmt) ast.Stmt {
 	switch s := s.(type) {
 	case *ast.AssignStmt:
@@ -110,9 +113,9 @@ func (b *block) declare(n int, values ...ast.Expr) []ast.Expr {
 	return variables
 }
 
-// assignment rewrites s so that all expressions are evaluated before any variable is changed. This
-// is necessary because gopher-lua uses a local variable on the left-hand side as a scratch
-// register.
+// rewriteAssignment rewrites s so that all expressions are evaluated before any variable is
+// changed. This is necessary because gopher-lua uses a local variable on the left-hand side as a
+// scratch register.
 func assignment(s *ast.AssignStmt) ast.Stmt {
 	if len(s.Lhs) == 1 && len(s.Rhs) == 1 {
 		// Without this, a call could overwrite the locals that follow the target.
@@ -152,8 +155,8 @@ func hideFromInitializer(s *ast.LocalAssignStmt) {
 	}
 }
 
-// iteration rewrites a generic for loop so that all three control values are initialized. Unless
-// the values come from a single call, gopher-lua initializes only as many as the loop has
+// rewriteGenericFor rewrites a generic for loop so that all three control values are initialized.
+// Unless the values come from a single call, gopher-lua initializes only as many as the loop has
 // variables.
 func iteration(s *ast.GenericForStmt) ast.Stmt {
 	if c, ok := s.Exprs[0].(*ast.FuncCallExpr); ok && len(s.Exprs) == 1 && !c.AdjustRet {

@@ -73,6 +73,7 @@ const (
 	maxStack   = 8000  // LUAI_MAXCSTACK, the stack size of a C function
 )
 
+// newVM creates a machine and installs all libraries in it.
 func newVM(o Options, shared natives) *machine {
 	limitArrays()
 	L := lua.NewState(lua.Options{
@@ -118,6 +119,7 @@ type field struct {
 	value lua.LValue
 }
 
+// module returns a new table that contains the given functions and fields.
 func (vm *machine) module(functions map[string]*lua.LFunction, more ...field) *lua.LTable {
 	t := vm.state.CreateTable(0, len(functions)+len(more))
 	for _, name := range slices.Sorted(maps.Keys(functions)) { // sorted, because pairs uses insertion order
@@ -131,7 +133,7 @@ func (vm *machine) module(functions map[string]*lua.LFunction, more ...field) *l
 
 // seal returns a read-only proxy for content. gopher-lua does not support read-only tables, so the
 // proxy is an empty table whose metatable forwards reads to content and rejects writes. Functions
-// that bypass metatables, such as pairs and rawget, must call open to reach the contents.
+// that bypass metatables, such as pairs and rawget, must call unwrap to reach the contents.
 func (vm *machine) seal(content *lua.LTable) *lua.LTable {
 	facade := vm.state.CreateTable(0, 0)
 	meta := vm.state.CreateTable(0, 2)
@@ -149,7 +151,8 @@ func rejectChange(L thread) int {
 
 const readOnly = "Attempt to modify a readonly table"
 
-// open returns the contents of a read-only or frozen proxy. It returns any other table unchanged.
+// unwrap returns the contents of a read-only proxy (see seal) or a frozen table (see instance). It
+// returns any other table unchanged.
 func (vm *machine) open(t *lua.LTable) *lua.LTable {
 	if t.Metatable == lua.LNil {
 		return t
@@ -163,7 +166,7 @@ func (vm *machine) open(t *lua.LTable) *lua.LTable {
 	return t
 }
 
-// writable must be called before a native function modifies t. It thaws a frozen table. For a
+// ensureWritable must be called before a native function modifies t. It thaws a frozen table. For a
 // read-only table, it raises the same error that Redis raises from a C function.
 func (L thread) writable(t *lua.LTable) {
 	L.thaw(t)
@@ -230,9 +233,9 @@ func guard(L thread) int {
 	return L.GetTop()
 }
 
-// repair converts a Go panic inside gopher-lua to an ordinary Lua error. The only expected panic is
-// a call stack overflow. A panic with a value of an unexpected type also marks the machine as
-// broken.
+// recoverPanic converts a Go panic inside gopher-lua to an ordinary Lua error. The only expected
+// panic is a call stack overflow. A panic with a value of an unexpected type also marks the machine
+// as broken.
 func (L thread) repair() {
 	switch r := recover().(type) {
 	case nil:

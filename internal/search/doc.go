@@ -9,6 +9,6 @@
 //
 // These packages do not depend on Raft, partitions, sessions or the store, and they do not use
 // locks or goroutines, so they can be read and tested in isolation. They access documents through
-// the index.Document interface. Package engine/search connects an index to the tables and is
-// responsible for consistency.
+// the index.Document interface. Package engine/search keeps each index up to date with the stored
+// keys and is responsible for consistency.
 package search

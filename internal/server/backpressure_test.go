@@ -17,6 +17,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// These tests check that a session bounds the memory it uses for a client, and that slow progress
+// is not mistaken for a stalled client. Most of them call the session directly, without a socket.
+// harness.NewWithPeer simulates a cluster node whose writes stay pending until the test calls
+// Commit.
+
 // A few kilobytes of pipelined reads request about a gigabyte of output. The session must pause
 // when its output buffer fills up, and resume as the output is drained.
 func TestBackpressure_SmallInputCannotCauseUnboundedOutput(t *testing.T) {
@@ -158,9 +163,9 @@ func TestFrameTimeout_ExcludesServerProcessingTime(t *testing.T) {
 	}
 }
 
-// The applier delivers pending replies to the session in any order. A reply that the applier has
-// written but not yet delivered still belongs to the applier, so the session must neither send it
-// nor reuse it.
+// The applier, which applies committed writes, may deliver their replies to the session in any
+// order. A reply that the applier has written but not yet delivered still belongs to the applier,
+// so the session must neither send it nor reuse it.
 func TestBackpressure_PendingReplyIsNotReusedBeforeDelivery(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.Connect()

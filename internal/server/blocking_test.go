@@ -16,6 +16,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// These tests cover the lifecycle of a client that is blocked in a command such as BLPOP, using
+// real sockets. h.AwaitBlocked(n) waits until the server has n blocked clients.
+
+// A blocked client is released by its timeout or by CLIENT UNBLOCK. A command that is pipelined
+// after BLPOP must wait for it, so the first timeout is still reported in RESP2 even though HELLO 3
+// has already been sent.
 func TestBLPop_BlockedClientIsReleased(t *testing.T) {
 	var modules []any
 	for _, name := range []string{"bf", "ReJSON", "search"} {
@@ -128,6 +134,8 @@ func TestBLPop_ShutdownReleasesBlockedClients(t *testing.T) {
 	})
 }
 
+// The log rejects the write five times, and the server retries it internally. MONITOR must show the
+// command only once.
 func TestRetry_AppearsOnlyOnceInMonitor(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	busy := h.InjectBusyLog()
@@ -179,6 +187,8 @@ func (timedWaiter) Waits() bool { return true }
 
 func (timedWaiter) Attempted() {}
 
+// The list already has an element, so BLPOP must return it, even if its timeout expires while the
+// backend is rejecting attempts.
 func TestBLPop_DoesNotTimeOutWhileItsBackendIsBusy(t *testing.T) {
 	busy := new(busyEngine)
 	h := harness.New(t, harness.Options{Server: func(o *server.Options) {

@@ -18,8 +18,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// These tests cover the buffer-limit setting, which bounds the total memory that the server holds
+// on behalf of its clients: partial commands, queued transactions, subscriptions, scripts and
+// unsent replies. Server.Buffers tracks that memory, and tests call Buffers.Add to simulate usage
+// by other clients.
+
 const testBufferLimit = 8 << 20
 
+// smallBuffers returns options with limits that are small enough for a test to reach.
 func smallBuffers() harness.Options {
 	return harness.Options{Settings: func(c *config.Server) {
 		c.MaxValueBytes = 1 << 20
@@ -31,6 +37,7 @@ func smallBuffers() harness.Options {
 // One connection accumulates memory in various ways until it reaches buffer-limit. It must receive
 // an error, other connections must keep working, and all of its memory must be released afterward.
 func TestBufferLimit_RejectsAConnectionThatBuffersTooMuch(t *testing.T) {
+	// Each case sends test.first once, and then repeats test.again until the limit is reached.
 	word := strings.Repeat("x", 30<<10)
 	for name, test := range map[string]struct{ first, again string }{
 		"transaction":                 {"MULTI\r\n", resptest.Command("SET", "k", word)},
@@ -117,6 +124,7 @@ func TestBufferLimit_EvictsTheConnectionThatHoldsTheMost(t *testing.T) {
 					return queued || h.Server.BlockedClients.Load() > 0 ||
 						(h.Engine.Running.Len() > 0 && h.Server.Buffers.Used() > 2<<20)
 				})
+				// Leave only 100 KiB free, which is too little for the 200 KiB value.
 				others := h.Server.Buffers.Available() - 100<<10
 				h.Server.Buffers.Add(int(others))
 				other.Want("+OK", "SET k", strings.Repeat("x", 200<<10))
@@ -181,6 +189,8 @@ func TestBufferLimit_CountsTheFirstPartOfACommand(t *testing.T) {
 	}
 }
 
+// A session keeps its PendingReply objects on a free list for reuse. A freed one must not keep the
+// finished script run (its job) reachable.
 func TestWait_ReleasesItsJobAfterReplying(t *testing.T) {
 	c := harness.New(t, harness.Options{}).Connect()
 	c.Do(`EVAL "return string.rep('x', 100000)" 0`)

@@ -12,6 +12,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// These tests cover the commands that act on other connections: CLIENT KILL, CLIENT PAUSE and
+// MONITOR. c.Want(reply, command) sends a command and checks its reply.
+
 // The expected error messages are taken from Redis 7.4.
 func TestClientControl_RepliesMatchRedis(t *testing.T) {
 	c := harness.New(t, harness.Options{}).Connect()
@@ -51,6 +54,9 @@ func TestClientKill_DisconnectsTheClient(t *testing.T) {
 	})
 }
 
+// MONITOR must omit AUTH, CONFIG, and commands that were queued in a transaction but never
+// executed. These connections have no network driver, so the test itself delivers the pending
+// output to the monitoring session.
 func TestMonitor_ShowsCommandsFromOtherClients(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	watching := h.Connect()

@@ -14,6 +14,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// The test opens three connections: "idle", "busy", and an unnamed one that runs CLIENT LIST. Each
+// expected value is either an error, or the names of the matching clients with a semicolon after
+// each. For example, "idle;;" means the idle client and the unnamed one.
 func TestClientList_SupportsValkeyFilters(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	h.Connect().DoAll("CLIENT SETNAME idle", "CLIENT SETINFO lib-name x", "CLIENT CAPA other redirect")
@@ -48,6 +51,8 @@ func TestClientList_SupportsValkeyFilters(t *testing.T) {
 	c.Want(1, "CLIENT KILL ID 1 2 NOT-NAME idle")
 }
 
+// One of three nodes is already down, so stopping this node would leave all 8 partitions without a
+// majority. SHUTDOWN SAFE must fail until the other node is back.
 func TestShutdown_SafeFailsIfAQuorumWouldBeLost(t *testing.T) {
 	stopped := false
 	h, p := harness.NewWithPeer(t, harness.Options{Server: func(o *server.Options) {

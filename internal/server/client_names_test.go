@@ -9,6 +9,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// As in Redis, a client name or library attribute may contain only printable ASCII characters other
+// than a space. A rejected value must leave the previous one in place. An expected reply that ends
+// in "..." is matched as a prefix.
 func TestClientSetName_AcceptsOnlyValidNames(t *testing.T) {
 	c := harness.New(t, harness.Options{}).Connect()
 	c.Want(nil, "CLIENT GETNAME")
@@ -24,6 +27,8 @@ func TestClientSetName_AcceptsOnlyValidNames(t *testing.T) {
 	c.Want(resptest.Contains(" lib-name=lib lib-ver=1 "), "CLIENT INFO")
 }
 
+// AUTH with two arguments logs in as the named user, and AUTH with one argument logs in as the
+// default user.
 func TestAuth_AcceptsAPasswordAndAnOptionalUsername(t *testing.T) {
 	c := harness.New(t, harness.Options{}).Connect()
 	c.Want("+OK", "ACL SETUSER ann on >hers +@all")

@@ -9,8 +9,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// CLIENT REPLY OFF suppresses all replies, including errors, until CLIENT REPLY ON or RESET. CLIENT
+// REPLY SKIP suppresses only the reply to the next command. Neither affects pub/sub messages, such
+// as the confirmation of SUBSCRIBE.
 func TestClientReply_TurnsRepliesOffAndOn(t *testing.T) {
 	h := harness.New(t, harness.Options{})
+	// replies pipelines the commands on a new connection and returns all of its output.
 	replies := func(lines ...string) string { return h.Connect().Exchange(resptest.Inline(lines...)) }
 	resptest.Check(t, replies("CLIENT REPLY OFF", "SET k v", "GET k", "NOSUCH", "MSET a 1 b 2", "CLIENT REPLY ON",
 		"GET k"), "+OK", "v")

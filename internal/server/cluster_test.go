@@ -20,6 +20,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// These tests run one server as a member of a simulated cluster. harness.NewWithPeer returns a fake
+// that stands in for Raft. A write stays pending until the test calls Commit. A read waits for a
+// read barrier, which confirms that the replica is up to date, until the test calls Grant.
+
 // This is the model-based pipeline test for a node with peers, where writes commit and read
 // barriers complete at random times. The replies must be the same as if the commands had been
 // executed one at a time.
@@ -29,6 +33,8 @@ func TestCluster_PipelinesMatchSequentialExecution(t *testing.T) {
 	}
 }
 
+// pipelinesWithPeers compares random pipelines with the model, after preloading about ballast bytes
+// of unrelated data.
 func pipelinesWithPeers(t *testing.T, ballast int) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	base := newModel(nil)
@@ -38,6 +44,7 @@ func pipelinesWithPeers(t *testing.T, ballast int) {
 		h.Preload(key, 512<<10)
 	}
 	p.AutoComplete(t, rand.New(rand.NewPCG(1, 2)))
+	// Give all keys the same hash tag, so that multi-key commands stay within one slot.
 	tag := strings.NewReplacer("a", "{t}a", "b", "{t}b", "c", "{t}c", "d", "{t}d", "e", "{t}e", "{a}", "{t}x")
 	property.Check(t, func(rt *rapid.T) {
 		c := h.Connect()
@@ -131,6 +138,8 @@ func TestCluster_WaitingReadsCannotCauseUnboundedOutput(t *testing.T) {
 	}
 }
 
+// This node leads partition 0. Partition 1 is led by another node, partition 2 has no leader, and
+// the address of partition 3's leader is unknown.
 func TestRedirections_MatchRedis(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.Connect()
@@ -171,6 +180,8 @@ func TestRedirections_MatchRedis(t *testing.T) {
 	}
 }
 
+// This node leads partition 0, is a follower of partition 1, and has no replica of partition 2.
+// Each step lists a command, its reply, and the read barriers that it must request.
 func TestReadLevel_IsSetPerConnection(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	p.SetLeader("10.0.0.2:7000", 1)

@@ -16,6 +16,8 @@ import (
 // benchmarks in the bench directory. It reports CPU time, which is less affected by other processes
 // than elapsed time is. Use -benchtime 10000x to run a million commands.
 func BenchmarkCollections(b *testing.B) {
+	// Each workload runs its fill template as setup, and then measures its request template. In
+	// both, "#" stands for an integer below numbers.
 	const value = " v-23456789abcdefghijklmnopqrstuv"
 	fields := ""
 	for i := range 10 {
@@ -61,6 +63,7 @@ func pipelinesOf(request string, numbers int) (all [][]byte) {
 	}
 	all = make([][]byte, numbers/100)
 	for i := range numbers {
+		// Multiplying by a large prime permutes the integers.
 		number := fmt.Sprintf("%012d", uint64(i)*2_654_435_761%uint64(numbers))
 		all[i/100] = append(all[i/100], resptest.Command(strings.ReplaceAll(request, "#", number))...)
 	}

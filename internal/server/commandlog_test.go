@@ -13,6 +13,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// These tests cover the diagnostic commands COMMANDLOG, SLOWLOG, HOTKEYS and INFO. A deferred
+// command is one whose reply is written later, such as a write that waits for the simulated cluster
+// to commit it.
+
 // logEntry returns the expected form of a SLOWLOG or COMMANDLOG entry. amount is in microseconds or
 // bytes, depending on the log.
 func logEntry(id, amount any, command ...any) []any {

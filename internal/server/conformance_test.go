@@ -17,12 +17,15 @@ import (
 )
 
 // This test runs the conformance cases from package types through real sessions, in both RESP2 and
-// RESP3, under every persistence policy.
+// RESP3, under every persistence policy. Each case is a list of commands with their expected
+// replies. The output has one line per command: the quoted RESP2 reply, followed by " | " and the
+// RESP3 reply if that differs. The "advance" directive moves the fake clock forward.
 func TestConformance_SessionRepliesMatchRedis(t *testing.T) {
 	t.Parallel()
 	for name, o := range harness.Policies() {
 		t.Run(name, func(t *testing.T) {
 			commandtest.WalkConformance(t, "../types", func(t *testing.T, path string) {
+				// Use a separate server for each protocol version, so that both see the same data.
 				conns := [2]*harness.Conn{}
 				for i := range conns {
 					if o.FS != nil {

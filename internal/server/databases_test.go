@@ -9,6 +9,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// This test uses a session that forwards its requests to another node, as a router does. The
+// database chosen with SELECT must apply to every forwarded request, even within a pipeline. The
+// five pipelines cover reads and writes, whole-database queries, scripts and transactions, MOVE,
+// and FLUSHDB.
 func TestDatabases_WorkInACluster(t *testing.T) {
 	c := newForwardingHarness(t, func(*server.Options) {}).Connect()
 	c.Session.AttachProxy()

@@ -14,6 +14,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 )
 
+// If the process may open only 20 files, then only 10 are available for client connections,
+// regardless of the max-connections setting.
 func TestMaxConnections_StaysWithinTheLimitOnOpenFiles(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	h.Server.Descriptors = netloop.DivideDescriptors(20)
@@ -25,6 +27,8 @@ func TestMaxConnections_StaysWithinTheLimitOnOpenFiles(t *testing.T) {
 	}
 }
 
+// With a small buffer-limit, the server cannot hold as many connections as max-connections allows.
+// It must warn about that only if the operator has changed the setting from its default.
 func TestMaxConnections_DefaultCausesNoWarningWithLittleMemory(t *testing.T) {
 	c := config.Default()
 	c.BufferLimit = 32 << 20

@@ -86,6 +86,8 @@ func TestEventLoop_IdleConnectionIsCheap(t *testing.T) {
 	h := harness.New(t, harness.Options{Dir: t.TempDir(), Policy: wal.Always})
 	listen(h, "loops")
 	addr := &unix.SockaddrInet4{Port: int(h.Server.Addr().Port()), Addr: [4]byte{127, 0, 0, 1}}
+	// Each client sends 102 commands. The last is split across two writes, so that the server may
+	// have to buffer partial input.
 	work := []byte(strings.Repeat("SET key value\r\n", 100) +
 		"MGET a b c d\r\n*3\r\n$3\r\nSET\r\n$3\r\nkey\r\n$10\r\n01234")
 	rest := []byte("56789\r\n")
@@ -113,6 +115,7 @@ func TestEventLoop_IdleConnectionIsCheap(t *testing.T) {
 	defer func() { t.Logf("%d of %d commands were served", h.Server.Stats().Calls, 102*n) }()
 	suite.Eventually(t, "all commands are served", func() bool { return h.Server.Stats().Calls == uint64(102*n) })
 	working := memoryInUse()
+	// Run the reaper, which frees the buffers of idle connections.
 	h.Clock.Advance(2 * session.TrimAfter)
 	h.Server.ReapAll(h.Server.NowMs())
 	trimmed := make(chan struct{})

@@ -8,6 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/redis"
 )
 
+// Redis and Native expose the protocol services to the tests in package server_test.
 func (s *Server) Redis() *redis.Service   { return s.redis }
 func (s *Server) Native() *native.Service { return s.native }
 

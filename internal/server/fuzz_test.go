@@ -27,9 +27,10 @@ const (
 	fuzzAllocPerOutput = 24      // per byte of output, which is copied as the buffer grows
 )
 
-// FuzzSession feeds a session input in either protocol, split at random points. The session must
-// not panic, must stay within its memory limit, and must produce only output that a client can
-// parse.
+// FuzzSession feeds a session input in either RESP or the native protocol, split at random points.
+// The session must not panic, must stay within its memory limit, and must produce only output that
+// a client can parse. The low three bits of the seed enable authentication, preloaded data and a
+// simulated cluster.
 func FuzzSession(f *testing.F) {
 	for _, seed := range sessionInputs() {
 		f.Add([]byte(seed), uint64(len(seed)))

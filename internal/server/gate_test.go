@@ -15,6 +15,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// These tests cover the interaction between client replies and the write-ahead log. Under the
+// wal.Always policy, the reply to a write is held back until the write has been synced, and so are
+// the later replies on the same connection.
+
 // This test uses real sockets to check that other clients are served while an fsync hangs. Replies
 // that are waiting for the log count as output, so the server stops reading from a client that has
 // too many of them.

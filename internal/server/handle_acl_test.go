@@ -11,6 +11,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// These tests cover the ACL command and the effects of changing users. newAuthHarness starts a
+// server with the users root (admin), viewer (read-only), shop (limited to keys that match shop:*)
+// and default, each with its name as its password. An expected reply that ends in "..." is matched
+// as a prefix.
+
 // The expected error messages are taken from Redis 7.4.
 func TestACL_SubcommandsMatchRedis(t *testing.T) {
 	h := newAuthHarness(t, harness.Options{})
@@ -148,6 +153,9 @@ func TestRequirePass_LocksOutNewConnectionsOnly(t *testing.T) {
 	resptest.Check(t, old.Do(`CONFIG SET requirepass ""`)+waiting.Do("PING"), "+OK", "+PONG")
 }
 
+// Subkey notifications reveal the names of hash fields. The subscriber may read the key r but only
+// write the key w, so it must see r's field name but not w's. It still receives the ordinary
+// keyspace event for w.
 func TestSubkeyEvents_RequireReadPermissionOnTheKey(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	root := h.Connect()

@@ -28,6 +28,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// These tests cover the server's defenses against hostile or broken clients: authentication, login
+// rate limits, timeouts, and limits on connections and sizes. They use a fake clock and the default
+// timeouts, which are 5s for the handshake, 30s to send a complete command, and 30s to read a
+// reply.
+
 // testUsers writes a users file and returns a manager for it. The users are root (admin), viewer
 // (read-only), shop (may write keys that match shop:*) and default (may write any key). Each user's
 // password is its name.
@@ -240,8 +245,8 @@ func TestAuth_NativeHandshakeChecksCredentials(t *testing.T) {
 	}
 }
 
-// reaped advances the clock, runs the reaper on c, and returns the reason why the connection was
-// closed. It returns "" if the reaper did not close it.
+// advanceAndReap advances the clock and runs the reaper, which enforces timeouts, on c. It returns
+// the reason why the connection was closed, or "" if the reaper did not close it.
 func reaped(h *harness.Harness, c *harness.Conn, after time.Duration) string {
 	before := h.Server.Stats().Closed
 	h.Clock.Advance(after)

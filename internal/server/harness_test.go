@@ -17,6 +17,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// This file contains helpers that are shared by the tests in this package. They build on package
+// harness, which runs a server in the test process with a fake clock.
+
 // beforeLoad attaches the server to a node that has not loaded its data yet, and returns that node.
 func beforeLoad(h *harness.Harness) *node.Node {
 	n, err := node.Open(node.Options{Commands: types.Table(), Partitions: 8, Machine: node.Machine{Clock: h.Clock.Now}})
@@ -45,8 +48,8 @@ func fieldOf(b request.Backend, name string) reflect.Value {
 	return reflect.ValueOf(b).Elem().FieldByName(name)
 }
 
-// withProxy configures a proxy, as on a node that has a peer address. The proxy never connects to a
-// cluster.
+// withProxy gives the server a proxy, which is the component that forwards requests to other nodes,
+// so that the server behaves like a cluster member. The proxy never actually connects to a cluster.
 func withProxy(t testing.TB, o *server.Options) {
 	o.Cluster = proxy.New(proxy.Options{
 		Open: func(ctx context.Context) (proxy.Client, error) {

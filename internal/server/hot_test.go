@@ -12,6 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// Server.HotKeys estimates the most frequently accessed keys by sampling commands. Sampling starts
+// with the first call, and stops when there has been no call for 30 seconds.
 func TestHotKeys_AreFoundAmongManyRareOnes(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	c := h.Connect()

@@ -14,7 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// seconds returns the total latency of a command, in seconds, and its number of calls.
+// commandLatency returns the total latency of a command, in seconds, and its number of calls.
 func seconds(h *harness.Harness, command string) (float64, uint64) {
 	for _, c := range h.Server.Stats().Commands {
 		if c.Name == command {
@@ -24,6 +24,9 @@ func seconds(h *harness.Harness, command string) (float64, uint64) {
 	return 0, 0
 }
 
+// The latency of a write must be recorded when its reply is sent, so that it includes the wait for
+// fsync. The test stalls the disk, and checks that the delay appears in the latency of SET but not
+// in that of a concurrent GET.
 func TestLatency_IncludesTheDiskWaitOfAWrite(t *testing.T) {
 	const stalled = 30 * time.Millisecond
 	disk := harness.NewStallingDisk()
@@ -53,6 +56,8 @@ func TestLatency_IncludesTheDiskWaitOfAWrite(t *testing.T) {
 	}
 }
 
+// The console runs its commands over an in-process connection (ServeUser). They must not affect the
+// statistics of application traffic.
 func TestLatency_ExcludesConsoleCommands(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	listen(h, "loops")

@@ -35,7 +35,8 @@ func keepSending(conn net.Conn, text string) {
 }
 
 // Closing a socket while the client is still sending causes a TCP reset, which would discard the
-// final error before the client reads it. The server must linger to avoid that.
+// final error before the client reads it. To avoid that, the server must linger: it closes only its
+// sending side, and discards further input for a while.
 func TestLinger_ClientCanReadTheFinalReply(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		h := harness.New(t, harness.Options{Settings: func(c *config.Server) { c.MaxConnections = 1 }})
@@ -106,6 +107,7 @@ func TestStop_DoesNotLoseReplies(t *testing.T) {
 		var wg sync.WaitGroup
 		for c := range clients {
 			conn := dial(h)
+			// window limits the number of batches of commands that the client has in flight.
 			room := make(chan struct{}, batches)
 			gone := make(chan struct{})
 			wg.Go(func() {
@@ -156,7 +158,8 @@ func TestStop_DoesNotLoseReplies(t *testing.T) {
 	})
 }
 
-// counter reads an integer directly from the partition's table, without going through a session.
+// readCounter reads an integer directly from the partition's table, without going through a
+// session.
 func counter(h *harness.Harness, key string) (n int64) {
 	p := h.Engine.Partition([]byte(key))
 	hash := p.Table.Hash([]byte(key))

@@ -14,6 +14,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This test migrates keys from database 2 of one server to database 3 of another. It also checks
+// that TTLs are preserved, that an existing key is overwritten only with REPLACE, and that MIGRATE
+// is rejected inside a transaction.
 func TestMigrate_MovesKeysOfAllTypes(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		from := harness.New(t, harness.Options{})
@@ -75,6 +78,7 @@ func TestMigrate_DoesNotLoseConcurrentWrites(t *testing.T) {
 		var writer sync.WaitGroup
 		writes := from.Connect()
 		beginning := make(chan struct{})
+		// Because of XX, the writer stops as soon as the key has left the source.
 		writer.Go(func() {
 			for n := int64(1); ; n++ {
 				if writes.Do(fmt.Sprintf("SET %s %d XX", key, n)) != "+OK\r\n" {

@@ -18,7 +18,8 @@ import (
 )
 
 // model is a reference implementation of a session. It executes commands one at a time on plain
-// maps, and a real session must produce the same replies.
+// maps, and a real session must produce the same replies, however it batches and overlaps the
+// commands of a pipeline. The embedded modelDatabase is the currently selected database.
 type model struct {
 	modelDatabase
 	all  [3]modelDatabase
@@ -205,8 +206,9 @@ func (m *model) doServer(args []string) string {
 	panic(args[0])
 }
 
-// wireForm translates one of the model's pseudo-commands, such as SETGET, to the real command.
-// Other commands are returned unchanged.
+// wireForm translates one of the model's pseudo-commands to the real command. SETGET is SET with
+// the GET option, GETX is an unknown command, and TWO is a GET with too many arguments. Other
+// commands are returned unchanged.
 func wireForm(args []string) []string {
 	switch args[0] {
 	case "SETGET":
@@ -269,8 +271,8 @@ func drawCommand(t *rapid.T) []string {
 	return []string{name}
 }
 
-// appendCommand appends the encoding of a command to dst. It uses the inline format if line is true
-// and the arguments allow it, and a RESP array otherwise.
+// appendCommand appends the encoding of a command to dst. It uses the inline format if inline is
+// true and the arguments allow it, and a RESP array otherwise.
 func appendCommand(dst []byte, args []string, line bool) []byte {
 	args = wireForm(args)
 	text := strings.Join(args, " ")
@@ -285,7 +287,8 @@ func appendCommand(dst []byte, args []string, line bool) []byte {
 // one at a time.
 func TestPipelines_MatchSequentialExecution(t *testing.T) {
 	for name, o := range harness.Policies() {
-		for _, ballast := range []int{0, harness.PrefetchBytes} { // the ballast enables prefetching
+		// The ballast is unrelated data that makes the data set large enough to enable prefetching.
+		for _, ballast := range []int{0, harness.PrefetchBytes} {
 			t.Run(fmt.Sprint(name, "/ballast=", ballast), func(t *testing.T) {
 				h := harness.New(t, o)
 				base := newModel(nil)

@@ -21,6 +21,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// These tests cover the slow log and the monitoring commands, such as LATENCY and MEMORY. The
+// server times a batch of pipelined commands as a whole, so several tests simulate a slow command
+// by moving the batch's start time (Meter.Batch.Began) into the past.
+
 func TestSlowLog_RecordsCommandArguments(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	c := h.Connect()
@@ -189,6 +193,7 @@ func TestSlowLog_SlowCommandsAreLoggedWithoutTheirArguments(t *testing.T) {
 	}
 }
 
+// recordSlow adds a command with the given name and duration to the slow log, without running it.
 func noteSlow(c *harness.Conn, name string, took time.Duration) {
 	c.Session.Shared.NoteSlow(c.Session, new(session.Subject).Describe(name), took, request.Runs{Count: 1, Time: took})
 }
@@ -232,6 +237,8 @@ func TestSlowLog_NamesScriptsAndKeysButNoValues(t *testing.T) {
 
 func TestSlowLog_ShowsAUserOnlyItsKeys(t *testing.T) {
 	c := harness.New(t, harness.Options{}).Connect()
+	// The slow log truncates keys to 128 bytes. This key matches the user's pattern only after
+	// truncation, so it must stay hidden.
 	startsLikePublic := strings.Repeat("x", 128-len(":public")) + ":public:hidden"
 	c.Session.Meter.Batch.Began = time.Now().Add(-time.Hour)
 	c.Session.FrontEnd.Consume([]byte(resptest.Inline("MGET hidden a:public " + startsLikePublic)))

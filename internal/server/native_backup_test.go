@@ -14,6 +14,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 )
 
+// These tests cover the BACKUP operation of the native protocol. A request with the BackupAll flag
+// starts a backup and returns a token. The client then downloads each partition's snapshot file in
+// pieces, until it receives an empty piece, and finally releases the file with BackupEnd.
+
 // backup sends one BACKUP request and returns the response along with its decoded piece.
 func backup(c *harness.Conn, flags uint8, b wire.BackupBody) (wire.Response, wire.BackupPiece) {
 	c.T.Helper()
@@ -27,8 +31,8 @@ func backup(c *harness.Conn, flags uint8, b wire.BackupBody) (wire.Response, wir
 	return r, piece
 }
 
-// backupAll downloads a partition's backup file in pieces of at most maxPiece bytes, and returns
-// the keys and values in it.
+// downloadPartition downloads a partition's backup file in pieces of at most maxPiece bytes, and
+// returns the keys and values in it. If maxPiece is 0, the server chooses the size.
 func backupAll(c *harness.Conn, token uint64, partition int, maxPiece uint32) map[string]string {
 	t := c.T
 	t.Helper()

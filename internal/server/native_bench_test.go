@@ -11,6 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 )
 
+// batchOfPuts returns a native-protocol frame that writes 64-byte values to n random keys out of
+// 100,000.
 func batchOfPuts(n int) []byte {
 	body := wire.BeginBatch(nil)
 	for i := range n {
@@ -23,6 +25,8 @@ func batchOfPuts(n int) []byte {
 	return harness.Frame(1, wire.OpWriteBatch, 0, body)
 }
 
+// batchOfGets returns a native-protocol frame that reads n random keys from the same range as
+// batchOfPuts.
 func batchOfGets(n int) []byte {
 	body := wire.BeginBatch(nil)
 	for range n {
@@ -32,6 +36,8 @@ func batchOfGets(n int) []byte {
 	return harness.Frame(2, wire.OpGetBatch, 0, body)
 }
 
+// BenchmarkNativeBatchOf100 measures the cost per key of batched reads and writes. It feeds frames
+// directly to a session, so it excludes network I/O.
 func BenchmarkNativeBatchOf100(b *testing.B) {
 	for name, makeBatch := range map[string]func(int) []byte{"GET": batchOfGets, "PUT": batchOfPuts} {
 		b.Run(name, func(b *testing.B) {

@@ -11,9 +11,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest/harness"
 )
 
-// A request for a partition that another node leads must be rejected with the leader's address. If
-// the client routed the request with an outdated topology, the reply must also carry the current
-// epoch.
+// A native-protocol request for a partition that another node leads must be rejected with the
+// leader's address. If the client routed the request with an outdated topology, the reply must also
+// carry the current epoch, which is the topology's version number (7 in this test).
 func TestNative_RejectionsIncludeRoutingHints(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	p.SetTopology(threeNodes(8))
@@ -55,6 +55,10 @@ func TestNative_RejectionsIncludeRoutingHints(t *testing.T) {
 	}
 }
 
+// The native protocol can carry a Redis command, which harness.Command builds from flags, a RESP
+// version and the arguments. The response body is the RESP reply, so a Redis error still has the
+// status OK. Commands such as PING that do not operate on keys are unsupported, and a write must
+// not have the CommandReads flag.
 func TestNative_RunsRedisCommands(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	harness.OnNativePolicies(t, func(t *testing.T, c *harness.Conn) {

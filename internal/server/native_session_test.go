@@ -17,6 +17,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// These tests cover sessions that use VegaDB's native binary protocol (package wire) instead of
+// RESP. harness.WantReply checks a response's status and body.
+
 func TestNative_HandlesServerOperations(t *testing.T) {
 	harness.OnNativePolicies(t, func(t *testing.T, c *harness.Conn) {
 		c.Put("k", "v")
@@ -46,6 +49,8 @@ func TestNative_HandlesServerOperations(t *testing.T) {
 	})
 }
 
+// Flags in a request's header can set a deadline, and can ask for timing information or for a
+// receipt, which reports the Raft term and the durability or consistency that the request received.
 func TestNative_HeadersAreHonored(t *testing.T) {
 	durability := map[string]wire.Durability{"always": wire.DurabilityAlways, "everysec": wire.DurabilityEverySec,
 		"in-memory": wire.DurabilityNever}
@@ -84,7 +89,8 @@ func TestNative_RequestsAreRejectedWhileLoading(t *testing.T) {
 	h.Connect().Want("-LOADING VegaDB is loading the dataset in memory", "GET k")
 }
 
-// Every operation is checked against the user's permitted commands and key prefixes.
+// Every operation is checked against the user's permitted commands and key prefixes. The user shop
+// may access only keys that start with "shop:", and viewer may only read.
 func TestNative_OperationsEnforceUserPermissions(t *testing.T) {
 	for name, o := range harness.Policies() {
 		t.Run(name, func(t *testing.T) {

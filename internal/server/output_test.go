@@ -17,6 +17,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// These tests cover clients that send requests faster than they read the replies. The server
+// buffers the replies until they exceed output-limit, which applies to one connection, or
+// buffer-limit, which applies to all connections together. The requests are padded with spaces so
+// that they, too, overflow the socket buffers.
+
 // Many clients write an entire pipeline before reading any replies. If the server stopped reading,
 // both sides would block on writes and deadlock.
 func TestOutput_ClientMayWriteItsWholePipelineBeforeItReads(t *testing.T) {

@@ -14,7 +14,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// parkedLoops returns the number of event loops that are parked in Go's network poller.
+// These tests check how an idle event loop waits for I/O. On a cluster node with a single loop, and
+// while a node is loading, the loop parks its goroutine in Go's network poller, which frees its
+// processor for other goroutines. Parking requires a duplicate of the loop's epoll descriptor. On a
+// standalone node that has finished loading, the loop blocks in epoll_wait instead.
+
+// parkedLoops returns the number of event loops that are parked in Go's network poller, according
+// to a dump of all goroutine stacks.
 func parkedLoops() (n int) {
 	buf := make([]byte, 4<<20)
 	for stack := range strings.SplitSeq(string(buf[:runtime.Stack(buf, true)]), "\n\n") {
@@ -25,6 +31,7 @@ func parkedLoops() (n int) {
 	return n
 }
 
+// epollDescriptors returns the number of epoll descriptors that the process has open.
 func epollDescriptors(t *testing.T) int {
 	_, targets := openDescriptors(t)
 	return strings.Count(strings.Join(targets, " "), "[eventpoll]")

@@ -24,8 +24,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// Clients increment counters while the leader of every partition changes. No increment may be lost
-// or applied twice, and every node must eventually serve the final value.
+// This test runs a real three-node cluster in one process. Clients increment counters while the
+// leadership of the partitions moves between nodes. No increment may be lost or applied twice, and
+// every node must eventually serve the final value.
 func TestClients_FollowARealClusterThatMovesItsLeaders(t *testing.T) {
 	t.Parallel()
 	for _, policy := range []wal.SyncPolicy{wal.Always, wal.EverySec} {
@@ -69,6 +70,7 @@ func listenOnBothPorts(h *harness.Harness) (client, redisCluster string) {
 	return h.Server.Addr().String(), addr.String()
 }
 
+// newClusterClient returns a go-redis client in cluster mode, which follows redirections.
 func newClusterClient(t *testing.T, h *harness.Harness) *redis.ClusterClient {
 	topology, _ := h.Server.Local.Topology()
 	c := redis.NewClusterClient(&redis.ClusterOptions{
@@ -95,6 +97,8 @@ type clusterCounter struct {
 	node *resptest.Client
 }
 
+// increment runs INCR, and returns an error unless the counter grew by exactly one. If the server
+// reports an unknown outcome, it reloads the value instead.
 func (c *clusterCounter) increment(ctx context.Context) error {
 	n, err := c.cluster.Incr(ctx, c.key).Result()
 	switch {

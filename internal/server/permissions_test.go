@@ -15,6 +15,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// Most of these tests check that a change to a user's permissions also applies to work that is
+// already in progress, such as subscriptions, blocked commands, open transactions and logins.
+
 // connectAs returns a RESP3 connection that is authenticated as one of the users from testUsers.
 func connectAs(h *harness.Harness, user string) *harness.Conn {
 	c := h.Connect()

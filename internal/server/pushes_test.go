@@ -17,6 +17,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// These tests cover the memory limits on push messages, which the server sends without a request:
+// pub/sub messages, MONITOR output and client tracking invalidations. onDrivers runs a test with
+// both network drivers, "loops" (event loops) and "streams" (goroutines per connection).
+
 // A client that never reads must be disconnected once its unread push messages reach
 // MaxUnreadMessages. The limit has to hold for every kind of push, regardless of which queue or
 // buffer the messages are waiting in.
@@ -136,6 +140,8 @@ func TestBroadcast_IsStoredOnceForAllSubscribers(t *testing.T) {
 	}
 }
 
+// A subscriber that stops reading is disconnected when it exhausts buffer-limit. The messages that
+// it does receive must be consecutive, and the other subscriber must be unaffected.
 func TestSubscriber_ThatExhaustsSmallBuffersIsClosedWithoutAGap(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		h := withBufferLimit(t, 8<<20)

@@ -2,4 +2,5 @@
 
 package server_test
 
+// raceDetector reports whether the tests were built with -race.
 const raceDetector = true

@@ -13,8 +13,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// reportedEngine learns about overdue scripts only through reports that the test controls, in the
-// same way that a client port learns about scripts on other nodes.
+// reportedEngine is an engine whose ScriptOverdue result is set by the test. A script is overdue
+// once it has run for so long that other commands receive a BUSY error. In a cluster, a server
+// learns about overdue scripts on other nodes only from delayed reports, which this type simulates.
 type reportedEngine struct {
 	request.Engine
 	overdue atomic.Bool

@@ -13,12 +13,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// endlessScript is an inline command that runs a script that never finishes.
 const endless = `EVAL "while true do end" 0` + "\r\n"
 
 // tooSlow is part of the error for a script that was aborted because it was blocking other
 // requests.
 const tooSlow = "the script or transaction was ended without a write, because it ran for too long while other requests waited for it"
 
+// A script whose client has disconnected must not keep running forever, even if it is part of a
+// transaction or has more scripts pipelined after it.
 func TestScript_IsAbortedWhenItsClientDisconnects(t *testing.T) {
 	t.Parallel()
 	for name, requests := range map[string]string{

@@ -9,6 +9,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// A script publishes to a channel that its own caller is subscribed to. The caller must receive the
+// script's reply first and the message second. The test repeats the call because the order could
+// depend on timing.
 func TestEval_MessagesToTheCallerFollowTheReply(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		h := harness.New(t, harness.Options{})
@@ -21,6 +24,8 @@ func TestEval_MessagesToTheCallerFollowTheReply(t *testing.T) {
 	})
 }
 
+// An endless script must not block shutdown. The helper stop fails the test if the server does not
+// stop within the timeout.
 func TestEval_IsAbortedOnShutdown(t *testing.T) {
 	t.Parallel()
 	h := harness.New(t, harness.Options{})

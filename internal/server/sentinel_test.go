@@ -10,6 +10,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// The server emulates Redis Sentinel for clients that use it to discover the master. A single node
+// reports itself as the master named "mymaster", with no replicas and no other sentinels. Setting
+// sentinel-names to an empty string disables the emulation.
 func TestSentinel_DescribesASingleNode(t *testing.T) {
 	c := harness.New(t, harness.Options{}).Connect() // the server's address is 127.0.0.1:4000
 	c.Want([]any{"127.0.0.1", "4000"}, "SENTINEL get-master-addr-by-name mymaster")

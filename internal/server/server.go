@@ -27,8 +27,10 @@ import (
 // Options configure a Server.
 type Options = session.Options
 
-// A Server owns the client listeners and sessions of one process, which is either a node or a
-// router.
+// A Server owns the client listeners and sessions of one process. The process is either a node,
+// which stores data, or a router, which forwards every request to the nodes. Each listener is
+// served by a netloop.Driver, which performs the network I/O. Its connections may use either RESP
+// or VegaDB's native protocol.
 type Server struct {
 	*session.Shared // state and statistics shared by all sessions
 
@@ -141,6 +143,8 @@ func (s *Server) Addr() netip.AddrPort { return *s.Shared.Addr.Load() }
 // first, the remaining connections are closed without waiting for their replies.
 func (s *Server) Stop(ctx context.Context) (err error) {
 	s.stopOnce.Do(func() {
+		// If Sentinel clients are directed to this server, they must be told about a new master,
+		// but only after the last reply; see awaitLastReply.
 		var nameSuccessor func()
 		if s.Sentinel != nil {
 			nameSuccessor = s.Sentinel.Resign(ctx)
@@ -230,7 +234,8 @@ func (s *Server) ServeUser(conn net.Conn, from netip.AddrPort, user *auth.User) 
 // HotKeys returns the most frequently accessed keys. See metrics.HotKeys.Top.
 func (s *Server) HotKeys() []metrics.HotKey { return s.HotKeySampler.Top(s.NowMs()) }
 
-// engineHost implements request.Host.
+// engineHost implements request.Host, through which the engine calls back into the server, for
+// example to publish messages.
 type engineHost struct {
 	*redis.Service
 	*pubsub.Hub
@@ -241,7 +246,10 @@ func (h engineHost) Receivers(ctx context.Context, m *wire.Message) int64 {
 	return h.CountReceivers(ctx, m)
 }
 
-// Publish implements request.Host.
+// Publish implements request.Host. Messages with a non-zero token are announced together on the
+// pub/sub bus under that token, so that AwaitMessages can wait for them. Otherwise, each message is
+// published individually: locally if the server has no proxy, and to the whole cluster if it has
+// one.
 func (h engineHost) Publish(ctx context.Context, token uint64, messages []request.Message, position uint64) {
 	var unlogged []wire.Message
 	for _, m := range messages {

@@ -18,6 +18,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// These tests call a session, the state of one client connection, directly instead of through a
+// socket. Most of them run once for each persistence policy in harness.Policies.
+
 func TestSession_RepliesAreInRequestOrder(t *testing.T) {
 	for name, o := range harness.Policies() {
 		t.Run(name, func(t *testing.T) {
@@ -98,6 +101,7 @@ func TestHotPath_AllocatesNothing(t *testing.T) {
 	}
 }
 
+// hotRESP returns the RESP requests that must not allocate: a SET and a GET.
 func hotRESP() [][]byte {
 	return [][]byte{
 		[]byte(resptest.Command("SET key:000000000001 abcdefgh")),
@@ -105,6 +109,8 @@ func hotRESP() [][]byte {
 	}
 }
 
+// hotNative returns the native requests that must not allocate: PUT, GET, and the Redis commands
+// GET and SET.
 func hotNative() [][]byte {
 	read := harness.Command(wire.CommandReads, 2, "GET", "key:000000000001")
 	write := harness.Command(0, 2, "SET", "key:000000000001", "abcdefgh")
@@ -162,6 +168,8 @@ func TestCallStats_EveryCallIsCountedOnce(t *testing.T) {
 			for _, st := range h.Server.Stats().Commands {
 				got[st.Name] = [2]uint64{st.Calls, st.Errors}
 			}
+			// Each pair holds the calls and the errors. "SET x" is rejected for its argument count,
+			// so it is not a call.
 			want := map[string][2]uint64{"set": {2, 0}, "get": {2, 0}, "incr": {3, 1}, "keys": {1, 0}, "mset": {1, 0}}
 			if fmt.Sprint(got) != fmt.Sprint(want) {
 				t.Errorf("calls and errors per command = %v, want %v", got, want)

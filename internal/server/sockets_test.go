@@ -24,6 +24,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file contains the helpers that connect to a test server over real sockets, and the basic
+// tests that use them. The server has two network drivers, "loops" (event loops) and "streams"
+// (goroutines per connection), and most tests run with both.
+
 // listen starts the harness's server with the named network driver, "loops" or "streams".
 func listen(h *harness.Harness, driver string) {
 	h.T.Helper()
@@ -251,6 +255,9 @@ func TestSockets_BothProtocolsShareOnePort(t *testing.T) {
 	})
 }
 
+// readServerHello reads the server's handshake message in the native protocol. It peeks one more
+// byte at a time until the message is complete, so that it does not consume the replies that
+// follow.
 func readServerHello(t *testing.T, in *bufio.Reader) (reply wire.ServerHello) {
 	t.Helper()
 	for n := wire.HelloPreamble; ; n++ {

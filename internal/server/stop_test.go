@@ -22,7 +22,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// repliesTo returns the total size of the replies to a number of INCRs and GETs on one key. It
+// These tests cover graceful shutdown (Server.Stop), and connections that close with requests in
+// flight. Several use a disk whose fsync can be stalled, which keeps the replies to writes waiting
+// in the server, where they count toward OutputBytes.
+
+// replyBytes returns the total size of the replies to a number of INCRs and GETs on one key. It
 // assumes that every GET returns as many digits as the final value has.
 func repliesTo(increments, reads int) (size int64) {
 	for i := range increments {

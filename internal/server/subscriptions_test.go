@@ -14,6 +14,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This test walks one subscriber through channel, pattern and shard subscriptions. The number in
+// each confirmation is the client's subscription count, and shard channels are counted separately.
 func TestSubscribe_RepliesAndMessagesMatchRedis(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	sub := h.Connect()

@@ -29,6 +29,7 @@ func TestEventLoop_ThatHangsInASyncIsTakenOver(t *testing.T) {
 	reader := dialRESP(h)
 	turns := log.syncs.Load
 	for range 3 {
+		// Keep writing until the loop has started to sync inline, and only then stall the disk.
 		for before, deadline := turns(), time.Now().Add(harness.Timeout); turns() < before+10; {
 			writer.Want("+OK", "SET k v")
 			if time.Now().After(deadline) {

@@ -16,6 +16,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file tests event loop takeover. One loop serves many connections, so a command that blocks,
+// for example on a lock, would stall all of them. The server therefore lets another goroutine take
+// over the loop, and detaches the blocked session until its command finishes. The tests set
+// IOThreads to 1 so that all connections share one loop.
+
 // lockPartition simulates a long-running command by holding all lock stripes of the key's partition
 // until unlock is called.
 func lockPartition(h *harness.Harness, key string) (unlock func()) {
@@ -74,6 +79,7 @@ func TestEventLoop_KeepsMessagesAndKillsForADetachedSession(t *testing.T) {
 	subscriber.Send("EXISTS slow")
 	killed.Send("EXISTS slow")
 	suite.Eventually(t, "both commands wait for the lock", func() bool {
+		// A blocked command shows up as a goroutine that is inside Connection.Input.
 		stacks := make([]byte, 4<<20)
 		return strings.Count(string(stacks[:runtime.Stack(stacks, true)]), "(*Connection).Input") == 2
 	})

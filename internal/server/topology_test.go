@@ -15,6 +15,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// This file tests how a node presents the cluster topology (its nodes, and the leader and replicas
+// of each partition): to Redis clients through the CLUSTER commands, and to native clients through
+// pushed updates. The tests run a single server and set the topology through a fake cluster layer,
+// harness.Peer.
+
 // nodeIDs holds the IDs of the nodes in threeNodes.
 var nodeIDs = [3]string{strings.Repeat("a", 32), strings.Repeat("b", 32), strings.Repeat("c", 32)}
 
@@ -35,6 +40,10 @@ func threeNodes(partitions int) wire.Topology {
 	return t
 }
 
+// Redis Cluster has only masters and their replicas, so the topology must be translated. A node
+// that leads partitions appears as the master of their slots (2048 slots per partition here), and a
+// node that holds only follower replicas appears as the replica of a master. The topology includes
+// a node that is down, a node that is joining, and a partition without a leader.
 func TestClusterCommands_ShowTheTopology(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	topology := threeNodes(8)
@@ -49,6 +58,7 @@ func TestClusterCommands_ShowTheTopology(t *testing.T) {
 	topology.Partitions[7].Leader = wire.NoLeader
 	p.SetTopology(topology)
 	c := h.Connect()
+	// Redis node IDs have 40 characters, so the 32-character IDs are padded with zeros.
 	a := nodeIDs[0] + "00000000"
 	b := nodeIDs[1] + "00000000"
 	e := strings.Repeat("e", 32) + "00000000"
@@ -128,6 +138,8 @@ func TestClusterCommands_ShowTheTopology(t *testing.T) {
 	}
 }
 
+// Clients detect Redis Cluster through HELLO, INFO or the CLUSTER commands, so all three must
+// report the same mode. The mode depends on the port that the client connected to.
 func TestHello_AgreesWithInfoAndClusterOnTheMode(t *testing.T) {
 	const disabled = "-ERR This instance has cluster support disabled\r\n"
 	for name, tc := range map[string]struct {
@@ -173,7 +185,8 @@ func TestHello_AgreesWithInfoAndClusterOnTheMode(t *testing.T) {
 	}
 }
 
-// connectPushed opens a native session that asks for topology updates to be pushed.
+// connectWithPush opens a native session that asks for topology updates to be pushed. It also
+// requests an unknown feature (bit 40), which the server must leave out of its hello.
 func connectPushed(h *harness.Harness) (*harness.Conn, wire.ServerHello) {
 	c := h.Connect()
 	hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1, Features: wire.FeaturePush | wire.FeatureSessions | 1<<40}
@@ -222,6 +235,7 @@ func TestTopology_IsPushedOnlyToClientsThatAskForIt(t *testing.T) {
 	// The push is deferred while the client is not reading its output.
 	topology.Epoch++
 	p.SetTopology(topology)
+	// A nonzero OutSince means that the session has unsent output.
 	c.Session.Status.OutSince.Store(1)
 	if !h.Server.Native().PushToAll() || len(pushed()) != 0 {
 		t.Error("for a client that is not reading, want no push and PushToAll() = true so that it is retried")

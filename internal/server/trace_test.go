@@ -15,6 +15,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// VEGA TRACE with a W3C traceparent value turns tracing on for a connection, and VEGA TRACE without
+// an argument turns it off. Only the command in between must reach the fake OpenTelemetry
+// collector, as a span with the client's trace ID and parent span ID.
 func TestTracing_CommandsOfATracedClientBecomeSpans(t *testing.T) {
 	type span struct{ TraceID, ParentSpanID, Name string }
 	got := make(chan []span, 1)
@@ -43,6 +46,7 @@ func TestTracing_CommandsOfATracedClientBecomeSpans(t *testing.T) {
 		p.Want(nil, "GET after")
 		p.Want("-ERR not a trace context...", "VEGA TRACE x")
 	})
+	// Close flushes the buffered spans to the collector.
 	traces.Close(t.Context())
 	want := span{"4bf92f3577b34da6a3ce929d0e0e4736", "00f067aa0ba902b7", "SET"}
 	if spans := <-got; len(spans) != 1 || spans[0] != want {

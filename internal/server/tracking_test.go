@@ -10,10 +10,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// This file tests the two ways in which clients are notified of changed keys: invalidation messages
+// for client-side caching (CLIENT TRACKING), and keyspace events.
+
+// invalidation returns the RESP3 push message that invalidates key.
 func invalidation(key string) resptest.Push { return resptest.Push{"invalidate", []any{key}} }
 
-// The checks below also catch unwanted invalidations, because such a message would arrive in place
-// of the next expected one.
+// Each tracking mode has its own check function, in which c is the tracking client and writer is a
+// second client that changes keys. The checks also catch unwanted invalidations, because such a
+// message would arrive in place of the next expected one.
 func TestClientTracking_InvalidatesChangedKeys(t *testing.T) {
 	onServers(t, func(t *testing.T, h *harness.Harness) {
 		c := dialRESP(h, "HELLO 3")
@@ -72,6 +77,7 @@ func checkDefaultTracking(c, writer *resptest.Client) {
 	c.WantNext(resptest.Push{"invalidate", nil})
 }
 
+// checkOptInTracking checks that only the read directly after "CLIENT CACHING yes" is tracked.
 func checkOptInTracking(c, writer *resptest.Client) {
 	c.SendAll("GET before", "CLIENT CACHING yes", "GET chosen", "GET after")
 	c.WantNext(nil, "+OK", nil, nil)
@@ -80,6 +86,7 @@ func checkOptInTracking(c, writer *resptest.Client) {
 	c.WantNext(invalidation("chosen"))
 }
 
+// checkOptOutTracking checks that the read directly after "CLIENT CACHING no" is not tracked.
 func checkOptOutTracking(c, writer *resptest.Client) {
 	c.SendAll("CLIENT CACHING no", "GET skipped", "GET cached")
 	c.WantNext("+OK", nil, nil)
@@ -88,6 +95,8 @@ func checkOptOutTracking(c, writer *resptest.Client) {
 	c.WantNext(invalidation("cached"))
 }
 
+// checkBroadcastTracking checks that all keys with the prefix "user:" are invalidated without
+// having been read, except for the client's own writes (NOLOOP).
 func checkBroadcastTracking(c, writer *resptest.Client) {
 	c.Want("+OK", "SET user:own x")
 	writer.Want("+OK", "MSET a 1 user:other 1")

@@ -13,6 +13,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// This test checks that MULTI, EXEC, DISCARD and WATCH behave as they do in Redis. Each p.Want call
+// takes the expected reply first and then the command. An expected string that ends in "..."
+// matches by prefix, and the key "none" normally does not exist.
 func TestExec_MatchesRedis(t *testing.T) {
 	onServers(t, func(t *testing.T, h *harness.Harness) {
 		// Each part depends on the keys left behind by the earlier ones.
@@ -196,6 +199,8 @@ func checkWatch(h *harness.Harness) {
 	})
 }
 
+// A user who loses write permission between queuing a command and EXEC must not be able to run the
+// transaction. The test then checks that MaxQueryBytes limits the size of a transaction.
 func TestExec_RechecksPermissionsAndLimitsSize(t *testing.T) {
 	h := newAuthHarness(t, harness.Options{Settings: func(c *config.Server) { c.MaxQueryBytes = 1 << 20 }})
 	c := h.Connect()
@@ -206,7 +211,8 @@ func TestExec_RechecksPermissionsAndLimitsSize(t *testing.T) {
 	c.Want("-EXECABORT Transaction discarded because of: NOPERM...", "EXEC")
 	c.Want(nil, "GET shop:1")
 
-	// Watched keys count toward the size of a transaction.
+	// Watched keys count toward the size of a transaction. The fourth key of 300 KiB exceeds the
+	// limit of 1 MiB.
 	key := "shop:" + strings.Repeat("k", 300<<10)
 	for range 3 {
 		c.Want("+OK", "WATCH", key)

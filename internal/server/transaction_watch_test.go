@@ -11,6 +11,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// This file tests transactions whose partition changes its leader after WATCH. A fake cluster
+// layer, harness.Peer, moves the leadership and injects errors. In the commands, "@" is a
+// placeholder for the watched key.
+
 // If leadership moves after WATCH, EXEC must return nil as if a watched key had changed, so that
 // the client restarts the transaction from WATCH.
 func TestExec_ReturnsNilInsteadOfARedirection(t *testing.T) {
@@ -37,6 +41,8 @@ func TestExec_ReturnsNilInsteadOfARedirection(t *testing.T) {
 	}
 }
 
+// A nil reply ("*-1") tells the client that it is safe to run the transaction again. If the outcome
+// is unknown, EXEC must therefore return an error instead.
 func TestExec_ReturnsNilOnlyIfNothingWasExecuted(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.Connect()
@@ -54,6 +60,10 @@ func TestExec_ReturnsNilOnlyIfNothingWasExecuted(t *testing.T) {
 	}
 }
 
+// After the leader changes, the first command on the watched key's partition fails with a plain
+// error rather than MOVED, because a client would follow MOVED to a connection on which nothing is
+// watched. Later commands, and commands on other partitions, are redirected as usual. The
+// transaction is aborted.
 func TestWatch_ARedirectionBeforeMultiIsAnErrorOnce(t *testing.T) {
 	for _, command := range []string{"GET", "INCR", "WATCH"} {
 		h, p := harness.NewWithPeer(t, harness.Options{})

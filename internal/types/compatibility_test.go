@@ -11,13 +11,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// redisCommand is one line of testdata/redis.txt, which lists Redis's commands.
+// redisCommand is one line of testdata/redis.txt, a hand-maintained list of Redis's commands and
+// their status in VegaDB. The tests in this file check that both the command table and
+// docs/redis-compatibility.md agree with that list.
 type redisCommand struct {
 	name      string
 	supported bool   // whether VegaDB supports the command
 	note      string // how it differs, or why it is missing
 }
 
+// redisCommands parses testdata/redis.txt. A line has the form "name" for a command that works as
+// in Redis, "name ~ note" for one that differs, or "name ! note" for one that is missing. A
+// subcommand is named "command|subcommand".
 func redisCommands(t *testing.T) (all []redisCommand) {
 	data, err := os.ReadFile("testdata/redis.txt")
 	if err != nil {

@@ -11,6 +11,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// These tests check the metadata in the command table, from which docs/commands.md is generated,
+// and that the generated page is up to date.
+
 var update = flag.Bool("update", false, "regenerate docs/commands.md and the other generated files")
 
 func TestTable_MatchesTheDocumentation(t *testing.T) {
@@ -46,14 +49,17 @@ func TestTable_EveryCommandIsDescribed(t *testing.T) {
 		if !documented[s.Group] {
 			t.Errorf("%s is in group %q, which is not a documented group", s.FullName(), s.Group)
 		}
+		// A command needs no Syntax if it has subcommands or takes no arguments (arity 1, or 2 for
+		// a subcommand).
 		if (s.Parent == nil || s.Arity != 2) && s.Arity != 1 && len(s.Subs) == 0 && s.Syntax == "" && s.Name != "quit" {
 			t.Errorf("%s accepts arguments but has no Syntax", s.FullName())
 		}
 	}
 }
 
-// The expected arities are the ones that Redis reports. This is only a sample, since package
-// differential compares every command against a real Redis server.
+// An arity counts the command's name as an argument, and a negative arity -n means at least n
+// arguments. The expected values are the ones that Redis reports. This is only a sample, since
+// package differential compares every command against a real Redis server.
 func TestTable_ArityFollowsFromTheSyntax(t *testing.T) {
 	for name, want := range map[string]int{
 		"dbsize": 1, "get": 2, "set": -3, "mset": -3, "lmove": 5, "linsert": 5, "hexpire": -6, "xread": -4,
@@ -84,6 +90,8 @@ func TestSyntax_UsesOnlyRedisArgumentTypes(t *testing.T) {
 	}
 }
 
+// A tag lets other packages recognize a particular command without comparing names. Every tag after
+// TagHelp must belong to exactly one command.
 func TestTags_NameOneCommandEach(t *testing.T) {
 	owners := map[command.Tag]int{}
 	for id := range types.Table().MaxID() + 1 {

@@ -15,7 +15,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
+// These tests cover command.Limits, which bounds what the commands in one log entry may consume:
+// the size of their replies (Reply), the data they add (Growth), their temporary memory (Scratch)
+// and the steps they perform (Work). Every replica applies the same entry, so all replicas must
+// agree on which commands exceed a limit.
+//
+// A commandtest.Executor plays the part of one replica. Passing nil for the replies to ApplyLimited
+// simulates a follower, which builds no replies because no client is waiting for them.
+
 // newFilledExecutor returns an Executor that holds about 100 kB of data in each of several types.
+// The stream has two consumer groups: "old" has read every entry, and "new" has read none. The key
+// "result" is the destination of commands that store their result.
 func newFilledExecutor(t *testing.T) *commandtest.Executor {
 	x := commandtest.New(t, types.Table(), 2)
 	long := strings.Repeat("v", 200)
@@ -37,6 +47,7 @@ func newFilledExecutor(t *testing.T) *commandtest.Executor {
 	return x
 }
 
+// words splits a command line into arguments at white space.
 func words(line string) (args [][]byte) {
 	for word := range strings.FieldsSeq(line) {
 		args = append(args, []byte(word))
@@ -44,6 +55,7 @@ func words(line string) (args [][]byte) {
 	return args
 }
 
+// errorReply returns the RESP encoding of e.
 func replyOf(e *resp.Error) string { return "-" + e.Code + " " + e.Text + "\r\n" }
 
 // Each command exceeds one of the four limits. The leader must reply with that limit's error, and
@@ -154,6 +166,8 @@ func TestLimits_CountEachGroupOfAStreamForEachEntry(t *testing.T) {
 	}
 }
 
+// Each case is a comma-terminated list of commands that is repeated 100 times in one entry. The
+// first command fits within the limits, and the last must fail with the given error, if any.
 func TestLimits_CountTheRepliesAndCopiesOfStrings(t *testing.T) {
 	x := newFilledExecutor(t)
 	for lines, want := range map[string]*resp.Error{
@@ -175,6 +189,7 @@ func TestLimits_CountTheRepliesAndCopiesOfStrings(t *testing.T) {
 	}
 }
 
+// Here "store" is the pattern of BY and GET, not the STORE option, so the command is a read.
 func TestSort_PatternNamedStoreDoesNotMakeItAWrite(t *testing.T) {
 	const line = "SORT list BY store GET store GET #"
 	if spec, _ := types.Table().Resolve(words(line)); spec.Kind != command.KindRead {
@@ -212,6 +227,7 @@ func TestRestore_CountsTheDecodedSizeOfItsPayload(t *testing.T) {
 	}
 }
 
+// numbered returns the concatenation of prefix0, prefix1 and so on, n items in all.
 func numbered(prefix string, n int) (s string) {
 	for i := range n {
 		s += fmt.Sprint(prefix, i)
@@ -260,6 +276,7 @@ func TestLimits_StopATransactionWithManyScans(t *testing.T) {
 	}
 }
 
+// allocatedBy returns the number of heap bytes that were allocated while f ran.
 func allocatedBy(f func()) int {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)

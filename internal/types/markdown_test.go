@@ -9,6 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command/syntax"
 )
 
+// referenceHeader is the introduction to docs/commands.md. This file contains the generator for
+// that page, which TestTable_MatchesTheDocumentation runs.
 const referenceHead = `# Command reference
 
 <!-- Written from the command table by go test ./internal/types -update; do not edit. -->
@@ -44,6 +46,7 @@ func writeReference(t *command.Table, out io.Writer) error {
 	return err
 }
 
+// writeCommand writes a Markdown list item for s, with its subcommands as a nested list.
 func writeCommand(b *strings.Builder, indent string, s *command.Spec) {
 	fmt.Fprintf(b, "%s- `%s`: %s", indent, usage(s), s.Summary)
 	if s.Flags&command.FlagWrite != 0 {

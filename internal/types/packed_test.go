@@ -12,8 +12,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// A sorted set with one 2,000-byte member is stored in packed form from cluster version 4 on, and
-// as a large collection before that. The test checks this for every way of creating the key.
+// A small collection is packed into a single value, whereas a large one uses a separate data
+// structure. Cluster version 4 raised the size limit for packed sorted sets to 4 KiB, so a set with
+// one 2,000-byte member is packed from that version on and large before it. The test checks this
+// for every way of creating the key.
 func TestSortedSet_IsPackedUpTo4KiBSinceVersion4(t *testing.T) {
 	member := strings.Repeat("m", 2000)
 	for _, version := range []clusterversion.Version{clusterversion.V3, clusterversion.V4} {
@@ -32,6 +34,8 @@ func TestSortedSet_IsPackedUpTo4KiBSinceVersion4(t *testing.T) {
 			}
 			return e
 		}
+		// Create the last two keys from hand-built log entries: one that stores an encoded value,
+		// and one that contains a ZADD call.
 		added := find("added")
 		x.Entry = command.AppendStore(command.Begin(nil), []byte("stored"), added.Kind, added.AppendValue(nil), 0)
 		x.Apply(nil)

@@ -14,6 +14,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// A scan whose COUNT would exceed the reply limit or the work limit must return a shorter page
+// instead of failing. It must also leave enough of the limit for the next command in the same log
+// entry (HLEN here), and the pages together must contain each member exactly once.
 func TestScan_ShortensPagesAtALimitWithoutSkippingMembers(t *testing.T) {
 	x := newFilledExecutor(t)
 	for _, limits := range []command.Limits{{Reply: 8000}, {Work: 1000}} {
@@ -41,6 +44,8 @@ func TestScan_ShortensPagesAtALimitWithoutSkippingMembers(t *testing.T) {
 	}
 }
 
+// Cursors have 48 bits at cluster version 3 and fit in an int32 from version 4 on. A scan that was
+// started before the upgrade must still complete after it.
 func TestScan_ResumesFromAVersion3Cursor(t *testing.T) {
 	x := newFilledExecutor(t)
 	x.Version = clusterversion.V3
@@ -56,6 +61,8 @@ func TestScan_ResumesFromAVersion3Cursor(t *testing.T) {
 	}
 }
 
+// Redis returns the members of a set of up to 512 integers in ascending order. VegaDB does the same
+// from cluster version 4 on.
 func TestSet_ReturnsIntegerMembersInAscendingOrder(t *testing.T) {
 	var ascending []string
 	for i := range 512 {
@@ -73,6 +80,7 @@ func TestSet_ReturnsIntegerMembersInAscendingOrder(t *testing.T) {
 			x.Version = version
 			x.Line("SADD s " + strings.Join(descending, " "))
 			got := resptest.Strings(x.Line(line))
+			// The first element of an SSCAN reply is the cursor.
 			if line == "SSCAN s 0" {
 				got = got[1:]
 			}

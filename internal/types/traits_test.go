@@ -13,9 +13,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// traitsFile is a golden file that records how each command is treated, so that any change shows up
-// in review. Two kinds of change need particular care. ACL categories determine the permissions of
-// existing users, and the returns-data trait determines the meaning of log entries for commands
+// traitsFile is a golden file that records each command's flags, ACL categories and traits (the
+// properties that decide how the server handles it), so that any change shows up in review.
+//
+// Two kinds of change need particular care. ACL categories determine the permissions of existing
+// users. The "returns-data" trait affects how existing log entries are interpreted, for commands
 // that have a Do function.
 const traitsFile = "testdata/traits.txt"
 
@@ -56,6 +58,7 @@ var accessNames = map[command.Access]string{
 	command.AccessWrite: "write", command.AccessRun: "run", command.AccessRead: "read",
 }
 
+// describe returns the line of the golden file for s.
 func describe(name string, s *command.Spec) string {
 	traits := traitsOf(s)
 	traits["rights-of-"+s.CheckedAs().FullName()] = s.CheckedAs() != s
@@ -67,6 +70,7 @@ func describe(name string, s *command.Spec) string {
 	return strings.Join(strings.Fields(line), " ")
 }
 
+// traitsOf maps the name of each trait in the golden file to whether s has that trait.
 func traitsOf(s *command.Spec) map[string]bool {
 	alone := request.Request{Commands: []request.Command{{Spec: s}}}
 	return map[string]bool{

@@ -16,7 +16,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// specs returns all commands and subcommands.
+// The cluster version determines which commands and options may be written to the replicated log,
+// so that nodes running different releases can apply the same entries during an upgrade. These
+// tests check that every new command or option is tied to a new version, and that nothing is
+// removed from a released one.
+
+// allSpecs returns all commands and subcommands.
 func specs() (all []*command.Spec) {
 	for id := range types.Table().MaxID() + 1 {
 		all = append(all, types.Table().ByID(uint16(id)))
@@ -24,6 +29,7 @@ func specs() (all []*command.Spec) {
 	return all
 }
 
+// tokensOf returns the keywords, such as "NX" or "COUNT", that appear in args at any depth.
 func tokensOf(args []syntax.Arg) (tokens []string) {
 	for _, a := range args {
 		if a.Token != "" {

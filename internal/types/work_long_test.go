@@ -23,8 +23,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// This file checks that the work that commands report (see command.Limits) reflects the CPU time
+// that they really use. It runs each request in testdata/work.txt against very large values.
+
 // largeValues returns an Executor that holds a large value of each type, along with the key names.
-// Each value is stored under its name with the prefix "original:".
+// Each value is stored under its name with the prefix "original:", so that measure can give every
+// command a fresh copy.
 func largeValues(t *testing.T) (x *commandtest.Executor, keys []string) {
 	x = commandtest.New(t, types.Table(), 2)
 	do := func(format string, args ...any) {
@@ -110,7 +114,8 @@ func threadTime() time.Duration {
 	return time.Duration(now.Nano())
 }
 
-// cost records the time and work that one command used. It implements command.Checkpoint.
+// cost records the time and work that one command used. It implements command.Checkpoint, the
+// callback through which the engine can interrupt a long read.
 type cost struct {
 	began, total time.Duration
 	unnoticed    time.Duration // time before the first checkpoint
@@ -151,7 +156,7 @@ func measure(x *commandtest.Executor, keys []string, spec *command.Spec, args []
 		x.Index++
 		call.Write(spec, args, &x.W, x, x.Now, command.MaxValueBytes, x.Index)
 		used = call.Used()
-	default: // a log op, which copies at most one value
+	default: // not a Do function but a log op, which copies at most one value
 		x.Run(args)
 		used.Work = x.Data.ValueBytes(append([]byte("original:"), args[1]...)) / command.BytesPerStep
 	}
@@ -170,10 +175,13 @@ func measure(x *commandtest.Executor, keys []string, spec *command.Spec, args []
 // which is measured again alongside each command.
 func TestWork_BoundsTheTimeOfEveryCommand(t *testing.T) {
 	const (
-		// A step may take this many units, since SINTERCARD's steps are among the fastest.
+		// A step may take this many units. The margin is wide because SINTERCARD's steps are among
+		// the fastest.
 		factor = 32
 		// Noise can only add time, so the test uses the fastest sample.
-		samples       = 5
+		samples = 5
+		// Every request is allowed freeSteps steps that it need not count, plus argumentSteps times
+		// the steps for its arguments.
 		freeSteps     = 1000
 		argumentSteps = 4 // request size is limited separately
 	)

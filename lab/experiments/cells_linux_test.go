@@ -14,8 +14,10 @@ import (
 var seeds = flag.Int("seeds", 1, "number of consecutive seeds to run for each cell, starting with the "+
 	"cell's own seed")
 
-// This test runs the cells of every experiment, and checks that the sentences, node cards and
-// finding agree with the run. Without the long build tag, it runs only one cell per row.
+// Each experiment is a table in which every cell is one simulator run, with a prewritten finding
+// that explains the result to the reader. This test runs the cells, and checks that the finding and
+// the run's generated narration agree with the events of the run (see checkCell). Without the long
+// build tag, it runs only one cell per row.
 //
 // Any change to VegaDB changes the run that a seed produces, so a finding must hold for every seed.
 // Try a new experiment with -tags long -seeds 50.

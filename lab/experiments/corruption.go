@@ -6,6 +6,9 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
+// corruption returns the experiment on checksums, in which one bit flips in a node's log. The rows
+// of its table turn checksum verification on and off, and the columns select the read level.
+// Findings holds the expected result and its explanation for each cell.
 func corruption() *Experiment {
 	return &Experiment{
 		Number: 10, Slug: "10-damage", Topic: "Disk corruption and checksums",

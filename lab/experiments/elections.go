@@ -20,6 +20,9 @@ func notes() lab.Order {
 	}
 }
 
+// elections returns the experiment on terms and pre-vote, in which an isolated follower reconnects.
+// The rows of its table turn pre-vote off and on, and the columns set how long the follower is
+// isolated. Findings holds the expected result and its explanation for each cell.
 func elections() *Experiment {
 	return &Experiment{
 		Number: 6, Slug: "06-elections", Topic: "Elections and terms",
@@ -77,6 +80,8 @@ func elections() *Experiment {
 	}
 }
 
+// partialPartition returns the experiment in which a single link between two nodes fails. The rows
+// of its table turn pre-vote off and on, and the columns select the link.
 func partialPartition() *Experiment {
 	return &Experiment{
 		Number: 7, Slug: "07-partial-partition", Topic: "Partial partitions",

@@ -8,8 +8,9 @@ import (
 	"github.com/prakashpandey/vegadb/lab"
 )
 
-// Experiment describes one experiment: a question for the reader, and a table of runs that explore
-// it.
+// Experiment is one interactive lesson in the laboratory's web page. The reader predicts the
+// outcome of a scenario and watches it run in the simulator. The reader then explores a table of
+// variations, in which each cell is another run.
 type Experiment struct {
 	Number   int      `json:"number"`
 	Topic    string   `json:"topic"` // the technical name of the subject
@@ -31,8 +32,8 @@ type Experiment struct {
 	Code []Source `json:"code"` // related functions in VegaDB
 	Read []Link   `json:"read"` // documentation and papers
 
-	// Run holds the settings that all cells share. Turn adjusts a copy of Run for one cell of the
-	// table.
+	// Run holds the settings that all cells share. Configure adjusts a copy of Run for one cell of
+	// the table.
 	Run  lab.Order                        `json:"-"`
 	Turn func(o *lab.Order, row, col int) `json:"-"`
 
@@ -88,7 +89,7 @@ type Link struct {
 
 // Order returns the order that runs the given table cell.
 func (e *Experiment) Order(row, col int) *lab.Order {
-	o := &All()[e.Number-1].Run // a fresh copy, which Turn may modify
+	o := &All()[e.Number-1].Run // a fresh copy, which Configure may modify
 	e.Turn(o, row, col)
 	return o
 }

@@ -12,8 +12,11 @@ import (
 // root is the path to the module root.
 const root = "../.."
 
-// Every function, page and mutant that an experiment refers to must exist.
+// Every function, documentation page and mutant (a patch that enables a known bug) that an
+// experiment refers to must exist.
 func TestTexts_ReferOnlyToThingsThatExist(t *testing.T) {
+	// contains reports whether any file that matches pattern contains text. With an empty text, it
+	// only checks that such a file exists.
 	has := func(pattern, text string) bool {
 		files, _ := filepath.Glob(filepath.Join(root, pattern))
 		for _, name := range files {
@@ -47,8 +50,10 @@ func TestTexts_ReferOnlyToThingsThatExist(t *testing.T) {
 	}
 }
 
-// Readers must be able to tell which row shows VegaDB's default behavior, and what the first run
-// assumes if it departs from that.
+// Some rows of an experiment's table enable a bug or weaken a setting, and readers must not mistake
+// them for VegaDB's default behavior. A row must therefore be tagged Unsafe exactly if it enables a
+// bug, and a row tagged Product must use the default fsync policy. If the first row is not tagged
+// Product, the experiment's Suppose text must explain the difference.
 func TestTexts_SayWhereARunDiffersFromTheProduct(t *testing.T) {
 	for _, e := range All() {
 		if !slices.Contains(e.Options, e.Answer) {
@@ -75,9 +80,9 @@ func TestTexts_SayWhereARunDiffersFromTheProduct(t *testing.T) {
 	}
 }
 
-// The browser plays the recording, so the pages in lab/lessons must describe that same run.
-// Changing VegaDB does not break this test. Changing an experiment does, until you run `go -C
-// test/browser run ./learn`.
+// Each experiment includes a recording of its first run, which the browser plays back. The pages in
+// lab/lessons must describe that same run. Changing VegaDB does not break this test. Changing an
+// experiment does, until you run `go -C test/browser run ./learn`.
 func TestRecorded_AgreesWithTheExperimentsAndTheirPages(t *testing.T) {
 	recorded := Recorded()
 	for _, e := range All() {

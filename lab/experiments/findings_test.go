@@ -9,15 +9,24 @@ import (
 	"github.com/prakashpandey/vegadb/lab"
 )
 
+// This file checks the experiments' findings. A finding is the handwritten explanation that the
+// reader sees after running one cell of an experiment's table. Each factual phrase in a finding is
+// paired here with a predicate, called a claim, that verifies the phrase against the simulator run.
+// The predicates use the queries in run_test.go. Their small integer arguments are node numbers,
+// and their times are milliseconds that refer to the schedule of the experiment's scenario.
+
 // claims maps a phrase from an experiment's findings to a function that checks what the phrase
 // asserts. A claim is checked in every cell whose title or text contains the phrase.
 type claims map[string]func(r run) bool
 
 const (
+	// milk is the label of the log entry for Ana's note, and preVote is the label of a pre-vote
+	// request.
 	milk    = "milk #1"
 	preVote = "would you vote for me?"
 )
 
+// These claims are shared by several findings.
 func isInstant(r run) bool    { return r.lastRead().Ms < 10 }
 func afterTimeout(r run) bool { return r.lastRead().Ms >= 400 }
 func asksMajority(r run) bool { return r.sent(1, anyone, "still leader?", since(100)) }
@@ -26,6 +35,7 @@ func unknown(r run) bool      { return r.Answers[0].Value == "unknown" }
 func noSnapshot(r run) bool   { return !r.marked(2, "snap", always) }
 func onlyToNew(r run) bool    { return len(r.arrows(anyone, r.Nodes, "", always)) == len(r.Arrows) }
 
+// isBalanced reports whether the nodes' final partition counts differ by at most one.
 func even(r run) bool {
 	shares := r.shares(r.Nodes, end)
 	return slices.Max(shares)-slices.Min(shares) <= 1
@@ -38,16 +48,18 @@ func (r run) leads(node int, p period) bool {
 	})
 }
 
-// onDisks returns how many disks had Ana's note when she received her reply.
+// disksAtReply returns how many disks had Ana's note when she received her reply.
 func onDisks(r run) int {
 	return len(r.marks(anyone, "disk", until(r.marks(ana, "reply", always)[0].At)))
 }
 
-// gone reports whether Ana's note is missing from every node's card at the end of the run.
+// noteIsLost reports whether Ana's note is missing from every node's card at the end of the run.
 func gone(r run) bool {
 	return !slices.ContainsFunc([]int{1, 2, 3}, func(node int) bool { return r.card(node, end).Value == "milk" })
 }
 
+// timesOutAtNode2 reports whether node 2 was sent a read but did not return the stale value "home",
+// so that the read completed only after the client's timeout.
 func timesOutAtNode2(r run) bool {
 	return r.sent(anyone, 2, "status?", always) && !r.arrived(2, anyone, "home", since(400)) && afterTimeout(r)
 }
@@ -217,8 +229,9 @@ var findings = map[int]claims{
 	},
 }
 
-// answers derives the correct option from the first run, for the experiments in which it is not
-// simply Story.Found.
+// answers maps an experiment number to a function that derives the correct answer to the
+// experiment's multiple-choice question from its first run. For the experiments that are not
+// listed, the answer is simply Story.Found.
 var answers = map[int]func(r run) string{
 	1:  noteIsThere,
 	3:  noteIsThere,
@@ -232,6 +245,7 @@ var answers = map[int]func(r run) string{
 
 func noteIsThere(r run) string { return choose(r.Found == "milk", "yes", "no") }
 
+// choose returns a if cond is true, and b otherwise.
 func choose(first bool, a, b string) string {
 	if first {
 		return a

@@ -5,6 +5,9 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
+// fsync returns the experiment on durability, in which all nodes lose power after a write. The rows
+// of its table select the fsync policy, and the columns set when the power fails. Findings holds
+// the expected result and its explanation for each cell.
 func fsync() *Experiment {
 	return &Experiment{
 		Number: 3, Slug: "03-fsync", Topic: "Durability and fsync",

@@ -2,6 +2,9 @@ package experiments
 
 import "github.com/prakashpandey/vegadb/lab"
 
+// hashing returns the experiment on partition placement, which counts the partitions that move when
+// a node joins. The rows of its table select the placement rule, and the columns set the number of
+// nodes. Findings holds the expected result and its explanation for each cell.
 func hashing() *Experiment {
 	return &Experiment{
 		Number: 11, Slug: "11-hashing", Topic: "Consistent hashing",

@@ -5,6 +5,9 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
+// locks returns the experiment on fencing, in which a client's lock expires while the client is
+// suspended. The rows of its table select a plain or a conditional write, and the columns set the
+// lock's time to live. Findings holds the expected result and its explanation for each cell.
 func locks() *Experiment {
 	return &Experiment{
 		Number: 12, Slug: "12-locks", Topic: "Locks and fencing",

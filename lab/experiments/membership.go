@@ -5,6 +5,9 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
+// membership returns the experiment on replacing a node. The rows of its table change the voters
+// without and with a joint configuration, and the columns select whether the network splits during
+// the change. Findings holds the expected result and its explanation for each cell.
 func membership() *Experiment {
 	return &Experiment{
 		Number: 8, Slug: "08-membership", Topic: "Membership changes",

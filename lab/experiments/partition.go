@@ -6,6 +6,9 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
+// partition returns the experiment on reading from an isolated leader. The rows of its table select
+// how the leader confirms that it still leads, and the columns set the time of the read. Findings
+// holds the expected result and its explanation for each cell.
 func partition() *Experiment {
 	return &Experiment{
 		Number: 4, Slug: "04-partition", Topic: "Network partitions",

@@ -6,6 +6,9 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
+// readLevels returns the experiment on reading from an isolated follower. The rows of its table
+// select the read level, and the columns select whether the reader is another client or the writer.
+// Findings holds the expected result and its explanation for each cell.
 func readLevels() *Experiment {
 	return &Experiment{
 		Number: 2, Slug: "02-read-levels", Topic: "Read consistency",

@@ -5,6 +5,9 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
+// replication returns the experiment on majorities, in which the leader fails just after a write.
+// The rows of its table set how many followers received the write, and the columns select whether
+// the leader restarts. Findings holds the expected result and its explanation for each cell.
 func replication() *Experiment {
 	return &Experiment{
 		Number: 1, Slug: "01-replication", Topic: "Replication",

@@ -5,6 +5,9 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
+// retries returns the experiment on idempotence, in which an increment times out. The rows of its
+// table select how the client retries, and the columns select whether the reply or the request is
+// lost. Findings holds the expected result and its explanation for each cell.
 func retries() *Experiment {
 	return &Experiment{
 		Number: 5, Slug: "05-retries", Topic: "Timeouts and retries",

@@ -9,9 +9,13 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
-// run provides queries over the facts in a story: its node cards, arrows, marks and operation
-// outcomes. It never looks at the sentences, because the tests check the sentences against these
-// facts.
+// run provides queries over a story, which is the result of one simulator run in the form of a
+// space-time diagram. The diagram has a lane for each node and each person. An arrow is a message
+// between two lanes, a mark is an event on one lane, and a node's card shows its role, term, value
+// and log at a given time.
+//
+// The queries never look at the story's narration, because the tests use them to verify that
+// narration.
 type run struct {
 	*lab.Story
 	order *lab.Order
@@ -21,10 +25,12 @@ const (
 	// instant is a tolerance in milliseconds. A story shifts simultaneous events by less than this
 	// to put them in order.
 	instant = .002
-	end     = math.MaxFloat64
-	anyone  = 0
-	ana     = world.FirstClient
-	ben     = ana + 1
+	// end is a time after every event.
+	end = math.MaxFloat64
+	// anyone is a wildcard that matches every lane. ana and ben are the lanes of the two clients.
+	anyone = 0
+	ana    = world.FirstClient
+	ben    = ana + 1
 )
 
 // period is a time interval in milliseconds. Both ends are inclusive.
@@ -38,7 +44,7 @@ func since(at float64) period  { return period{at - instant, end} }
 
 func (p period) has(at float64) bool { return p.from <= at && at <= p.to }
 
-// place returns the diagram lane for a node number or a person's name.
+// lane returns the diagram lane for a node number or a person's name.
 func (r run) place(name string) int {
 	if i := slices.Index(r.People, name); i >= 0 {
 		return ana + i
@@ -46,6 +52,7 @@ func (r run) place(name string) int {
 	return number(name)
 }
 
+// number parses text as an integer, and returns 0 if it is not one.
 func number(text string) int {
 	n, _ := strconv.Atoi(text)
 	return n
@@ -72,8 +79,8 @@ func (r run) leader(at float64) int {
 	return best.Node
 }
 
-// arrows returns the messages with the given text that were sent during p. An empty text matches
-// any message.
+// arrows returns the messages between two lanes that have the given text and were sent during p. An
+// empty text matches any message.
 func (r run) arrows(from, to int, text string, p period) []*lab.Arrow {
 	return slices.DeleteFunc(slices.Clone(r.Arrows), func(a *lab.Arrow) bool {
 		return (from != anyone && a.From != from) || (to != anyone && a.To != to) ||
@@ -93,7 +100,7 @@ func (r run) lost(from, to int, text string, p period) bool {
 	return slices.ContainsFunc(r.arrows(from, to, text, p), func(a *lab.Arrow) bool { return a.Lost })
 }
 
-// marks returns the marks of the given kind that were placed during p.
+// marks returns the marks of the given kind on a lane during p. See lab.Mark for the kinds.
 func (r run) marks(place int, kind string, p period) []lab.Mark {
 	return slices.DeleteFunc(slices.Clone(r.Marks), func(m lab.Mark) bool {
 		return (place != anyone && m.Place != place) || m.Kind != kind || !p.has(m.At)
@@ -102,7 +109,7 @@ func (r run) marks(place int, kind string, p period) []lab.Mark {
 
 func (r run) marked(place int, kind string, p period) bool { return len(r.marks(place, kind, p)) > 0 }
 
-// told reports whether the person received the given result at the given time.
+// gotResult reports whether the person received the given result at the given time.
 func (r run) told(person int, text string, at float64) bool {
 	return slices.ContainsFunc(append(r.marks(person, "reply", around(at)), r.marks(person, "odd", around(at))...),
 		func(m lab.Mark) bool { return m.Text == text })
@@ -118,13 +125,15 @@ func (r run) lastRead() (read lab.Answer) {
 	return read
 }
 
-// answered reports whether one of the person's operations of kind do had the given outcome.
+// hadOutcome reports whether the person named who performed an operation of the given kind, such as
+// "get", with the given outcome.
 func (r run) answered(who, do, value string) bool {
 	return slices.ContainsFunc(r.Answers, func(a lab.Answer) bool {
 		return a.Who == who && a.Do == do && a.Value == value
 	})
 }
 
+// longestMs returns the highest latency of any client operation, in milliseconds.
 func (r run) longestMs() (ms float64) {
 	for _, a := range r.Answers {
 		ms = max(ms, a.Ms)
@@ -132,7 +141,7 @@ func (r run) longestMs() (ms float64) {
 	return ms
 }
 
-// logs reports whether a node's card shows a log entry with the given text at the given time.
+// hasEntry reports whether a node's card shows a log entry with the given text at the given time.
 func (r run) logs(node int, text string, at float64) bool {
 	return slices.ContainsFunc(r.card(node, at).Log, func(c lab.Cell) bool { return c.Text == text })
 }

@@ -12,7 +12,14 @@ import (
 	"github.com/prakashpandey/vegadb/lab"
 )
 
-// said is one sentence of a story, together with the groups that a pattern captured in it.
+// This file checks that a story's narration is true. The narration is generated from a simulator
+// run, and contains sentences such as "Node 2 has the votes of a majority". Each sentence is
+// matched against the patterns in sentenceChecks, and the associated function then looks for
+// evidence in the run's diagram, using the queries in run_test.go.
+
+// sentence is one sentence of a story, together with its time in milliseconds and the groups that a
+// pattern captured in it. By convention, group 1 names the node or person that the sentence is
+// about.
 type said struct {
 	run
 	at     float64
@@ -36,6 +43,9 @@ func (s said) waited(ms float64, figure, unit string) bool {
 	return math.Abs(ms-n*1000) <= 50
 }
 
+// begins returns a check that a fault of the given kind starts at the time of the sentence, on the
+// lane that the sentence names. If group 1 is not a node or a person, as in "(all) nodes", any lane
+// matches.
 func begins(what string) func(said) bool {
 	return func(s said) bool {
 		return slices.ContainsFunc(s.Spans, func(f *lab.Span) bool {
@@ -44,6 +54,7 @@ func begins(what string) func(said) bool {
 	}
 }
 
+// ends is like begins, but checks that the fault ends.
 func ends(what string) func(said) bool {
 	return func(s said) bool {
 		return slices.ContainsFunc(s.Spans, func(f *lab.Span) bool {
@@ -52,11 +63,12 @@ func ends(what string) func(said) bool {
 	}
 }
 
-// explains is the check for a purely explanatory sentence, which asserts nothing about the run.
+// noCheck accepts a purely explanatory sentence, which asserts nothing about the run.
 func explains(said) bool { return true }
 
-// meanings maps each sentence that can appear in an experiment's story to a function that checks it
-// against the run. A pattern must match a whole sentence, with Markdown removed.
+// sentenceChecks maps a pattern for each sentence that can appear in an experiment's story to a
+// function that checks the sentence against the run. A pattern must match a whole sentence, with
+// Markdown removed.
 var meanings = map[string]func(s said) bool{
 	// Faults.
 	`The power fails on node (\d)`: func(s said) bool { return begins("power")(s) && s.node().Role == "down" },
@@ -302,10 +314,13 @@ var meanings = map[string]func(s said) bool{
 // accountNode maps each account to the node that leads its partition.
 var accountNode = map[string]int{"savings": 2, "checking": 3}
 
+// locked reports whether a node's card shows its account as locked at the given time.
 func (r run) locked(node int, at float64) bool {
 	return strings.HasSuffix(r.card(node, at).About, "locked")
 }
 
+// bothVoted reports whether the coordinator, node 1, received yes votes that both participants sent
+// within the first 35 ms.
 func bothVoted(r run) bool {
 	return r.arrived(2, 1, "yes", until(35)) && r.arrived(3, 1, "yes", until(35))
 }
@@ -337,6 +352,7 @@ func (r run) clockwise(partition, nodes int) (node int) {
 	return node
 }
 
+// patterns holds the compiled form of each key of sentenceChecks.
 var patterns = func() map[string]*regexp.Regexp {
 	all := map[string]*regexp.Regexp{}
 	for p := range meanings {
@@ -354,7 +370,7 @@ func sentences(text string) []string {
 }
 
 // checkSentences verifies each sentence of the story against the run. A sentence that matches no
-// pattern in meanings is an error, which forces every new sentence to come with a check.
+// pattern in sentenceChecks is an error, which forces every new sentence to come with a check.
 func checkSentences(t *testing.T, r run) {
 	for _, step := range r.Steps {
 		for _, text := range sentences(step.Text) {

@@ -7,6 +7,9 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
+// snapshots returns the experiment on recovery, which counts the log entries that a node replays
+// after a restart. The rows of its table set the number of writes, and the columns set their size.
+// Findings holds the expected result and its explanation for each cell.
 func snapshots() *Experiment {
 	return &Experiment{
 		Number: 9, Slug: "09-snapshots", Topic: "Snapshots and recovery",

@@ -5,6 +5,9 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
+// transactions returns the experiment on two-phase commit, in which the coordinator fails during a
+// transfer. The rows of its table select how the next coordinator recovers, and the columns select
+// which message is lost. Findings holds the expected result and its explanation for each cell.
 func transactions() *Experiment {
 	return &Experiment{
 		Number: 13, Slug: "13-transactions", Topic: "Two-phase commit",

@@ -1,5 +1,7 @@
-// Package labtest lets tests execute laboratory orders (see package lab) without a browser. Each
-// run takes place in its own process. Like seeded.Build, the package requires Linux.
+// Package labtest lets tests run the laboratory's simulator without a browser. A test passes an
+// order, which describes a simulated run, and receives a story, which narrates that run (see
+// package lab). Each run takes place in its own process. Like seeded.Build, the package requires
+// Linux.
 //
 //	var runner labtest.Runner
 //	func TestMain(m *testing.M) { defer runner.Remove(); m.Run() }

@@ -14,8 +14,9 @@ import (
 	"github.com/prakashpandey/vegadb/sim/seeded"
 )
 
-// Runner executes orders with the laboratory's simulator, which it builds on first use. The zero
-// value is ready to use.
+// Runner executes orders (descriptions of simulated runs) with the laboratory's simulator, which it
+// builds on first use. The zero value is ready to use. Call Remove when the Runner is no longer
+// needed.
 type Runner struct {
 	once sync.Once
 	dir  string
@@ -24,6 +25,8 @@ type Runner struct {
 
 func (r *Runner) program() string { return filepath.Join(r.dir, "runner") }
 
+// build compiles the simulator into a temporary directory, and stores any error in r.err. The
+// "mutants" build tag includes the known bugs that some experiments enable.
 func (r *Runner) build() {
 	r.dir, r.err = os.MkdirTemp("", "vegadb-lab-")
 	if r.err == nil {
@@ -31,7 +34,8 @@ func (r *Runner) build() {
 	}
 }
 
-// Run executes an order and returns its story. It fails the test on any error.
+// Run executes an order in a new process and returns the story of the run. It fails the test on any
+// error, or if the run takes longer than a minute.
 func (r *Runner) Run(t testing.TB, o *lab.Order) *lab.Story {
 	t.Helper()
 	r.once.Do(r.build)

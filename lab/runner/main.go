@@ -18,6 +18,8 @@ func main() {
 	}
 }
 
+// run performs the simulation described by order, a lab.Order in JSON, and writes the resulting
+// story to standard output.
 func run(order string) error {
 	var o lab.Order
 	if err := json.Unmarshal([]byte(order), &o); err != nil {

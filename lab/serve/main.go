@@ -1,4 +1,4 @@
-// Command lab serves VegaDB's laboratory, a set of thirteen experiments that run a simulated
+// Command serve serves VegaDB's laboratory, a set of thirteen experiments that run a simulated
 // cluster in the browser.
 package main
 

@@ -43,8 +43,9 @@ func writeExperiments(dir string, recorded experiments.Recordings) error {
 	return writeJSON(dir, "experiments.json", list)
 }
 
-// copySources copies the files that an experiment links to, so that readers see the same version of
-// the code that the simulator runs.
+// copySources copies the source files, pages and patches that an experiment links to into dir, so
+// that readers see the same version of the code that the simulator runs. The paths are relative to
+// the working directory, which must be the root of a checkout.
 func copySources(dir string, e *experiments.Experiment) error {
 	var names []string
 	for _, s := range e.Code {

@@ -59,7 +59,9 @@ func WritePage(dir string, recorded experiments.Recordings) error {
 	return writeExperiments(dir, recorded)
 }
 
-// WriteSimulator builds the simulator for browsers, and compresses it if it has changed.
+// WriteSimulator compiles the simulator to WebAssembly and writes a compressed copy to dir, unless
+// dir already has an up-to-date one. It prints a notice to progress before the first build, which
+// is slow.
 func WriteSimulator(ctx context.Context, dir string, progress io.Writer) error {
 	wasm, err := wasmCachePath()
 	if err != nil {
@@ -82,9 +84,9 @@ func WriteSimulator(ctx context.Context, dir string, progress io.Writer) error {
 	return pack(wasm, packed)
 }
 
-// cached returns the path of the uncompressed WebAssembly binary. The file is kept in the user's
-// cache directory, so that the Go toolchain rebuilds it only when the source changes. Each checkout
-// has its own file.
+// wasmCachePath returns the path of the uncompressed WebAssembly binary. The file is kept in the
+// user's cache directory, so that the Go toolchain rebuilds it only when the source changes. Each
+// checkout has its own file.
 func wasmCachePath() (string, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {
@@ -99,6 +101,7 @@ func wasmCachePath() (string, error) {
 	return filepath.Join(cache, "vegadb-lab", fmt.Sprintf("%016x.wasm", h.Sum64())), nil
 }
 
+// gzipFile writes a gzip-compressed copy of the file src to dst.
 func pack(from, to string) error {
 	in, err := os.Open(from)
 	if err != nil {

@@ -12,6 +12,9 @@ import (
 	"github.com/prakashpandey/vegadb/learn/simulator"
 )
 
+// This file runs the shopping cart workload from workload.go on the stores that the student has
+// built: Raft from steps 11 to 13, and gossip from step 14. Both run in the course's simulator.
+
 // warmUp is the number of ticks before the first request, which leaves time for an election.
 const warmUp = 100
 
@@ -32,6 +35,8 @@ type clients struct {
 	finished bool // whether the final read has completed
 }
 
+// recordReply records a successful reply to r. A reply that arrives after the client's timeout is
+// ignored, so the request counts as failed.
 func (c *clients) answer(r request, cart string) {
 	now := time.Duration(c.world.Now()-warmUp) * tick
 	if r == finalRead {

@@ -22,6 +22,8 @@ func main() {
 	}
 }
 
+// run executes the workload on every store, prints the results next to the student's prediction,
+// and saves a picture of the outcome of each request.
 func run() error {
 	text, err := os.ReadFile(predictionFile)
 	if err != nil {

@@ -20,6 +20,10 @@ import (
 	"github.com/prakashpandey/vegadb/learn/10-resp/resp"
 )
 
+// This file runs the shopping cart workload from workload.go on VegaDB itself, for comparison with
+// the student's stores. It isolates the leader partway through the run, and records what the
+// clients observe at each read level.
+
 // levels lists the read levels to compare, as arguments to VEGA CONSISTENCY. Each level gets its
 // own clients and its own cart.
 var levels = []string{"linearizable", "lease", "session", "bounded 5000", "local"}
@@ -174,6 +178,7 @@ type connection struct {
 	replies *bufio.Reader
 }
 
+// do executes a command, and first connects and selects the read level if necessary.
 func (c *connection) do(timeout time.Duration, words ...string) (reply string, err error) {
 	defer func() {
 		if err != nil {
@@ -196,6 +201,8 @@ func (c *connection) do(timeout time.Duration, words ...string) (reply string, e
 	return c.exchange(ctx, words)
 }
 
+// exchange sends a command and reads its reply. It returns the contents of a bulk string, an error
+// for an error reply, and "" for any other reply.
 func (c *connection) exchange(ctx context.Context, words []string) (string, error) {
 	deadline, _ := ctx.Deadline()
 	if err := c.conn.SetDeadline(deadline); err != nil {

@@ -8,6 +8,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/theme"
 )
 
+// This file presents the results of the workload. It prints a table that compares each store's
+// outcomes with the student's prediction, and draws a picture of every request.
+
 // problems returns the names of the bad outcomes that occur in the history, such as "refused
 // stale", or "nothing" if there are none.
 func (h *history) problems() string {

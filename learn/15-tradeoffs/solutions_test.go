@@ -13,8 +13,9 @@ import (
 
 func TestMain(m *testing.M) { hang.Main(m) }
 
-// This test runs on a simulated clock, so it finishes quickly and does not depend on the machine's
-// load.
+// This test runs the workload on every store, and checks that each one shows the problems that
+// solution.md describes. It runs on a simulated clock, so it finishes quickly and does not depend
+// on the machine's load.
 func TestStores_HaveTheProblemsThatTheSolutionExplains(t *testing.T) {
 	histories, err := runCourseStores()
 	if err != nil {
@@ -34,6 +35,8 @@ func TestStores_HaveTheProblemsThatTheSolutionExplains(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// The first line is for the course's stores: Raft, gossip with last write wins, and gossip with
+	// versions. The second is for VegaDB at each of the read levels.
 	want := []string{
 		"refused", "stale lost", "stale",
 		"refused", "refused", "refused", "refused stale", "refused stale",
@@ -60,7 +63,8 @@ func TestStores_HaveTheProblemsThatTheSolutionExplains(t *testing.T) {
 	}
 }
 
-// The Raft row is not compared, because it depends on when the solution picks its random timeouts.
+// The gossip rows of the table in solution.md must match a real run. The Raft row is not compared,
+// because it depends on when the solution picks its random timeouts.
 func TestSolution_ShowsTheRealFiguresOfGossip(t *testing.T) {
 	histories, err := runCourseStores()
 	if err != nil {

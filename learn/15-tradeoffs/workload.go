@@ -7,6 +7,10 @@ import (
 	"time"
 )
 
+// This file defines the workload that step 15 runs on every store. Two clients, Ana and Ben, add
+// items to a shared shopping cart and read it back, while Ana's node is temporarily isolated.
+// Afterward, each request is classified by its outcome.
+
 const (
 	nodes    = 3
 	tick     = 25 * time.Millisecond // one-way latency between nodes, for every store
@@ -55,6 +59,7 @@ type history struct {
 	final   string // the cart at the end of the run
 }
 
+// outcome classifies a request from the client's point of view.
 type outcome int
 
 const (
@@ -66,6 +71,8 @@ const (
 
 var outcomeNames = []string{"good", "refused", "stale", "lost"}
 
+// outcome classifies r. A write is compared with the final cart, and a read with the writes that
+// were acknowledged before it started.
 func (h *history) outcome(r request) outcome {
 	switch {
 	case !h.answers[r].ok:

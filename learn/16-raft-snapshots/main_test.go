@@ -10,6 +10,8 @@ import (
 
 func TestMain(m *testing.M) { hang.Main(m) }
 
+// This test grades the student's snapshot code. Package raftgrader runs it in the simulator and
+// reports the first rule that it breaks.
 func TestSnapshots_FollowTheRulesThroughCrashesAndPartitions(t *testing.T) {
 	simulator.Report(t, raftgrader.Grade(parts()))
 }

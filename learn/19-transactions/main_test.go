@@ -11,6 +11,8 @@ import (
 
 func TestMain(m *testing.M) { hang.Main(m) }
 
+// This test grades the student's code in package txn. Each part of grading includes 15 random runs,
+// or 300 in the long test suite.
 func TestTransactions_FollowTheRules(t *testing.T) {
 	simulator.Report(t, grader.Grade(grader.Student(), suite.Size(15, 300)))
 }

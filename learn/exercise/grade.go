@@ -137,6 +137,7 @@ func (s step) overlay(dir string) (replace map[string]string, err error) {
 	return replace, err
 }
 
+// isExercise reports whether path is the file that the student edits in some step.
 func isExercise(path string) bool {
 	for _, s := range steps {
 		if path == s.path(s.File) {
@@ -175,6 +176,7 @@ func summarize(output []byte, succeeded bool) string {
 	return report.String() + "go test failed"
 }
 
+// isProgress reports whether line is a status line from go test rather than a test's own output.
 func isProgress(line string) bool {
 	for _, prefix := range []string{"=== ", "--- PASS", "PASS", "FAIL", "ok ", "? "} {
 		if strings.HasPrefix(line, prefix) {

@@ -76,6 +76,7 @@ func makeHandout(dir string, out io.Writer) error {
 	return nil
 }
 
+// handoutFiles returns the paths of the files to copy into a handout.
 func handoutFiles() (paths []string, err error) {
 	visit := func(path string, entry fs.DirEntry, err error) error {
 		if err != nil {

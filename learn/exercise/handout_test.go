@@ -13,8 +13,8 @@ import (
 	"testing"
 )
 
-// A handout must not contain solutions, Git history or stray files. The tests in main_test.go check
-// that each stub compiles.
+// A handout is the copy of the repository that a teacher gives to students. It must not contain
+// solutions, Git history or stray files. The tests in main_test.go check that each stub compiles.
 func TestHandout_HasNoSolutions(t *testing.T) {
 	inCopy(t)
 	secrets := []string{

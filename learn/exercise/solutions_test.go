@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// A mistake is a set of edits that introduces a bug into a step's solution. The step's tests must
-// then fail with a message that contains advice.
+// A mistake is a set of edits that introduces a plausible student bug into a step's solution. The
+// step's tests must then fail with a message that contains the text in the advice field.
 type mistake struct {
 	step, name string
 	advice     string
@@ -101,7 +101,8 @@ var mistakes = []mistake{
 		`"-" + oneLine(reply.Text)`, `"-" + reply.Text`}},
 }
 
-// Each mistake requires a separate compilation, so this test runs only with the build tag long.
+// This test applies each mistake to the reference solution and grades the result. Each mistake
+// requires a separate compilation, so the test runs only with the "long" build tag.
 func TestSteps_CatchPlausibleMistakes(t *testing.T) {
 	t.Chdir("../..")
 	for _, m := range mistakes {
@@ -159,6 +160,7 @@ func TestSteps_ShowWhereTheStudentsCodeHangs(t *testing.T) {
 		// line.
 		hangs = append(hangs, hang{s.Number, "loop", "defer func() {}(); for {}", "endless loop"})
 	}
+	// If the exercise is a whole file, this map selects the function in which to insert the hang.
 	inWholeFile := map[int]string{10: "oneLine", 11: "campaign", 12: "advanceCommit", 13: "Ready", 14: "Count"}
 	inWholeFile[16] = "Incoming"
 	inWholeFile[17] = "Advance"

@@ -57,7 +57,9 @@ type Judge[Op, Reply any] interface {
 	Finish()
 }
 
-// Cluster is a [simulator.System] that consists of groups and drivers.
+// Cluster is a [simulator.System] that consists of groups and drivers. Each group is a single
+// simulator node that stands for a whole Raft group. The cluster carries operations and replies
+// between the nodes, injects faults, and reports every applied operation to its Judge.
 type Cluster[Op Message[Op], Reply Message[Reply]] struct {
 	Judge[Op, Reply]
 	world   *simulator.World
@@ -201,8 +203,8 @@ func (c *Cluster[Op, Reply]) State(node int) simulator.State {
 	return c.Judge.State(node)
 }
 
-// repeats counts a message and reports whether it has been sent so many times that diagrams can
-// omit it.
+// countCopy counts a message and reports whether it has been sent so many times that diagrams can
+// omit it. The copies in the calm period, the fault-free end of a run, are counted separately.
 func (c *Cluster[Op, Reply]) repeats(from, to int, content ...fmt.Stringer) redundant {
 	if !c.world.Tracing() {
 		return false

@@ -7,6 +7,9 @@ import (
 	"github.com/prakashpandey/vegadb/learn/simulator"
 )
 
+// This file provides the building blocks for plans, which are the schedules of requests and faults
+// that the simulator runs. It also injects the faults that target individual messages.
+
 // Effect specifies what a fault does to its target message.
 type Effect int
 
@@ -23,7 +26,7 @@ const (
 type Fault struct {
 	Message int // 1 for the next message that any node sends, 2 for the one after it, and so on
 	Effect  Effect
-	Ticks   int // the delivery time of a delayed or duplicated message
+	Ticks   int // how many ticks a delayed message or a duplicate takes to arrive
 }
 
 // Routine returns true so that diagrams omit the request. They show the fault at the affected
@@ -37,6 +40,8 @@ func (c *Cluster[Op, Reply]) send(from, to int, message any) {
 		// The driver crashed earlier in the same Tick.
 		return
 	}
+	// Each fault counts down to its target message. No fault fires in the calm period at the end of
+	// a run.
 	for i := range c.faults {
 		c.faults[i].Message--
 	}

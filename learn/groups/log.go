@@ -2,7 +2,8 @@ package groups
 
 import "reflect"
 
-// The rules that apply to every protocol.
+// These rules apply to the state machines and drivers of every protocol. A rule's text is shown to
+// the student when a run breaks it.
 const (
 	RuleReplay  = "A new replica that applies the same log must return the same replies."
 	RuleSharing = "A group must never change a map or a slice that belongs to an operation or a reply."

@@ -25,6 +25,7 @@ const (
 	// default only after the stack has grown to 1 GB.
 	maxStack = 16 << 20
 
+	// firstClusterStep is the first step whose code runs inside the nodes of a cluster.
 	firstClusterStep = 9
 )
 
@@ -77,6 +78,8 @@ func (w *watcher) start() {
 	go w.run(buffer)
 }
 
+// run samples the stacks at every interval. If it finds a stuck call, it prints a report and exits
+// the process.
 func (w *watcher) run(buffer []byte) {
 	var memory runtime.MemStats
 	for {
@@ -117,6 +120,8 @@ func (w *watcher) sample(goroutines []goroutine, cpu time.Duration, heap uint64)
 		if entry < 0 {
 			continue
 		}
+		// A call is identified by its goroutine and its callers. Including the progress counter
+		// makes every call look new after Progress.
 		call := fmt.Sprintln(progress.Load(), g.id, g.frames[entry+1:])
 		u, continues := previous[call]
 		if !continues {
@@ -146,8 +151,9 @@ func (w *watcher) sample(goroutines []goroutine, cpu time.Duration, heap uint64)
 	return ""
 }
 
-// places describes where the student's code is running or blocked. Goroutines that are waiting for
-// the network are listed last, because they are usually victims of the hang rather than its cause.
+// locations describes where the student's code is running or blocked. Goroutines that are waiting
+// for the network are listed last, because they are usually victims of the hang rather than its
+// cause.
 func (w *watcher) places(goroutines []goroutine) string {
 	var places []string
 	for _, g := range goroutines {

@@ -11,19 +11,24 @@ import (
 	"github.com/prakashpandey/vegadb/learn/syllabus"
 )
 
-// This test feeds synthetic samples to the watcher. A long test in package exercise inserts a real
-// endless loop into each step.
+// This test feeds synthetic samples to the watcher. Each case describes what happens in every
+// sample, and want is part of the expected report, or "" if the watcher must not report anything. A
+// long test in package exercise inserts a real endless loop into each step.
 func TestWatcher_DistinguishesAStuckCallFromASlowMachine(t *testing.T) {
 	for _, c := range []struct {
 		name         string
 		state, other string // the states of the student's goroutine and of a second goroutine
 		cpu          time.Duration
-		growth       uint64
-		returns      bool
-		progresses   bool
-		inCluster    bool
-		inLibrary    bool
-		want         string
+		// growth is the heap growth per sample, in bytes.
+		growth uint64
+		// returns makes the call return at every tenth sample, and progresses calls Progress before
+		// each sample.
+		returns    bool
+		progresses bool
+		inCluster  bool
+		// inLibrary makes the call wait inside VegaDB's code instead of the student's.
+		inLibrary bool
+		want      string
 	}{
 		{name: "a loop", state: "runnable", other: "select", cpu: interval, want: "CPU time"},
 		{name: "a loop that appends", state: "runnable", other: "select", growth: 1 << 20, want: "memory"},

@@ -26,6 +26,8 @@ type frame struct {
 func otherGoroutines(buffer []byte) (all []goroutine) {
 	dump := string(buffer[:runtime.Stack(buffer, true)])
 	for _, stack := range strings.Split(dump, "\n\n")[1:] {
+		// A stack starts with a header such as "goroutine 7 [chan receive]:". Each frame then takes
+		// two lines, one for the function and one for its file and line.
 		lines := strings.Split(stack, "\n")
 		var g goroutine
 		g.id, g.state, _ = strings.Cut(strings.TrimSuffix(lines[0], "]:"), " [")

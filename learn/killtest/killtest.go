@@ -47,8 +47,7 @@ func Main(m *testing.M, main func()) {
 	main()
 }
 
-// withoutRequests is a log writer that filters out a node's messages about requests and
-// connections.
+// quietLogWriter is a log writer that filters out a node's messages about requests and connections.
 type withoutRequests struct{}
 
 func (withoutRequests) Write(line []byte) (int, error) {
@@ -182,8 +181,8 @@ func (c *testCluster) kill(nodes ...int) {
 	}
 }
 
-// eventually waits until holds returns true. It fails the test early if a node exits on its own,
-// for example after a panic or a detected endless loop.
+// eventually waits until cond returns true. It fails the test early if a node exits on its own, for
+// example after a panic or a detected endless loop.
 func (c *testCluster) eventually(what string, holds func() bool) {
 	suite.Eventually(c.t, what, func() bool {
 		for i, ended := range c.ended {
@@ -305,7 +304,8 @@ func (c *testCluster) check() (lost []string, report history.Report) {
 	return lost, history.Check(c.recorder.History(), history.Options{MinimizeTime: time.Second})
 }
 
-// checked adapts a protocol.Store to the history.Store interface, and counts successful operations.
+// historyStore adapts a protocol.Store to the history.Store interface, and counts successful
+// operations.
 type checked struct {
 	store     protocol.Store
 	successes *atomic.Int64
@@ -322,7 +322,7 @@ func (c checked) Do(_ context.Context, op history.Op) history.Reply {
 	return forChecker(reply)
 }
 
-// forChecker converts a reply for the linearizability checker. It reports a rejected request as
+// toHistoryReply converts a reply for the linearizability checker. It reports a rejected request as
 // Failed, so the checker verifies that such a write never takes effect.
 func forChecker(reply protocol.Reply) history.Reply {
 	switch {

@@ -7,6 +7,10 @@ import (
 	"github.com/prakashpandey/vegadb/learn/01-protocol/protocol"
 )
 
+// This file implements a node's client requests. A write is forwarded to the leader and retried
+// within a session, so that the Sessions part can execute it only once. A read waits on the leader
+// until the Reads part declares it safe.
+
 const (
 	// RequestTicks is the timeout for a read or a write.
 	RequestTicks = 60
@@ -43,6 +47,7 @@ func (n *Node) Write(data []byte, done func(protocol.Reply)) {
 		done(protocol.Failure(protocol.Refused, ErrNoLeader))
 		return
 	}
+	// Reuse an idle session, or create one if all of them are busy.
 	free := slices.IndexFunc(n.writes, func(s *session) bool { return s.done == nil })
 	if free < 0 {
 		free = len(n.writes)
@@ -67,6 +72,7 @@ func (n *Node) attempt(command Command) {
 	}
 }
 
+// retryWrites retries each pending write every retryTicks, and fails those that have timed out.
 func (n *Node) retryWrites() {
 	for _, s := range n.writes {
 		switch age := n.ticks - s.started; {
@@ -107,6 +113,8 @@ func (n *Node) apply(command Command) {
 	}
 }
 
+// finishWrite passes reply to the session that is waiting for command, if there is one, and marks
+// that session as idle.
 func (n *Node) finishWrite(command Command, reply protocol.Reply) {
 	for _, s := range n.writes {
 		if s.done != nil && s.command.Client == command.Client && s.command.Seq == command.Seq {

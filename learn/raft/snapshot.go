@@ -5,6 +5,10 @@ import (
 	"slices"
 )
 
+// This file contains the framework's support for snapshots in step 16. The student's Snapshots part
+// decides when to take or install a snapshot. The node then discards the entries that it covers,
+// restores the table, and saves the snapshot to disk.
+
 const (
 	// MaxApplied is the maximum number of applied entries that may remain in the log after
 	// Snapshots.Compact. It is tiny in order to keep the diagrams short. Real systems retain

@@ -22,11 +22,15 @@ const (
 // run that tests liveness. The cluster must agree on a leader, then serve a read without relying on
 // a client write, and finally commit a write on all nodes.
 type calm struct {
+	// leader and term are the leadership that all nodes have agreed on, and since is the tick at
+	// which they did. leader is 0 until then.
 	leader, term, since int
-	reading, hasRead    bool
-	index               int // the log index of the final write
+	// reading is true while the grader's read is in flight, and hasRead once it has succeeded.
+	reading, hasRead bool
+	index            int // the log index of the final write
 }
 
+// all reports whether condition holds for every node.
 func (c *cluster) all(condition func(*node) bool) bool {
 	return !slices.ContainsFunc(c.nodes[1:], func(n *node) bool { return !condition(n) })
 }

@@ -11,14 +11,19 @@ import (
 )
 
 // cluster is the simulator.System for one run. It hosts the student's nodes and records everything
-// that the grader has observed about them. The checks for each step of the course are methods of
-// cluster in separate files, and observe invokes them.
+// that the grader has observed about them.
+//
+// The student writes Raft as separate parts (election, replication and so on) over several steps of
+// the course, so a part is nil if its step has not been reached. Every call into a node, whether
+// for a tick, a message or a request, is an event, and goes through observe. That method compares
+// the node's state before and after the event and runs the checks for each step, which are in
+// separate files.
 type cluster struct {
 	*simulator.World
 	scenario
 	parts raft.Parts
 	nodes []*node // by ID
-	steps int     // counts the calls into nodes, which gives all events a total order
+	steps int     // counts the events, which gives them a total order
 
 	elections     int
 	leaders       map[int]int          // the leader of each term
@@ -69,10 +74,10 @@ type peerReplies struct {
 	voted    bool
 	replied  bool // whether the peer has replied to an Append
 	matched  int  // the highest index that the peer has confirmed
-	lastSent int  // the value of cluster.steps when the peer sent its newest message
+	lastSent int  // the value of cluster.events when the peer sent its newest message
 }
 
-// envelope is a message on the network, tagged with the value of cluster.steps when it was sent.
+// envelope is a message on the network, tagged with the value of cluster.events when it was sent.
 type envelope struct {
 	raft.Message
 	step int
@@ -223,8 +228,8 @@ func (n *node) supporters(condition func(*peerReplies) bool) raft.Set {
 }
 
 // observe calls step to run one event on node n, sends the resulting messages, and checks the event
-// against all rules that apply. in is the message being handled, or the zero Message for a tick or
-// a request.
+// against all rules that apply. The argument in is the message being handled, or the zero Message
+// for a tick or a request.
 func (c *cluster) observe(n *node, in raft.Message, step func()) {
 	c.steps++
 	n.sent = n.sent[:0]
@@ -254,6 +259,8 @@ func (c *cluster) observe(n *node, in raft.Message, step func()) {
 	n.remember()
 }
 
+// Tick advances a node's clock. In a scripted run, only the clocks of leaders advance, so that the
+// plan decides which node starts an election.
 func (c *cluster) Tick(id int) {
 	n := c.nodes[id]
 	if c.scripted && n.Role != raft.Leader {
@@ -321,6 +328,7 @@ func (c *cluster) Receive(from, to int, message any) {
 	c.observe(n, m.Message, func() { n.Step(delivered) })
 }
 
+// Request executes one of the plan's requests on a node.
 func (c *cluster) Request(id int, request any) {
 	n := c.nodes[id]
 	switch request := request.(type) {
@@ -367,6 +375,8 @@ func (c *cluster) Request(id int, request any) {
 	}
 }
 
+// State describes a node for the simulator. It builds the text for the diagram only if the run is
+// being traced.
 func (c *cluster) State(id int) simulator.State {
 	n := c.nodes[id]
 	state := simulator.State{Leader: n.Role == raft.Leader}

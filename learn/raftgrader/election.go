@@ -6,8 +6,12 @@ import (
 	"github.com/prakashpandey/vegadb/learn/raft"
 )
 
-// checkElection checks one event against the rules of step 11. Only the first failure in a run is
-// reported, so the checks are ordered to find a cause before its effects.
+// checkElection checks one event against the rules of step 11 (elections). An event is one call
+// into the student's node n: in is the message that it handled, or the zero Message for a tick or a
+// request, and n.seen is its state before the call.
+//
+// Only the first failure in a run is reported, so the checks are ordered to find a cause before its
+// effects.
 func (c *cluster) checkElection(n *node, in raft.Message) {
 	c.checkTerm(n, in)
 	if n.Term > max(n.seen.Term, in.Term) {
@@ -117,6 +121,8 @@ func (c *cluster) checkRole(n *node, in raft.Message) {
 	votes := voters.Len()
 	if n.becameLeader() {
 		if !c.isQuorum(n, voters) {
+			// In step 17, blameQuorum reports a more specific failure. 11 is the step whose code
+			// counts the votes.
 			c.blameQuorum(n, 11, "became the leader with votes from %v", voters)
 			c.Fail(RuleMajority, "Node %d became the leader of term %d with votes from %d of %d nodes, "+
 				"including its own. Rejections, duplicates and votes from earlier terms do not count.",

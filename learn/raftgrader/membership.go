@@ -9,6 +9,14 @@ import (
 	"github.com/prakashpandey/vegadb/learn/raft"
 )
 
+// This file checks the rules of step 17 (membership changes). A change has three phases, each of
+// which is a configuration entry in the log. First, the new nodes catch up as non-voting learners
+// (Next is set). Then the old and new voters decide together (Joint is set). Finally, Next replaces
+// Voters.
+//
+// The checks run after each event, that is, each call into the student's node. n.seen is the node's
+// state before the event.
+
 const (
 	// maxOverdueTicks is how long a leader may delay the next step of a membership change once that
 	// step is due.
@@ -51,6 +59,7 @@ func (c *cluster) lastConfiguration(log []raft.Entry) (raft.Configuration, int) 
 	return c.firstConfiguration(), 0
 }
 
+// latest returns the last configuration in the node's log and the index of its entry.
 func (c *cluster) latest(n *node) (raft.Configuration, int) { return c.lastConfiguration(n.Log) }
 
 // electorates returns the sets of voters in which a decision needs a majority. A joint
@@ -66,7 +75,7 @@ func hasVote(config raft.Configuration, id int) bool {
 	return slices.ContainsFunc(electorates(config), func(s raft.Set) bool { return s.Has(id) })
 }
 
-// decides reports whether supporters form a quorum in config.
+// formsQuorum reports whether supporters form a quorum in config.
 func decides(config raft.Configuration, supporters raft.Set) bool {
 	blocks := func(s raft.Set) bool { return (s &^ supporters).Len() >= (s & supporters).Len() }
 	return !slices.ContainsFunc(electorates(config), blocks)

@@ -7,6 +7,12 @@ import (
 	"github.com/prakashpandey/vegadb/learn/simulator"
 )
 
+// This file defines the scenarios for step 17 (membership changes). Most are written with script,
+// which starts by electing node 1. In a script, ask sends a request to a node, write(node, count)
+// issues client writes, fault injects a fault (simulator.Cut separates the listed nodes from the
+// rest), and settle waits for a few rounds of messages. A learner is a new node that receives the
+// log but does not vote yet.
+
 // machines is the number of nodes in step 17. The first three are the initial voters.
 const machines = 5
 
@@ -144,6 +150,8 @@ func interruptedChange() (s scenario) {
 	return s
 }
 
+// randomChanges returns random plans in which about a third of the requests change the voters to a
+// random set of at least two nodes.
 func randomChanges(runs int) scenario {
 	nodes := func(uint64) int { return machines }
 	return randomPlans(runs, nodes, func(r *rand.Rand, _ int) (node int, content any) {

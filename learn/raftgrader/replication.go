@@ -7,8 +7,13 @@ import (
 	"github.com/prakashpandey/vegadb/learn/simulator"
 )
 
-// maxEchoes limits node.echoes. A correct leader needs far fewer empty Appends to propagate a new
-// commit index.
+// This file checks the rules of step 12 (log replication). The checks run after each event, that
+// is, each call into the student's node n. The argument in is the message that the node handled, if
+// any, and n.seen is its state before the event.
+
+// maxEchoes is the number of empty Appends that a leader may send in response to confirmations
+// while it has nothing new to send (see checkEchoes). A correct leader needs far fewer to propagate
+// a new commit index.
 const maxEchoes = 100
 
 // commitment records an entry that has been committed, along with the leader that committed it and
@@ -19,6 +24,7 @@ type commitment struct {
 	tooEarly     bool // whether committing it broke RuleCommitOwnTerm
 }
 
+// propose asks node n to propose data, and checks that a leader appends it to its log.
 func (c *cluster) propose(n *node, data string) {
 	if n.Role != raft.Leader {
 		c.Note("rejected: not the leader")
@@ -67,6 +73,7 @@ func (c *cluster) checkReplication(n *node, in raft.Message) {
 			}
 		}
 	}
+	// Some Appends are handled by the snapshot part and never reach the replication part.
 	reachedStep12 := in.PrevIndex >= n.Snapshot.Index && !n.intercepted
 	if in.Kind == raft.Append && in.Term == n.Term && reachedStep12 {
 		c.checkAcceptance(n, in)

@@ -7,7 +7,9 @@ import (
 	"github.com/prakashpandey/vegadb/learn/raft"
 )
 
-// This file checks the rules of step 13: durable state, sessions and linearizable reads.
+// This file checks the rules of step 13: durable state, sessions and linearizable reads. The checks
+// run during or after an event, that is, a call into the student's node. n.seen is the node's state
+// before the event.
 
 func sameState(a, b raft.State) bool {
 	return a.Term == b.Term && a.Vote == b.Vote && slices.Equal(a.Log, b.Log)
@@ -23,6 +25,7 @@ func cloneRecords(records []raft.Record) []raft.Record {
 	return records
 }
 
+// save appends a record to the node's simulated disk.
 func (c *cluster) save(n *node, record raft.Record) {
 	record.Entries = slices.Clone(record.Entries)
 	n.disk = append(n.disk, record)
@@ -50,6 +53,7 @@ func (c *cluster) checkDisk(n *node) {
 	}
 }
 
+// compareWithDisk fails the run if got, the state recovered from disk, differs from want.
 func (c *cluster) compareWithDisk(n *node, want, got raft.State) {
 	if len(got.Log) == 0 {
 		got.Log = []raft.Entry{{}} // as in raft.NewNode

@@ -97,10 +97,13 @@ func Demonstrate(parts raft.Parts, seed uint64) *simulator.Result {
 	return simulator.Run(plan, scenario{}.build(parts))
 }
 
+// event returns a fault that affects the given nodes at tick at. simulator.Cut separates them from
+// the other nodes.
 func event(at int, kind simulator.Kind, nodes ...int) simulator.Event {
 	return simulator.Event{At: at, Kind: kind, Nodes: nodes}
 }
 
+// request returns an event that sends a request to a node at tick at.
 func request(at, node int, content any) simulator.Event {
 	return simulator.Event{At: at, Kind: simulator.Request, Nodes: []int{node}, Request: content}
 }

@@ -35,17 +35,20 @@ func (s *script) fault(kind simulator.Kind, nodes ...int) *script {
 	return s
 }
 
+// ask sends a request to a node. See cluster.Request for the kinds of request.
 func (s *script) ask(node int, content any) *script {
 	s.events = append(s.events, request(s.now, node, content))
 	return s
 }
 
+// elect makes a node time out, and waits long enough for it to win the election.
 func (s *script) elect(node int) *script { return s.ask(node, timeout{}).wait(6) }
 
 // settle waits long enough for even a slow leader to exchange a few rounds of messages with its
 // followers.
 func (s *script) settle() *script { return s.wait(5 * raft.HeartbeatTicks) }
 
+// write sends count distinct client writes to a node.
 func (s *script) write(node, count int) *script {
 	for range count {
 		s.written++
@@ -63,6 +66,7 @@ func (s *script) scripted(nodes int) scenario {
 	return scenario{plans: []simulator.Plan{s.plan(nodes)}, scripted: true}
 }
 
+// snapshotScenarios returns the scenarios for step 16 (snapshots).
 func snapshotScenarios() []scenario {
 	return []scenario{
 		retryAfterRestart(), laggingFollower().fault(simulator.Heal).settle().scripted(3), uncommittedTail(),
@@ -226,6 +230,8 @@ func randomPlans(count int, nodes func(seed uint64) int, next func(*rand.Rand, i
 	return s
 }
 
+// randomSnapshots returns random plans in which some requests deliver an old snapshot or Append.
+// One plan in four uses five nodes, and the rest use three.
 func randomSnapshots(runs int) scenario {
 	nodes := func(seed uint64) int { return 3 + 2*int(seed%4/3) }
 	return randomPlans(runs, nodes, func(r *rand.Rand, size int) (node int, content any) {

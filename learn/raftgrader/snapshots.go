@@ -10,6 +10,10 @@ import (
 	"github.com/prakashpandey/vegadb/learn/raft"
 )
 
+// This file checks the rules of step 16 (snapshots). The checks run during or after an event, that
+// is, a call into the student's node. n.seen is the node's state before the event. A "table" is the
+// state machine's contents, which the grader models as a list of the executed writes.
+
 // compaction holds the grader's per-node state for checking tables and snapshots.
 type compaction struct {
 	table     string          // the data of the executed writes, in order, each followed by a space
@@ -80,6 +84,8 @@ func (c *cluster) latestLeader() (leader *node) {
 	return leader
 }
 
+// deliverDelayed builds the message that d describes from the current leader's state, and delivers
+// it to n.
 func (c *cluster) deliverDelayed(n *node, d delayed) {
 	leader := c.latestLeader()
 	if leader == nil || leader == n || len(leader.snapshots) == 0 {
@@ -160,6 +166,8 @@ func (w watchedSnapshots) Incoming(m raft.Message) raft.Message {
 	return out
 }
 
+// checkUnchanged fails the run if the named method modified a message that it should have passed
+// through.
 func (w watchedSnapshots) checkUnchanged(method string, in, out raft.Message) {
 	fields := func(m raft.Message) [10]int {
 		return [...]int{

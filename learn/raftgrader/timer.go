@@ -30,22 +30,27 @@ type timer struct {
 	timeout, repeats int // the last timeout, and how many times in a row it has occurred
 }
 
-// restart describes an event that resets the timer.
+// timerReset describes an event that resets the timer.
 type restart struct {
 	age    int // in ticks
 	reason string
 }
 
+// mustReset records an event at which the node is required to reset its timer. Here and below, the
+// string completes the sentence "Node 1 ..." in a failure message.
 func (t *timer) mustRestart(reason string) {
 	t.required = restart{reason: reason}
 	t.mayRestart(reason)
 }
 
+// mayReset records an event at which the node is allowed to reset its timer.
 func (t *timer) mayRestart(reason string) {
 	t.allowed = restart{reason: reason}
 	t.suspects = t.suspects[:0]
 }
 
+// mustKeepRunning records an event that must not reset the timer. If the election is later overdue,
+// the failure message lists these events as possible causes.
 func (t *timer) mustKeepRunning(event string) {
 	if !slices.Contains(t.suspects, event) {
 		t.suspects = append(t.suspects, event)

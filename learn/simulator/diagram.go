@@ -9,6 +9,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/theme"
 )
 
+// This file renders the trace of a run, either as text (Story) or as a diagram (SVG and HTML). In
+// the diagram, each node has a lane, which is a vertical line, and each displayed step has a row.
+
 type stepKind int
 
 const (
@@ -33,11 +36,14 @@ type step struct {
 	notes       []string
 }
 
+// isRoutine reports whether a message, such as a heartbeat, marks itself as routine. Diagrams omit
+// routine messages that have no effect.
 func isRoutine(message any) bool {
 	m, ok := message.(interface{ Routine() bool })
 	return ok && m.Routine()
 }
 
+// describe returns the label of a step.
 func (r *Result) describe(s step) string {
 	switch {
 	case s.node == 0:
@@ -147,6 +153,7 @@ func (r *Result) SVG() string {
 		text("who", laneX(lane[node]), 18, r.name(node), 16)
 	}
 	rowY := map[int]int{}
+	// Track the dots and arrows drawn so far, so that later arrows can avoid them.
 	taken := obstacles{}
 	next := 0
 	for row, i := range rows {

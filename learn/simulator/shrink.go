@@ -49,6 +49,8 @@ func Find(plans []Plan, build Build) *Result {
 func shrink(failure *Result, build Build) Plan {
 	best := failure.Plan
 	runs := 0
+	// try runs a candidate plan and reports whether it breaks the same rule. If so, the plan
+	// becomes the new best, without the events that come after the failure.
 	try := func(plan Plan) bool {
 		runs++
 		if runs > maxShrinkRuns {
@@ -99,6 +101,7 @@ func pauseBefore(plan Plan, i int) int {
 	return to - from
 }
 
+// halvePause returns a copy of plan in which the pause before event i is half as long.
 func halvePause(plan Plan, i int) Plan {
 	ticks := pauseBefore(plan, i) / 2
 	plan.Ticks -= ticks

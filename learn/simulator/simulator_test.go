@@ -63,6 +63,7 @@ func TestRun_DeliversNothingAcrossAPartition(t *testing.T) {
 		system = &forgetful{world: w}
 		return system
 	})
+	// Node 1 is isolated, so only the message from node 2 to node 3 arrives.
 	if want := [4]bool{3: true}; system.received != want {
 		t.Errorf("the nodes that received a message are %v, want %v", system.received, want)
 	}

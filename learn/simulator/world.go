@@ -198,6 +198,7 @@ func (w *World) resolve(nodes []int) (resolved []int) {
 	return resolved
 }
 
+// execute applies one of the plan's events.
 func (w *World) execute(event Event) {
 	announce := func(text string) { w.call(step{kind: eventStep, content: text}, func() {}) }
 	nodes := w.resolve(event.Nodes)
@@ -242,6 +243,7 @@ func (w *World) executeAt(node int, event Event) {
 	}
 }
 
+// deliver delivers the messages that are due in the current tick.
 func (w *World) deliver() {
 	packets := w.due[w.now]
 	delete(w.due, w.now)
@@ -285,6 +287,7 @@ func (w *World) Send(from, to int, message any) {
 	percent := dice % 100
 	longDelay := 2 + int(dice>>16%(maxDelay-1))
 	switch {
+	// An unreliable network loses 10% of the messages, delays 10% and duplicates 10%.
 	case !w.connected(from, to), w.unreliable && percent < 10:
 		w.lose(p)
 	case !w.unreliable:

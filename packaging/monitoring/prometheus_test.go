@@ -113,7 +113,7 @@ func dashboardQueries(t *testing.T) map[string][]string {
 // prometheus is the base URL of a running Prometheus server's HTTP API.
 type prometheus string
 
-// security matches the TLS and authentication lines in prometheus.yml. This test removes them
+// securityLines matches the TLS and authentication lines in prometheus.yml. This test removes them
 // because its nodes use neither. Package test/operations tests the file with these lines intact.
 var security = regexp.MustCompile(`(?m)^ *(scheme|tls_config|basic_auth):.*\n`)
 
@@ -206,6 +206,8 @@ func (p prometheus) query(ctx context.Context, query string) (found bool, err er
 	return len(reply.Data.Result) > 0, nil
 }
 
+// checkRules waits until Prometheus has evaluated every rule without an error, and then checks that
+// no alert is firing.
 func (p prometheus) checkRules(ctx context.Context, t *testing.T) {
 	var reply struct {
 		Data struct {
@@ -235,6 +237,7 @@ func (p prometheus) checkRules(ctx context.Context, t *testing.T) {
 	}
 }
 
+// waitUntil polls done until it returns nil, and fails the test if ctx expires first.
 func waitUntil(ctx context.Context, t *testing.T, what string, done func() error) {
 	t.Helper()
 	for {

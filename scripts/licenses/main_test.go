@@ -7,6 +7,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/sources"
 )
 
+// The test fails if a dependency was changed without regenerating the license text that the
+// binaries embed.
 func TestLicenses_EmbeddedTextIsUpToDate(t *testing.T) {
 	if err := sources.Track("../..", "./cmd/..."); err != nil {
 		t.Fatal(err)

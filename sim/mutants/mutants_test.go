@@ -26,8 +26,8 @@ func load(t *testing.T) []*Mutant {
 	return all
 }
 
-// contain reports whether any file that matches the glob pattern, relative to the module root,
-// contains a match for the regular expression.
+// anyFileMatches reports whether any file that matches the glob pattern, relative to the module
+// root, contains a match for the regular expression.
 func contain(t *testing.T, pattern, expression string) bool {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(root, pattern))
@@ -43,8 +43,8 @@ func contain(t *testing.T, pattern, expression string) bool {
 	})
 }
 
-// runsItsTest reports whether the test named in a mutant's header exists, given the header's
-// package and build tag.
+// testExists reports whether the test named in a mutant's header exists, given the header's package
+// and build tag.
 func runsItsTest(t *testing.T, m *Mutant) bool {
 	t.Helper()
 	linux := build.Default
@@ -78,9 +78,9 @@ func TestPatches_ApplyAndNameATestThatExists(t *testing.T) {
 	}
 }
 
-// A few bugs are compiled into the production code behind switches, so that the laboratory can
-// enable them. All other bugs must be patches. Every switch needs a constant in package mutant, so
-// checking those constants prevents new switches from being added.
+// A few bugs are compiled into the production code behind switches, so that the laboratory (the
+// interactive site in lab/) can enable them. All other bugs must be patches. Every switch needs a
+// constant in package mutant, so checking those constants prevents new switches from being added.
 func TestSwitches_ExistOnlyForTheLaboratory(t *testing.T) {
 	all := load(t)
 	for _, bug := range mutant.All() {

@@ -27,8 +27,9 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// pass runs the given number of seeds, starting at 1, and fails the test if any of them fails. It
-// returns their combined statistics.
+// mustPass runs the given number of seeds, starting at 1, and fails the test if any of them fails.
+// It returns their combined statistics. flags are simulator flags, which select the faults and
+// features (see world.Config).
 func pass(t *testing.T, seeds int, flags string) (sum world.Figures) {
 	t.Helper()
 	for r := range program.Runs(t.Context(), Seeds{First: 1, Count: seeds, Workers: 2}, strings.Fields(flags)...) {

@@ -8,6 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// A workload whose requests all failed would pass its checks without testing anything. This test
+// enables the listed workloads and requires the event that each one counts when it succeeds.
 func TestWorkloads_EveryWorkloadMakesProgress(t *testing.T) {
 	passUntil(t, 3, "-rate 10 -faults links,kill -features serial,transactions,scripts,queues,sorted,streams,pubsub,expiry,scans,watches,backups",
 		"transactions: ok", "scripts: ok", "queues: ok", "sorted: ok", "streams: ok", "pubsub: delivered", "expiry: found", "expiry: gone",
@@ -19,6 +21,8 @@ func TestWorkloads_ScriptsThatWaitDuringASplitFindTheirKeys(t *testing.T) {
 	pass(t, suite.Size(5, 20), "-rate 5 -faults stalls -every-ms 300 -nodes 3 -partitions 1 -features splits,scripts")
 }
 
+// In the catch-up drill, a follower restarts after missing many writes. The seed chooses one
+// variant of the drill, and every variant must occur and pass within 40 seeds.
 func TestCatchUp_EveryCaseIsReached(t *testing.T) {
 	passUntil(t, 40, "-nodes 3 -faults none -features catch-up",
 		"catch-up from disk", "catch-up after a restart of all nodes", "catch-up with a leader crash",

@@ -161,7 +161,7 @@ func goRoot(ctx context.Context, dir string) (string, error) {
 
 // writeOverlay writes the edited copies of the standard library files under src to dir. It then
 // writes a JSON file for go build's -overlay flag, which lists those copies and the replacements in
-// more, and returns the path of that file.
+// extra, and returns the path of that file.
 func writeOverlay(src, dir string, more map[string]string) (string, error) {
 	files, err := editRuntime(src)
 	if err != nil {

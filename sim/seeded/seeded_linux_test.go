@@ -104,6 +104,8 @@ func TestSeeded_TimeJumpsToTheNextTimer(t *testing.T) {
 	}
 }
 
+// The task prints how often a machine's goroutine and timer have run: after 10 s, after 10 s with
+// the machine stopped, and 10 s after it is resumed. The first two lines must be equal.
 func TestSeeded_StoppedMachineDoesNotRun(t *testing.T) {
 	want := "10 11\n10 11\n20 21\nstops itself\nwas resumed"
 	if got := run(t, 1, "machines"); got != want {

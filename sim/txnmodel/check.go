@@ -2,6 +2,10 @@ package main
 
 import "cmp"
 
+// This file checks the states that the model reaches. It verifies the invariants of two-phase
+// commit, and that the replies seen by clients are strictly serializable. A batch is a group of
+// client requests that commit together (see the package documentation).
+
 // history records the calls and replies that clients have observed.
 type history struct {
 	replies [nOps]values

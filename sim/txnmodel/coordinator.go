@@ -2,6 +2,15 @@ package main
 
 import "fmt"
 
+// This file models the coordinator's side of two-phase commit. A coordinator groups jobs (client
+// requests) into a batch, executes them on copies of their keys, and sends PREPARE to each
+// partition involved. It then sends the outcome in FINISH entries. A successor, which has a higher
+// epoch, recovers a pending batch by collecting the votes again with FENCE entries.
+//
+// The model's methods that take a state and return a bool are events: they return false if the step
+// is not possible in that state. Comparisons with m.shortcut enable deliberate protocol bugs (see
+// shortcuts.go).
+
 // A jobBatch is a batch of one or two jobs that execute on the same copies of keys and commit
 // together.
 type jobBatch struct {
@@ -260,8 +269,8 @@ func (m *model) deliverPrepare(s *state, n, p int, lost bool) bool {
 	return true
 }
 
-// giveUp models a timeout. Only the coordinator that created a batch may abort it because of a
-// timeout.
+// giveUp models a timeout, which aborts batch n. Only the coordinator that created a batch may
+// abort it because of a timeout.
 func (m *model) giveUp(s *state, n, epoch int) bool {
 	batch := &s.batches[n]
 	o := &batch.by[epoch-1]

@@ -6,6 +6,9 @@ import (
 	"strings"
 )
 
+// This file defines the model's keys, values and scripts. They are small, fixed-size values, so
+// that the search can copy, compare and hash a whole state cheaply.
+
 // These constants bound the size of the model.
 const (
 	nKeys    = 4 // a, b and c are in partitions A, B and C; d is in A until a split moves it to D
@@ -17,6 +20,7 @@ const (
 	nEpochs  = 3 // excluding the epoch of the final recovery
 )
 
+// These constants name both the keys and the partitions.
 const a, b, c, d = 0, 1, 2, 3
 
 // set is a bit set of keys, partitions or operations.
@@ -84,13 +88,16 @@ type tx struct {
 	present set // keys that are available in data
 	missing int // 1 + the first key that was needed but unavailable, or 0
 	used    set
-	self    list
-	coin    bool // models TIME and random numbers
-	reply   values
+	// self is the element that the running operation appends: its number, starting at 1.
+	self  list
+	coin  bool // models TIME and random numbers
+	reply values
 	writes
 	remoteState
 }
 
+// use records that the script accesses key k, and notes k as missing if it is the first unavailable
+// key.
 func (t *tx) use(k int) {
 	t.used |= one(k)
 	if !t.present.has(k) && t.missing == 0 {

@@ -5,6 +5,10 @@ import (
 	"slices"
 )
 
+// This file lists the events of the model, that is, every step that the transaction protocol can
+// take. The search tries them in all possible orders. See the package documentation for the terms
+// job, batch and epoch.
+
 // state describes the entire cluster, including its clients and every message sent so far.
 type state struct {
 	parts         [nParts]partition
@@ -43,6 +47,7 @@ func (m *model) tracef(format string, args ...any) {
 
 var both = []bool{false, true}
 
+// coins returns the possible outcomes of a script's random choice in this scenario.
 func (m *model) coins() []bool {
 	if m.coin {
 		return both
@@ -50,6 +55,8 @@ func (m *model) coins() []bool {
 	return both[:1]
 }
 
+// newModel returns the model of a scenario. If short is not correct, the protocol has that
+// deliberate bug.
 func newModel(sc scenario, short shortcut) *model {
 	m := &model{scenario: sc, shortcut: short, verdicts: map[finalState]bool{}}
 	m.lag = max(m.lag, 1)
@@ -146,6 +153,7 @@ func (m *model) addBatch(n int) {
 // start returns the initial state of the scenario.
 func (m *model) start() (s state) {
 	for k, l := range m.initial {
+		// Key d starts in partition A.
 		part := &s.parts[k%3]
 		part.owns |= one(k)
 		if l != 0 {

@@ -29,6 +29,9 @@ func TestProtocol_NoRandomWalkBreaksIt(t *testing.T) {
 	}
 }
 
+// A shortcut is a deliberately incorrect simplification of the protocol. Finding a counterexample
+// for each one shows that the model can detect real bugs. The counterexamples must match the golden
+// file.
 func TestShortcuts_EachHasItsCounterExample(t *testing.T) {
 	const path = "testdata/counter-examples.txt"
 	var got strings.Builder

@@ -2,6 +2,10 @@ package main
 
 import "fmt"
 
+// This file defines the client requests that scenarios are made of. Each value is a list, and a
+// push appends the operation's own number, so a value shows which operations wrote it and in what
+// order.
+
 // kind classifies operations by the way in which the cluster executes them.
 type kind uint8
 
@@ -18,7 +22,7 @@ const (
 type op struct {
 	name          string
 	kind          kind
-	partitionOfOp int // the first key that it declares
+	partitionOfOp int // the first key that it declares, which selects its partition
 	keys          set // the keys that may appear in its reply
 	script        func(*tx)
 }
@@ -31,6 +35,7 @@ func keyNames(keys []int) (names string, all set) {
 	return names, all
 }
 
+// readOp returns an operation of the given kind that reads keys.
 func reading(name string, of kind, keys ...int) op {
 	names, all := keyNames(keys)
 	return op{name + names, of, keys[0], all, func(t *tx) {
@@ -44,6 +49,7 @@ func get(keys ...int) op       { return reading("GET", read, keys...) }
 func getAcross(keys ...int) op { return reading("MGET", mget, keys...) }
 func snapshot() op             { return reading("BACKUP", backup, a, b, c, d) }
 
+// push returns an operation that appends to each of the keys.
 func push(keys ...int) op {
 	names, _ := keyNames(keys)
 	o := op{"PUSH" + names, job, keys[0], 0, func(t *tx) {

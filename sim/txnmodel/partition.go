@@ -2,6 +2,14 @@ package main
 
 import "slices"
 
+// This file models a partition's side of two-phase commit. PREPARE validates the versions that a
+// batch of requests has read and locks its keys, FINISH commits or aborts the batch, and FENCE lets
+// a new coordinator shut out older ones and learn the batch's state. At most one batch is pending
+// in a partition at a time.
+//
+// Comparisons with m.shortcut enable deliberate protocol bugs (see shortcuts.go). Ignore them to
+// read the correct protocol.
+
 // An id identifies a batch. The upper four bits hold the epoch of its coordinator, and the lower
 // four bits hold a counter.
 type id uint8
@@ -112,6 +120,8 @@ func (m *model) prepare(s *state, n, p int) response {
 	case batch.id <= part.high:
 		return no
 	}
+	// Vote yes only if no other batch is pending, no job has been executed already, the partition
+	// still owns the keys, and the keys are unchanged since they were copied.
 	holds := part.pending == 0 && part.sessions&batch.sessionsIn[p] == 0
 	if m.shortcut != noBorderCheck {
 		holds = holds && batch.slotsIn[p]&^part.owns == 0

@@ -1,6 +1,8 @@
 package main
 
-// This file models the requests that run without a coordinator.
+// This file models the requests that run without a coordinator: requests within one partition, and
+// cross-partition reads. Comparisons with m.shortcut enable deliberate protocol bugs (see
+// shortcuts.go).
 
 // local executes operation i entirely within its own partition. It returns false if the operation
 // needs a key from another partition or must wait for a lock. If lost is true, the client does not
@@ -54,7 +56,8 @@ func (m *model) local(s *state, i int, coin, lost bool) bool {
 // reader is the state of a cross-partition read, which has two steps. It first collects each key
 // from any replica, and then validates with each key's leader that the key has not changed.
 type reader struct {
-	found                [nKeys]cell
+	found [nKeys]cell
+	// since holds the index of the replica from which each key was collected.
 	since                [nKeys]uint16
 	collected, validated set
 }
@@ -106,6 +109,8 @@ func (m *model) validate(s *state, i, k int) bool {
 	return true
 }
 
+// markValidated records that key k is unchanged, and replies once all keys of operation i have been
+// validated.
 func (m *model) validated(s *state, i, k int) {
 	r := &s.reader
 	r.validated |= one(k)

@@ -22,6 +22,7 @@ type result struct {
 // To save memory, it does not store the states themselves. It detects duplicates by a 64-bit hash,
 // and reconstructs each state by replaying the events that lead to it.
 func (m *model) exhaust(limit int) result {
+	// Each state is stored as the index of its predecessor and the event that leads from there.
 	type way struct{ from, event int32 }
 	ways := []way{{}}
 	seed := maphash.MakeSeed()
@@ -67,6 +68,8 @@ func (m *model) exhaust(limit int) result {
 // walk executes one random sequence of events. Each walk draws its own event weights, so that some
 // events are delayed or never occur.
 func (m *model) walk(r *rand.Rand) (res result) {
+	// An event appears in urn once for each unit of its weight. The walk ends after many
+	// consecutive draws that change nothing.
 	var urn []int
 	for e, weight := range m.weights {
 		for range [...]int{0, 1, 2, weight, weight, weight, weight, weight}[r.IntN(8)] {

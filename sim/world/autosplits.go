@@ -10,6 +10,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file tests automatic partition splits. During the run, the simulated operator enables them
+// with low thresholds. At the end, the cluster must have at least four replicas per node on
+// average, unless the status explains why it cannot split.
+
 // splitPeriod replaces the 10-second period over which nodes measure request rates, so that
 // load-based splits occur even in a short run.
 const splitPeriod = 300 * time.Millisecond

@@ -12,7 +12,9 @@ import (
 )
 
 // txnChecker tracks the two-phase commit of cross-partition transaction batches on behalf of the
-// replicaChecker. It checks that each batch commits atomically and does not stay pending.
+// replicaChecker. A batch is a group of transactions that a coordinator commits together. The
+// checker verifies that each batch commits atomically and does not stay pending. It also reports
+// each protocol step to the reached method, which may trigger a fault at that step.
 type txnChecker struct {
 	w    *World
 	all  []*txnBatch // ordered by first PREPARE

@@ -11,7 +11,7 @@ import (
 )
 
 // A catchUpCase is one variant of the catch-up drill, in which a follower misses writes while it is
-// down and then restarts.
+// down and then restarts. (A drill injects one specific fault into an otherwise healthy cluster.)
 type catchUpCase struct {
 	name   string
 	missed int // bytes written while it is down; at least retainedLog/4
@@ -74,6 +74,7 @@ func (d drill) catchUp() error {
 			return err
 		}
 	}
+	// Slow down the link, so that c.during can act while the follower is still catching up.
 	d.net.SetPath(d.leader.address, behind.address, simnet.Path{Latency: 5 * time.Millisecond, Bandwidth: 64 << 10})
 	defer d.setLinksOf(d.leader, normal)
 	behind.start()

@@ -56,7 +56,7 @@ func (s *subscription) indexOf(m *message) int {
 	return slices.IndexFunc(s.got, func(d delivery) bool { return d.message == m })
 }
 
-// judge checks all published messages and subscriptions against the rules at the top of this file.
+// check checks all published messages and subscriptions against the rules at the top of this file.
 func (l *messages) judge() {
 	for _, s := range l.subscriptions {
 		for _, m := range l.sent {
@@ -83,7 +83,7 @@ func (l *messages) judge() {
 	}
 }
 
-// judge describes the rule that the delivery of m to s violates. It returns "" if there is no
+// violation describes the rule that the delivery of m to s violates. It returns "" if there is no
 // violation.
 func (s *subscription) judge(m *message) string {
 	i := s.indexOf(m)
@@ -92,6 +92,7 @@ func (s *subscription) judge(m *message) string {
 		earlier = s.got[:i]
 	}
 	overtaking := slices.IndexFunc(earlier, func(d delivery) bool { return m.precedes(d.message) })
+	// Measure how long the subscriber waited for m while its server was running.
 	var silence time.Duration
 	for _, tick := range s.ticks {
 		if tick > m.ackedAt && (i < 0 || tick < s.got[i].at) {

@@ -60,7 +60,7 @@ func (d *disk) anyFile() []string {
 	return []string{pick(d.rng, slices.Concat(d.filesIn(dataDir), d.filesIn(logDir), d.filesIn(snapshotDir)))}
 }
 
-// snapshotsOfOne selects all snapshots of one random partition.
+// snapshotsOfRandomPartition selects all snapshots of one random partition.
 func (d *disk) snapshotsOfOne() []string {
 	name := snapshot.FileName(uint32(1+d.rng.IntN(d.w.cfg.Partitions)), 0)
 	prefix := name[:strings.LastIndex(name, "-")+1]
@@ -104,6 +104,7 @@ func (d *disk) corruptFile(name string) error {
 	return nil
 }
 
+// corrupt modifies b in place, and returns it with a description of the change.
 func (d *disk) corrupt(b []byte) (spoiled []byte, how string) {
 	if sectors := len(b) / sectorBytes; sectors > 1 && d.rng.IntN(3) == 0 {
 		from := d.rng.IntN(sectors) * sectorBytes

@@ -66,7 +66,7 @@ func (w *World) diskBytes() int64 {
 	return largeDisk
 }
 
-// use returns the file system for a newly started process.
+// mount returns the file system for a newly started process.
 func (d *disk) use() vfs.FS {
 	d.failed = false
 	d.shortage = false
@@ -89,6 +89,7 @@ func (p process) Lock(name string) (io.Closer, error) {
 	return lock, err
 }
 
+// CacheID identifies the contents of the page cache. It changes with every power failure.
 func (p process) CacheID(string) string { return strconv.Itoa(p.d.boots) }
 
 func (d *disk) unlock() {

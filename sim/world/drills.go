@@ -14,7 +14,8 @@ import (
 
 // A drill injects one specific fault that the cluster is guaranteed to tolerate, and checks that
 // the cluster keeps working. Additional faults could void that guarantee, so drills run one at a
-// time, before the safety phase. Each drill is implemented as a method of this type.
+// time, before the phase with random faults (the safety phase). Each drill is implemented as a
+// method of this type.
 type drill struct {
 	*World
 	ctx    context.Context

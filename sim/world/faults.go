@@ -160,6 +160,7 @@ func sleepAbout(ctx context.Context, rng *rand.Rand, ms int64) bool {
 
 func pick[T any](rng *rand.Rand, all []T) T { return all[rng.IntN(len(all))] }
 
+// cutPower cuts m's power, and restarts it after a random delay.
 func (w *World) cutPower(m *machine) {
 	w.later(w.long(), m.start)
 	m.cutPower()
@@ -210,8 +211,8 @@ func (w *World) changePath(from, to string, p simnet.Path) (end func()) {
 	return end
 }
 
-// cut drops all traffic from a to b if there is true, and from b to a if back is true, for a random
-// duration.
+// cut drops all traffic from a to b if forward is true, and from b to a if backward is true, for a
+// random duration.
 func (w *World) cut(a, b *machine, there, back bool) {
 	if there {
 		w.link(a, b, cutPath)

@@ -54,7 +54,9 @@ const (
 	featureSearchRestart = "search-restart" // clients search during a rolling restart; see search_restart.go
 )
 
-// clusterFeatures lists the features that select node settings, operator actions and drills.
+// clusterFeatures lists the features that select node settings, operator actions and drills. A
+// drill injects one specific fault into an otherwise healthy cluster. Each row holds the name, the
+// n for which one run in n has the feature, and the earlier features that exclude it.
 var clusterFeatures = []feature{
 	{featureSingle, 10, ""},
 	{featureMembers, 3, ""},

@@ -33,7 +33,8 @@ const (
 )
 
 // workloadFeatures lists what clients can do in addition to reading and writing single keys. On
-// average, a run has 1.5 of these workloads.
+// average, a run has 1.5 of these workloads. Each row holds the name, the n for which one run in n
+// has the feature, and the earlier features that exclude it.
 var workloadFeatures = []feature{
 	{featureTransactions, 6, ""},
 	{featureScripts, 7, ""},

@@ -14,6 +14,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file contains the drills in which one node runs short of memory. A drill injects one
+// specific fault into an otherwise healthy cluster. A node's memory limit caps its stored data, and
+// its memory budget caps the whole process.
+
 // In these drills, one replica of the first partition has a memory limit of smallLimit. The other
 // nodes are constrained only by their memory budgets.
 const (

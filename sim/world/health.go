@@ -60,7 +60,7 @@ func (w *World) drillForming() error {
 	return w.checkKept(key)
 }
 
-// checkKept returns an error if the cluster has lost key or cannot serve it in time.
+// checkSurvived returns an error if the cluster has lost key or cannot serve it in time.
 func (w *World) checkKept(key string) (err error) {
 	ctx, cancel := w.liveness()
 	defer cancel()

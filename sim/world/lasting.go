@@ -113,7 +113,7 @@ func (d drill) clientOf(m *machine, name string) *user {
 }
 
 // checkService sends commands to m until ctx is done, and returns an error for the first
-// availability rule that m violates. isSick is true if m is the faulty machine.
+// availability rule that m violates. isFaulty is true if m is the faulty machine.
 func (d drill) checkService(ctx context.Context, m *machine, isSick bool) error {
 	u := d.clientOf(m, fmt.Sprint("client of node ", m.number))
 	defer u.redis.close()

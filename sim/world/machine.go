@@ -110,9 +110,9 @@ func (m *machine) startsStandalone() bool {
 // ready reports whether the node is running and has loaded its data.
 func (m *machine) ready() bool { return m.running != nil && m.running.ready }
 
-// fatal handles a fatal error in process l. It kills the process and restarts it, as a service
-// manager would, except that a node that cannot start from its corrupt disk stays down. If no
-// injected fault explains the error, the run fails.
+// fatal handles a fatal error in proc. It kills the process and restarts it, as a service manager
+// would, except that a node that cannot start from its corrupt disk stays down. If no injected
+// fault explains the error, the run fails.
 func (m *machine) fatal(l *processRun, err error) {
 	if m.running != l {
 		return

@@ -9,6 +9,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file contains the simulated operator's membership changes: adding, draining, removing and
+// replacing machines, and moving them to new addresses. The operator ignores errors, because any
+// request may fail while faults are being injected.
+
 // maxJoins is the maximum number of machines that the operator adds during a run.
 const maxJoins = 3
 
@@ -43,6 +47,8 @@ func (w *World) mayLose(m *machine) bool {
 	return w.victim == m
 }
 
+// join starts a new machine, which joins the cluster, unless maxJoins machines have been added
+// already.
 func (o *operator) join(*machine) {
 	if len(o.w.machines) < o.w.cfg.Nodes+maxJoins {
 		o.w.countEvent("join")

@@ -74,6 +74,7 @@ func (n *neighbors) depose(old *machine) {
 	}
 }
 
+// run sends requests to m, and to no other machine, until ctx is done.
 func (n *neighbors) run(ctx context.Context, m *machine) {
 	address := m.at(clientPort)
 	db, err := client.Open(ctx, client.Options{

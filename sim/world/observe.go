@@ -59,6 +59,8 @@ func (w *World) observe() {
 
 func (o *observer) now() time.Duration { return time.Since(o.w.began) }
 
+// add records an event at the current time. place is the number of the node or client, or 0 for the
+// whole cluster.
 func (o *observer) add(place int, what any) {
 	if len(o.events) < maxEvents {
 		o.events = append(o.events, Event{o.now(), place, what})

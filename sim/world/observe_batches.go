@@ -18,6 +18,7 @@ type exchangeObserver struct {
 	sent map[exchangeID]*Exchange // the most recent attempt to send each message
 }
 
+// exchangeID identifies a request or its reply. from and to are node numbers.
 type exchangeID struct {
 	from, to int
 	call     uint64

@@ -39,8 +39,8 @@ type flow struct {
 	underWay         []underWay
 }
 
-// underWay is a message in flight. It has arrived once the first end bytes of its flow have
-// arrived.
+// inFlightMessage is a message that has been sent. It has arrived once the first end bytes of its
+// flow have arrived.
 type underWay struct {
 	*Message
 	end int
@@ -107,6 +107,8 @@ func (o *observer) advance(f *flow, s simnet.Segment, decode func(frame []byte) 
 	}
 }
 
+// request decodes a request frame and records it as an event. It returns nil for operations that
+// diagrams do not show.
 func (o *observer) request(t *clientConn, frame []byte) *Message {
 	var q wire.Request
 	if q.Decode(frame) != nil {
@@ -137,6 +139,8 @@ func (o *observer) request(t *clientConn, frame []byte) *Message {
 	return &r.Message
 }
 
+// response decodes a response frame and records it as an event. It returns nil unless the frame is
+// the reply to a recorded request.
 func (o *observer) response(t *clientConn, frame []byte) *Message {
 	var a wire.Response
 	if a.Decode(frame) != nil || a.Kind != wire.KindReply || t.open[a.ID].Request == nil {

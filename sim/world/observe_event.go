@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// FirstClient is the [Event] place of the first client. Nodes are numbered from 1.
+// FirstClient is the value of Event.Place for the first client. Nodes are numbered from 1.
 const FirstClient = 101
 
 // An Event records something that happened during a run with [Config.Observe] set.

@@ -15,7 +15,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// observed holds the state that the observer tracks for one process of a node.
+// This file implements the hooks that nodes call as they exchange Raft messages, write their logs
+// and apply entries. The observer turns these calls into events, from which the laboratory draws
+// its diagrams. A "place" is the number that identifies a node in an event. Group 0 is the meta
+// group, whose entries are not recorded.
+
+// observedNode holds the state that the observer tracks for one process of a node.
 type observed struct {
 	place    int
 	run      *processRun
@@ -74,7 +79,8 @@ func (o *observer) Receives(f raftgroup.Frame) {
 	}
 }
 
-// Worked implements raftgroup.Observer.
+// Worked implements raftgroup.Observer. It records the entries that the node has appended, and
+// every replica whose state has changed.
 func (o *observer) Worked(h *raftgroup.Host, records []wal.Record, log raftgroup.Log) {
 	n := o.caller()
 	if n == nil {

@@ -76,7 +76,7 @@ func (o *operator) connect(ctx context.Context, m *machine) (*client.Client, err
 	})
 }
 
-// with calls do with a new client that is connected to a random ready member.
+// withClient calls do with a new client that is connected to a random ready member.
 func (o *operator) with(timeout time.Duration, do func(context.Context, *client.Client) error) error {
 	running := slices.DeleteFunc(o.w.present(), func(m *machine) bool { return !m.ready() || m.leaving })
 	if len(running) == 0 {
@@ -107,7 +107,7 @@ func (o *operator) request(r wire.AdminRequest) error {
 	return err
 }
 
-// order sends an administrative request that has no arguments.
+// requestOp sends an administrative request that has no arguments.
 func (o *operator) order(op wire.AdminOp) error { return o.request(wire.AdminRequest{Op: op}) }
 
 // put writes a key through a random ready member.

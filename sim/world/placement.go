@@ -12,6 +12,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file checks that a cluster without faults converges on its target placement: the members are
+// exactly the existing machines, the meta group has the right number of voters, and each
+// partition's replicas are spread over the zones.
+
 // placementTimeout is the time that a cluster without faults has to reach its target placement. It
 // is long because an unresponsive learner is abandoned only after 15 s, and a lost node must first
 // be detected and removed. awaitConvergence adds one second for every ten partitions.
@@ -55,8 +59,8 @@ func (w *World) ignoreCorruptUsers(st *wire.ClusterStatus) {
 	}
 }
 
-// misplaced describes one difference between the cluster and its target placement. It returns "" if
-// there is none.
+// placementProblem describes one difference between the cluster and its target placement. It
+// returns "" if there is none.
 func (w *World) misplaced(st *wire.ClusterStatus) string {
 	if h := status.Evaluate(st); h.Verdict != status.Healthy || st.Paused {
 		return h.Line()

@@ -36,7 +36,7 @@ func (w *World) losesUnsyncedWrites() bool {
 	return w.cfg.weakFsync() && (w.has(kindPower) || w.has(kindDisk))
 }
 
-// mayForget reports whether d may discard its unsynced data in a power failure. Under a weak fsync
+// mayDiscard reports whether d may discard its unsynced data in a power failure. Under a weak fsync
 // policy, only one disk may do so before the blackouts phase, and the first disk that is approved
 // becomes the only candidate.
 func (w *World) mayForget(d *disk) bool {

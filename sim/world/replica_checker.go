@@ -27,10 +27,10 @@ type replicaChecker struct {
 	open    map[*statemachine.Group]*hashingSink // the entry that each replica is currently applying
 	txns    txnChecker
 	splitAt time.Time // when a replica last applied a split
-	// besideBatch holds the writes that were applied between the PREPARE and the FINISH of a
-	// transaction batch. Their versions may appear to be out of order, because the batch's writes
-	// use the index of its FINISH as their version, even though the batch's client may have
-	// received its reply earlier.
+	// duringBatch holds the writes that were applied between the PREPARE and the FINISH of a
+	// cross-partition transaction batch. Their versions may appear to be out of order, because the
+	// batch's writes use the index of its FINISH as their version, even though the batch's client
+	// may have received its reply earlier.
 	besideBatch []string
 	// duration returns how long a replica takes to apply an entry. If it is nil, entries are
 	// applied instantly. See long_entries.go.
@@ -60,7 +60,8 @@ func newReplicaChecker(w *World) *replicaChecker {
 // either because the disks were rolled back or because it belongs to the standby cluster.
 func (v *replicaChecker) ignores() bool { return v.w.rewound || v.w.workloads.standby.runsHere() }
 
-// Applies implements statemachine.Observer.
+// Applies implements statemachine.Observer. It is called before a replica applies an entry. It
+// compares the entry with the other replicas' entries, and wraps sink to hash the results.
 func (v *replicaChecker) Applies(
 	g *statemachine.Group, t *store.Table, index, term uint64, entry []byte, sink command.Sink,
 ) command.Sink {
@@ -78,6 +79,7 @@ func (v *replicaChecker) Applies(
 	if command.IsShared(entry) {
 		v.w.countEvent("shared entry")
 	}
+	// Group 1 is partition 0, whose leader coordinates transactions.
 	if g.ID() == 1 && sink != nil {
 		v.txns.coordinator = v.w.running()
 	}
@@ -135,7 +137,8 @@ func (v *replicaChecker) recordEntry(g *statemachine.Group, index, term, hash ui
 	return e
 }
 
-// Advances implements statemachine.Observer.
+// Advances implements statemachine.Observer. It is called after a replica has applied an entry, and
+// checks that the results hash to the same value on all replicas.
 func (v *replicaChecker) Advances(g *statemachine.Group, index, _ uint64, conf *raftgroup.Configuration) {
 	if conf != nil && !v.ignores() {
 		v.w.checkReconfiguration(g.ID(), conf)

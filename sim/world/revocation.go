@@ -104,7 +104,7 @@ func (d drill) injectLasting(m *machine) (end func()) {
 	}
 }
 
-// insist retries a command until it is acknowledged.
+// retryCommand retries a command until it is acknowledged.
 func (d drill) insist(c *redisConn, command string) error {
 	for {
 		reply := c.do(d.ctx, strings.Fields(command)...)

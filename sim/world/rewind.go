@@ -69,7 +69,7 @@ func (w *World) rewind() {
 	w.countEvent("rewinds")
 }
 
-// count increments rewoundKey the given number of times, and returns the final value.
+// incrementKey increments rewoundKey the given number of times, and returns the final value.
 func (u *user) count(ctx context.Context, times int) (value int64) {
 	for range times {
 		u.w.eventually(ctx, "a write", func() (err error) {

@@ -38,6 +38,8 @@ func (w *World) runRouter(ctx context.Context, host string) {
 			}
 		})
 		if w.has(kindKill) && sleepAbout(ctx, rng, 2000) {
+			// Workloads send their requests at multiples of beat. Kill the router just after that
+			// moment, while requests are in flight.
 			time.Sleep(beat - time.Since(w.began)%beat + upTo(rng, 5*time.Millisecond))
 			w.countFault("router killed")
 		} else {

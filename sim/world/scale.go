@@ -29,7 +29,9 @@ const (
 	zoneDetection = 10 * time.Second
 )
 
-// scale executes the phases of a run with [Config.Scale].
+// scale executes the phases of a run with [Config.Scale], which tests a large cluster. It forms the
+// cluster and measures its idle cost. Then, under client load, it adds nodes, cuts the power to a
+// zone, and removes nodes.
 func (w *World) scale() {
 	if !w.timed("birth", w.startAll) {
 		return
@@ -178,7 +180,7 @@ func knowsLeaders(m *machine) bool {
 	return c.Partitions.WithoutLeader == 0
 }
 
-// countsDown returns the number of members that m considers to be down.
+// downCount returns the number of members that m considers to be down.
 func (m *machine) countsDown() (down int) {
 	for _, member := range m.running.node.Facts().Cluster.Members {
 		if member.State == wire.NodeDown {

@@ -94,7 +94,7 @@ const NoFlip = "no bit flips: "
 // ClientTimeout is how long a scenario's client waits for a reply before its connection is reset.
 const ClientTimeout = 400 * time.Millisecond
 
-// placeOf returns the number of the node that name refers to, or 0 if there is none. The names
+// nodeNumber returns the number of the node that name refers to, or 0 if there is none. The names
 // "leader" and "follower" refer to the roles at the start of the scenario.
 func placeOf(name string) int {
 	switch name {

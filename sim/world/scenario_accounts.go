@@ -12,7 +12,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// spreadLeaders makes node n+1 the leader of partition n.
+// This file supports scenarios (scripted runs) with two accounts in different partitions, which
+// demonstrate cross-partition transactions.
+
+// spreadLeaders makes node n+1 the leader of partition n. It gives up 300 ms before the scenario
+// starts.
 func (s *scenarioRun) spreadLeaders() error {
 	for s.Partitions() > 1 && s.until(-300) > 0 && s.w.operator.set("leaders", "spread") != nil {
 		time.Sleep(100 * time.Millisecond)
@@ -30,6 +34,7 @@ func (s *scenarioRun) spreadLeaders() error {
 	return nil
 }
 
+// leads reports whether a node leads a partition. Partition n is Raft group n+1.
 func (s *scenarioRun) leads(node, partition int) bool {
 	replicas := s.w.observer.nodes[node-1].replicas
 	return partition+1 < len(replicas) && replicas[partition+1].Leads

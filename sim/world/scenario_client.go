@@ -76,6 +76,7 @@ func (p *scenarioClient) run() {
 	}
 }
 
+// operation converts the current step to an operation of the history checker.
 func (p *scenarioClient) operation() history.Op {
 	st := &p.step
 	op := history.Op{Client: p.index, Key: st.Key}
@@ -104,6 +105,8 @@ func (p *scenarioClient) operation() history.Op {
 	return op
 }
 
+// execute runs the current step. It records operations on ordinary keys in the history, so that
+// they are checked for consistency.
 func (p *scenarioClient) execute(op history.Op) history.Reply {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()

@@ -13,6 +13,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
 )
 
+// This file injects the faults of a scenario, which is a run that follows a script instead of
+// random choices. FaultKinds lists the kinds of faults.
+
 // begin injects f immediately and schedules its end.
 func (s *scenarioRun) begin(f ScheduledFault) {
 	o := s.w.observer

@@ -19,14 +19,15 @@ const (
 	// periodic work, such as the sync every second, happens at the same points in a scenario for
 	// every seed.
 	setupTime = 2000 * time.Millisecond
-	// startsApart is the delay between starting one node and the next, which staggers their ticks.
-	// Nodes that tick in lockstep would split their votes more often than real nodes do.
+	// startInterval is the delay between starting one node and the next, which staggers their
+	// ticks. Nodes that tick in lockstep would split their votes more often than real nodes do.
 	startsApart = 11 * time.Millisecond
 	// settleTime is how long to wait after a scenario ends, so that messages in flight can arrive.
 	settleTime = 60 * time.Millisecond
 )
 
-// scenarioRun holds the state of a run that follows a scenario.
+// scenarioRun holds the state of a run that follows a [Scenario], a script of timed operations and
+// faults. Scenario times are in milliseconds, and are negative during setup.
 type scenarioRun struct {
 	*Scenario
 	w       *World

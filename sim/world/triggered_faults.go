@@ -101,7 +101,8 @@ func (v *txnChecker) reached(step triggerStep) {
 	})
 }
 
-// running returns the machine that the calling goroutine belongs to, or nil if there is none.
+// currentMachine returns the machine that the calling goroutine belongs to, or nil if there is
+// none.
 func (w *World) running() *machine {
 	for _, m := range w.machines {
 		if m.running != nil && m.running.goroutines == seeded.Current() {

@@ -13,6 +13,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file runs VegaDB's own consistency check, which compares the replicas of each partition. The
+// check must never find a difference, and after the faults have ended it must reach every replica.
+
 // verify starts a round of the consistency check. checkComparison picks up the results from the
 // nodes' logs.
 func (o *operator) verify(*machine) { _ = o.order(wire.AdminVerify) }

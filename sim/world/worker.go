@@ -41,8 +41,8 @@ func (c *worker) open(ctx context.Context) error {
 	}
 }
 
-// serves waits until every partition accepts writes. It fails the run and returns false if that
-// takes too long.
+// awaitWritable waits until every partition accepts writes. It fails the run and returns false if
+// that takes too long.
 func (w *World) serves() bool {
 	ctx, cancel := w.liveness()
 	defer cancel()

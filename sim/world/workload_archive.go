@@ -18,13 +18,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
 )
 
-// archives is a workload that repeatedly restores from the archive, while the object store loses
-// objects and denies access to a node.
+// archives is a workload that repeatedly restores from the archive, which is the cluster's
+// continuous backup in an object store, while that store loses objects and denies access to a node.
 //
-// Each restore must contain all writes of the serial workload up to the time that the restore
-// reports. A restore must succeed if verification finds no problems or if the cluster status says
-// that the archive is usable. In the latter case, it must also be at least as recent as the status
-// claims.
+// Each restore must contain all writes of the serial workload (the transaction workload) up to the
+// time that the restore reports. A restore must succeed if verification finds no problems or if the
+// cluster status says that the archive is usable. In the latter case, it must also be at least as
+// recent as the status claims.
 type archives struct {
 	*user
 	store  *vfs.Mem
@@ -35,7 +35,7 @@ type archives struct {
 
 const (
 	archiveDir = "/archive"
-	// noticeLoss is the time within which the nodes must detect a lost object.
+	// lossDetectionTime is the time within which the nodes must detect a lost object.
 	noticeLoss = 10 * time.Second
 )
 
@@ -198,8 +198,9 @@ func (l *archives) check(ctx context.Context) {
 	}
 }
 
-// checkRewind checks that the archive has forked after a rewind, and that the operator can select
-// the cluster's new timeline. In that timeline, rewoundKey must have the value want.
+// checkRewind checks that the archive has forked after all disks were rolled back (see rewind.go),
+// and that the operator can select the cluster's new timeline. In that timeline, rewoundKey must
+// have the value want.
 func (l *archives) checkRewind(want int64) {
 	w := l.w
 	ctx, cancel := timeLimit(2 * noticeLoss)

@@ -19,7 +19,7 @@ import (
 type databases struct {
 	w   *World
 	rec *history.Recorder
-	// unknown counts the writes whose outcome is unknown. Once it reaches databaseUnknown, the
+	// unknown counts the writes whose outcome is unknown. Once it reaches maxDatabaseUnknown, the
 	// users only read.
 	unknown int
 }

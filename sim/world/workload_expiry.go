@@ -12,8 +12,8 @@ import (
 
 // expiry is a workload that checks when entries expire. An entry must be visible until the clock of
 // at least one node has reached its expiry time, and must be invisible once all clocks have reached
-// it. In addition, once a write has found the entry to be expired according to log time, the entry
-// must never reappear.
+// it. In addition, once a write has found the entry to be expired according to log time (the
+// timestamps in the replicated log), the entry must never reappear.
 type expiry struct {
 	*user
 	entries []*expiring
@@ -55,8 +55,8 @@ func (l *expiry) put(ctx context.Context) {
 	}
 }
 
-// look reads or conditionally writes e, and checks that its presence or absence is consistent with
-// its expiry time.
+// checkEntry reads or conditionally writes e, and checks that its presence or absence is consistent
+// with its expiry time.
 func (l *expiry) look(ctx context.Context, e *expiring, write bool) (err error) {
 	const rounding = 3 * time.Millisecond
 	began := time.Now()

@@ -12,10 +12,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// lanes is a workload in which two connections pipeline scripts, so that a lane has several batches
-// of jobs in flight at once. A third user sends plain writes that conflict with some of those
-// batches and make them fail. The history must be linearizable, and the scripts of each connection
-// must take effect in order.
+// lanes is a workload in which two connections pipeline scripts. The server runs each script as a
+// job, and groups jobs into batches that pass through a pipeline called a lane, so several batches
+// are in flight at once. A third user sends plain writes that conflict with some of those batches
+// and make them fail. The history must be linearizable, and the scripts of each connection must
+// take effect in order.
 type lanes struct{ *objects }
 
 // laneScripts are the scripts that the workload runs, each on one of three keys. Some give the key
@@ -28,7 +29,7 @@ var laneScripts = map[string]string{
 }
 
 const (
-	laneBurst = 5                    // number of scripts that a connection sends per beat
+	laneBurst = 5                    // number of scripts that a connection pipelines at a time
 	laneGap   = 1 * time.Millisecond // maximum delay between two of those scripts
 )
 
@@ -43,6 +44,7 @@ func (l lanes) run(ctx context.Context) {
 // conflict.
 func (v visit) laneKey() string { return fmt.Sprint(v.key, max(v.rng.IntN(6)-3, 0)) }
 
+// disturbLanes sends a plain write that may conflict with the scripts in flight.
 func disturbLanes(v visit) {
 	if v.rng.IntN(2) == 0 {
 		v.write("set %s %s", v.laneKey(), v.value())

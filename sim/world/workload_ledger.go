@@ -97,7 +97,7 @@ func (l *ledger) increment(ctx context.Context, _ *user) {
 	}
 }
 
-// least returns the most recently acknowledged value, which is a lower bound for later reads.
+// lowerBound returns the most recently acknowledged value, which is a lower bound for later reads.
 func (p *pair) least() int64 {
 	if len(p.acked) == 0 {
 		return 0
@@ -105,6 +105,8 @@ func (p *pair) least() int64 {
 	return p.acked[len(p.acked)-1].Int
 }
 
+// checkCounter fails the run unless got is at least minValue and at most the number of increments
+// sent. reader names the operation in the failure message.
 func (l *ledger) checkCounter(reader string, p *pair, got, least int64) {
 	if got < least || got > p.sent {
 		l.w.fail("%s returned %d for %v, want between %d and %d", reader, got, p.keys, least, p.sent)

@@ -60,7 +60,7 @@ func (l *objects) run(ctx context.Context) {
 	l.start(ctx, l.w.newRedisUser(l.name, 2), l.step)
 }
 
-// start makes u run step on the current object at each beat.
+// start makes u run step on the current object at regular intervals (see beat).
 func (l *objects) start(ctx context.Context, u *user, step func(visit)) {
 	u.start(ctx, func(ctx context.Context, u *user) { step(visit{u, l.current(), ctx}) })
 }

@@ -22,7 +22,7 @@ import (
 //
 // Some pushes are followed by a SET of a new key in the same partition, and by an LLEN. The
 // versions of those keys must increase, unless a SET overtook the FINISH of a transaction batch
-// (see replicaChecker.besideBatch). Each LLEN must see all earlier pushes and no later ones.
+// (see replicaChecker.duringBatch). Each LLEN must see all earlier pushes and no later ones.
 //
 // Half of the pushing connections mix plain commands with transactions and scripts whose first key
 // may be in any partition.
@@ -170,8 +170,8 @@ func (l *pipelines) fill(ctx context.Context, u *user, style int) {
 	l.receiveReplies(c, list, deadline)
 }
 
-// addPush adds a push to the list and returns the commands to send for it. ways lists the possible
-// command prefixes for a push.
+// addPush adds a push to the list and returns the commands to send for it. prefixes lists the
+// possible command prefixes for a push.
 func (list *pushedList) addPush(u *user, style, group int, ways [][]string) [][]string {
 	element := fmt.Sprint(len(list.pushes))
 	commands := [][]string{append(pick(u.rng, ways), list.key, element)}

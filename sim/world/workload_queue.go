@@ -21,6 +21,7 @@ import (
 
 func readQueue(v visit) history.Reply { return v.read("lrange @ 0 -1") }
 
+// queueStep executes a random list command. In the commands, @ stands for the list's key.
 func queueStep(v visit) {
 	switch name := pick(v.rng, []string{
 		"rpush", "rpush", "rpush", "lpush", "lpop", "rpop", "blpop", "blpop", "lmove", "lrange", "several", "script",

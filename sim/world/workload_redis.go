@@ -29,7 +29,7 @@ type redisConn struct {
 	dials int // number of connections opened so far
 }
 
-// speakRedis makes u send its commands to the given port using the Redis protocol. It returns u.
+// useRedis makes u send its commands to the given port using the Redis protocol. It returns u.
 func (u *user) speakRedis(port string) *user {
 	u.redis = &redisConn{u: u, port: port}
 	return u

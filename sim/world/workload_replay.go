@@ -126,6 +126,7 @@ func keysOf(t *store.Table) (keys [][]byte) {
 	return keys
 }
 
+// split replays a partition split by moving the keys in slots from split.At upward to a new table.
 func (l *replay) split(parent *store.Table, split changelog.Split) {
 	child := store.New(store.Options{Stripes: 1})
 	l.tables[split.Into] = child

@@ -136,7 +136,7 @@ func (w *World) restore(from *backup.Backup, large []backup.Entry, rng *rand.Ran
 	return w.eventually(ctx, "a restore", func() error { return load(ctx) })
 }
 
-// seesWholeOrNothing reads one of the lists from largeEntries repeatedly until ctx is done, and
+// checkAllOrNothing reads one of the lists from largeEntries repeatedly until ctx is done, and
 // fails the run if it sees a partially restored list.
 func (w *World) seesWholeOrNothing(ctx context.Context, key string) {
 	const script = "return redis.call('LLEN', KEYS[1]) .. ' ' .. math.min(redis.call('TTL', KEYS[1]), 1)"

@@ -13,9 +13,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
 )
 
-// restorePoints is a workload that tests undo. At the end of the run, it restores the data to
-// several earlier points in time, and checks each restored state against the history of the serial
-// workload.
+// restorePoints is a workload that tests undo, which reconstructs the data as of an earlier time
+// from a snapshot (a base) and the change log. At the end of the run, it restores the data to
+// several points in time, and checks each restored state against the history of the serial workload
+// (the transaction workload).
 type restorePoints struct {
 	*user
 	applyLag     checker.ApplyLag
@@ -56,6 +57,8 @@ func (l *restorePoints) check(ctx context.Context) {
 	}
 }
 
+// checkPoint restores the state at target and checks that it is a prefix of the transaction
+// history. It tolerates a gap in the change log if the run's faults can explain it.
 func (l *restorePoints) checkPoint(past *undo.Past, target time.Time) {
 	w := l.w
 	ctx, cancel := w.liveness()

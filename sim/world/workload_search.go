@@ -179,6 +179,8 @@ func parseHits(reply string, from int) (found map[string]int, err error) {
 	return found, nil
 }
 
+// checkPairs checks the pairs in the result of a search for n >= from. before holds the pairs'
+// state when the search started.
 func (l *searches) checkPairs(found map[string]int, from int, before [3]documentPair) error {
 	for i, t := range l.pairs {
 		first := found[t.keys[0]]

@@ -13,8 +13,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// serial runs the same workload as "vega-client check --transactions", which verifies that
-// multi-key requests are strictly serializable. Two users use the Go client. The other three send
+// serial is the workload that verifies that multi-key requests are strictly serializable. It sends
+// the same requests as "vega-client check --transactions", records their results while faults are
+// injected, and checks the recorded history at the end of the run.
+//
+// It has five users (simulated application goroutines). Two use the Go client. The other three send
 // Redis commands to client ports, to a router, and to Redis Cluster ports (without following MOVED
 // redirects).
 type serial struct {
@@ -25,12 +28,15 @@ type serial struct {
 }
 
 const (
-	// serialBurst is the number of requests that a user sends back to back at each beat. Many
-	// anomalies appear only if a request starts immediately after another has returned.
+	// serialBurst is the number of requests that a user sends back to back each time it wakes up
+	// (see user.repeat). Many anomalies appear only if a request starts immediately after another
+	// has returned.
 	serialBurst = 3
 )
 
 func newSerial(w *World) *serial {
+	// The hash tag keeps all keys in one partition, unless the run tests cross-partition
+	// transactions.
 	prefix := fmt.Sprintf("{serial-%d}", w.cfg.Seed%100)
 	if w.cfg.uses(featureAcross) {
 		prefix = fmt.Sprintf("serial-%d-", w.cfg.Seed%100)
@@ -47,6 +53,7 @@ func newSerial(w *World) *serial {
 		return func(u *user) string { return pick(u.rng, w.present()).at(port) }
 	}
 	router := func(*user) string { return routerAddress }
+	// Each function picks the address that a user dials. A nil function selects the Go client.
 	for i, address := range []func(*user) string{nil, anyNode(clientPort), nil, router, anyNode(clusterPort)} {
 		u := w.newUser(featureSerial, i)
 		l.users = append(l.users, u)
@@ -63,6 +70,7 @@ func newSerial(w *World) *serial {
 	return l
 }
 
+// run starts a router and sends requests from all users until ctx is done.
 func (l *serial) run(ctx context.Context) {
 	routing, stopRouter := context.WithCancel(context.Background())
 	defer stopRouter()
@@ -83,6 +91,8 @@ func (l *serial) run(ctx context.Context) {
 	all.Wait()
 }
 
+// check runs after the faults have ended. It verifies that every form of transaction succeeds again
+// through both protocols, reads the final values, and checks the whole history.
 func (l *serial) check(ctx context.Context) {
 	l.w.correctClocks()
 	for _, c := range l.callers[:2] {

@@ -13,11 +13,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// This file implements the sorted set workload, in which users change scores, remove members, and
-// read ranks and ranges.
+// This file implements the sorted set workload, in which simulated users change scores, remove
+// members, and read ranks and ranges while faults are injected. Every request and reply is
+// recorded, and the history is later checked against sortedModel.
+//
+// In the commands below, "@" stands for the key of the sorted set. See workload_objects.go for the
+// code that drives the workload.
 
+// readSorted reads all members and their scores.
 func readSorted(v visit) history.Reply { return v.read("zrange @ 0 -1 withscores") }
 
+// sortedStep sends one random command.
 func sortedStep(v visit) {
 	// Half of the seeds use long members, which are stored in a different encoding.
 	member := fmt.Sprintf("m%0*d", 1+100*int(v.w.cfg.Seed%2), v.rng.IntN(8))
@@ -42,8 +48,9 @@ func sortedStep(v visit) {
 	}
 }
 
-// sortedModel is the sequential model of a sorted set. The state contains the members and scores in
-// the order in which ZRANGE returns them.
+// sortedModel is the sequential model of a sorted set. It returns the reply that a correct server
+// gives to request in the given state, and the resulting state. A state lists the members and
+// scores in the order in which ZRANGE returns them, as in "m3 5 m1 12".
 func sortedModel(state, request string) (reply, next string) {
 	words := strings.Fields(state)
 	scores := map[string]int{}

@@ -17,9 +17,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/standby"
 )
 
-// standbyWorkload maintains a standby using VegaDB's real standby.Follower. The standby is a second
-// cluster with its own faults. Whenever its status reports that it is usable, it must contain all
-// writes up to the time given in the status.
+// standbyWorkload tests standby clusters. A standby is a second cluster that a standby.Follower
+// keeps up to date with the writes of the first. In the simulation, the standby suffers faults of
+// its own.
+//
+// Whenever the standby's status reports that it is usable, it must contain all writes up to the
+// time given in the status. To verify this, run samples the standby's data during the faults, and
+// check compares each sample with the history of the serial workload. Finally, promote turns the
+// standby into an independent cluster and compares all of its data.
 type standbyWorkload struct {
 	*user
 	second *World
@@ -43,6 +48,7 @@ func (w *World) startStandby() {
 		return
 	}
 	l := &standbyWorkload{user: w.newUser(featureStandby, 1)}
+	// Creating a world replaces the global observer, so save and restore the first cluster's.
 	observed := statemachine.SimObserver
 	l.second = w.secondWorld(pick(l.rng, []int{1, 3}), 1+l.rng.IntN(3))
 	statemachine.SimObserver = observed
@@ -75,6 +81,7 @@ func (l *standbyWorkload) follow(ctx context.Context) {
 	}
 }
 
+// run injects faults into the standby and samples its data periodically until ctx is done.
 func (l *standbyWorkload) run(ctx context.Context) {
 	go l.second.injectFaults(ctx)
 	defer l.second.heal()
@@ -110,11 +117,13 @@ func (l *standbyWorkload) sample(ctx context.Context) {
 		}
 		return state.Add(e)
 	})
+	// Discard the sample if a new full copy began to replace the data during the scan.
 	if err == nil && copies == l.copies {
 		l.claims = append(l.claims, claim{state, time.UnixMilli(status.CompleteMs).Sub(l.w.began), l.w.rec.Now()})
 	}
 }
 
+// check verifies each claim against the history of the serial workload.
 func (l *standbyWorkload) check(context.Context) {
 	const clockError = 2 * time.Millisecond
 	for _, c := range l.claims {

@@ -13,11 +13,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// This file implements the stream workload, in which users add entries and consume them as members
-// of a consumer group. Each entry must be delivered once and in order. It then stays pending, and
-// may be claimed by another consumer, until it is acknowledged. An acknowledged entry must never be
-// delivered again.
+// This file implements the stream workload, in which simulated users add entries and consume them
+// as members of a consumer group. Each entry must be delivered once and in order. It then stays
+// pending, and may be claimed by another consumer, until it is acknowledged. An acknowledged entry
+// must never be delivered again.
+//
+// Every request and reply is recorded, and the history is later checked against streamModel. In the
+// commands below, "@" stands for the stream's key and "g" is the group's name. See
+// workload_objects.go for the code that drives the workload.
 
+// readStream reads the stream's length and, if the group exists, its pending entries.
 func readStream(v visit) history.Reply {
 	if reply := v.read("xlen @"); reply.Outcome != history.OK || !v.grouped {
 		return reply
@@ -25,6 +30,7 @@ func readStream(v visit) history.Reply {
 	return v.read("xpending @ g")
 }
 
+// streamStep creates the consumer group if necessary, and otherwise sends one random command.
 func streamStep(v visit) {
 	switch n := v.rng.IntN(10); {
 	case !v.grouped:
@@ -46,7 +52,8 @@ func streamStep(v visit) {
 	}
 }
 
-// consume reads the new entries. A user of the Redis protocol blocks briefly if there are none.
+// consume reads the new entries and saves their IDs, so that a later step can acknowledge them. A
+// user of the Redis protocol blocks briefly if there are no new entries.
 func (v visit) consume() {
 	block := ""
 	if v.redis != nil {
@@ -72,7 +79,8 @@ type streamEntry struct{ ID, Value, Consumer string }
 // String formats the entry as it appears in a reply.
 func (e streamEntry) String() string { return fmt.Sprintf("[%s [f %s]]", e.ID, e.Value) }
 
-// streamModel is the sequential model of the stream.
+// streamModel is the sequential model of the stream. It returns the reply that a correct server
+// gives to request in the given state, and the resulting state.
 func streamModel(state, request string) (reply, next string) {
 	var s streamState
 	_ = json.Unmarshal([]byte(state), &s) // fails only for the initial state, which is empty
@@ -81,6 +89,8 @@ func streamModel(state, request string) (reply, next string) {
 	return reply, string(text)
 }
 
+// execute applies a command to s and returns its reply. It supports only the commands that this
+// workload sends, and treats any other command as XPENDING.
 func (s *streamState) execute(args []string) (reply string) {
 	switch args[0] {
 	case "xgroup":

@@ -10,11 +10,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// This file implements the compression workload, in which users replace, append to and read long
-// strings. Only some of the nodes compress those strings.
+// This file implements the compression workload, in which simulated users replace, append to and
+// read long strings. Only some of the nodes compress those strings, and clients must not be able to
+// tell the difference. Every request and reply is recorded, and the history is later checked
+// against textModel.
+//
+// In the commands below, "@" stands for the string's key, and largeMark stands for the long filler
+// text (largeFiller) that is actually sent. See workload_objects.go for the code that drives the
+// workload.
 
 func readText(v visit) history.Reply { return v.read("get @") }
 
+// textStep sends one random command: GETSET, APPEND (directly or from a script) or GET.
 func textStep(v visit) {
 	switch v.rng.IntN(5) {
 	case 0:
@@ -28,7 +35,9 @@ func textStep(v visit) {
 	}
 }
 
-// textModel is the sequential model of a string.
+// textModel is the sequential model of a string. It returns the reply that a correct server gives
+// to request in the given state, and the resulting state. The state is the string's value, or "" if
+// the key does not exist.
 func textModel(state, request string) (reply, next string) {
 	args := strings.Fields(request)
 	switch args[0] {
@@ -37,6 +46,7 @@ func textModel(state, request string) (reply, next string) {
 	case "getset":
 		return cmp.Or(state, "nil"), args[2]
 	}
+	// The remaining requests are appends, which return the length of the real value.
 	next = state + args[len(args)-1]
 	return strconv.Itoa(len(strings.ReplaceAll(next, largeMark, largeFiller))), next
 }

@@ -15,6 +15,11 @@ import (
 
 // This file implements the transaction and script workloads. Both operate on three accounts, which
 // are keys that end in 0, 1 and 2, while plain writes to the same keys create conflicts.
+//
+// Each transaction or script is recorded as a single request ("update", "close" or "move"), and the
+// history is later checked against accountsModel, which executes each request atomically. In a
+// command, "@" stands for the common prefix of the three keys. See workload_objects.go for the code
+// that drives the workloads.
 
 func readAccounts(v visit) history.Reply { return v.read("mget @0 @1 @2") }
 
@@ -24,6 +29,7 @@ func (v visit) accounts() (a, b, c string) {
 	return fmt.Sprint(v.key, order[0]), fmt.Sprint(v.key, order[1]), fmt.Sprint(v.key, order[2])
 }
 
+// transactionStep performs one random step of the transaction workload.
 func transactionStep(v visit) {
 	a, b, c := v.accounts()
 	value := v.value()
@@ -45,7 +51,8 @@ func transactionStep(v visit) {
 	}
 }
 
-// updateByTransact reads a and b, and writes b and c. This access pattern exposes both lost updates
+// updateByTransact reads a and b, and writes value to b and c, in one transaction of the Go client.
+// The reply contains the two values that were read. This access pattern exposes both lost updates
 // and write skew.
 func (v visit) updateByTransact(a, b, c, value string) history.Reply {
 	var seen [2]string
@@ -104,8 +111,9 @@ func (v visit) closeAccount(a, b, value string) history.Reply {
 }
 
 // moveScript moves an amount from one account to another, unless the first account's balance is too
-// low. For some amounts it also calls ECHO, which on a single node makes the engine roll back the
-// script's writes and rerun the script as a job.
+// low. For some amounts it also calls ECHO. On a single node, that makes the engine abandon its
+// fast path, roll back the script's writes and run the script again as a job. The script detects an
+// incomplete rollback by finding two elements in the "notes" list.
 const moveScript = `
 local left = tonumber(redis.call('GET', KEYS[1]) or '0') - ARGV[1]
 if left < 0 then return 'too little' end
@@ -117,6 +125,7 @@ if ARGV[1] % 3 == 0 then
 end
 return {left, redis.call('INCRBY', KEYS[2], ARGV[1])}`
 
+// scriptStep performs one random step of the script workload.
 func scriptStep(v visit) {
 	a, b, _ := v.accounts()
 	switch v.rng.IntN(6) {
@@ -132,10 +141,13 @@ func scriptStep(v visit) {
 	}
 }
 
-// accountsModel is the sequential model of the three accounts. The state contains their values.
+// accountsModel is the sequential model of the three accounts. It returns the reply that a correct
+// server gives to request in the given state, and the resulting state. The state lists the three
+// values, with "nil" for a missing key.
 func accountsModel(state, request string) (reply, next string) {
 	values := strings.Fields(cmp.Or(state, "nil nil nil"))
 	args := strings.Fields(request)
+	// account returns the value of the key in args[arg]. The key's last digit is its index.
 	account := func(arg int) *string { return &values[args[arg][len(args[arg])-1]-'0'] }
 	reply = "OK"
 	value := args[len(args)-1]

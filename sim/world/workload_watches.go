@@ -10,8 +10,10 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 )
 
-// watches is a workload that watches the ledger's counters, both by key and by prefix. Each watcher
-// must see every increment exactly once and in order.
+// watches is a workload that tests the Go client's watches under faults. It observes the ledger
+// workload, whose writes increment pairs of counters. One watcher follows a single counter by key,
+// and another follows all counters by prefix. Each watcher must see every increment exactly once
+// and in order.
 type watches struct {
 	ledger *ledger
 	all    []*watcher
@@ -21,14 +23,17 @@ type watches struct {
 // A watcher follows one key or prefix, and tracks the values that its changes imply.
 type watcher struct {
 	*user
-	key      string
-	pairs    []pair // the watched pairs; for a single pair, only its first key
+	key string
+	// pairs lists the watched pairs. A watch by key covers only the first key of its pair.
+	pairs    []pair
 	watch    func(context.Context, string, ...client.Option) (*client.Watcher, error)
 	first    map[string]client.Entry // entries read just after the watch was established
 	values   map[string]int64        // current values, according to the changes seen
 	versions map[string]uint64       // version of each key's last change
 }
 
+// run starts the watchers. They ignore the caller's context and keep running until check stops
+// them, because they must catch up with the last writes.
 func (l *watches) run(context.Context) {
 	ctx, stop := context.WithCancel(context.Background())
 	one := l.ledger.w.newUser("watches", 1)
@@ -95,6 +100,8 @@ func (f *watcher) follow(ctx context.Context, watch *client.Watcher) error {
 	}
 }
 
+// checkChange verifies that c is newer than the key's previous change and increments the counter by
+// exactly one. It then records the new value.
 func (f *watcher) see(c client.Change) {
 	f.w.countEvent("watches: changes")
 	if c.Version <= f.versions[c.Key] {
@@ -102,6 +109,7 @@ func (f *watcher) see(c client.Change) {
 			f.key, c.Version, c.Key, f.versions[c.Key])
 	}
 	f.versions[c.Key] = c.Version
+	// Skip changes that the initial read already reflects.
 	if c.Version <= f.first[c.Key].Version {
 		return
 	}
@@ -112,8 +120,8 @@ func (f *watcher) see(c client.Change) {
 	f.values[c.Key] = counted(c.Value)
 }
 
-// ended checks the error that stopped a watch, and fails the run if the error is unexpected. Runs
-// are so short that the cluster discards old changes only if a clock is wrong.
+// checkError checks the error that stopped a watch, and fails the run if the error is unexpected.
+// Runs are so short that the cluster discards old changes only if a clock is wrong.
 func (f *watcher) ended(ctx context.Context, err error) {
 	switch {
 	case ctx.Err() != nil, errors.Is(err, client.ErrClosed):
@@ -124,6 +132,8 @@ func (f *watcher) ended(ctx context.Context, err error) {
 	}
 }
 
+// check waits until each watcher has caught up with the counters' final values, and then stops the
+// watchers.
 func (l *watches) check(ctx context.Context) {
 	defer l.stop()
 	for _, f := range l.all {

@@ -42,8 +42,8 @@ type World struct {
 	operator        *operator
 	outside         seeded.Machine            // runs work that must outlive a node, such as its restart
 	faultEnders     []func()                  // called by heal to end the active faults
-	victim          *machine                  // see mayLose
-	forgetful       *disk                     // see mayForget
+	victim          *machine                  // the only machine that may lose its data
+	forgetful       *disk                     // the only disk that may lose unsynced data
 	placed          *wire.ClusterStatus       // the status when the cluster last converged
 	configHistories map[uint32]*configHistory // by group
 
@@ -54,7 +54,8 @@ type World struct {
 	rewound   bool // whether the disks were rolled back, which invalidates the replicaChecker's state
 }
 
-// Run simulates a cluster as specified by cfg and returns the result.
+// Run simulates a cluster as specified by cfg and returns the result. If cfg names a mutant (a
+// deliberately introduced bug), the nodes run with that bug enabled.
 func Run(cfg Config) *Result {
 	seeded.Restart(cfg.Seed)
 	cfg = cfg.withDefaults()
@@ -116,8 +117,9 @@ func (w *World) uniqueClock() func() time.Duration {
 	}
 }
 
-// startCluster starts the machines, runs the drills, connects the clients, and waits until the
-// cluster is serving requests.
+// startCluster starts the machines, runs the drills that are enabled for this run, connects the
+// clients, and waits until the cluster is serving requests. It reports whether all of these steps
+// succeeded.
 func (w *World) startCluster() bool {
 	w.phase("birth")
 	for _, m := range w.machines {
@@ -137,7 +139,9 @@ func (w *World) startCluster() bool {
 	return w.awaitConvergence() && w.runDrills() && w.serves()
 }
 
-// runPhases executes all phases of a regular run, as described in the package documentation.
+// runPhases executes all phases of a regular run, as described in the package documentation. In the
+// "safety" phase, the workloads run while faults are injected. The faults are then healed, and the
+// cluster must converge and pass the final checks.
 func (w *World) runPhases() {
 	if !w.startCluster() {
 		return
@@ -172,7 +176,7 @@ func (w *World) runPhases() {
 	w.workloads.standby.promote()
 }
 
-// end runs the final checks on the workloads and the replicas, after the cluster has converged.
+// runFinalChecks checks the workloads and the replicas after the cluster has converged.
 func (w *World) end() {
 	w.phase("end")
 	w.checkWorkloads()
@@ -183,7 +187,8 @@ func (w *World) end() {
 	}
 }
 
-// ready waits until all nodes have joined the cluster.
+// ready waits until all nodes have joined the cluster. It fails the run and returns false if that
+// takes too long.
 func (w *World) ready() bool {
 	limit := time.Duration(w.cfg.LivenessMs) * time.Millisecond
 	return w.within(time.Now(), limit, "become ready", w.present(), (*machine).ready)
@@ -209,10 +214,11 @@ func (w *World) stop() {
 	w.net.Close()
 }
 
+// phase logs the start of a phase of the run.
 func (w *World) phase(name string) { w.log.Info("PHASE " + name) }
 
-// liveness returns a context whose timeout applies to operations that must succeed in the absence
-// of faults.
+// liveness returns a context for operations that must succeed once there are no faults. It times
+// out after Config.LivenessMs.
 func (w *World) liveness() (context.Context, context.CancelFunc) {
 	return timeLimit(time.Duration(w.cfg.LivenessMs) * time.Millisecond)
 }

@@ -13,6 +13,7 @@ const root = "../.."
 // moduleFiles parses the module once for all tests.
 var moduleFiles = sync.OnceValues(func() ([]sourceFile, error) { return readModule(root) })
 
+// Every file in the module must obey the layering rules in folders.go.
 func TestImports_PointOneWay(t *testing.T) {
 	files, err := moduleFiles()
 	if err != nil {
@@ -118,6 +119,8 @@ func TestPackages_EveryMultiFilePackageHasADocFile(t *testing.T) {
 	}
 }
 
+// The test applies the rules to made-up files, to verify that the checker itself works. The name
+// "shiny" stands for a package that no rule mentions.
 func TestRules_CatchEachKindOfViolation(t *testing.T) {
 	file := func(pkg string, imports ...string) sourceFile {
 		return sourceFile{Path: pkg + "/x.go", Package: pkg, Imports: imports}

@@ -11,6 +11,11 @@ import (
 	"testing"
 )
 
+// This file checks that production code never selects behavior by comparing a command's name or
+// group with a string, as in spec.Name == "get". Such code should test the traits that the command
+// declares in its command.Spec instead. The check has no type information, so it recognizes specs
+// by naming conventions and by following assignments.
+
 var (
 	// specExpression matches the expressions that commonly refer to a *command.Spec.
 	specExpression = regexp.MustCompile(`([sS]pec|Spec\(\)|\.Parent|\bsub|\.Sub\(.*\)|CheckedAs\(\))$`)
@@ -27,6 +32,8 @@ func (f nameFinder) isSpec(e ast.Expr) bool {
 	return f.specs[text] || specExpression.MatchString(text)
 }
 
+// isName reports whether e evaluates to a command's name or group, possibly converted to upper or
+// lower case.
 func (f nameFinder) isName(e ast.Expr) bool {
 	switch e := e.(type) {
 	case *ast.Ident:
@@ -102,6 +109,7 @@ func TestCommands_AreNeverComparedByName(t *testing.T) {
 	}
 }
 
+// The table maps a code fragment to the number of comparisons that the check must find in it.
 func TestCommands_RuleFindsEachKindOfComparison(t *testing.T) {
 	for code, want := range map[string]int{
 		`_ = s.Name == "get"`:                                        1,

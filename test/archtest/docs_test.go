@@ -8,6 +8,9 @@ import (
 	"testing"
 )
 
+// This file checks the Markdown documentation: relative links must resolve, and the design decision
+// records in docs/decisions must follow a common format.
+
 // link matches the target of a Markdown link.
 var link = regexp.MustCompile(`\]\(([^)\s]+)\)`)
 
@@ -83,6 +86,7 @@ func TestDecisions_EachHasANumberADateAndAStatusAndIsListed(t *testing.T) {
 	}
 }
 
+// dateAndStatus matches the title of a decision record and the line that must follow it.
 var dateAndStatus = regexp.MustCompile(
 	`\A# .+\n\nDate: \d{4}-\d\d-\d\d · Status: (accepted|accepted, amended by \[.+|superseded by \[.+)\n`)
 

@@ -17,6 +17,9 @@ var (
 	bodyFiles    = regexp.MustCompile(`(_native|/feed/\w+)\.go$`)
 )
 
+// The engine executes requests from both the Redis protocol and VegaDB's native protocol, so it
+// must not depend on the native wire format. The test searches the engine's source text for uses of
+// request frames, and for reply encoding outside the files that are set aside for it.
 func TestEngine_NeverSeesANativeFrame(t *testing.T) {
 	files, err := moduleFiles()
 	if err != nil {

@@ -11,7 +11,11 @@ import (
 	"testing"
 )
 
-// faults is the number of faults in the table in docs/reliability.md.
+// This file keeps the documentation in sync with the tests. Every test that a page names must
+// exist. In addition, docs/reliability.md has tables of the faults that VegaDB tolerates, and each
+// row must name its tests and give a command that really runs them.
+
+// faultCount is the number of faults in the tables in docs/reliability.md.
 const faults = 34
 
 var (
@@ -19,7 +23,9 @@ var (
 	testName = regexp.MustCompile("`((?:Test|Fuzz)[A-Z0-9]\\w*)`")
 	faultRow = regexp.MustCompile(`^\| \*\*(\d+)\*\* `)
 	// runTests matches a package and a -run pattern in the "command" column.
-	runTests  = regexp.MustCompile("(\\w+) `([^`]+)`")
+	runTests = regexp.MustCompile("(\\w+) `([^`]+)`")
+	// packageDirs resolves the short package names that are not the last element of a nested
+	// directory.
 	elsewhere = map[string]string{"test": "test/faults", "client": "client"}
 )
 
@@ -84,6 +90,7 @@ func TestFaults_EachFaultHasTestsAndACommandThatRunsThem(t *testing.T) {
 	}
 }
 
+// The test builds a valid table, and then replaces row 7 with one broken variant after another.
 func TestFaults_MissingOrUntestedFaultIsReported(t *testing.T) {
 	packages := map[string][]string{"TestTorn": {"internal/node"}, "TestLost": {"test/faults"}}
 	var rows strings.Builder
@@ -128,6 +135,8 @@ func faultProblems(page string, packages map[string][]string) (wrong []string) {
 		if within = within && strings.HasPrefix(line, "|"); !within || strings.HasPrefix(line, "| ---") {
 			continue
 		}
+		// Hide escaped pipes while splitting. Four columns yield six cells, because the line begins
+		// and ends with a pipe.
 		cells := strings.Split(strings.ReplaceAll(strings.TrimSpace(line), `\|`, "\x00"), "|")
 		if len(cells) != 6 {
 			wrong = append(wrong, "row does not have four columns: "+line)
@@ -157,8 +166,8 @@ func faultProblems(page string, packages map[string][]string) (wrong []string) {
 	return wrong
 }
 
-// runs reports whether `go test -run pattern` selects test when run in the package with the short
-// name where.
+// selectsTest reports whether `go test -run pattern` selects test when run in the package with the
+// short name pkg.
 func runs(where, pattern, test string, packages map[string][]string) bool {
 	is := func(dir string) bool { return strings.Contains(dir, "/") && path.Base(dir) == where }
 	if d, ok := elsewhere[where]; ok {

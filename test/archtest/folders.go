@@ -3,9 +3,13 @@ package archtest
 // module is the import path of the repository root.
 const module = "github.com/prakashpandey/vegadb"
 
-// The tables in this file contain space-separated lists of patterns. A pattern matches either a
-// single package ("node") or all packages in a directory tree ("node/..."). Paths are relative to
-// the module root and omit any leading "internal/". The root package, vegadb, is written as ".".
+// This file defines the module's layering rules: which of our packages each package may import
+// (mayImport), which standard library packages it must avoid (mustNotImport), and which packages
+// must not access files directly (noDirectFiles). The code in rules.go enforces them.
+//
+// The tables contain space-separated lists of patterns. A pattern matches either a single package
+// ("node") or all packages in a directory tree ("node/..."). Paths are relative to the module root
+// and omit any leading "internal/". The root package, vegadb, is written as ".".
 
 // common lists the packages that any package may import. It does not apply to the packages in base
 // and protocol themselves.
@@ -174,6 +178,7 @@ const belowSessions = "auth cluster/nodeapi cluster/ring command/... request scr
 	"server/bus server/otlp server/proxy server/pubsub storage/store "
 
 const (
+	// These are groups of standard library packages. The trailing spaces allow concatenation.
 	sockets    = "net "
 	diskFiles  = "os io/ioutil "
 	randomness = "math/rand math/rand/v2 crypto/rand "

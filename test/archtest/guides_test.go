@@ -8,6 +8,9 @@ import (
 	"testing"
 )
 
+// This file checks the pages that users read: the entry pages must stay short, and the prose must
+// refer to releases rather than to commit hashes.
+
 // wordLimits maps a glob pattern to the maximum total number of words in the matching pages,
 // counted as by wc -w.
 var wordLimits = map[string]int{
@@ -30,8 +33,8 @@ func TestGuides_StayWithinTheirWordLimits(t *testing.T) {
 
 var (
 	codeBlock = regexp.MustCompile("(?s)```.*?```")
-	// hexWord matches words that look like commit hashes. It excludes timeline IDs, which follow an
-	// @.
+	// hexWord matches words that look like commit hashes. It excludes words that follow "@", which
+	// are the IDs of VegaDB's timelines.
 	hexWord = regexp.MustCompile(`[^@\w]([0-9a-f]{7,12}|[0-9a-f]{40})\b`)
 )
 
@@ -40,6 +43,7 @@ func TestGuides_NameReleasesInsteadOfCommits(t *testing.T) {
 		prose := codeBlock.ReplaceAllString(text, "")
 		for _, match := range hexWord.FindAllStringSubmatch(prose, -1) {
 			word := match[1]
+			// Require both letters and digits, to exclude ordinary numbers and words.
 			if strings.ContainsAny(word, "abcdef") && strings.ContainsAny(word, "0123456789") {
 				t.Errorf("%s names the commit %s: name a release instead", page, word)
 			}

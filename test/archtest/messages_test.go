@@ -19,6 +19,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 )
 
+// This file guards against accidental changes to the protocol between nodes, which would break
+// clusters that run mixed versions during an upgrade. It extracts the Go declarations that define
+// the messages and compares them with a golden file. The golden file can be regenerated only while
+// the newest protocol version is unreleased.
+
 var updateMessages = flag.Bool("update-messages", false, "regenerate testdata/messages.txt for a new "+
 	"version of the peer protocol")
 
@@ -154,7 +159,8 @@ func source(t *testing.T, node ast.Node) string {
 	return strings.Join(strings.Fields(b.String()), " ")
 }
 
-// difference lists the lines that were removed from old or added in now, marked with - and +.
+// difference lists the lines that were removed from old or added in current, marked with "-" and
+// "+".
 func difference(old, now string) string {
 	var out strings.Builder
 	for _, side := range []struct{ mark, text, other string }{{"-", old, now}, {"+", now, old}} {

@@ -15,11 +15,15 @@ var (
 	beginsWithArticle = regexp.MustCompile(`^Test(A|An|The)[A-Z][a-z]`)
 )
 
+// wellNamed reports whether a test's name has the form Test<Subject>_<Guarantee>, with a subject
+// that does not begin with an article.
 func wellNamed(test string) bool {
 	return subjectAndPromise.MatchString(test) && !beginsWithArticle.MatchString(test)
 }
 
-// The rule also applies to the nested modules, such as bench.
+// Every test must be named for its subject and the guarantee that it checks, so that a -run pattern
+// can select all tests of a subject. The test walks the directory tree itself, because the rule
+// also applies to nested modules, such as bench.
 func TestNames_BeginWithTheirSubject(t *testing.T) {
 	seen := 0
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {

@@ -5,6 +5,10 @@ import (
 	"strings"
 )
 
+// This file checks parsed source files against the layering rules in folders.go. Rules are written
+// as space-separated patterns, each of which names a package ("node") or a directory tree
+// ("node/...").
+
 // violations returns a message for each import or call in files that violates a rule.
 func violations(files []sourceFile) []string {
 	var out []string
@@ -65,6 +69,7 @@ func allowedImports(pkg string) (allowed string, ok bool) {
 			best = pattern
 		}
 	}
+	// The common packages may not import each other freely, so only their own rule applies.
 	if matches(common, pkg) {
 		return mayImport[best], best != ""
 	}

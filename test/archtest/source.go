@@ -12,7 +12,7 @@ import (
 	"strings"
 )
 
-// sourceFile is a parsed Go file.
+// sourceFile is a parsed Go file, along with the facts about it that the architecture rules check.
 type sourceFile struct {
 	Path    string   // relative to the module root
 	Package string   // directory relative to the module root, or "." for the root itself
@@ -51,6 +51,8 @@ func isModule(dir string) bool {
 	return err == nil
 }
 
+// readFile parses the Go file name, which is relative to root, and collects its imports and its
+// uses of package os.
 func readFile(root, name string) (f sourceFile, err error) {
 	f = sourceFile{Path: name, Package: path.Dir(name), Test: strings.HasSuffix(name, "_test.go")}
 	f.Positions = token.NewFileSet()

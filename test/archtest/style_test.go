@@ -13,11 +13,15 @@ import (
 	"unicode/utf8"
 )
 
+// This file enforces the style rules that gofmt does not cover. In production code, lines must be
+// short, an if statement must not assign to a field in its header, and an assignment may have at
+// most two values on its right-hand side.
+
 const (
 	maxColumns = 120
 	tabColumns = 4
 
-	// strictFolders lists the directories in which no line may exceed maxColumns.
+	// strictDirs lists the directories in which no line may exceed maxColumns.
 	strictFolders = "auth command/... engine/... learn/... request server/... types/..."
 
 	// maxLongLines limits the total number of longer lines in all other directories. The allowance
@@ -28,6 +32,7 @@ const (
 // styleReport lists the places in a file that break a rule, as "path:line: problem".
 type styleReport struct{ longLines, packedStatements []string }
 
+// checkStyle returns the style violations in text, which is the content of the Go file at path.
 func checkStyle(t *testing.T, path, text string) (r styleReport) {
 	t.Helper()
 	for i, line := range strings.Split(text, "\n") {
@@ -108,6 +113,8 @@ func TestStyle_LinesAreShortAndStatementsHaveOneEffect(t *testing.T) {
 	}
 }
 
+// The table maps a line of code to its expected number of violations. The two long comments check
+// that width is measured in characters rather than bytes, and that a tab counts as four columns.
 func TestStyle_FindsEachKindOfProblem(t *testing.T) {
 	for code, want := range map[string]int{
 		"if err := f(); err != nil {}":         0,

@@ -11,6 +11,9 @@ import (
 	"testing"
 )
 
+// This file checks how the test suites are organized: a plain "go test ./..." must stay fast, and
+// the commands in the Makefile and in CI must not silently select no tests.
+
 // mayLinkAServer lists the packages whose untagged tests may link a complete server. The list is
 // kept short because each such package adds several seconds to go test ./..., and nearly every edit
 // invalidates its cached result.
@@ -45,6 +48,8 @@ func defaultImports(t *testing.T) (ofCode, ofTests map[string][]string) {
 	return ofCode, ofTests
 }
 
+// The test follows the imports of each package's untagged tests transitively. A test binary that
+// reaches package app contains a complete server.
 func TestDefaultTests_LinkFewServersAndNoGoRedis(t *testing.T) {
 	ofCode, ofTests := defaultImports(t)
 	for pkg, imports := range ofTests {

@@ -9,6 +9,10 @@ import (
 	"testing"
 )
 
+// This file keeps the pages that explain the code (docs/tour.md, docs/architecture.md and the
+// lessons in lab/lessons) from going stale. The identifiers, files and mutants that they mention
+// must exist.
+
 // These patterns find references to code in backticks: Type.member, package.Name, Go file names and
 // camel-case names. otherFile excludes the names of other kinds of files.
 var (
@@ -105,6 +109,8 @@ func moduleNames(t *testing.T) map[string]bool {
 	return names
 }
 
+// addNames adds the identifiers that file declares to names, both alone and qualified, along with
+// the names that it uses from Raft packages.
 func addNames(names map[string]bool, file *ast.File) {
 	add := func(owner string, members ...*ast.Ident) {
 		for _, member := range members {

@@ -11,8 +11,8 @@ import (
 // unitProgram matches the executable in an Exec line of a systemd unit.
 var unitProgram = regexp.MustCompile(`(?m)^Exec\w+=(\S+)`)
 
-// VegaDB's OS packages declare no dependencies, and a minimal Debian system does not even have
-// /bin/kill.
+// The systemd units may run only VegaDB's own binaries and /bin/sh, because VegaDB's OS packages
+// declare no dependencies. A minimal Debian system does not even have /bin/kill.
 func TestUnits_RunOnlyOurBinariesAndTheShell(t *testing.T) {
 	units, err := filepath.Glob(filepath.Join(root, "packaging/*.service"))
 	if err != nil || len(units) == 0 {

@@ -50,6 +50,7 @@ func Open(t *testing.T, url string) *Page {
 	return p
 }
 
+// do runs a browser action, and fails the test if it returns an error or exceeds stepTimeout.
 func (p *Page) do(a chromedp.Action[chromedp.Void]) {
 	p.t.Helper()
 	ctx, cancel := context.WithTimeout(p.ctx, stepTimeout)

@@ -19,6 +19,14 @@ import (
 	"github.com/prakashpandey/vegadb/sim/world"
 )
 
+// This file tests the laboratory, a teaching website that runs VegaDB's simulator in the browser as
+// WebAssembly. Each experiment asks the reader to guess an outcome, plays a simulated run as a
+// diagram, and ends with a verdict. A table of settings (the "dial") selects variants of the run.
+// In free play, readers configure a run themselves.
+//
+// TestMain builds and serves the site. The tests follow the page's state through the JavaScript
+// object window.lab.
+
 // source is the root of the main module, from which the laboratory is built, relative to this
 // package.
 const source = "../.."
@@ -26,6 +34,7 @@ const source = "../.."
 // laboratory is the URL of the site under test, and siteDir is the directory that holds its files.
 var laboratory, siteDir string
 
+// simulator executes runs outside the browser, for comparison.
 var simulator labtest.Runner
 
 func TestMain(m *testing.M) {
@@ -55,8 +64,8 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// ended is the result that the page stores in window.lab.ended once a run has been played to its
-// end.
+// runResult is the result that the page stores in window.lab.ended once a run has been played to
+// its end.
 type ended struct {
 	Number int    `json:"number"`
 	Dial   string `json:"dial"`
@@ -65,7 +74,9 @@ type ended struct {
 	Hash   string `json:"hash"` // hash of all events in the run
 }
 
-// toTheEnd uses the keyboard to skip to the end of a run, and returns the run's result.
+// skipToEnd waits until the page shows a run of the experiment with the given number, uses the
+// keyboard to skip to its end, and returns its result. dial identifies the run's table cell as
+// "row,column".
 func toTheEnd(p *Page, number int, dial string) ended {
 	p.t.Helper()
 	p.Wait(fmt.Sprintf("window.lab.shows === '%d/%s'", number, dial))
@@ -142,7 +153,8 @@ func TestLab_FirstVerdictDoesNotWaitForTheSimulator(t *testing.T) {
 	}
 }
 
-// The test follows an exercise from experiment 1.
+// The test follows an exercise from experiment 1. It disables retries and injects a fault into the
+// replies of node 1 by clicking on the node, which leaves a request with an unknown outcome.
 func TestLab_FaultCanBeClicked(t *testing.T) {
 	p := Open(t, laboratory+"#/free")
 	p.Click("[data-fault] button")
@@ -176,6 +188,7 @@ func TestLab_FormPreservesTheFaultsOfAnExperiment(t *testing.T) {
 	}
 }
 
+// The ring diagram of experiment 11 must mark as many partitions as moved as the run reports.
 func TestLab_RingShowsTheMoves(t *testing.T) {
 	p := Open(t, laboratory+"#/11")
 	const counts = "['.part', '.part.moved', '.point'].map(s => document.querySelectorAll(s).length).join()"
@@ -315,7 +328,7 @@ func TestLab_FailureLinkOpensTheFailingRun(t *testing.T) {
 	}
 }
 
-// sameWithoutBrowser checks that a run in the browser has the same hash as the same run in a
+// checkSameOutsideBrowser checks that a run in the browser has the same hash as the same run in a
 // separate process. The check is skipped except on Linux, the only system where both are available.
 func sameWithoutBrowser(t *testing.T, o *lab.Order, hash string) {
 	t.Helper()

@@ -14,6 +14,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file tests the compose files that VegaDB ships, one for a single node and one for a
+// three-node cluster, by running them as a user would.
+
 // project is a compose file from the packaging directory, run by the real docker-compose through
 // podman's API.
 type project struct {

@@ -11,6 +11,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file checks that the VegaDB image can replace the Redis or Valkey image: it must accept the
+// same users, arguments and health checks. The helpers that run containers are in podman_test.go.
+
+// However the container is started, the server must not run as root. It runs as the owner of its
+// data directory, or as the image's default user (UID 999) if root owns the directory. In the
+// table, want is the expected UID.
 func TestUser_IsNeverRoot(t *testing.T) {
 	for _, test := range []struct {
 		name, options string
@@ -106,6 +112,8 @@ func (c container) wantChecks(checks ...check) {
 	}
 }
 
+// Health checks written for Redis must give the same results with the image's redis-cli. In
+// particular, redis-cli exits with 0 after an error reply, unless it is run with -e.
 func TestHealthChecks_BehaveAsWithRedis(t *testing.T) {
 	c := run(t, "", "--requirepass", "pw", "--unixsocket", "/tmp/redis.sock", "--user", "probe", "on", ">pw2", "+ping")
 	c.awaitHealthy()

@@ -10,6 +10,10 @@ import (
 	"testing"
 )
 
+// This file checks that the VegaDB image is a drop-in replacement for Redis in real deployments. It
+// starts the image exactly as a number of public projects start Redis or Valkey, first on a new
+// volume and then on a volume that Redis has written.
+
 // startFile describes how a public project starts Redis or Valkey, for example in its compose file
 // or Helm chart.
 type startFile struct {
@@ -23,6 +27,8 @@ type startFile struct {
 	user     int    // UID that the server must run as; zero means 999
 	inMemory bool   // whether the arguments disable persistence
 
+	// noVolume is true if the project mounts no volume, so that there is no Redis data to take
+	// over.
 	noVolume   bool
 	rootWrites bool     // Redis runs as root because its entry point is bypassed
 	redisFlags []string // flags that determine which files Redis leaves in the volume
@@ -165,6 +171,8 @@ func TestStartFiles_WorkOnANewVolume(t *testing.T) {
 	}
 }
 
+// On a volume that Redis has used, the server must either import the data and leave dump.rdb
+// unchanged, or fail with a clear error. It must never start empty.
 func TestStartFiles_KeepRedisDataOrFailToStart(t *testing.T) {
 	for _, f := range startFiles {
 		if f.noVolume {

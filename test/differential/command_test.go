@@ -14,8 +14,12 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file compares the command metadata that VegaDB reports (COMMAND INFO and COMMAND
+// GETKEYSANDFLAGS) with that of a real Redis server.
+
 // infoDifferences lists the allowed differences in COMMAND INFO replies. For commands whose names
-// begin with one of the prefixes, the given words are ignored.
+// begin with one of the prefixes, the given words (command flags) are ignored. Subcommands are
+// named as in "client|list".
 var infoDifferences = []struct{ prefixes, words, why string }{
 	{"slowlog| cluster| asking readonly readwrite swapdb migrate memory|purge", "noscript", "scripts cannot call them"},
 	{"auth hello monitor replconf client|tracking client|caching client|reply acl|load acl|save acl|setuser acl|deluser",
@@ -29,6 +33,7 @@ var infoDifferences = []struct{ prefixes, words, why string }{
 	{"restore-asking", "asking", "VegaDB never sends ASK"},
 }
 
+// mayDiffer reports whether infoDifferences allows word to differ for the named command.
 func mayDiffer(name, word string) bool {
 	for _, d := range infoDifferences {
 		begins := func(prefix string) bool { return strings.HasPrefix(name, prefix) }

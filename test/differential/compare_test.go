@@ -9,6 +9,10 @@ import (
 	"strings"
 )
 
+// This file parses RESP replies and decides whether a reply from VegaDB is equivalent to the one
+// from Redis. Many replies legitimately differ, for example in element order or in elapsed time, so
+// each command in testdata/commands.txt can select a comparison mode (see same).
+
 // lost is the reply kind used when no reply arrived.
 const lost = '!'
 
@@ -69,7 +73,7 @@ func (r reply) String() string {
 	return string(r.kind) + r.text
 }
 
-// same reports whether two replies are equivalent. The comparison mode is given by s.how:
+// same reports whether two replies are equivalent. The comparison mode is given by s.mode:
 //
 //	""          compare literally, except as described for sameText
 //	fixed       like "", but the generator never mutates the arguments, because the command could block forever
@@ -82,6 +86,7 @@ func (r reply) String() string {
 //	claims      like claimed, but in any order
 func same(s step, a, b reply) bool { return equal(s.how, a, b) }
 
+// equal compares two replies in the given mode. See same for the list of modes.
 func equal(how string, a, b reply) bool {
 	switch how {
 	case "unordered", "pairs":
@@ -145,6 +150,8 @@ func isTime(items []reply, i int) bool {
 	return i == len(items)-2 && items[i+1].kind == ':' && items[0].kind == '$'
 }
 
+// near reports whether two times, given as decimal strings, are close enough to count as equal.
+// Negative values, such as the -1 that TTL returns, must match exactly.
 func near(a, b string) bool {
 	x, err1 := strconv.ParseInt(a, 10, 64)
 	y, err2 := strconv.ParseInt(b, 10, 64)
@@ -160,6 +167,7 @@ func canonical(how string, r reply) string {
 		return r.String()
 	}
 	var list []string
+	// Sort flat lists of fields and values in pairs, so that each value stays with its field.
 	size := 1
 	if (how == "pairs" || r.kind == '%') && len(r.items)%2 == 0 && r.items[0].items == nil && r.items[len(r.items)-1].items == nil {
 		size = 2

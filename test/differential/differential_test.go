@@ -20,6 +20,11 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file drives the differential test. It generates random command sequences from a grammar (see
+// grammar_test.go), runs each one on VegaDB and on a real Redis server, and compares the replies
+// and the final data. A sequence that exposes a new difference is shrunk to a minimal example
+// before it is reported.
+
 var (
 	sequences = flag.Int("sequences", 1000, "number of command sequences to run")
 	firstSeed = flag.Uint64("seed", 0, "seed of the first sequence (0 derives it from the clock)")
@@ -100,8 +105,9 @@ type comparison struct {
 	addresses   [2]string           // Redis, then VegaDB
 	redis, vega [4]*resptest.Client // indexed by RESP version
 	allowed     []allowance
-	seen        map[string]bool
-	missing     map[string][]string // unsupported commands, by server name
+	// seen holds the signatures of the differences that have been reported.
+	seen    map[string]bool
+	missing map[string][]string // unsupported commands, by server name
 	// If listeners is set, keyspace events are compared instead of replies (see events_test.go).
 	listeners []*resptest.Client
 }
@@ -135,6 +141,7 @@ func compareWith(t *testing.T, address string) *comparison {
 	return c
 }
 
+// connect opens a connection to each server, using the given RESP version.
 func (c *comparison) connect(version int) {
 	hello := fmt.Sprintf("HELLO %d", version)
 	dial := func(address string) *resptest.Client {
@@ -146,6 +153,7 @@ func (c *comparison) connect(version int) {
 	c.vega[version] = dial(c.addresses[1])
 }
 
+// compileAnchored compiles a case-insensitive pattern that must match the whole input.
 func whole(pattern string) *regexp.Regexp { return regexp.MustCompile("(?is)^(?:" + pattern + ")$") }
 
 // skipUnknown removes from g the commands that either server does not support.
@@ -178,10 +186,11 @@ type difference struct {
 	redis, vega reply
 }
 
+// quoted matches the parts of an error message that vary with the arguments.
 var quoted = regexp.MustCompile(`'[^']*'|: .*`)
 
-// kind returns a signature for the difference. It is used to recognize the same difference while
-// shrinking a sequence, and to avoid reporting it twice.
+// signature classifies the difference. It is used to recognize the same difference while shrinking
+// a sequence, and to avoid reporting it twice.
 func (d *difference) kind() string {
 	class := func(r reply) string {
 		if r.kind == '-' {
@@ -295,6 +304,7 @@ func (c *comparison) compare(redis, vega *resptest.Client, steps []step, same fu
 	return nil
 }
 
+// allows reports whether testdata/differences.txt lists this pair of replies as a known difference.
 func (c *comparison) allows(s step, redis, vega reply) bool {
 	return slices.ContainsFunc(c.allowed, func(a allowance) bool {
 		return a.command.MatchString(s.String()) && a.redis.MatchString(redis.String()) && a.vega.MatchString(vega.String())

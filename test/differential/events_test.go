@@ -16,8 +16,12 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file compares keyspace notifications. It runs generated command sequences on VegaDB and on a
+// real Redis server, and checks that each command emits the same events on both.
+
 // asJob is a script that executes the command in ARGV. Its call to RANDOMKEY prevents it from
-// running in place, so the server runs it as a job.
+// running in place (directly on the store), so the server uses its general execution path and runs
+// the script as a job.
 const asJob = "redis.call('RANDOMKEY') return redis.pcall(unpack(ARGV))"
 
 // fillLarge is a script that stores a value of each type that is large enough to be represented as
@@ -99,6 +103,8 @@ func receiveEvents(client, listener *resptest.Client, steps int) []reply {
 	var events []string
 	for {
 		message := resptest.Strings(listener.Receive())
+		// message[2] is a channel such as "__keyspace@0__:l1", and message[3] is the event. The
+		// final marker is the only one without a number.
 		_, key, _ := strings.Cut(message[2], "@")
 		_, number, isMarker := strings.Cut(key, "marker:") // in any database
 		switch i, err := strconv.Atoi(number); {

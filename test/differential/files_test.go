@@ -20,6 +20,10 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests migration through snapshot (RDB) files, using real Redis and Valkey servers. Data
+// that such a server has saved must load into VegaDB unchanged, and VegaDB's dump must load back
+// into the same kind of server.
+
 // oldServer is a real Redis or Valkey server, the kind that users migrate from, together with its
 // data directory.
 type oldServer struct {
@@ -42,6 +46,7 @@ func startOld(t *testing.T, program, dir string, options ...string) oldServer {
 	}
 }
 
+// eachServer runs test as a subtest for each server binary that servers returns.
 func eachServer(t *testing.T, test func(t *testing.T, program string)) {
 	for _, program := range servers() {
 		t.Run(filepath.Base(filepath.Dir(filepath.Dir(program))), func(t *testing.T) { test(t, program) })
@@ -88,8 +93,8 @@ func compareAll(t *testing.T, what, from, to string) int64 {
 	return result.Keys
 }
 
-// setsInAFile is the number of data sets that are stored together on one server, and so end up in
-// the same files.
+// dataSetsPerFile is the number of data sets that are stored together on one server, and so end up
+// in the same files. A data set is the keys that one generated command sequence leaves behind.
 const setsInAFile = 500
 
 // TestFiles_RandomDataSurvivesARoundTrip has a real server write a snapshot of generated data sets,
@@ -150,8 +155,8 @@ func serversAgree(s step) bool {
 	return true
 }
 
-// generateSets creates setsInAFile data sets on the old server. It rewrites the append-only file
-// halfway through, so that the first half ends up in the base file and the second half in the
+// generateSets creates dataSetsPerFile data sets on the old server. It rewrites the append-only
+// file halfway through, so that the first half ends up in the base file and the second half in the
 // command log.
 func generateSets(t *testing.T, g *grammar, old oldServer, first uint64) {
 	for seed := first; seed < first+setsInAFile; seed++ {
@@ -203,7 +208,8 @@ func moveByFiles(t *testing.T, program string, old oldServer) (keys int64) {
 	return keys
 }
 
-// The test uses the vectorset module, which is built into Redis 8.
+// VegaDB cannot load values that belong to a Redis module. With "--on-error skip", it must report
+// such a key and load all others. The test uses the vectorset module, which is built into Redis 8.
 func TestFiles_ModuleValuesAreReportedAndSkipped(t *testing.T) {
 	eachServer(t, func(t *testing.T, program string) {
 		old := startOld(t, program, t.TempDir())

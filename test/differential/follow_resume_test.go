@@ -18,8 +18,10 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// The old server sends SELECT in its replication stream only when the database changes. A Follower
-// that resumes where another one stopped must therefore restore the current database.
+// A Follower migrates data by replicating a running Redis server into VegaDB. That server sends
+// SELECT in its replication stream only when the database changes, so a Follower that resumes where
+// another one stopped must restore the current database itself. The test runs three Followers in
+// turn, and checks that a write to database 3 reaches the same database each time.
 func TestFollow_NewFollowerContinuesInTheSameDatabase(t *testing.T) {
 	for _, program := range servers() {
 		t.Run(strings.ReplaceAll(strings.Trim(filepath.Dir(filepath.Dir(program)), "/"), "/", "-"), func(t *testing.T) {

@@ -24,6 +24,7 @@ import (
 // the server does not support this method of migration.
 type slotMove func(ctx context.Context, from, to *goredis.Client, slot int64, key string) error
 
+// moveKeyByKey moves a slot with CLUSTER SETSLOT and MIGRATE.
 func moveKeyByKey(ctx context.Context, from, to *goredis.Client, slot int64, key string) error {
 	giver := from.ClusterMyID(ctx).Val()
 	receiver := to.ClusterMyID(ctx).Val()
@@ -35,6 +36,8 @@ func moveKeyByKey(ctx context.Context, from, to *goredis.Client, slot int64, key
 	return from.Do(ctx, "CLUSTER", "SETSLOT", slot, "NODE", receiver).Err()
 }
 
+// moveAtomically moves a slot with atomic slot migration. Redis and Valkey use different commands
+// for this, so it tries both.
 func moveAtomically(ctx context.Context, from, to *goredis.Client, slot int64, _ string) error {
 	if to.Do(ctx, "CLUSTER", "MIGRATION", "IMPORT", slot, slot).Err() == nil {
 		return nil
@@ -42,6 +45,9 @@ func moveAtomically(ctx context.Context, from, to *goredis.Client, slot int64, _
 	return from.Do(ctx, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot, slot, "NODE", to.ClusterMyID(ctx).Val()).Err()
 }
 
+// The test migrates a real Redis Cluster to VegaDB while the cluster is being resharded. It keeps
+// writing to six keys and moves the slots of two of them to another node. After the switch to
+// VegaDB, all six keys must match the source.
 func TestFollow_KeepsEveryKeyWhileSlotsMove(t *testing.T) { eachServer(t, followMovingSlots) }
 
 func followMovingSlots(t *testing.T, program string) {

@@ -21,6 +21,9 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests live migration from Redis or Valkey. A follow.Follower connects to the old server
+// as a replica, copies its data into VegaDB, and then applies its replication stream.
+
 // servers returns the server binaries listed in MIGRATE_SERVERS, separated by colons. If the
 // variable is not set, the migration tests have nothing to run.
 func servers() []string {
@@ -31,8 +34,9 @@ func TestFollower_MirrorsTheOldServer(t *testing.T) {
 	eachServer(t, followGenerated)
 }
 
-// followGenerated follows a real server while it executes generated commands. It periodically
-// compares the data and closes connections at random.
+// followGenerated runs a Follower against a real server that executes generated commands. After
+// every 50 sequences, it may close the Follower's connection to either server, and then checks that
+// both servers hold the same data.
 func followGenerated(t *testing.T, program string) {
 	port := freePort(t)
 	realredis.StartProgram(t, program, "--port", port, "--repl-diskless-sync-delay", "0", "--repl-diskless-sync", "yes")
@@ -101,6 +105,7 @@ func followGenerated(t *testing.T, program string) {
 	t.Logf("%+v", f.Status())
 }
 
+// freePort returns a local TCP port that is currently unused.
 func freePort(t *testing.T) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -9,6 +9,9 @@ import (
 	"strings"
 )
 
+// This file generates the random command sequences that the tests send to both VegaDB and Redis.
+// The commands are drawn from the grammar in testdata/commands.txt (see grammar_test.go).
+
 // A step is one command in a sequence.
 type step struct {
 	wrapper []string // optional prefix, such as an EVAL that executes the command
@@ -29,7 +32,8 @@ func (s step) String() string {
 }
 
 // sequence generates the command sequence for a seed. Most commands come from one section of the
-// grammar, so that they operate on the same keys.
+// grammar, so that they operate on the same keys. If section is empty, a random one is used. Some
+// commands are wrapped in a script, and some are grouped into transactions.
 func (g *grammar) sequence(seed uint64, section string) []step {
 	r := rand.New(rand.NewPCG(seed, 0))
 	if any := g.forms[r.IntN(len(g.forms))].section; section == "" {

@@ -10,6 +10,10 @@ import (
 	"testing"
 )
 
+// This file parses testdata/commands.txt, the grammar that describes valid and nearly valid Redis
+// commands, and expands it into random commands. A typical line is "LPOP list [ count ]", in which
+// list and count are rules and the brackets mark an optional part.
+
 // oddOneIn sets how often a rule expands to one of its unusual alternatives: once in this many
 // expansions, on average.
 const oddOneIn = 15
@@ -31,6 +35,7 @@ type form struct {
 
 // A grammar is the parsed form of testdata/commands.txt. The package comment describes the syntax.
 type grammar struct {
+	// rules maps a rule's name to its alternatives, and odd maps it to its unusual ones.
 	rules, odd map[string][][]node
 	forms      []form
 }
@@ -83,6 +88,7 @@ func split(line string) []string {
 	return words
 }
 
+// A parser parses the words of one line of the grammar.
 type parser struct {
 	words []string
 	at    int
@@ -128,6 +134,8 @@ func (p *parser) alternatives(closing string) [][]node {
 	return list
 }
 
+// parseWord returns a literal for a quoted word, and a rule reference for any other word. If no
+// rule has that name, expand emits the word itself.
 func word2node(word string) node {
 	if text, err := strconv.Unquote(word); err == nil {
 		return node{literal: text}

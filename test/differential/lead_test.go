@@ -19,8 +19,9 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// TestLead_RealReplicasFollowVegaDB makes a real Redis or Valkey server a replica of VegaDB with
-// REPLICAOF. It then runs generated commands on VegaDB and compares the data on both servers.
+// TestLead_RealReplicasFollowVegaDB tests package lead, which serves VegaDB's data over the Redis
+// replication protocol. It makes a real Redis or Valkey server a replica of VegaDB with REPLICAOF,
+// runs generated commands on VegaDB, and compares the data on both servers.
 func TestLead_RealReplicasFollowVegaDB(t *testing.T) {
 	eachServer(t, leadGenerated)
 }
@@ -54,7 +55,7 @@ func leadGenerated(t *testing.T, program string) {
 	t.Logf("seed %d", seed)
 	vega := resptest.Dial(t, node.Addr())
 	old := resptest.Dial(t, replica.Address)
-	// This server does not support hash field expiration.
+	// Skip the hash field expiration commands if the replica does not support them.
 	if !strings.Contains(old.Do("COMMAND", "INFO", "hpexpire"), "hpexpire") {
 		g.forms = slices.DeleteFunc(g.forms, func(f form) bool { return f.name[0] == 'H' && strings.Contains(f.name, "EX") })
 	}

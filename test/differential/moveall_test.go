@@ -40,6 +40,7 @@ func TestMove_EveryKeyMovesInAndOut(t *testing.T) {
 
 func moveAll(t *testing.T, program string) {
 	began := time.Now()
+	// logStage logs a completed stage and the time that it took.
 	done := func(what string, args ...any) {
 		t.Logf("%6.1f s  %s", time.Since(began).Seconds(), fmt.Sprintf(what, args...))
 		began = time.Now()
@@ -90,7 +91,7 @@ func moveAll(t *testing.T, program string) {
 	}
 }
 
-// free deletes a file or directory that is no longer needed.
+// removeAll deletes a file or directory that is no longer needed.
 func free(t *testing.T, path string) {
 	if err := os.RemoveAll(path); err != nil {
 		t.Error(err)

@@ -27,8 +27,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// oldWorld describes how to connect to the Redis or Valkey deployment being migrated, which is a
-// single server or a cluster.
+// deployment describes how to connect to the Redis or Valkey deployment being migrated, which is a
+// single server or a cluster. It is passed to the ioredis writer as JSON.
 type oldWorld struct {
 	URL     string `json:"url"`
 	CA      string `json:"ca,omitempty"` // CA, Cert and Key are paths of PEM files
@@ -43,7 +43,7 @@ type oldWorld struct {
 // vega-client follow logs in as.
 const followPermissions = "+psync +replconf +ping +info +select +multi +exec +dump +pexpiretime +command +cluster +scan +randomkey +pttl +client +config"
 
-// oldWorlds holds a start function for each kind of deployment that a migration must support.
+// deployments holds a start function for each kind of deployment that a migration must support.
 var oldWorlds = map[string]func(t *testing.T, program string) oldWorld{
 	"plain": func(t *testing.T, program string) oldWorld {
 		port := freePort(t)
@@ -109,7 +109,7 @@ var oldWorlds = map[string]func(t *testing.T, program string) oldWorld{
 	},
 }
 
-// followed configures vega-client to use the same URL as the applications.
+// withFollowURL configures "vega-client follow" to use the same URL as the applications.
 func followed(w oldWorld) oldWorld {
 	w.follow = []string{w.URL}
 	return w
@@ -141,9 +141,12 @@ func (w *oldWorld) client(t *testing.T) goredis.UniversalClient {
 	return goredis.NewClient(o)
 }
 
-// TestSwitch_UnderLoadLosesNoWrite migrates to VegaDB with vega-client follow and --switch, while
-// go-redis and ioredis clients continuously increment counters. Afterwards, the counters must add
-// up to the number of acknowledged increments, and both clients must have switched in less than a
+// TestSwitch_UnderLoadLosesNoWrite tests a live migration from Redis or Valkey. "vega-client
+// follow" replicates the old deployment into VegaDB, and "follow --switch" then makes the old
+// servers reject writes, which causes the clients to move to VegaDB.
+//
+// Throughout, go-redis and ioredis clients increment counters. Afterwards, the counters must add up
+// to the number of acknowledged increments, and both clients must have switched in less than a
 // second.
 func TestSwitch_UnderLoadLosesNoWrite(t *testing.T) {
 	for _, program := range servers() {
@@ -153,7 +156,8 @@ func TestSwitch_UnderLoadLosesNoWrite(t *testing.T) {
 	}
 }
 
-// written is a writer's final report.
+// writerReport is a writer's final report: the number of acknowledged increments, and whether and
+// how quickly the writer moved to VegaDB.
 type written struct {
 	Written int64 `json:"written"`
 	// Gap is the time, in milliseconds, between the first write acknowledged by the new server and
@@ -191,6 +195,7 @@ func switchUnderLoad(t *testing.T, old oldWorld) {
 	if err := follow.Start(); err != nil {
 		t.Fatal(err)
 	}
+	// Wait for the initial copy. Each source primary has one state key in VegaDB.
 	states := 1
 	if old.Cluster {
 		states = 3

@@ -25,6 +25,10 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests cross-partition requests under difficult conditions: large values, a partition
+// without a leader, slow scripts and exhausted memory. One node, the coordinator, executes all such
+// requests. In these tests it has to fetch most of the data from other nodes.
+
 // sharded is a cluster with one replica per partition, so the coordinator of cross-partition
 // requests holds only a few of the partitions itself.
 type sharded struct {
@@ -35,6 +39,8 @@ type sharded struct {
 	tags []string
 }
 
+// startSharded starts a cluster with six partitions, waits until they are evenly distributed, and
+// finds a hash tag for each node. The coordinator is the leader of the first partition.
 func startSharded(t *testing.T, nodes int, options ...func(*vegadb.Config)) *sharded {
 	t.Helper()
 	const partitions = 6
@@ -80,6 +86,9 @@ func dialWithLongTimeout(t *testing.T, addr string) *redis.Client {
 // coordinator itself.
 func (c *sharded) tag(after int) string { return c.tags[(c.coordinator+after)%len(c.tags)] }
 
+// The test runs the same scripts on a cluster and on a single node, and compares the replies and
+// the final data. In the command templates, "@" is replaced by the coordinator's hash tag, "%" and
+// "&" by the tags of the other two nodes, and a trailing "N" by a random digit.
 func TestAcrossPartitions_LargeValuesWithoutAReplicaBehaveAsOnOneNode(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -326,6 +335,8 @@ func TestAcrossPartitions_AnEndlessScriptDelaysOnlyItsKeys(t *testing.T) {
 	})
 }
 
+// A slow script reads and updates a key that is not in KEYS, while three clients keep incrementing
+// that key. The script must finish despite the conflicts, and no update may be lost.
 func TestAcrossPartitions_WritesToAnUndeclaredKeyDoNotStarveASlowScript(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -20,6 +20,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file tests reads whose keys span several partitions. Such a read fetches the keys and then
+// confirms that they have not changed, so it does not normally reserve (lock) them. The tests check
+// that it returns a consistent snapshot, and count the network round trips that it and concurrent
+// writes need.
+//
+// They use the zones fixture, a three-node cluster with a router on a simulated network. In
+// commands, $a and $b are keys in partition 0, $x is in partition 1, and $y is in partition 2.
+
 // inEachPlacement runs test in three configurations: with all leaders on one node, with leaders
 // spread across the nodes, and with two replicas per partition, so that no node holds every
 // partition.
@@ -40,6 +48,7 @@ func inEachPlacement(t *testing.T, test func(t *testing.T, z *zones)) {
 	}
 }
 
+// admin sends an administrative request, given as JSON, to the first node.
 func (m *machines) admin(request string) {
 	db := inprocess.Open(m.t, client.Options{Addresses: []string{addrOf(0)}})
 	if reply, err := db.Admin(m.t.Context(), []byte(request)); err != nil {

@@ -25,9 +25,10 @@ func (c *runCounter) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// A leader rejects a cross-partition batch whose timestamp is more than 250 ms behind its own
-// clock, and the script then has to run again. The time that a large batch spends in transit must
-// not be mistaken for clock skew.
+// A script that writes to several partitions sends each partition's leader a timestamped batch of
+// writes. The leader rejects a batch whose timestamp is more than 250 ms behind its own clock, and
+// the script then has to run again. The time that a large batch spends in transit must not be
+// mistaken for clock skew.
 func TestAcrossPartitions_ALargeScriptRunsOnceOverASlowLink(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		var runs runCounter

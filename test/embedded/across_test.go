@@ -23,6 +23,13 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests commands, transactions, scripts and blocking operations whose keys are in
+// different partitions. Unlike Redis Cluster, VegaDB's client port must execute them as a single
+// Redis server would. TestPartitions_AreInvisibleOnTheClientPort runs the test*Across functions
+// against several ports of one cluster.
+//
+// In commands and replies, $a, $b, $c and $d stand for keys in four different partitions.
+
 // spread is the fixture for tests whose keys span several partitions. It connects to one port of a
 // cluster with 12 partitions.
 type spread struct {
@@ -46,8 +53,9 @@ func keyInPartition(prefix string, partition int) string {
 	}
 }
 
-// with expands the key placeholders in line. $a through $d are keys in four different partitions,
-// and $A is in the same partition as $a but in a different slot.
+// expand replaces the key placeholders in line. $a through $d are keys in four different
+// partitions, and $A is in the same partition as $a but in a different slot. $* is a pattern that
+// matches all of these keys.
 func (s *spread) with(line string) string { return s.keys.Replace(line) }
 
 // expect takes alternating commands and expected replies, and checks each pair on c.
@@ -175,6 +183,8 @@ func testTransactionsAcross(s *spread) {
 		"MULTI", "OK", "INCR $a", "QUEUED", `EVAL "return redis.call('INCR', ARGV[1])" 0 $c`, "QUEUED", "EXEC", "3 1")
 }
 
+// Between WATCH and EXEC, another client runs the commands in each table row. EXEC must return nil
+// if they touched a watched key, even if the key ends up in its original state.
 func testWatchAcross(s *spread) {
 	for _, test := range []struct {
 		meanwhile []string
@@ -214,6 +224,8 @@ func testScriptOrderAcross(s *spread) {
 	s.expect(s.other, "GET $b", "4")
 }
 
+// Each row has a blocking command, the number of keys that it waits for, the command that wakes it
+// and that command's reply, and the reply that the blocked client must receive.
 func testBlockingAcross(s *spread) {
 	s.expect(s.other, "RPUSH $a 1", "1", "RPUSH $b 2", "1")
 	s.expect(s.c, "BLPOP $a $b 0", "$a 1", "BLPOP $a $b 0", "$b 2", "BLPOP $a $b 0.01", "nil")
@@ -245,6 +257,8 @@ func testBlockingAcross(s *spread) {
 	s.c.WantMessages(s.with("$b 2-1 f v"))
 }
 
+// Several workers pop from three lists with a timeout. Every pushed element must be received
+// exactly once.
 func testNoElementLostAcross(s *spread) {
 	const workers, each = 4, 10
 	popped := make([][]string, workers)
@@ -284,6 +298,8 @@ func testTrackingAcross(s *spread) {
 	})
 }
 
+// One client repeatedly sets three keys to the same value. A concurrent MGET must never see a mix
+// of values.
 func testAtomicReadsAcross(s *spread) {
 	writes := suite.Size(20, 300)
 	var work sync.WaitGroup

@@ -16,7 +16,16 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// Log records on these servers are limited to 3 MiB, and the commits in this test are larger.
+// This file tests bulk jobs: transactions and scripts that process so much data that they may run
+// longer than an ordinary request. A bulk job must be able to commit more than one log record's
+// worth of data, and neither it nor the commands that wait for it may fail with the ordinary
+// request timeout.
+//
+// To make a script slow, the tests use a slowKey, whose read blocks until the test releases it.
+
+// Log records on these servers are limited to 3 MiB, and the commits in this test are larger. They
+// must succeed until the test lowers the buffer limits on a follower, and must then fail without
+// changing the data.
 func TestBacklog_ACommitMayExceedALogRecordIfAllReplicasHaveTheMemory(t *testing.T) {
 	t.Parallel()
 	const fill = `redis.call('INCR', KEYS[1])

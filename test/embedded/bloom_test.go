@@ -26,6 +26,9 @@ func wantReplies(c *resptest.Client, steps []exchange) {
 	}
 }
 
+// The test starts a node three times on the same directory. The first run creates Bloom filters,
+// the second recovers them from the log and saves a snapshot, and the third recovers them from that
+// snapshot. Each run also checks that an oversized filter is rejected.
 func TestBloom_SurvivesRestartsFromTheLogAndFromASnapshot(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -55,6 +58,8 @@ func TestBloom_SurvivesRestartsFromTheLogAndFromASnapshot(t *testing.T) {
 	})
 }
 
+// Each node in turn adds two items to the same filter, and must see the items that were added
+// through the other nodes.
 func TestBloom_WorksAtEveryClientPortOfACluster(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

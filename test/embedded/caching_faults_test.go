@@ -29,6 +29,8 @@ type cache struct {
 	hits   int
 }
 
+// get applies any pending invalidations, and then returns key's value from the cache or, on a miss,
+// from the server.
 func (c *cache) get(key string) string {
 	c.Words("PING") // collects pending invalidation messages
 	for _, push := range c.Pushes {
@@ -89,6 +91,7 @@ func (l breakableListener) Accept() (net.Conn, error) {
 	return conn, err
 }
 
+// closeConns closes all connections that were accepted on addr.
 func (b *breakable) cut(addr string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -99,6 +102,9 @@ func (b *breakable) cut(addr string) {
 	}
 }
 
+// Clients cache keys with CLIENT TRACKING, through a node and through a router. After each fault (a
+// partition split, lost connections, a failover), the test overwrites all keys. Every cache must
+// eventually return the new values, which it cannot do if an invalidation was lost.
 func TestClientTracking_CachesAreNotStaleAfterAFault(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -16,6 +16,10 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests client-side caching (CLIENT TRACKING), in which the server sends an invalidation
+// message when a key that a client has read changes. Replies and messages are compared as
+// space-separated words, and "invalidate nil" is the message that invalidates all keys.
+
 // cachingCase is a client-side caching test. It connects a tracking client to addr, while writer
 // changes keys through another port.
 //
@@ -202,7 +206,7 @@ func TestSwapDB_InvalidatesAllKeys(t *testing.T) {
 }
 
 // ownWrites are commands that modify the key @k, which initially holds a list. The other keys are
-// in other partitions.
+// in other partitions. The test replaces "@" with a new key prefix each time.
 var ownWrites = []string{
 	"RPUSH @k x", "MSET @1 1 @k 1 @2 1", "DEL @1 @k @2", "RENAME @k @renamed",
 	"SORT @source ALPHA STORE @k", "SORT @source BY @weight* STORE @k", "COPY @source @k REPLACE",

@@ -13,7 +13,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 )
 
-// poolSize is large enough that no call ever waits for a connection (see package bubble).
+// poolSize is large enough that no call ever waits for a connection. Such a wait can stop the
+// simulated clock that many of these tests use (see package bubble).
 const poolSize = 256
 
 // openRedis returns a go-redis client that uses the test's network and is closed when the test

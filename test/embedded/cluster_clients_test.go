@@ -20,6 +20,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file checks that go-redis's cluster client works with VegaDB's Redis Cluster ports, which
+// present partition leaders as masters and redirect misrouted commands with MOVED.
+
 // moveLeaders transfers each partition's leadership to the node that choose returns for its current
 // leader. Nodes are identified by their index in the cluster status.
 func moveLeaders(t *testing.T, cluster *vegadb.DevCluster, choose func(leader int) int) {
@@ -62,6 +65,7 @@ func callsAt(n *vegadb.Node) (served, rejected uint64) {
 // testFindsTheLeaders checks that a cluster client routes its commands correctly, both before and
 // after every partition changes leaders.
 func testFindsTheLeaders(t *testing.T, cluster *vegadb.DevCluster, set func(key, value string) error, get func(key string) (string, error)) {
+	// round writes and reads 60 keys, and returns the total number of redirects so far.
 	round := func(name string) (redirected uint64) {
 		for i := range 60 {
 			key := fmt.Sprint("key-", i)

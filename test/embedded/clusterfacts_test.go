@@ -17,7 +17,7 @@ import (
 )
 
 // The test reads at every consistency level, and then checks that the nodes' statistics reflect
-// this activity, both in Facts and in INFO.
+// this activity, both in Node.Facts (the statistics API) and in INFO.
 func TestFacts_ReflectClientActivityInACluster(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -75,8 +75,9 @@ func missingInInfo(info string) string {
 	return ""
 }
 
-// statsMismatch describes the first statistic that does not have its expected value, or returns "".
-// The caller must retry, because the statistics lag slightly.
+// statsMismatch describes the first statistic that does not have its expected value after minReads
+// reads at each consistency level, or returns "". The caller must retry, because the statistics lag
+// slightly.
 func statsMismatch(c *vegadb.DevCluster, each uint64) string {
 	reads := map[string]uint64{}
 	hits := uint64(0)
@@ -101,6 +102,7 @@ func statsMismatch(c *vegadb.DevCluster, each uint64) string {
 			return fmt.Sprintf("%d reads at level %s, want %d", n, level, each)
 		}
 	}
+	// There is one Raft leader for each partition, plus one for the meta group.
 	if len(reads) != 5 || hits > reads["lease"] || rounds == 0 || sessions < 1 || leaders != c.Nodes()[0].Facts().Node.Partitions+1 {
 		return fmt.Sprintf("reads %v, %d lease hits, %d rounds, %d sessions, %d leaders", reads, hits, rounds, sessions, leaders)
 	}

@@ -35,6 +35,9 @@ func clusterScan(t *testing.T, c redis.UniversalClient, between func(page int), 
 	return found
 }
 
+// CLUSTERSCAN is like SCAN, but iterates over the keys of the whole cluster. The test checks its
+// filters (15495 is the slot of the tag {a}) and the key counts of CLUSTER SLOT-STATS. It then
+// splits a partition in the middle of a scan, which must still return every key.
 func TestClusterScan_FindsEveryKeyEvenDuringASplit(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -15,6 +15,12 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests server-wide commands and states in a cluster, chiefly CONFIG SET. A node's client
+// port and a router present the cluster as a single Redis server, so a setting that is changed
+// there must reach every node. A Redis Cluster port changes only its own node.
+//
+// The helper soon retries a function until it returns the expected text.
+
 func TestConfigSet_ReachesAllNodesOrReportsHowMany(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -61,6 +67,8 @@ func TestConfigSet_ReachesAllNodesOrReportsHowMany(t *testing.T) {
 	})
 }
 
+// Two nodes change the same setting concurrently. Whenever both commands succeed, the nodes must
+// agree on the value. The test repeats this until it has seen 40 such rounds.
 func TestConfigSet_ConcurrentChangesOnTwoNodesConverge(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -17,8 +17,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// BenchmarkFacts measures the cost of sampling a node's statistics. The console takes a sample
-// every second while a page is open, and every 5 seconds otherwise.
+// BenchmarkFacts measures the cost of sampling a node's statistics with Node.Facts. The web console
+// takes a sample every second while a page is open, and every 5 seconds otherwise.
 func BenchmarkFacts(b *testing.B) {
 	node := vegadbtest.Start(b)
 	b.ReportAllocs()
@@ -38,6 +38,7 @@ func BenchmarkLive(b *testing.B) {
 	id := node.Facts().Node.NodeID
 	b.ReportAllocs()
 	for i := uint32(0); b.Loop(); i++ {
+		// The far-future timestamp asks for no old samples, like a page that is up to date.
 		r := httptest.NewRequest("GET", "/console/live?"+id+"=9999999999999", nil)
 		// Vary the client address, because the console limits the request rate of each address.
 		r.RemoteAddr = fmt.Sprintf("10.%d.%d.%d:1", byte(i>>16), byte(i>>8), byte(i))

@@ -30,7 +30,12 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// until polls path until the decoded JSON response satisfies done, and returns that response.
+// This file tests the reports that the web console serves over HTTP: command statistics, events,
+// errors and the slow log. Most tests check that a report shows each user only what that user may
+// see. See startConsole for the users: "ann" is an administrator, "wes" may write, "rea" may read,
+// and "shop" may read only the keys shop:*.
+
+// pollUntil polls path until the decoded JSON response satisfies done, and returns that response.
 func until[T any](b *browser, path string, done func(reply T) bool) T {
 	b.t.Helper()
 	tick := time.NewTicker(100 * time.Millisecond)
@@ -50,6 +55,8 @@ func until[T any](b *browser, path string, done func(reply T) bool) T {
 	}
 }
 
+// A node forwards commands to the leaders of their partitions, and the console sends commands of
+// its own. The statistics must count neither as client calls.
 func TestConsole_NodeReportsCountEachClientCallOnce(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -113,6 +120,7 @@ func TestConsole_NodeReportsCountEachClientCallOnce(t *testing.T) {
 func TestConsole_OnlyAdministratorsSeeWhoHasSentACommand(t *testing.T) {
 	b := startConsole(t, config.ConsoleWrite)
 	b.run("CONFIG SET slowlog-max-len 7")
+	// Each expected value is the event's subject, its user, and whether it has a client address.
 	for user, want := range map[string]string{"ann": "slowlog-max-len ann true", "wes": "  false"} {
 		live := until(b.as(user), "/console/live", func(console.Live) bool { return true })
 		events := live.Reports[live.Facts.Node.NodeID].Events
@@ -144,6 +152,7 @@ func TestConsole_SlowLogShowsOnlyKeysThatTheUserMayRead(t *testing.T) {
 	defer port.Close()
 	const script = "for i = 1, tonumber(ARGV[1]) do end"
 	long := "shop:" + strings.Repeat("x", 200)
+	// For each set of keys, lengthen the script's loop until it appears in the slow log.
 	steps := 1 << 20
 	for i, keys := range [][]string{{long}, {"secret"}, nil} {
 		for ; len(b.slowKeys("eval")) == i; steps += steps / 4 {

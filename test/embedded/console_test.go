@@ -28,6 +28,10 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests the HTTP API behind the web console: running commands, listing keys, downloading
+// backups, and access control. A request must be allowed both by the user's ACL rules and by the
+// node's "console" setting, which permits writes, only reads, or only statistics.
+
 // browser sends HTTP requests to a node's web console on behalf of one user.
 type browser struct {
 	t    *testing.T
@@ -36,9 +40,9 @@ type browser struct {
 	http *http.Client
 }
 
-// startConsole starts a node with a console, and returns a browser for the user ann. The node has
-// four users: ann is an administrator, wes may write, rea may read, and shop may read the keys
-// shop:* and run SLOWLOG GET.
+// startConsole starts a node whose "console" setting is access, and returns a browser for the user
+// "ann". The node has four users, whose passwords equal their names: "ann" is an administrator,
+// "wes" may write, "rea" may read, and "shop" may read the keys shop:* and run SLOWLOG GET.
 func startConsole(t *testing.T, access string, options ...func(*vegadb.Config)) *browser {
 	t.Helper()
 	var users strings.Builder
@@ -84,7 +88,8 @@ func (b *browser) as(user string) *browser {
 	return &other
 }
 
-// send sends a request and returns the response's status code and body.
+// send sends a request and returns the response's status code and body. headers holds alternating
+// names and values.
 func (b *browser) send(method, path, body string, headers ...string) (int, string) {
 	b.t.Helper()
 	r, err := http.NewRequestWithContext(b.t.Context(), method, "http://"+b.node.AdminAddr()+path, strings.NewReader(body))
@@ -120,6 +125,7 @@ func (b *browser) run(line string) string {
 	return reply.Text
 }
 
+// want sends a request, checks that the response has the given status code, and returns its body.
 func (b *browser) want(code int, method, path, body string, headers ...string) string {
 	b.t.Helper()
 	got, text := b.send(method, path, body, headers...)
@@ -446,6 +452,8 @@ func TestConsole_ReportsAStandaloneNode(t *testing.T) {
 	b.want(200, "GET", "/console/activity", "")
 }
 
+// When commands span partitions, the console suggests a hash tag for their keys. The suggestion
+// reveals key names, so it must be hidden from a user who may read only some keys.
 func TestConsole_ShowsCrossPartitionKeysOnlyToUnrestrictedUsers(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

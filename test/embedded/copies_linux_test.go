@@ -20,6 +20,10 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file checks that a small change to a large value, such as pushing one element onto a long
+// list, never copies the whole value. It applies the same commands to a 1 kB and a 1 MB value of
+// every data type, and compares the number of bytes that the process allocates and writes.
+
 // smallChanges has one row for each command group of each data type. Commands are separated by
 // semicolons. In them, $k stands for the key and $n for a number that differs on each call.
 var smallChanges = map[string]struct {
@@ -134,12 +138,14 @@ func plainRoute(c *resptest.Client) copyRoute {
 	return func(_ string, commands [][]string) string { return strings.Join(c.Pipeline(commands), "") }
 }
 
+// transactionRoute runs the commands in a transaction, followed by the command last.
 func transactionRoute(c *resptest.Client, last string) copyRoute {
 	return func(key string, commands [][]string) string {
 		return plainRoute(c)(key, slices.Concat([][]string{{"MULTI"}}, commands, [][]string{strings.Fields(last), {"EXEC"}}))
 	}
 }
 
+// scriptRoute runs the commands in a script, followed by the Lua code last.
 func scriptRoute(c *resptest.Client, last string) copyRoute {
 	const run = `for _, line in ipairs(ARGV) do
 		local args = {}

@@ -14,6 +14,9 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// Count adds up the keys of all partitions. If a partition changes leaders during the call, it must
+// be neither missed nor counted twice. The test calls Count in a loop while another goroutine moves
+// the leaders from node to node.
 func TestCount_CountsEachPartitionOnceDuringLeaderTransfers(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -19,6 +19,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// startDevCluster starts a development cluster: n nodes inside the test process, which sync every
+// write to disk.
 func startDevCluster(t *testing.T, n int) *vegadb.DevCluster {
 	t.Helper()
 	return vegadbtest.StartCluster(t, n, func(cfg *vegadb.Config) { cfg.Partitions, cfg.Fsync = suite.Size(6, 16), "always" })
@@ -56,6 +58,8 @@ func TestDevCluster_ServesClientsFromEveryNode(t *testing.T) {
 	})
 }
 
+// A receipt reports the acknowledgment level that a write actually received. A conditional write
+// waits for a quorum even if the client asked only for the leader's acknowledgment.
 func TestReceipt_ReportsTheGuaranteesAWriteReceived(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -82,7 +86,9 @@ func TestReceipt_ReportsTheGuaranteesAWriteReceived(t *testing.T) {
 	})
 }
 
-// A node transfers its leadership before a graceful shutdown, so no request should fail.
+// The test restarts each node in turn while clients increment counters. A node transfers its
+// leadership before a graceful shutdown, so no request should fail, and every increment must be
+// applied exactly once.
 func TestRollingRestart_CausesNoFailedRequests(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -21,6 +21,11 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests that the engine schedules requests fairly. A slow script runs optimistically, and
+// is run again if another client changes its keys. After a conflict it reserves those keys, so it
+// must finish even under constant writes, and it must not delay requests on other keys. The last
+// tests cover the wait queues of blocking commands.
+
 // longTimeoutClient returns a client with a one-minute read timeout and no retries.
 func longTimeoutClient(t *testing.T, addr string) *redis.Client {
 	return openRedis(t, &redis.Options{Addr: addr, ReadTimeout: time.Minute, MaxRetries: -1})
@@ -169,8 +174,8 @@ func TestEval_ShortScriptOvertakesAnyNumberOfSlowOnes(t *testing.T) {
 		conn := resptest.Dial(t, addr) // closing it aborts the script
 		conn.Send("EVAL", "while true do end", 1, fmt.Sprint("slow:", i))
 	}
-	// Without a spare workspace, a request would have to wait five seconds until a slow script is
-	// aborted.
+	// Each running script needs a workspace. If the slow scripts occupied all of them, the short
+	// script would have to wait five seconds until one is aborted.
 	for began := time.Now(); time.Since(began) < 300*time.Millisecond; {
 		sent := time.Now()
 		err := c.Eval(t.Context(), "return redis.call('INCR', KEYS[1])", []string{"other"}).Err()
@@ -186,8 +191,8 @@ func TestEval_SlowScriptDelaysOnlyRequestsOnItsKeys(t *testing.T) {
 		c := longTimeoutClient(t, addr)
 		ended := make(chan error, 1)
 		go func() { ended <- c.Eval(t.Context(), "while true do end", []string{"{lane}slow"}).Err() }()
-		// These keys share the slow script's lane: on a single node because of their hash tag, and
-		// in a cluster because of their partition.
+		// These keys share the slow script's lane, the queue in which it is executed: on a single
+		// node because of their hash tag, and in a cluster because of their partition.
 		for began := time.Now(); time.Since(began) < 300*time.Millisecond; {
 			if err := c.Eval(t.Context(), "return redis.call('INCR', KEYS[1])", []string{"{lane}a"}).Err(); err != nil {
 				t.Fatalf("a short script failed: %v", err)

@@ -13,6 +13,10 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests Pub/Sub and keyspace notifications, mostly in a cluster. A node's client port and
+// a router must behave like a single Redis server: they count the subscribers on all nodes and
+// deliver the events of all partitions. Replies are compared as space-separated words.
+
 func TestPubSub_ClientPortAndRouterCoverTheCluster(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -110,6 +114,8 @@ func TestScan_IsNotSlowedByOtherDatabases(t *testing.T) {
 	testScanBesideALargeDatabase(t, vegadbtest.Start(t).Addr())
 }
 
+// testScanBesideALargeDatabase fills database 1 with 20,000 keys, and checks that SCAN still
+// finishes in a single call in the other, nearly empty databases.
 func testScanBesideALargeDatabase(t *testing.T, addr string) {
 	c := dialRESP3(t, addr, "FLUSHALL", "SELECT 1")
 	for batch := range 20 {

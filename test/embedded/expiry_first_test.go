@@ -14,8 +14,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// To make the expired keys hard to find, they are in a different partition and database from the
-// new writes, and are outnumbered by live keys.
+// A node at its memory limit must reclaim expired keys before it rejects a write or evicts a live
+// key, even if the background sweeper has not found them yet. To make the expired keys hard to
+// find, they are in a different partition and database from the new writes, and are outnumbered by
+// live keys. If fields is true, hash fields expire instead of whole keys.
 func TestMemoryLimit_RemovesExpiredKeysBeforeRejectingOrEvicting(t *testing.T) {
 	t.Parallel()
 	const (
@@ -74,6 +76,8 @@ func TestMemoryLimit_RemovesExpiredKeysBeforeRejectingOrEvicting(t *testing.T) {
 	}
 }
 
+// Small keys expire continuously, but never free enough memory. A write must fail promptly instead
+// of waiting for more of them to expire.
 func TestMemoryLimit_RejectsWritesPromptlyWhileAFewKeysKeepExpiring(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

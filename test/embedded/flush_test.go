@@ -18,6 +18,11 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests the two ways in which keys disappear without being deleted individually:
+// expiration and FLUSHDB. An expired key must emit exactly one "expired" event, whether a command
+// or the background sweeper finds it. A flush must take effect immediately and emit no events for
+// its keys.
+
 // onEachTopology runs test on a standalone node and on a three-node cluster, each with one and with
 // four partitions. addrs holds the address of every node, followed by the address of a router.
 func onEachTopology(t *testing.T, test func(t *testing.T, addrs []string)) {
@@ -58,7 +63,8 @@ func listen(t *testing.T, addr, classes string) (events func() map[string]string
 
 func TestKeyspaceEvents_AKeyExpiresExactlyOnceWhicheverCommandFindsIt(t *testing.T) {
 	const script = "EVAL %q 1 KEY"
-	// Each command maps to the events expected after "expired".
+	// Each command, in which KEY stands for an expired key, maps to the events expected after
+	// "expired".
 	writes := map[string]string{
 		"GET KEY": "", "DEL KEY": "", "EXPIRE KEY 100": "", "SET KEY v XX": "", "LPUSHX KEY v": "", "SET KEY v PXAT 1": "",
 		"SET KEY v": " set", "SET KEY v NX": " set", "INCR KEY": " incrby", "SETBIT KEY 1 1": " setbit",

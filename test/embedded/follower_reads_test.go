@@ -20,6 +20,11 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests follower reads. A node that is a follower for a key's partition can serve a read
+// from its own replica, after confirming with the leader that the replica is up to date. The result
+// must be the same as if the leader had served it.
+
+// readsAtFollowers returns the total number of reads that the nodes have served as followers.
 func readsAtFollowers(nodes ...*vegadb.Node) (n uint64) {
 	for _, node := range nodes {
 		n += node.Facts().Cluster.Reads.AtFollower
@@ -79,6 +84,8 @@ func TestFollowerRead_SeesEachWriteEvenAfterASplitAndAFailover(t *testing.T) {
 	})
 }
 
+// The test moves the follower's clock an hour ahead and then an hour back. Neither may change
+// whether a key is considered expired.
 func TestFollowerRead_KeysExpireByTheLeadersClock(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -116,6 +123,9 @@ func TestFollowerRead_KeysExpireByTheLeadersClock(t *testing.T) {
 	})
 }
 
+// The leader must see a read if it is part of WATCH, if the eviction policy tracks accesses (LRU
+// and LFU), or if key-miss events are enabled. In the table, atFollower is 0 if the read must be
+// forwarded.
 func TestFollowerRead_IsForwardedIfTheLeaderMustSeeIt(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -17,11 +17,17 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// answerLibrary returns the source of a library with one function, named answer, that returns n.
+// This file tests how libraries of Redis functions (FUNCTION LOAD and FCALL) are shared across a
+// cluster and kept across restarts.
+
+// answerLibrary returns the source of a library with a single function, "answer", which returns n.
 func answerLibrary(n int) string {
 	return fmt.Sprintf("#!lua name=test\nredis.register_function{function_name='answer', flags={'no-writes'}, callback=function() return %d end}", n)
 }
 
+// As soon as FUNCTION LOAD returns on one port, every other port must run the new code. The test
+// also checks that reloading identical code does not change the cluster's metadata, and that a node
+// that was down during a load catches up.
 func TestFunctions_ReachAllNodes(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -132,6 +138,9 @@ func TestFunctions_ClusterClientMaySendAChangeToEveryNode(t *testing.T) {
 	})
 }
 
+// Each iteration starts the node, calls the function that the previous iteration loaded, and
+// replaces it. Every other iteration takes a snapshot, so that recovery from both the log and a
+// snapshot is covered.
 func TestFunctions_SurviveARestart(t *testing.T) {
 	t.Parallel()
 	for name, peerAddr := range map[string]string{"usual": config.PeerAuto, "no peers": config.PeerNone} {

@@ -20,6 +20,10 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests how a cluster grows. It starts with one partition, and splits partitions
+// automatically once it has more nodes than replicas. Before a split, the nodes observe requests
+// for a while, and do not split a partition if too many requests would then span both halves.
+
 // growing is a cluster that chooses its number of partitions automatically, which is the default.
 type growing struct {
 	*testing.T
@@ -70,6 +74,8 @@ func (g *growing) settle() {
 	}
 }
 
+// After a third node joins a cluster with two replicas, each node must hold two thirds of the keys,
+// within 25%.
 func TestGrowth_MoreNodesThanReplicasShareTheKeys(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -145,7 +151,9 @@ func TestGrowth_PartitionIsNotSplitIfRequestsWouldCrossTheSplit(t *testing.T) {
 	})
 }
 
-// Package test/programs runs the same scenario with popular client libraries.
+// One connection keeps sending commands while the cluster gains two nodes, splits its partition,
+// and drains the node that the client is connected to. Package test/programs runs the same scenario
+// with popular client libraries.
 func TestGrowth_ConnectionSurvivesNewNodesASplitAndADrain(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -18,6 +18,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// This file tests the ordering guarantees that job queues rely on when a producer passes work to a
+// blocked consumer. A push must not overtake the producer's earlier writes, and a blocked client
+// must receive its element before the producer's next command can remove it.
+//
+// The tests run against several kinds of port (see startPort).
+
 // observeCalls returns a command table that calls observe before a replica or a job executes any of
 // the named commands.
 func observeCalls(observe func(name string, args [][]byte), names ...string) *command.Table {
@@ -46,7 +52,7 @@ func wantSuccess(t *testing.T, c *resptest.Client, lines ...string) {
 
 func TestPush_DoesNotOvertakeEarlierWritesOfOtherKinds(t *testing.T) {
 	t.Parallel()
-	// In these templates, # stands for the job number and % for one of five queues. The last
+	// In these templates, "#" stands for the job number and "%" for one of five queues. The last
 	// argument of each write identifies the job.
 	shapes := []string{
 		"HSET job:# f a#;LPUSH queue a#",
@@ -147,6 +153,8 @@ func TestBlockedClient_GetsItsElementBeforeTheWritersNextCommand(t *testing.T) {
 	}
 }
 
+// A client sends a pipeline while writes are paused, and disconnects without reading any replies.
+// The 20 increments before the BLPOP or MULTI must still run, but nothing from that command on.
 func TestPipeline_RunsUpToABlockingCommandAfterItsClientHasClosed(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -31,6 +31,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file tests how nodes and routers behave, and whether they report that they are ready, while
+// a cluster is forming or has lost a node, a disk or a network link. It also defines the machines
+// fixture, which other files use too. The tests run on a simulated clock, so long sleeps take no
+// real time.
+
 // machines is a cluster of three nodes that share the same --join list. Each node has its own IP
 // address on a simulated network, so that a test can cut individual links.
 type machines struct {
@@ -151,6 +156,7 @@ func (m *machines) setLink(a, b string, p simnet.Path) {
 
 func (m *machines) status(i int) *wire.ClusterStatus { return m.nodes[i].ClusterStatus(m.t.Context()) }
 
+// health returns the one-line summary of the cluster's health, as seen by node i.
 func (m *machines) health(i int) string { return new(status.Evaluate(m.status(i))).Line() }
 
 // leaders returns the name and term of each partition's leader, as seen by node i.
@@ -162,6 +168,8 @@ func (m *machines) leaders(i int) (names []string) {
 	return names
 }
 
+// want sends a command, whose arguments are separated by "|", and checks that the raw RESP reply
+// begins with prefix.
 func (m *machines) want(address, command, prefix string) {
 	m.t.Helper()
 	if got := resptest.Dial(m.t, address).Do(strings.Split(command, "|")); !strings.HasPrefix(got, prefix) {
@@ -279,6 +287,8 @@ func TestImport_WorksWhenAllNodesStartWithTheSameCommand(t *testing.T) {
 	})
 }
 
+// A cluster that is rebuilt from the data of a single node must accept writes, although the old
+// cluster required two replicas.
 func TestRecover_LowersMinReplicasAndReportsIt(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		m.form()
@@ -319,6 +329,8 @@ func TestReady_EachNodeInTurnCanLoseItsVolume(t *testing.T) {
 	})
 }
 
+// Replica moves are paused, so the wiped node receives no data. It must stay unready across
+// restarts until the moves resume.
 func TestReady_NewNodeStaysNewWhenItRestartsBeforeItHasItsReplicas(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		m.form()
@@ -466,6 +478,8 @@ func TestReady_RouterThatCannotReachALeaderIsNotReady(t *testing.T) {
 	})
 }
 
+// PUBSUB NUMPAT is broadcast to all nodes. It must succeed on a connected node even if another node
+// is isolated, while the isolated node must close the client's connection.
 func TestBroadcast_ReadsSucceedDespiteAnUnreachableNode(t *testing.T) {
 	for silent := range 3 {
 		t.Run(fmt.Sprint(silent), func(t *testing.T) {

@@ -18,15 +18,22 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests OBJECT IDLETIME, which reports how long ago a key was last accessed. Every access
+// must reset the idle time, whichever execution path the command takes and whichever node serves
+// it. In a cluster, idle times are tracked only while the "idle-time" setting is on.
+
 const (
 	// idlePause is the simulated time after which an unused key has an idle time of at least 2
 	// seconds.
 	idlePause = 3 * time.Second
 
+	// callScript executes the command in ARGV.
 	callScript = "return redis.pcall(unpack(ARGV))"
 	// listingScript calls DBSIZE, which forces it to run on copies of the data and, in a cluster,
 	// across partitions.
 	listingScript = "redis.call('DBSIZE') " + callScript
+	// recoverScript moves the elements of idle batch:* lists to an inbox, as a job queue does to
+	// recover the work of a dead worker.
 	recoverScript = `local n = 0
 		for _, key in ipairs(redis.call('KEYS', 'batch:*')) do
 			if redis.call('OBJECT', 'IDLETIME', key) >= 2 then
@@ -59,7 +66,8 @@ func wantIdle(t *testing.T, c *resptest.Client, key string, idle bool, after ...
 	}
 }
 
-// exampleRequests returns a short example request for every data command.
+// exampleRequests returns a short example request for every data command. It derives them from
+// another test's large requests, by replacing their size markers with 1.
 func exampleRequests(t *testing.T) (all [][]string) {
 	text, err := os.ReadFile("../../internal/types/testdata/work.txt")
 	if err != nil {
@@ -180,6 +188,8 @@ func TestIdleTime_CountsTheReadsAtEveryNodeAndRouter(t *testing.T) {
 	})
 }
 
+// A failover, a restart or a change of the setting can lose the record of a read. The reported idle
+// time may then be too short, but it must never exceed the time since the last read.
 func TestIdleTime_RestartsWhenALeaderMayHaveMissedReads(t *testing.T) {
 	withPool(t, func(p *pool) {
 		keepLeadersSpread(p.t, p.DevCluster)

@@ -17,6 +17,10 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests the cost of idle queue workers, which repeatedly send blocking commands such as
+// BLPOP or XREADGROUP and find nothing. Such polls must write nothing to the log, yet they must
+// still notice every change, and a new entry must wake only the workers that receive it.
+
 // queueServer is a single node or a cluster. addrs lists the nodes' addresses, followed by the
 // address of a router.
 type queueServer struct {
@@ -44,7 +48,7 @@ func onQueueServers(t *testing.T, test func(*testing.T, *queueServer)) {
 	})
 }
 
-// entriesOf returns the number of log entries that the nodes write while work runs.
+// entriesDuring returns the number of log entries that the nodes write while work runs.
 func (s *queueServer) entriesOf(work func()) uint64 {
 	count := func() (n uint64) {
 		for _, node := range s.nodes {
@@ -112,8 +116,9 @@ func TestBlockingPop_IsNotLoggedIfItFindsNothing(t *testing.T) {
 	})
 }
 
-// When an idle worker sends its next command, the server skips the first attempt and starts with
-// the long poll. The poll must detect every change that the attempt would have detected.
+// A blocking command normally tries to pop first, and only then waits at the leader in a long poll.
+// For a worker whose previous command timed out, the server skips that first attempt. The poll must
+// detect every change that the attempt would have detected.
 func TestBlockingPop_IdleWorkerSeesChangesBetweenPolls(t *testing.T) {
 	onQueueServers(t, func(t *testing.T, s *queueServer) {
 		other := dialRESP3(t, s.addrs[0])
@@ -122,7 +127,8 @@ func TestBlockingPop_IdleWorkerSeesChangesBetweenPolls(t *testing.T) {
 				worker := dialRESP3(t, addr)
 				worker.Send("BLPOP a b 1")
 				time.Sleep(time.Second / 2)
-				// The read rounds for this command let the leaders confirm that the keys are empty.
+				// This read makes the leaders confirm their leadership, which also confirms that
+				// the keys are empty.
 				other.Want(0, "EXISTS a b")
 				worker.WantNext(nil)
 				other.Do(change)
@@ -176,6 +182,8 @@ func TestXAdd_WakesOnlyTheConsumersThatGetItsEntries(t *testing.T) {
 	})
 }
 
+// Empty polls are not logged, but XINFO CONSUMERS must still count them as activity, on every node
+// and after a failover.
 func TestXInfo_NeverShowsAPollingConsumerAsIdle(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		m.form()

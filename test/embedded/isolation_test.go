@@ -19,6 +19,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file tests a node or router that is isolated from the cluster, or a node whose disk hangs.
+// Such a server must report that it is not ready, and an isolated one must also disconnect its
+// clients so that they fail over. The healthy servers must stay ready. The tests use the machines
+// fixture, which has a simulated network and clock.
+
 // leaderOfB returns the index of the node that leads the first partition, which contains the key b.
 func (m *machines) leaderOfB() int {
 	v := status.New(m.status(0))
@@ -48,8 +53,8 @@ func hangingDisk(hangs *atomic.Bool) vfs.FS {
 	})
 }
 
-// withoutProbes disables a node's probes, so that it behaves as if it could always reach the leader
-// of some other group and never considers itself isolated.
+// withoutProbes disables the probes with which a node checks whether it can reach any leader, so
+// that the node never considers itself isolated.
 func withoutProbes(t *testing.T) func(*vegadb.Config) {
 	return func(c *vegadb.Config) {
 		c.Machine = &node.Machine{Network: testnet.Of(t), Adjust: func(o *node.Options) { o.Cluster.NoProbes = true }}
@@ -79,6 +84,8 @@ func wantReadyFor(t *testing.T, d time.Duration, states ...func() stats.State) {
 // leave a pipeline without replies only if the client can safely resend that pipeline.
 func wantClientsToFailOver(t *testing.T, address string, cut func()) {
 	t.Helper()
+	// The connections in silent must be closed without a reply. Those in replying must get either
+	// all of their replies or, if a resend is safe, none.
 	silent := map[string]*resptest.Client{
 		"a subscriber": resptest.Dial(t, address, "SUBSCRIBE __keyevent@0__:expired"),
 	}

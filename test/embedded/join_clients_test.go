@@ -17,6 +17,9 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// A client blocks in BLPOP on a node that is running alone. A second node then joins, so that the
+// two form a cluster. The client must remain blocked through this change, and a later push must
+// wake it.
 func TestJoin_ClientBlockedBeforeTheJoinIsStillWoken(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -24,6 +27,8 @@ func TestJoin_ClientBlockedBeforeTheJoinIsStillWoken(t *testing.T) {
 		c := openRedis(t, &redis.Options{Addr: first.Addr()})
 		popped := make(chan error, 1)
 		go func() { popped <- c.BLPop(t.Context(), time.Minute, "jobs").Err() }()
+		// blocked returns nil if the node reports n blocked clients. It fails the test if BLPOP has
+		// already returned.
 		blocked := func(at *redis.Client, n int) error {
 			select {
 			case err := <-popped:

@@ -24,6 +24,10 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests how nodes join a cluster with --join, whose addresses are called seeds. A node
+// that must not join has to fail with an error that explains why, and existing members must find
+// each other again after their addresses change.
+
 // secretFile holds the cluster secret shared by all nodes in these tests.
 const secretFile = "testdata/cluster.secret"
 
@@ -63,6 +67,8 @@ func startError(t *testing.T, options ...func(*vegadb.Config)) string {
 	return err.Error()
 }
 
+// wantErrorText checks that the error message msg contains all of the given phrases. what describes
+// the rejected node.
 func wantErrorText(t *testing.T, what, said string, words ...string) {
 	t.Helper()
 	for _, word := range words {
@@ -199,8 +205,8 @@ func TestPeers_AuthenticateWithCertificates(t *testing.T) {
 	})
 }
 
-// All nodes restart on new addresses, so every address in the meta state is stale and no node can
-// announce its new one. The nodes must find each other through --join.
+// All nodes restart on new addresses, so every address in the cluster's replicated metadata is
+// stale and no node can announce its new one. The nodes must find each other through --join.
 func TestJoin_NodesThatHaveAllMovedFindEachOtherByJoin(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

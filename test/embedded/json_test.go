@@ -19,6 +19,9 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests that large JSON documents, which are stored as several records, stay correct
+// across restarts, imports and replication.
+
 // largeJSON returns a quoted document that contains a long array, a large object and a long string.
 func largeJSON() string {
 	var members []string
@@ -29,8 +32,10 @@ func largeJSON() string {
 		strings.Repeat("0,", 2999), strings.Join(members, ","), strings.Repeat("s", 3000))
 }
 
-// jsonScript returns an EVAL command that modifies each kind of record in the document. If loops is
-// large, the server rolls back these changes and runs the script again on copies.
+// jsonScript returns an EVAL command that modifies each kind of record in the document. It
+// increments o.m7, deletes o.m8, removes the first two elements of l, and appends one character to
+// s, whose new length it returns. If loops is large, the server rolls back these changes and runs
+// the script again on copies.
 func jsonScript(loops int) string {
 	return fmt.Sprintf(`EVAL "redis.call('JSON.NUMINCRBY', KEYS[1], '$..m7', 1) `+
 		`redis.call('JSON.MERGE', KEYS[1], '$.o', '{\"m8\":null}') `+
@@ -38,6 +43,9 @@ func jsonScript(loops int) string {
 		`return redis.call('JSON.STRAPPEND', KEYS[1], '.s', '\"!\"')" 1 k`, loops)
 }
 
+// The test starts a node three times on the same directory. The first run writes the documents, the
+// second recovers them from the log and saves a snapshot, and the third recovers them from that
+// snapshot.
 func TestJSON_SurvivesRestartsFromTheLogAndFromASnapshot(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

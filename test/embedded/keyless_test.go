@@ -21,6 +21,11 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests that a script that declares no keys runs exactly once in a cluster, even if the
+// client retries it. A retry is recognized by its session and sequence number, but only in the
+// partition where the first attempt ran. For such a script, that partition is not known until the
+// script accesses its first key.
+
 // retrier sends commands without declared keys, using sequence numbers chosen by the test. Reusing
 // a sequence number imitates a client that retries after losing a reply.
 type retrier struct {

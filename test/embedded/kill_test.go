@@ -35,6 +35,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
+// serveUntilKilled starts a server as specified by the value of serverEnv, prints its address, and
+// never returns.
 func serveUntilKilled(spec string) {
 	dir, policy, _ := strings.Cut(spec, " ")
 	cfg := vegadb.DefaultConfig()
@@ -84,8 +86,9 @@ func startServer(t *testing.T, dir, policy string) *serverProcess {
 // kill sends SIGKILL, so the process has no chance to finish any work.
 func (s *serverProcess) kill() { s.cmd.Process.Kill() }
 
-// promise tracks what one worker has sent and what the server has acknowledged. After a restart,
-// the worker's data must be between these two bounds.
+// progress tracks what one worker has sent and what the server has acknowledged. After a restart,
+// the worker's data must be between these two bounds. Each worker has a register (a key that it
+// overwrites), a counter, and a pair of keys that it writes with one MSET.
 type promise struct {
 	acked, sent       atomic.Int64 // latest values for the register and the pair of keys
 	increments, tried atomic.Int64 // acknowledged and attempted increments of the counter
@@ -123,7 +126,7 @@ func TestKill_LosesNothingAcknowledged(t *testing.T) {
 	}
 }
 
-// load runs writing workers, and kills the server once the duration during has passed since the
+// load runs one writing worker for each element of workers. It kills the server killAfter after the
 // first acknowledgment.
 func load(t *testing.T, server *serverProcess, promises []promise, during time.Duration) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -164,6 +167,8 @@ func writeOnce(ctx context.Context, c *redis.Client, i int, p *promise) error {
 	return err
 }
 
+// checkRecovered checks that each worker's data is within its bounds, and that no MSET was
+// partially applied.
 func checkPromises(t *testing.T, addr string, promises []promise, round int) {
 	t.Helper()
 	c := openRedis(t, &redis.Options{Addr: addr})

@@ -18,7 +18,9 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// These tests use real sockets, so that the event loop reads into pooled buffers.
+// This file tests that the server reads large requests into pooled buffers: it must allocate little
+// memory, and reusing a buffer must never corrupt another request. The tests use real sockets,
+// because only then does the event loop use the pool.
 
 func allocatedBytes() int {
 	var m runtime.MemStats
@@ -61,6 +63,8 @@ func TestLargeValues_CreateLittleGarbage(t *testing.T) {
 	check("three nodes", 5*size, startThreeNodes(t, 1).Addrs()...)
 }
 
+// Each client announces a 1 MiB value but sends only 40 KiB of it. The server must not allocate the
+// announced size up front.
 func TestLargeValues_AnAnnouncedSizeAllocatesNothing(t *testing.T) {
 	const announced, sent, connections = 1 << 20, 40 << 10, 40
 	node := vegadbtest.Start(t)

@@ -21,6 +21,10 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests node.RecoverLastCopy, the last resort after a cluster has permanently lost its
+// majority. It builds a new cluster from the data directories of the surviving nodes, which it must
+// leave unchanged.
+
 // contents returns the contents of every file under dir, keyed by path.
 func contents(t *testing.T, dir string) map[string]string {
 	t.Helper()
@@ -123,10 +127,14 @@ func TestLastCopy_RecoversANewClusterFromOneNodesData(t *testing.T) {
 	})
 }
 
+// recoverLastCopy recovers the data directories in from into the directory to. If to is empty, it
+// performs a dry run.
 func recoverLastCopy(t *testing.T, to string, from ...string) (*node.LastCopy, error) {
 	return node.RecoverLastCopy(t.Context(), node.Options{Commands: types.Table()}, node.LastCopyPaths{From: from, To: to})
 }
 
+// One node is stopped before the users, settings and functions change. Recovery from both a stale
+// and a current directory must use the newer metadata.
 func TestLastCopy_HasTheNewestUsersSettingsAndFunctions(t *testing.T) {
 	withUsersCluster(t, firstUsers, func(t *testing.T, c usersCluster) {
 		stale := c.Nodes()[2].Settings().DataDir

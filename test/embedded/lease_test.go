@@ -15,6 +15,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// A leader that holds a lease can serve reads without first confirming its leadership with a
+// quorum. By default every kind of read must use the lease, whichever server the client connects
+// to. The exceptions are writes, transactions after WATCH, and reads for which the client or the
+// server's configuration requires linearizability.
 func TestLease_ServesAllReadsUnlessLinearizableIsRequested(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		strict := -1 // index of the node configured for linearizable reads
@@ -43,6 +47,8 @@ func TestLease_ServesAllReadsUnlessLinearizableIsRequested(t *testing.T) {
 			}
 			return n
 		}
+		// check runs setup and then each request on a new connection, and verifies whether a lease
+		// was used. A setup of "PING" changes nothing.
 		check := func(addr, setup string, wantLease bool, requests ...string) {
 			t.Helper()
 			for _, commands := range requests {

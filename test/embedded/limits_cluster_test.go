@@ -11,6 +11,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// If a command in a transaction exceeds the limit on value size or on reply size, the whole
+// transaction must be aborted. The test sends such transactions through every node and a router,
+// and then checks that no replica has applied any part of them, not even one that has restarted and
+// replayed its log.
 func TestExec_LimitAbortsTheTransactionOnEveryReplica(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		m.adjust = func(_ int, c *vegadb.Config) {

@@ -17,6 +17,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// This file checks that a request with 100,000 keys does not stall other clients. It sends such a
+// request for every command that accepts many keys (see many_keys_test.go), while a second client
+// measures how long its own writes wait.
+
 const keysPerRequest = 100_000
 
 // processTime returns the CPU time used by this process. Unlike wall-clock time, it is barely

@@ -20,6 +20,11 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests commands with thousands of keys. Keys are protected by a fixed set of locks (lock
+// stripes), so such a command could hold most of them and stall all writers. Instead, a blocking
+// command locks its keys in small groups, and a long read releases its locks periodically while
+// still returning an atomic result.
+
 // manyKeys holds the keys from which a test builds large requests.
 type manyKeys struct {
 	tag     string   // hash tag for a request's individual keys, such as a destination
@@ -156,7 +161,8 @@ func observeWaits(observe func(args [][]byte)) *command.Table {
 		observed := *spec.Wait // copied, because commands may share the original
 		ready := observed.Ready
 		observed.Ready = func(c *command.Call, again bool) command.Found {
-			// Ignore attempts, which may lock more keys, like any read.
+			// Ignore attempts to execute the command, which may lock more keys, like any read. Only
+			// the checks made while it waits are of interest.
 			if isAttempt := c.Limits.Reply != 0; !isAttempt {
 				observe(c.Args)
 			}
@@ -197,8 +203,9 @@ func TestManyKeys_AreLockedInGroupsByBlockingCommands(t *testing.T) {
 	}
 }
 
-// If a read fails to release its lock stripes, this test hangs, as
-// TestSlowRequest_DelaysNoWriteToOtherKeys does.
+// A read with many keys must let other writes proceed, even if each key reports no work. If a read
+// fails to release its lock stripes, this test hangs, as TestSlowRequest_DelaysNoWriteToOtherKeys
+// does.
 func TestManyKeys_MakeAReadSlowEvenIfItCountsNoWork(t *testing.T) {
 	t.Parallel()
 	a := "{" + keyInPartition("a", 1) + "}"

@@ -15,11 +15,15 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file checks that a server above its memory limit accepts and rejects the same requests as
+// Redis does. In a cluster, the limit applies as soon as any replica is full.
+
 // atTheLimit lists requests together with the last reply that Redis 8.8 returns for each when it is
-// above maxmemory. An error is reduced to its code.
+// above maxmemory. Replies are RESP on one line, and an error is reduced to its code.
 //
-// Each request starts with the list l = [a b c] and the string s. Commands are separated by ";".
-// The text after "EVAL" is a script whose keys are l, s and n.
+// Each request starts with the list l = [a b c] and the string s = "v", while the key n does not
+// exist. Commands are separated by ";". The text after "EVAL" is a script whose keys are l, s and
+// n.
 var atTheLimit = []struct{ request, want string }{
 	{"SET n 1", "-OOM"},
 	{"SET s 1", "-OOM"},
@@ -54,6 +58,7 @@ var atTheLimit = []struct{ request, want string }{
 }
 
 const (
+	// refill restores the initial keys, even above the memory limit.
 	refill = "EVAL #!lua flags=allow-oom\nredis.call('DEL', 'l', 'n') " +
 		"redis.call('RPUSH', 'l', 'a', 'b', 'c') return redis.call('SET', 's', 'v')"
 	fillerBytes = 4 << 20
@@ -92,6 +97,7 @@ func checkAtTheLimit(t *testing.T, c *resptest.Client) {
 	}
 }
 
+// fillMemory stores fillerBytes of data.
 func fillMemory(t *testing.T, c *resptest.Client) {
 	const keys = 64
 	for i := range keys {

@@ -11,6 +11,9 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// MIGRATE on a cluster's client port must move keys to database 1 of another server and delete them
+// locally. The test covers both the KEYS form and the single-key form, which returns NOKEY once the
+// key is gone.
 func TestMigrate_MovesFromAClusterToASingleNode(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

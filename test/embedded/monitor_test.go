@@ -14,11 +14,12 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// monitorNoise matches the parts that monitored strips from a line: the timestamp, the address and
-// the quotes.
+// monitorNoise matches the parts of a MONITOR line that the test ignores: the timestamp, the
+// client's address, the quotes and the line ending.
 var monitorNoise = regexp.MustCompile(`^\+\d+\.\d{6} | 127\.0\.0\.1:\d+|"|\r\n`)
 
-// monitored sends a pipeline in database 2 and returns the lines that MONITOR prints for it.
+// monitorOutput sends a pipeline in database 2 and returns the lines that MONITOR prints for it, in
+// a form such as "[2] GET k0". A final "ECHO end" marks the end of the output and is not returned.
 func monitored(t *testing.T, addr string, pipeline ...string) (lines []string) {
 	monitor := resptest.Dial(t, addr)
 	c := dialRESP3(t, addr, "SELECT 2")
@@ -36,6 +37,9 @@ func monitored(t *testing.T, addr string, pipeline ...string) (lines []string) {
 	}
 }
 
+// MONITOR must print each command that a script calls exactly once, directly after the script's
+// EVAL, even if another node executes the script. The test checks a single node, a node of a
+// cluster, and a router.
 func TestMonitor_ShowsTheCommandsOfScriptsOnceAndInOrderWhereverTheyRun(t *testing.T) {
 	t.Parallel()
 	const (
@@ -47,6 +51,8 @@ func TestMonitor_ShowsTheCommandsOfScriptsOnceAndInOrderWhereverTheyRun(t *testi
 		router := inprocess.StartRouter(t, cluster.Addrs())
 		for _, addr := range []string{vegadbtest.Start(t).Addr(), cluster.Nodes()[0].Addr(), router.Addr()} {
 			var sent, want []string
+			// add appends a command to the pipeline, and records the lines expected for the command
+			// and for the calls that it makes.
 			add := func(command string, calls ...string) {
 				sent = append(sent, command)
 				want = append(append(want, "[2] "+command), calls...)
@@ -68,11 +74,13 @@ func TestMonitor_ShowsTheCommandsOfScriptsOnceAndInOrderWhereverTheyRun(t *testi
 				t.Errorf("MONITOR printed:\n%s\n\nwant:\n%s", got, want)
 			}
 
+			// Modifying the watched key aborts the transaction, so "INCR k1" must not appear.
 			got = monitored(t, addr, "WATCH k0", "INCR k0", "MULTI", "INCR k1", "EXEC")
 			if got := strings.Join(got, " "); !strings.HasSuffix(got, "[2] MULTI [2] EXEC") {
 				t.Errorf("MONITOR printed %s for an aborted transaction, want only MULTI and EXEC", got)
 			}
 
+			// A call that is rejected must not appear either. This one contains a password.
 			got = monitored(t, addr, `EVAL "redis.pcall('MIGRATE', 'host', 1, 'k', 0, 1, 'AUTH', 'pass' .. 'word')" 0`)
 			if len(got) != 1 {
 				t.Errorf("MONITOR printed %s for a command that scripts may not call, want only the EVAL", got)

@@ -13,6 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// durable returns an option that makes a node store its data in dir, with the given fsync policy.
 func durable(dir, fsync string) func(*vegadb.Config) {
 	return func(c *vegadb.Config) { c.InMemory, c.DataDir, c.Fsync = false, dir, fsync }
 }

@@ -24,8 +24,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
 )
 
+// This file tests the diagnostics that an on-call operator relies on: the cluster status and the
+// log must explain why writes are rejected, and the list of slow requests must show each request
+// once. The tests run on three simulated machines (see machines), on which the nodes 0, 1 and 2 are
+// named db1, db2 and db3.
+
 // logToFile sends the first node's log to a file, and returns a function that counts the
-// occurrences of a string in that file.
+// occurrences of a string in that file. It also installs adjust, which modifies the configuration
+// of each node, so it must be called before the nodes start.
 func (m *machines) logToFile(adjust func(i int, c *vegadb.Config)) (count func(text string) int) {
 	file, err := os.Create(filepath.Join(m.t.TempDir(), "log"))
 	if err != nil {
@@ -44,7 +50,8 @@ func (m *machines) logToFile(adjust func(i int, c *vegadb.Config)) (count func(t
 	}
 }
 
-// overfill tries to write 6 MB.
+// overfill tries to write 6 MB, which exceeds every memory limit in this file. It ignores rejected
+// writes.
 func (m *machines) overfill() {
 	c := resptest.Dial(m.t, addrOf(0))
 	for i := range 60 {
@@ -90,11 +97,14 @@ func TestRejectedWrites_AppearInTheStatusAndOnceInTheLog(t *testing.T) {
 				m.overfill()
 				m.wantProblem("")
 
+				// A short pause is not reported. A long one is, but only until it expires.
 				m.want(addrOf(0), "CLIENT|PAUSE|1500|WRITE", "+OK")
 				m.wantProblem("")
 				m.want(addrOf(0), "CLIENT|PAUSE|7000|WRITE", "+OK")
 				m.wantProblem("CLIENT UNPAUSE")
 				m.wantProblem("")
+				// The log message for the start of a rejection has a "why" attribute after the
+				// cause. The message for its end does not.
 				for _, cause := range []string{wire.CauseMemory, wire.CausePause} {
 					if starts, ends := count("cause="+cause+" why="), count("cause="+cause+"\n"); starts != 1 || ends != 1 {
 						t.Errorf("the log has %d start and %d end messages for the cause %s, want one of each",
@@ -116,6 +126,8 @@ func TestRejectedWrites_AdviceDoesNotBlameASmallIndex(t *testing.T) {
 	})
 }
 
+// Only db3 has a memory limit. The status and the log of db1 must name db3 as the cause of the
+// rejected writes.
 func TestRejectedWrites_OtherNodesCanBeTheCause(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		count := m.logToFile(func(i int, c *vegadb.Config) {
@@ -146,6 +158,9 @@ func TestRejectedWrites_OtherNodesCanBeTheCause(t *testing.T) {
 	})
 }
 
+// Latency between the nodes makes every write slow. Each node receives one SET and one EVAL, so the
+// cluster-wide list must contain three of each, even though some were forwarded. It must not reveal
+// the value "secret".
 func TestSlowRequests_FromAllNodesAppearOnceWithTheirAttempts(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		m.form()

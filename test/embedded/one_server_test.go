@@ -52,12 +52,15 @@ func TestClientPort_IsLikeOneRedisServer(t *testing.T) {
 	})
 }
 
+// testAnyCommandInATransaction checks that a transaction may contain commands that act on the whole
+// database or on the connection, and that each command sees the effects of the earlier ones.
 func testAnyCommandInATransaction(t *testing.T, ports []*redis.Client) {
 	ctx := t.Context()
 	for i, c := range ports {
 		c.MSet(ctx, "old", 1, "gone", 1)
 		// The script is unique to this iteration, so it has been loaded only through this port.
 		known := c.ScriptLoad(ctx, fmt.Sprint("redis.call('SELECT', 5) return {{{{{{{{{redis.call('DBSIZE')}}}}}}}}} -- ", i)).Val()
+		// Each step is a command and its expected reply.
 		steps := [][2]string{
 			{"DBSIZE", "2"}, {"DEL gone", "1"}, {"KEYS *", "[old]"}, {"CLIENT SETNAME me", "OK"}, {"RPUSH new 1", "1"}, {"EVALSHA " + known + " 0", "[[[[[[[[[0]]]]]]]]]"},
 			{"SCAN 0 COUNT 1000 TYPE list", "[0 [new]]"}, {"DBSIZE", "2"}, {"FLUSHDB", "OK"}, {"CLIENT GETNAME", "me"}, {"SET old 2", "OK"}, {"DBSIZE", "1"},
@@ -85,6 +88,7 @@ func testAnyCommandInATransaction(t *testing.T, ports []*redis.Client) {
 	}
 }
 
+// testScanInAScript checks that a script can iterate with SCAN and delete every key that it finds.
 func testScanInAScript(t *testing.T, c *redis.Client) {
 	ctx := t.Context()
 	c.Eval(ctx, "for i = 1, 500 do redis.call('SET', 'cache:' .. i, i) end", nil)
@@ -125,8 +129,8 @@ func testNoPhantoms(t *testing.T, ports []*redis.Client) {
 	writer.Wait()
 }
 
-// soon calls ask until it returns want. Commands that query all nodes need this, because a slow
-// node is omitted from their result.
+// soon retries query until it returns want, and fails the test if it never does. Commands that
+// query all nodes need this, because a slow node is omitted from their result.
 func soon(t *testing.T, want string, ask func() string) {
 	t.Helper()
 	suite.EventuallySucceeds(t, func() error {
@@ -137,6 +141,8 @@ func soon(t *testing.T, want string, ask func() string) {
 	})
 }
 
+// testSubscribersOfAllNodes checks that PUBSUB at the first port reports the subscribers of the
+// other ports.
 func testSubscribersOfAllNodes(t *testing.T, ports []*redis.Client) {
 	ctx := t.Context()
 	for _, c := range ports[1:] {
@@ -158,6 +164,8 @@ func TestScriptKill_WorksAtAnyPort(t *testing.T) {
 	testKillAtAnyPort(t, []*redis.Client{longTimeoutClient(t, vegadbtest.Start(t).Addr())})
 }
 
+// testKillAtAnyPort checks that SCRIPT KILL at each of the ports aborts a script that was started
+// at the first port.
 func testKillAtAnyPort(t *testing.T, ports []*redis.Client) {
 	ctx := t.Context()
 	for _, c := range ports {

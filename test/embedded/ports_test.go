@@ -28,6 +28,11 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests a node's two ports for clients. The client port (Addr) behaves like a standalone
+// Redis server and forwards requests to other nodes as needed. The Redis Cluster port
+// (RedisClusterAddr) follows the rules of Redis Cluster: it redirects clients with MOVED and
+// rejects requests that span hash slots.
+
 const crossSlot = "CROSSSLOT Keys in request don't hash to the same slot"
 
 // leaderOf returns the index of the node that leads the partition of key.
@@ -37,8 +42,8 @@ func leaderOf(t *testing.T, cluster *vegadb.DevCluster, key string) int {
 	})
 }
 
-// The keys b and f are in different slots, but in the same partition as long as there are at most
-// four partitions.
+// The keys "b" and "f" are in different slots, but in the same partition as long as there are at
+// most four partitions. A request for both must be rejected even though the node could execute it.
 func TestRedisClusterPort_RejectsCrossSlotRequestsAtAnyClusterSize(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -56,6 +61,7 @@ func TestRedisClusterPort_RejectsCrossSlotRequestsAtAnyClusterSize(t *testing.T)
 				c.WantWords(crossSlot, line)
 			}
 			for step := range slices.Chunk([]string{
+				// Commands alternate with their expected replies.
 				"MULTI", "OK", "SET b 1", "QUEUED", "SET f 1", "QUEUED", "EXEC", crossSlot,
 				"WATCH b", "OK", "MULTI", "OK", "EXISTS f", "QUEUED", "EXEC", "0",
 				`EVAL "return redis.call('EXISTS', 'f')" 1 b`, "0",
@@ -85,6 +91,8 @@ func TestRedisClusterPort_RejectsCrossSlotRequestsAtAnyClusterSize(t *testing.T)
 	})
 }
 
+// A node that does not lead a key's partition replies with MOVED, except between WATCH or MULTI and
+// EXEC, where it serves the request. The key "a" is in slot 15495.
 func TestRedisClusterPort_RedirectsCommandsButNotTransactions(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -126,7 +134,7 @@ func TestRedisClusterPort_RedirectsCommandsButNotTransactions(t *testing.T) {
 	})
 }
 
-// lockedText collects log output. It is safe for concurrent use.
+// logBuffer collects log output. It is safe for concurrent use.
 type lockedText struct {
 	mu   sync.Mutex
 	text strings.Builder // guarded by mu
@@ -144,6 +152,8 @@ func (l *lockedText) String() string {
 	return l.text.String()
 }
 
+// By default, the Redis Cluster port is the client port plus 3. If that port is taken, the node
+// starts without it and logs a warning. If an explicitly configured port is taken, startup fails.
 func TestRedisClusterAddr_IsNextToAddrUnlessItIsSetOrTaken(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -314,6 +324,7 @@ func TestClientPause_StopsNativeWritesAtNodesAndRouters(t *testing.T) {
 func TestHello_RejectsOnlyRoutersOfOldReleases(t *testing.T) {
 	t.Parallel()
 	addr := vegadbtest.Start(t).Addr()
+	// These are the feature bits that release 0.2.0 sends in its handshake.
 	const featuresOf020 = 0b11111
 	for name, want := range map[string]wire.Status{"app": wire.OK, wire.RouterName: wire.UnsupportedVersion} {
 		conn, err := net.Dial("tcp", addr)

@@ -21,6 +21,11 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests backpressure in the proxy, the part of a node or router that forwards requests to
+// other nodes. If a client pipelines large reads and is slow to read the replies, the proxy must
+// stop forwarding that client's requests until it catches up, and must continue to serve other
+// clients.
+
 // The replies to each pipeline in this file add up to buffer-limit, which is twice output-limit. A
 // proxy that tried to buffer them all would have to drop some or close the connection.
 const (
@@ -62,7 +67,8 @@ func startWithLargeValues(t *testing.T) (node, router string) {
 func largeValue(i int) string { return strings.Repeat(strconv.Itoa(i%largeKeys), largeValueBytes) }
 
 // sendAfterSmallReads first sends small reads, so that the proxy widens the connection's window of
-// in-flight requests. It then sends form once per round, with # replaced by the number of a key.
+// in-flight requests. It then sends template pipelineRounds times, without reading the replies. In
+// template, semicolons separate commands and "#" stands for the number of a key.
 func sendAfterSmallReads(conn *resptest.Client, form string) {
 	conn.Pipeline(slices.Repeat([][]string{{"GET", "small"}}, pipelineRounds*2))
 	var lines []string
@@ -92,6 +98,7 @@ func TestProxy_SlowsDownAPipelineWhoseClientDoesNotRead(t *testing.T) {
 				conn := resptest.Dial(t, addr)
 				sendAfterSmallReads(conn, form)
 				time.Sleep(100 * time.Millisecond)
+				// In the first case, the client stalls for longer than the request timeout.
 				if n == 0 {
 					time.Sleep(requestTimeout)
 				}
@@ -114,6 +121,8 @@ func TestProxy_SlowsDownAPipelineWhoseClientDoesNotRead(t *testing.T) {
 	})
 }
 
+// Each GET is followed by an APPEND of "x" to the same key, so the number of x's in a reply shows
+// how many of the writes ran before the read.
 func TestProxy_WritesDoNotOvertakeAReadThatWaitsForTheClient(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

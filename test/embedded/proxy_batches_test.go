@@ -25,6 +25,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file tests pipelines of transactions and scripts. The proxy (the part of a node or router
+// that forwards requests) sends consecutive requests as an ordered stream, without waiting for each
+// reply, so that many of them can share one commit. Requests that span partitions are committed in
+// batches by a coordinator. Sharing a commit must not change the order or the result of any
+// request.
+
 // expectPipeline sends all commands in a single write and checks the replies. steps alternates
 // between a command and the first words of its expected reply.
 func expectPipeline(c *resptest.Client, steps ...string) {
@@ -41,9 +47,10 @@ func expectPipeline(c *resptest.Client, steps ...string) {
 	}
 }
 
-// commitsOf returns the total number of cross-partition batches that the coordinators have run, and
-// the total number of log entries in all partitions. To count the entries, it writes a marker key
-// to each partition.
+// countCommits returns the total number of cross-partition batches that the coordinators have run,
+// and the total number of log entries in all partitions. To count the entries, it writes a marker
+// key to each partition and reads the key's version, which is its log index. Each call therefore
+// adds one entry per partition.
 func commitsOf(cluster *vegadb.DevCluster, c *resptest.Client, partitions int) (batches, entries int) {
 	for _, node := range cluster.Nodes() {
 		totals := node.Facts().Cluster.Transactions.Totals
@@ -60,7 +67,8 @@ func commitsOf(cluster *vegadb.DevCluster, c *resptest.Client, partitions int) (
 
 func TestPipeline_OfAHundredTransactionsOrScriptsNeedsFewCommits(t *testing.T) {
 	t.Parallel()
-	// # stands for the iteration number, and @ for a unique key prefix.
+	// Each kind lists commands alternating with their expected replies. "#" stands for the
+	// iteration number, and "@" for a unique key prefix.
 	const incr = `EVAL "return redis.call('INCR', KEYS[1])" 1 `
 	kinds := map[string][]string{
 		"MSET":          {"MSET @a# 1 @b# 1", "OK"},
@@ -119,6 +127,9 @@ func TestPipeline_OfAHundredTransactionsOrScriptsNeedsFewCommits(t *testing.T) {
 	}
 }
 
+// The pipeline contains requests that fail or are discarded in various ways, each followed by two
+// transactions that increment n. The values of n show that all of those transactions, and none of
+// the failed requests, incremented it.
 func TestPipeline_FailedRequestDoesNotAffectItsNeighbors(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -185,6 +196,8 @@ func TestCoordinator_ExecutesARequestOnlyAfterItsPredecessorInAnotherPartition(t
 					req.Sequence, reply.Status, reply.Body, want, body)
 			}
 		}
+		// The second write is rejected until its predecessor has been executed. Retrying it
+		// afterwards must not increment the key again.
 		expect(second, wire.Busy)
 		expect(first, wire.OK)
 		expect(second, wire.OK)
@@ -192,7 +205,8 @@ func TestCoordinator_ExecutesARequestOnlyAfterItsPredecessorInAnotherPartition(t
 	})
 }
 
-// A standby cannot store replies. The same is true of a cluster whose disk is full.
+// A standby cluster rejects writes, so it cannot store replies for later retries. The same is true
+// of a cluster whose disk is full. Reads must succeed regardless.
 func TestPipeline_OfReadsAndScriptsWorksOnAStandby(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -217,8 +231,8 @@ func TestPipeline_OfReadsAndScriptsWorksOnAStandby(t *testing.T) {
 	})
 }
 
-// readInStream returns the request for GET a in the form that a proxy sends when the read follows a
-// script.
+// readInStream returns the request for "GET a" in the form that a proxy sends when the read follows
+// a script.
 func readInStream(flags uint8) wire.Request {
 	read := wire.Request{Op: wire.OpCommand, OpFlags: wire.CommandJob | flags, Flags: wire.FlagSession, Sequence: 1}
 	binary.BigEndian.PutUint64(read.Session[:], uint64(time.Now().UnixMilli()))

@@ -26,6 +26,8 @@ func TestPorts_EnforceAuthenticationPermissionsAndTLS(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	cert, key, pool := writeCertificate(t, dir, "server")
+	// root may do anything, viewer may read all keys, and shop may use only the keys that start
+	// with "shop:". Each user's password is the same as its name.
 	var users strings.Builder
 	users.WriteString("user default off\n")
 	for name, rules := range map[string]string{"root": authtest.Admin, "viewer": authtest.Reader(""), "shop": authtest.Writer("shop:")} {
@@ -59,6 +61,7 @@ func TestPorts_EnforceAuthenticationPermissionsAndTLS(t *testing.T) {
 		}
 	})
 	node := cluster.Nodes()[0]
+	// dial connects over TLS and logs in as user, unless user is empty.
 	dial := func(addr, user string) *resptest.Client {
 		conn, err := tls.Dial("tcp", addr, &tls.Config{RootCAs: pool})
 		if err != nil {
@@ -73,6 +76,8 @@ func TestPorts_EnforceAuthenticationPermissionsAndTLS(t *testing.T) {
 	}
 
 	for port, addr := range map[string]string{"Redis Cluster": node.RedisClusterAddr(), "client": node.Addr()} {
+		// The keys of these commands are in different slots, so the Redis Cluster port rejects even
+		// the permitted ones.
 		across := dial(addr, "shop")
 		const script = `EVAL "return redis.call('SET', ARGV[1], 1)" 3 shop:1 shop:2 shop:3 `
 		for command, want := range map[string]string{

@@ -19,8 +19,12 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// These are the kinds of requests that the test pipelines alternate between. # stands for a number,
-// which varies the partition.
+// This file tests pipelines that mix different kinds of commands. The results must be the same as
+// if the commands ran one at a time, but the proxy (the part of a node or router that forwards
+// requests) must not wait for a round trip between them.
+
+// These are the kinds of requests that the test pipelines alternate between. Semicolons separate
+// the commands of one kind, and "#" stands for a number, which varies the partition.
 var (
 	readKinds = []string{
 		"GET s#", "HGETALL h#", "GET medium", "MGET s# s#0 s1", "XREAD STREAMS x# 0", "SORT_RO l# BY s*",
@@ -36,10 +40,14 @@ var (
 	allKinds = slices.Concat(readKinds, writeKinds)
 )
 
+// expandKind splits kind into its commands, with "#" replaced by number.
 func linesOf(kind string, number int) []string {
 	return strings.Split(strings.ReplaceAll(kind, "#", fmt.Sprint(number)), ";")
 }
 
+// For every pair of kinds, the test sends a pipeline that alternates between the two, and derives
+// the number of round trips from the simulated time that it takes. Waiting at every switch of kind
+// would take about 48 round trips. A pipeline of reads must also add no log entries.
 func TestPipeline_TakesFewRoundTripsWhicheverCommandsAlternate(t *testing.T) {
 	t.Parallel()
 	const pairs, roundTrip, maxRoundTrips = 24, 2 * time.Millisecond, 30
@@ -55,7 +63,8 @@ func TestPipeline_TakesFewRoundTripsWhicheverCommandsAlternate(t *testing.T) {
 			var ports []*resptest.Client
 			for _, addr := range append(cluster.Addrs(), inprocess.StartRouter(t, cluster.Addrs()).Addr()) {
 				c := dialRESP3(t, addr, "SET medium "+strings.Repeat("m", 5000))
-				wantSuccess(t, c, slices.Repeat([]string{"SET s1 1"}, 1000)...) // widens the window
+				// Many small writes widen the connection's window of in-flight requests.
+				wantSuccess(t, c, slices.Repeat([]string{"SET s1 1"}, 1000)...)
 				ports = append(ports, c)
 			}
 			for i, first := range allKinds {
@@ -186,6 +195,7 @@ func TestPublish_InAPipelineArrivesInOrderAndAfterTheEarlierWrites(t *testing.T)
 	})
 }
 
+// Each reply lists 400 KB of key names, so the 30 replies together far exceed output-limit.
 func TestPipeline_OfListingsDoesNotBufferTheirLargeReplies(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -201,6 +211,8 @@ func TestPipeline_OfListingsDoesNotBufferTheirLargeReplies(t *testing.T) {
 	})
 }
 
+// The connection watches a key and then logs in as a user who may not access that key. EXEC must
+// still succeed.
 func TestExec_ChecksAKeyThatAnEarlierUserHasWatched(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -23,6 +23,11 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests that pipelines keep their order while leadership is transferred between nodes and
+// partitions are split. The proxy (the part of a node or router that forwards requests) sends a
+// connection's requests as a stream, without waiting for each reply, so many requests are in flight
+// when their destination changes.
+
 // Each node is the leader for a while, so the pipelines sent to its client port alternate between
 // local execution and forwarding.
 func TestClientPort_PipelinesKeepTheirOrderDuringTransfersAndASplit(t *testing.T) {
@@ -109,9 +114,9 @@ func TestClientPort_PipelinesKeepTheirOrderDuringTransfersAndASplit(t *testing.T
 	})
 }
 
-// A writer pipelines a write to first, a read, and a write to second, with increasing values. A
-// reader that reads second and then first must never see a smaller value in first. The keys share a
-// hash tag, so they stay in one partition.
+// A writer pipelines a write to the key "first", a read, and a write to the key "second", with
+// increasing values. A reader that reads the keys in the opposite order must never find "first"
+// behind "second". The keys share a hash tag, so they stay in one partition.
 func TestPipeline_AnotherClientSeesItsWritesInOrderDuringTransfersAndASplit(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -133,7 +138,7 @@ func TestPipeline_AnotherClientSeesItsWritesInOrderDuringTransfersAndASplit(t *t
 					pipe := writer.Pipeline()
 					for range 10 {
 						count++
-						pipe.GetSet(ctx, first, count) // GETSET is never added to a bundle
+						pipe.GetSet(ctx, first, count) // GETSET is never bundled with adjacent writes
 						pipe.Exists(ctx, first)
 						pipe.Set(ctx, second, count, 0)
 					}
@@ -276,7 +281,9 @@ func TestPipeline_OfScriptsAcrossPartitionsSurvivesASplit(t *testing.T) {
 	})
 }
 
-// If the reply to a script is lost, a proxy retries the script outside its stream.
+// If the reply to a script is lost, a proxy retries the script outside its stream, that is, without
+// FlagAfter. The test sends such retries to the coordinator, which executes cross-partition
+// requests, while other clients run MSET on the same keys. All of them must succeed.
 func TestEvalRO_RetryAtTheCoordinatorDoesNotFailOtherRequests(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

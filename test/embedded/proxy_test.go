@@ -22,6 +22,8 @@ func startThreeNodes(t *testing.T, partitions int, options ...func(*vegadb.Confi
 	return vegadbtest.StartCluster(t, 3, options...)
 }
 
+// Every node's client port must serve all keys, whichever node leads their partition, and must
+// continue to do so after a node stops.
 func TestClientPort_EveryNodeServesTheWholeCluster(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -87,8 +87,9 @@ func TestPublish_MessagesReachSubscribersOfAllNodes(t *testing.T) {
 	})
 }
 
-// publishForms are format strings for the different ways to publish. Their arguments are the
-// command, the channel and the message. The keys a and b are in different partitions.
+// publishForms are format strings for the different ways to publish: directly, from a script, or in
+// a transaction. Their arguments are the command, the channel and the message. The keys "a" and "b"
+// are in different partitions.
 var publishForms = []string{
 	"%s %s %s",
 	`EVAL "return redis.call(unpack(ARGV))" 0 %s %s %s`,
@@ -109,6 +110,8 @@ func publishBy(c *resptest.Client, form int, args ...any) (count int, err error)
 	return strconv.Atoi(words[len(words)-1])
 }
 
+// As soon as a subscribe or unsubscribe command is confirmed, the next PUBLISH must reflect it. The
+// test tries every kind of subscription, every form of publishing, and every pair of servers.
 func TestPublish_CountsAndReachesASubscriberOfAnyServerImmediately(t *testing.T) {
 	withPool(t, func(p *pool) {
 		publishers := p.dialAll()
@@ -164,9 +167,9 @@ func TestSubscriber_MissesNothingDuringGracefulEvents(t *testing.T) {
 		t := p.t
 		db := inprocess.Open(t, client.Options{Addresses: p.Addrs()})
 		subscribers := map[int]*resptest.Client{}
-		// during runs event while every server except stopped has a publisher and a subscriber.
-		// Each subscriber must receive every acknowledged message, in the order in which it was
-		// published.
+		// during runs event while every server has a publisher and a subscriber, except for the
+		// server with the index stopped (-1 for none). Each subscriber must receive every
+		// acknowledged message, in the order in which it was published.
 		during := func(name string, stopped int, event func()) {
 			var done atomic.Bool
 			var publishers sync.WaitGroup
@@ -238,6 +241,8 @@ func TestSubscriber_MissesNothingDuringGracefulEvents(t *testing.T) {
 	})
 }
 
+// A node that is isolated from the cluster misses messages, so it must disconnect its subscribers
+// and reject PUBLISH. The subscribers of the other servers must be unaffected.
 func TestPublish_IsolatedNodeRejectsItAndClosesOnlyItsOwnSubscribers(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		m.form()
@@ -279,7 +284,9 @@ func TestPublish_IsolatedNodeRejectsItAndClosesOnlyItsOwnSubscribers(t *testing.
 	})
 }
 
-// This test runs outside a bubble, because event loops need real sockets.
+// Concurrent transactions and scripts each append an ID to a list and publish the same ID. The
+// subscriber must receive the IDs in the order of the list. This test uses the real network rather
+// than a simulated one, because event loops need real sockets.
 func TestPublish_FollowsTheOrderOfWritesOnSeveralEventLoops(t *testing.T) {
 	addr := vegadbtest.Start(t, inprocess.StandaloneIfAlone(1), func(c *vegadb.Config) { c.IOThreads = 4 }).Addr()
 	subscriber := resptest.Dial(t, addr, "SUBSCRIBE news")

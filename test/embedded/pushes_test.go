@@ -18,7 +18,7 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// dialRESP3 opens a RESP3 connection and sends the setup commands, each of which must return OK.
+// dialRESP3 opens a RESP3 connection and sends the setup commands, each of which must return "OK".
 func dialRESP3(t *testing.T, addr string, setup ...string) *resptest.Client {
 	t.Helper()
 	c := resptest.Dial(t, addr)
@@ -30,8 +30,9 @@ func dialRESP3(t *testing.T, addr string, setup ...string) *resptest.Client {
 	return c
 }
 
-// startUnreplicated starts two nodes. Each leads two partitions and has no replica of the other
-// two.
+// startUnreplicated starts a cluster of two nodes with one replica per partition, and waits until
+// the four partitions are evenly distributed. Each node then leads two partitions and must forward
+// requests for the other two.
 func startUnreplicated(t *testing.T) *vegadb.DevCluster {
 	t.Helper()
 	cluster := vegadbtest.StartCluster(t, 1, func(cfg *vegadb.Config) { cfg.Replicas = 1 })

@@ -21,6 +21,9 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// A read-only user reads through transactions and scripts, which in general may write. These
+// requests must not be appended to the Raft log. The test tolerates a few entries, because a leader
+// change also adds some.
 func TestReads_NeverEnterTheLogOfACluster(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -39,7 +42,8 @@ func TestReads_NeverEnterTheLogOfACluster(t *testing.T) {
 		proxy := cluster.Nodes()[1].Addr()
 		root := openRedis(t, &redis.Options{Addr: proxy, Username: "root", Password: "secret"})
 		defer root.Close()
-		// endOfLog writes a key and returns its version, which is the index of the last log entry.
+		// lastLogIndex writes a key and returns its version, which is the index of the last log
+		// entry.
 		endOfLog := func() int {
 			if err := root.HSet(ctx, "item", "name", "tea").Err(); err != nil {
 				t.Fatal(err)
@@ -94,6 +98,9 @@ func TestReads_NeverEnterTheLogOfACluster(t *testing.T) {
 	})
 }
 
+// A linearizable read needs a read round, in which the leader confirms with a majority that it is
+// still the leader. The reads of one pipeline must share one round per partition, but the
+// statistics must count each read.
 func TestReads_InAPipelineShareAReadRoundAndAreEachCounted(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -127,6 +134,8 @@ func TestReads_InAPipelineShareAReadRoundAndAreEachCounted(t *testing.T) {
 	})
 }
 
+// The replies to the GETs add up to about 38 MiB, which exceeds both output-limit and buffer-limit.
+// The client must still receive all of them.
 func TestReads_InAPipelineDoNotBufferAllTheirLargeReplies(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -59,6 +59,7 @@ func TestGoRedis_ClusterClientWorksUnmodified(t *testing.T) {
 	exerciseGoRedis(t, c)
 }
 
+// exerciseGoRedis flushes the server and checks common commands, a pipeline and a scan through c.
 func exerciseGoRedis(t *testing.T, c redis.UniversalClient) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -117,6 +118,8 @@ func exerciseGoRedis(t *testing.T, c redis.UniversalClient) {
 	}
 }
 
+// Each round starts a node on the same directory, checks the keys of the earlier rounds, and writes
+// 500 more.
 func TestDurableNode_KeepsAllDataAcrossRestarts(t *testing.T) {
 	t.Parallel()
 	for _, policy := range []string{"always", "everysec", "never"} {
@@ -154,6 +157,8 @@ func TestDurableNode_KeepsAllDataAcrossRestarts(t *testing.T) {
 	}
 }
 
+// A web page can make a browser send an HTTP request whose body contains Redis commands. The server
+// must close the connection without executing them.
 func TestHTTP_OnTheClientPortClosesTheConnection(t *testing.T) {
 	t.Parallel()
 	node := vegadbtest.Start(t)

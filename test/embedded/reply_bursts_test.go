@@ -21,6 +21,10 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests bursts, in which many clients receive large replies at the same time and the
+// replies do not all fit in the server's buffers. The server must neither lose a reply nor delay
+// small requests. A "job" here is an item of an application's work queue.
+
 // The replies to one burst add up to three times buffer-limit.
 const (
 	burstJobBytes = 600 << 10
@@ -52,7 +56,7 @@ func onEveryRoute(t *testing.T, test func(t *testing.T, addr string)) {
 func TestBursts_EveryRemovedJobReachesAWorker(t *testing.T) {
 	t.Parallel()
 	// Each kind consists of a command that stores a job under a key, and the commands that remove
-	// the job.
+	// the job. "#" stands for the key.
 	kinds := []struct{ store, remove string }{
 		{"RPUSH #", "LPOP #"},
 		{"RPUSH #", "BRPOP # 0"},
@@ -101,6 +105,9 @@ func TestBursts_EveryRemovedJobReachesAWorker(t *testing.T) {
 	})
 }
 
+// Clients that never read their replies fill the server's buffers. Small requests must still
+// complete promptly, while another large read has to wait until the server closes the stalled
+// clients.
 func TestBursts_StalledReadersDelayNoSmallRequestAndAreClosed(t *testing.T) {
 	t.Parallel()
 	onEveryRoute(t, func(t *testing.T, addr string) {

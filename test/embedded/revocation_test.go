@@ -22,17 +22,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file tests that revoking a user's access takes effect on every node and router within
+// revocationTime, even on a server that has a hung disk or a broken network. A server that does not
+// confirm the change must be named in the reply to the administrator.
+
 // revocationTime is the time within which docs/acl.md guarantees that a revocation takes effect.
 const revocationTime = 5 * time.Second
 
-// revocations is a cluster with one user for each kind of revocation (deleted, limited and
-// rotated), and the unaffected user other. The tests inject faults into its last node, called the
-// sick node.
+// revocationFixture is a cluster with four users, all with the password "old". The revoke method
+// removes the user "deleted", withdraws the key and channel permissions of "limited", changes the
+// password of "rotated", and leaves "other" unchanged. The tests inject faults into the last node,
+// faultyNode.
 type revocations struct {
 	*machines
 	admin     *resptest.Client
 	diskHangs atomic.Bool
-	users     peers.Users // the sick node's users
+	users     peers.Users // the faulty node's users
 }
 
 const sickNode = 2
@@ -100,6 +105,9 @@ func (r *revocations) wantNoAccess(addr, unconfirmed string, fault func()) {
 	t := r.t
 	r.admin.Want("+OK", "CONFIG SET notify-keyspace-events EA")
 	commands := []string{"SET stolen 1", "GET a", "GET b", "MGET a b", "MSET stolen 1 b 1", "PUBLISH news stolen"}
+	// Before the revocation, open connections for the users that will lose access. The idle ones
+	// send a command afterwards, and the waiting ones are already blocked or subscribed. A reply
+	// that contains "secret", or a write of "stolen", shows that a revoked permission was used.
 	var idle, thieves []*resptest.Client
 	for _, name := range []string{"deleted", "limited"} {
 		for range commands {
@@ -178,7 +186,8 @@ func TestRevocation_ReachesASickServer(t *testing.T) {
 	}
 }
 
-// hangDisk makes the sick node's disk hang, and waits until that node no longer leads any group.
+// hangDisk makes the faulty node's disk hang, and waits until that node no longer leads any Raft
+// group.
 func (r *revocations) hangDisk() {
 	r.diskHangs.Store(true)
 	r.admin.DoAll("SET a 0", "SET b 0", "SCRIPT FLUSH")
@@ -305,6 +314,8 @@ func TestRevocation_CancelsABlockedCommandThatWaitsForALeader(t *testing.T) {
 	})
 }
 
+// The faulty node receives a version of the users with a revision that the log never committed. A
+// later deletion, which has a lower revision, must still take effect there.
 func TestRevocation_OverridesAUserUpdateThatTheLogHasLost(t *testing.T) {
 	withRevocations(t, func(t *testing.T, r *revocations) {
 		lost := r.users.Newest()

@@ -18,6 +18,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/simnet"
 )
 
+// This file measures how many network round trips each kind of operation takes, and compares the
+// results with the table in docs/latency.md. On the simulated clock, only the network takes time,
+// so the count is the elapsed time divided by roundTrip.
+
 var updateRoundTrips = flag.Bool("update", false, "write the measured round trips to "+latencyPage)
 
 const (
@@ -35,7 +39,7 @@ type operation struct {
 	// as a pipeline. $a and $b are keys in the same partition, and $x and $y are in two other
 	// partitions.
 	steps []string
-	// beside is an optional step that other clients send continuously during the measurement.
+	// background is an optional step that other clients send continuously during the measurement.
 	beside string
 }
 
@@ -88,13 +92,14 @@ var operations = []operation{
 	{name: "`INFO`", steps: []string{"INFO"}},
 }
 
-// zones is a cluster with 12 partitions, whose nodes and router are one roundTrip apart, as if they
-// were in different availability zones.
+// zonedCluster is a cluster with 12 partitions, whose nodes and router are one roundTrip apart, as
+// if they were in different availability zones.
 type zones struct {
 	*machines
 	// servers holds the addresses of partition 0's leader, another node, and the router.
 	servers [3]string
-	keys    *strings.Replacer
+	// keys expands $a, $b, $x and $y in a step.
+	keys *strings.Replacer
 }
 
 func newZones(m *machines) *zones {
@@ -112,6 +117,7 @@ func newZones(m *machines) *zones {
 	for _, server := range []string{hostOf(0), hostOf(1), hostOf(2), routerHost} {
 		m.setLink("10.0.1.1", server, simnet.Path{})
 	}
+	// Convert the leader's name, "db1" to "db3", to its index.
 	leader := int(m.leaders(0)[0][len("db")] - '1')
 	tag := func(partition int) string { return "{" + keyInPartition("t", partition) + "}" }
 	z := &zones{machines: m, servers: [3]string{addrOf(leader), addrOf((leader + 1) % 3), routerAddr}}

@@ -29,6 +29,8 @@ func TestRueidis_WorksUnmodified(t *testing.T) {
 	}
 }
 
+// exerciseRueidis runs concurrent reads and writes, and then a pipeline, through the rueidis
+// client. If singleNode is true, it also checks a cross-slot MSET.
 func exerciseRueidis(t *testing.T, addr string, singleNode bool) {
 	c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{addr}, DisableCache: true})
 	if err != nil {
@@ -107,6 +109,7 @@ func TestRueidis_FindsTheLeadersAndScansEveryKey(t *testing.T) {
 	testFindsTheLeaders(t, cluster,
 		func(key, value string) error { return c.Do(ctx, c.B().Set().Key(key).Value(value).Build()).Error() },
 		func(key string) (string, error) { return c.Do(ctx, c.B().Get().Key(key).Build()).ToString() })
+	// This is the number of keys that testFindsTheLeaders writes.
 	const keys = 60
 	found := map[string]bool{}
 	for _, node := range c.Nodes() {

@@ -16,6 +16,10 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests commands whose results depend on the time, on random choices or on a scan cursor.
+// They must behave as they do in Redis, on a single node and in a cluster, whether they run
+// directly, in a script or in a transaction.
+
 // onNodeAndCluster runs test against a standalone node and against a cluster. A bubble's clock does
 // not advance during a pipeline of commands, so any variation between their results cannot come
 // from the time.
@@ -49,6 +53,8 @@ func fillSet(c *resptest.Client, set, prefix string, n int, withKeys bool) {
 	}
 }
 
+// TIME must be constant within a script, but differ between scripts. Each of the 202 scripts adds
+// its time to a set, so the set must end up with 202 members.
 func TestScripts_EachSeeTheirOwnTime(t *testing.T) {
 	onNodeAndCluster(t, func(t *testing.T, c *resptest.Client) {
 		const source = `local now = table.concat(redis.call('TIME'), '.')
@@ -77,6 +83,8 @@ func TestScripts_SeeTheTimeAtWhichTheyStarted(t *testing.T) {
 	}
 }
 
+// Each round copies a full deck of cards and pops a hand of eight. The hands must differ even
+// though the set and the time are the same in every round.
 func TestSPop_MakesNewChoicesEachTime(t *testing.T) {
 	onNodeAndCluster(t, func(t *testing.T, c *resptest.Client) {
 		fillSet(c, "{d}cards", "card", 52, false)
@@ -130,6 +138,8 @@ func TestScans_HonorALargeCount(t *testing.T) {
 	})
 }
 
+// The 3 MB of names do not fit in one reply. A scan must return them in several pages rather than
+// fail.
 func TestScans_ReturnShorterPagesAtTheOutputLimit(t *testing.T) {
 	onNodeAndCluster(t, func(t *testing.T, c *resptest.Client) {
 		const n = 1500

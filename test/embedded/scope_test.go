@@ -27,8 +27,13 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// pool is a cluster of three nodes and two routers, such as a load balancer would distribute
-// connections across.
+// This file tests commands without keys, such as CLIENT KILL and SCRIPT LOAD. Each declares a
+// scope, which states whether it applies to one connection, one node or the whole cluster. Behind a
+// load balancer, a client cannot choose its server, so a command with cluster scope must have the
+// same effect at every node and router.
+
+// pool is a cluster of three nodes and two routers. It represents the servers behind a load
+// balancer.
 type pool struct {
 	*vegadb.DevCluster
 	t       *testing.T
@@ -87,21 +92,22 @@ func keylessCommands() (all []*command.Spec) {
 const (
 	createIndex = "FT.CREATE idx PREFIX 1 doc: SCHEMA n NUMERIC"
 	oneScript   = `"return 1"`
-	oneDigest   = "e0e1f9fabfc9d4800c877a703b823ac0578ff8db"
-	oneLibrary  = `"#!lua name=lib\nredis.register_function('f', function() return 1 end)"`
+	// oneDigest is the SHA-1 digest of oneScript.
+	oneDigest  = "e0e1f9fabfc9d4800c877a703b823ac0578ff8db"
+	oneLibrary = `"#!lua name=lib\nredis.register_function('f', function() return 1 end)"`
 )
 
 // scopeProbe measures the scope of a command: whether its effect is visible on one connection, on
 // one node, or in the whole cluster.
 //
-// One connection sends the commands in change. Every connection sends look before and after, and
-// the set of connections whose reply changed determines the observed scope. It must equal the
-// declared scope of each command in proves. The commands in before and after set up and clean up.
-// $ID stands for the ID of a client that is blocked in BLPOP on a router.
+// One connection sends the commands in change. Every connection sends query before and after that,
+// and the set of connections whose reply changed determines the observed scope. It must equal the
+// declared scope of each command named in covers. The commands in setup run first, and those in
+// cleanup run last. "$ID" stands for the ID of a client that is blocked in BLPOP on a router.
 type scopeProbe struct {
 	proves, before, change, look, after string
-	// only is a pattern that selects the relevant part of the reply. If it is empty, the whole
-	// reply is compared.
+	// pattern is a regular expression that selects the relevant part of the reply. If it is empty,
+	// the whole reply is compared.
 	only string
 }
 
@@ -166,7 +172,7 @@ var scopeProbes = []scopeProbe{
 	{proves: "pubsub|shardnumsub", change: "SSUBSCRIBE news", look: "PUBSUB SHARDNUMSUB news"},
 }
 
-// provenElsewhere lists the commands that change the cluster but have no scopeProbe, along with the
+// testedElsewhere lists the commands that change the cluster but have no scopeProbe, along with the
 // tests that cover them.
 var provenElsewhere = map[string]string{
 	"client|pause": "TestClientPause_StopsWritesAtEveryNodeAndRouter", "client|unpause": "the same",
@@ -211,8 +217,9 @@ func runAll(c *resptest.Client, lines string) {
 	}
 }
 
-// reach runs a probe on the server with index at, and returns the scope within which the change is
-// visible.
+// observeScope runs a probe on the server p.addrs[at], and returns the scope within which the
+// change is visible. If the result matches no scope, it returns a description of the replies
+// instead.
 func (p *pool) reach(probe scopeProbe, at int) command.Scope {
 	admin := dialRESP3(p.t, p.addrs[0])
 	actor := dialRESP3(p.t, p.addrs[at])
@@ -427,6 +434,7 @@ func TestClientKill_SparesTheCallerAndTheConnectionsBetweenServers(t *testing.T)
 		for at := range p.addrs {
 			all := p.dialAll("SET a 1", "SET b 1", "SET c 1")
 			c := all[at]
+			// Each client's line contains both "addr=" and "laddr=".
 			if list := c.Words("CLIENT LIST SKIPME yes"); strings.Count(list, "addr=")/2 != len(all)-1 {
 				p.t.Errorf("CLIENT LIST = %s, want %d other clients", list, len(all)-1)
 			}

@@ -26,6 +26,9 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests that a search returns a complete and current result, however the documents are
+// distributed over partitions and nodes, or else fails.
+
 // searcher sends commands over RESP2 and formats their replies as text.
 type searcher struct {
 	t *testing.T
@@ -36,7 +39,7 @@ func newSearcher(t *testing.T, addr string, db int) searcher {
 	return searcher{t, openRedis(t, &redis.Options{Addr: addr, DB: db, Protocol: 2, ReadTimeout: time.Minute})}
 }
 
-// ask formats a command, splits it into arguments at whitespace, and sends it. It returns the reply
+// do formats a command, splits it into arguments at whitespace, and sends it. It returns the reply
 // or the error as text.
 func (s searcher) ask(format string, values ...any) string {
 	var args []any
@@ -136,6 +139,7 @@ func TestSearch_FailsIfAPartitionIsMissing(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+		// Addrs lists only the running nodes, so this is the one node that is left.
 		alone := resptest.Dial(t, cluster.Addrs()[0])
 		for _, timeout := range []time.Duration{100 * time.Millisecond, 8 * time.Second} {
 			start := time.Now() // the clock is simulated
@@ -254,6 +258,9 @@ func TestSearch_MatchesASingleNodeWithMoreNodesThanReplicas(t *testing.T) {
 	})
 }
 
+// A follower whose clock is an hour ahead must still find documents that have not expired on the
+// leader. Once the deadline has passed, it must hide the expired key, the expired field, and the
+// hash whose last field has expired.
 func TestSearch_HidesDataThatHasExpiredByTheLeadersClock(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

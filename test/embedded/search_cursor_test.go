@@ -16,12 +16,17 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests the cursors of FT.AGGREGATE, which return a result one page at a time. A cursor
+// is stored on one node, but a client may read it through any node or router.
+
 const (
 	exportItems = "FT.AGGREGATE items * LOAD 1 @body SORTBY 1 @n MAX 100 WITHCURSOR COUNT 2"
 	hybridItems = "FT.HYBRID items SEARCH @n:[7,7] VSIM @v $q KNN 2 K 2 LOAD 1 @body PARAMS 2 q A"
 )
 
-// createItems creates an index with 20 documents.
+// createItems creates the index "items" with 20 documents. Document i has the number n = i, the
+// body "b<i>", one of three tags, and a one-byte vector. exportItems returns it as the row
+// "b<i>/<i>".
 func createItems(c *resptest.Client) {
 	expectAll(c, "FT.CREATE items PREFIX 1 item: SCHEMA n NUMERIC g TAG "+
 		"v VECTOR FLAT 6 TYPE INT8 DIM 1 DISTANCE_METRIC L2", "OK")
@@ -30,7 +35,7 @@ func createItems(c *resptest.Client) {
 	}
 }
 
-// rowsOf returns the rows of a RESP3 reply, each as its values joined by slashes.
+// rowsOf returns the rows of a RESP3 reply, each as a string of its values separated by slashes.
 func rowsOf(reply resp.Value) (rows []string) {
 	for _, row := range reply.Field("results").Elements {
 		var values []string
@@ -42,6 +47,7 @@ func rowsOf(reply resp.Value) (rows []string) {
 	return rows
 }
 
+// doParsed sends the commands as a pipeline and returns the parsed replies.
 func valuesOfReplies(c *resptest.Client, lines ...string) (values []resp.Value) {
 	c.T.Helper()
 	var commands [][]string
@@ -69,6 +75,7 @@ func readPage(c *resptest.Client, line string) (rows []string, next string) {
 	return rowsOf(reply[0]), next
 }
 
+// expectPage checks the rows of a page, and returns the command that reads the next page.
 func expectPage(c *resptest.Client, line string, want ...string) (next string) {
 	c.T.Helper()
 	got, next := readPage(c, line)
@@ -102,6 +109,8 @@ func TestSearchCursor_ReturnsTheSameRowsAsOneReplyThroughAnyServer(t *testing.T)
 	}, func(c *vegadb.Config) { c.Replicas = 1 })
 }
 
+// A cursor's keys and their order are fixed when it is created, but the values are read with each
+// page. Deleted documents are skipped, and new ones do not appear.
 func TestSearchCursor_KeepsItsKeysAndShowsCurrentValues(t *testing.T) {
 	atNodeAndRouter(t, func(t *testing.T, addr, _ string) {
 		c := dialRESP3(t, addr)
@@ -171,7 +180,8 @@ func TestSearchCursor_ExportsMoreThanItsLimitsAndSkipsNoRows(t *testing.T) {
 		}
 		rows, next := readPage(c, exportItems)
 		expectAll(c, next+" COUNT 9", "~-limit")
-		// Discard this page, as if the reply had been lost on its way to a router.
+		// Discard this page, as if the reply had been lost on its way to a router. Retrying with
+		// the same READID must return the page again.
 		readPage(c, next+" READID lost")
 		for next += " READID lost"; next != ""; {
 			var page []string

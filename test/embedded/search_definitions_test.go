@@ -21,6 +21,10 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests index definitions, which are the schemas that FT.CREATE stores. Each database
+// keeps its definitions under the reserved key database.IndexKeyName, which must be hidden and
+// protected from ordinary clients.
+
 // atNodeAndRouter runs test against a standalone node and against a cluster's router. addr is the
 // server under test, and node is always the address of a node.
 func atNodeAndRouter(t *testing.T, test func(t *testing.T, addr, node string)) {
@@ -37,7 +41,7 @@ func atNodeAndRouter(t *testing.T, test func(t *testing.T, addr, node string)) {
 }
 
 // expectAll takes alternating commands and expected replies, and checks each pair. An expected
-// reply that starts with ~ only has to be a substring of the actual reply.
+// reply that starts with "~" only has to be a substring of the actual reply.
 func expectAll(c *resptest.Client, pairs ...string) {
 	c.T.Helper()
 	for pair := range slices.Chunk(pairs, 2) {
@@ -82,8 +86,8 @@ func TestDefinitions_BelongToTheirDatabase(t *testing.T) {
 	})
 }
 
-// Index definitions are stored under a reserved key. That key must not appear in listings, counts,
-// keyspace events or watches, and SORT must not be able to read it.
+// The reserved key must not appear in listings, counts, keyspace events or watches, and SORT must
+// not be able to read it.
 func TestDefinitions_AreHiddenFromClients(t *testing.T) {
 	atNodeAndRouter(t, func(t *testing.T, addr, node string) {
 		c := dialRESP3(t, addr, "CONFIG SET notify-keyspace-events KAmn")
@@ -97,8 +101,8 @@ func TestDefinitions_AreHiddenFromClients(t *testing.T) {
 		}
 		time.Sleep(5 * time.Second) // let the subscription reach all nodes
 
-		// This key is in the same partition as the definitions, so its events follow any events of
-		// theirs.
+		// This key is in the same partition as the definitions. If they produced any events, those
+		// would arrive before this key's.
 		const last = database.IndexKeyName + "last"
 		expectAll(c,
 			createIndex, "OK", "FT.ALIASADD al idx", "OK",
@@ -131,7 +135,7 @@ func TestDefinitions_AreHiddenFromClients(t *testing.T) {
 	})
 }
 
-// logInAsApp returns a connection authenticated as the user app. It retries, because a router
+// logInAsApp returns a connection authenticated as the user "app". It retries, because a router
 // learns of new users by polling.
 func logInAsApp(t *testing.T, addr string) *resptest.Client {
 	c := dialRESP3(t, addr)
@@ -216,8 +220,8 @@ func TestDefinitions_DoNotRestrictAccessToAnOrdinaryKey(t *testing.T) {
 			"GET "+key, "old", "APPEND "+key+" er", "5", createIndex, "~RENAME",
 			"RENAME "+key+" other", "OK", createIndex, "OK",
 		)
-		// Under that name, even a copy of real definitions is an ordinary string, and does not
-		// prevent creating an index.
+		// Under the name database.IndexTag, even a copy of real definitions is an ordinary string,
+		// and does not prevent creating an index.
 		expectAll(admin, "COPY "+database.IndexKeyName+" copy", "1")
 		expectAll(app,
 			"FT.DROPINDEX idx", "OK", "RENAME copy "+key, "OK", "FT.INFO idx", "~no such index", "DBSIZE", "2",

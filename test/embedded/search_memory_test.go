@@ -19,10 +19,14 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests search indexes that do not fit within the memory limit. Such an index stops
+// growing and is incomplete. A search that depends on it must fail with an OOM error rather than
+// return a partial result.
+
 const searchMemoryLimit = 8 << 20
 
-// withSmallNode runs test on a node that is limited to searchMemoryLimit and has an index named
-// numbers.
+// withSmallNode runs test on a node that is limited to searchMemoryLimit, uses the given eviction
+// policy, and has an empty index named "numbers".
 func withSmallNode(t *testing.T, eviction string, test func(c searcher, server *vegadb.Node)) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -35,8 +39,9 @@ func withSmallNode(t *testing.T, eviction string, test func(c searcher, server *
 	})
 }
 
-// writeBurst writes many documents in a single script. Every word is unique, so the index is many
-// times larger than the documents.
+// writeBurst writes the given number of documents in a single script. For the name "a", their keys
+// are doc:a1, doc:a2 and so on, and the words of doc:a1 are a1x1, a1x2 and so on. Every word is
+// unique, so the index is many times larger than the documents.
 func (s searcher) writeBurst(name string, documents, words int) {
 	s.t.Helper()
 	const script = `
@@ -141,8 +146,8 @@ func (s searcher) importUntilFull() {
 func TestSearch_WorksAfterAFastImportAndARestart(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		// Each leader always admits one 64 KiB bundle. The index entries for all three bundles must
-		// fit in a quarter of the limit.
+		// Each leader always accepts one 64 KiB bundle of pipelined writes. The index entries for
+		// the bundles of all three partitions must fit in a quarter of the limit.
 		cluster := startThreeNodes(t, 3, func(c *vegadb.Config) { c.MemoryLimit = 3 * searchMemoryLimit })
 		c := newSearcher(t, cluster.Addrs()[0], 0)
 		c.expect("OK", createNumbers)
@@ -164,6 +169,8 @@ func TestSearch_WorksAfterAFastImportAndARestart(t *testing.T) {
 	})
 }
 
+// FT.ALTER builds a new index next to the old one. If the new index does not fit, it is freed, and
+// the old one continues to serve the queries that do not need the new fields.
 func TestSearch_FreesANewIndexThatDoesNotFitAndKeepsTheOldOne(t *testing.T) {
 	withSmallNode(t, "noeviction", func(c searcher, server *vegadb.Node) {
 		time.Sleep(time.Second) // let the node finish starting up
@@ -192,6 +199,7 @@ func TestSearch_FreesANewIndexThatDoesNotFitAndKeepsTheOldOne(t *testing.T) {
 	})
 }
 
+// Only the third node has enough memory for the index, but a search must succeed at every server.
 func TestSearch_AsksOtherNodesIfItsOwnIndexIsIncomplete(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

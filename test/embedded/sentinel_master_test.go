@@ -19,6 +19,11 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests VegaDB's emulation of Redis Sentinel. Every node can serve every request, so the
+// "master" is simply the node that Sentinel clients are directed to, and need not be a Raft leader.
+// Nodes reply to Sentinel commands on the client port, and on an optional discovery port
+// (sentinel-addr) that gives no access to data.
+
 const askForMaster = "SENTINEL GET-MASTER-ADDR-BY-NAME mymaster"
 
 func discoveryOf(i int) string { return hostOf(i) + ":26379" }
@@ -79,6 +84,7 @@ func TestSentinel_KeepsAMasterThatServesWithoutLeading(t *testing.T) {
 
 func TestSentinel_ReplacesAMasterThatDoesNotServe(t *testing.T) {
 	cut := simnet.Path{Cut: true}
+	// A "silent" node can neither send nor receive. A "deaf" node cannot be dialed by the others.
 	for _, fault := range []string{"silent", "deaf", "hung disk"} {
 		t.Run(fault, func(t *testing.T) {
 			onMachines(t, func(t *testing.T, m *machines) {
@@ -100,6 +106,7 @@ func TestSentinel_ReplacesAMasterThatDoesNotServe(t *testing.T) {
 				events.WantNext([]any{"pmessage", "[-+]sdown", "+sdown", "master mymaster " + hostOf(old) + " 8342"})
 				atOld.WantClosed()
 				master := m.masterAt(second, third)
+				// The indexes add up to 3, so 3-old-master is the remaining node.
 				wantErrorText(t, "the replicas", resptest.Dial(t, addrOf(third)).Words("SENTINEL REPLICAS mymaster"),
 					addrOf(old), "flags s_down,slave", addrOf(3-old-master), "flags slave")
 
@@ -124,6 +131,8 @@ func TestSentinel_FlagsAKilledMasterImmediately(t *testing.T) {
 	})
 }
 
+// When the master shuts down gracefully, its successor must be announced only after the master has
+// sent its last reply, and must have every acknowledged write.
 func TestSentinel_NamesTheSuccessorAfterTheLastReply(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		old, second, third := m.formWithDiscovery(nil)

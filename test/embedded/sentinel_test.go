@@ -50,6 +50,7 @@ func TestSentinel_ClientsFollowTheCluster(t *testing.T) {
 		sentinels = append(sentinels, s)
 		subscriptions = append(subscriptions, messages)
 	}
+	// Wait until all three nodes report the same master.
 	master := ""
 	suite.EventuallySucceeds(t, func() error {
 		var named []string

@@ -17,12 +17,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// This file tests shared entries: Raft log entries that hold several pipelined writes, so that the
+// cost of replication is paid once. Each write must still have its own reply, version and watch
+// event.
+
 // A pipeline of pipelineDepth writes must produce at most maxEntries log entries. It can need more
 // than one if the proxy's window is still small, or if the pipeline arrives in pieces.
 const pipelineDepth, maxEntries = 100, 10
 
 // countEntries returns the number of log entries that work produces in a cluster with one
-// partition.
+// partition. It writes a marker key before and after, and compares the key's versions, which are
+// log indexes.
 func countEntries(t *testing.T, db *client.Client, work func()) int {
 	t.Helper()
 	index := func() int {
@@ -52,7 +57,8 @@ func TestPipeline_WritesShareLogEntriesAtEveryPort(t *testing.T) {
 			c := dialRESP3(t, addr)
 			c.Words("FLUSHALL")
 			c.WantWords("OK", "SET text x")
-			// N stands for the write's position in the pipeline.
+			// Each pair is a write and its expected reply. "N" stands for the write's position in
+			// the pipeline.
 			for _, write := range [][2]string{
 				{"RPUSH list N", "N"}, {"LPOP list", "N"}, {"SET kN N", "OK"}, {"SET kN 0 GET", "N"}, {"GETDEL kN", "0"},
 				{"INCR counter", "N"}, {"LTRIM list 0 N", "OK"}, {"INCR text", "ERR value is not an integer or out of range"},
@@ -79,8 +85,9 @@ func TestPipeline_WritesShareLogEntriesAtEveryPort(t *testing.T) {
 	})
 }
 
-// A standby replays each log record as one transaction, which could not hold the values moved by
-// many such commands.
+// Commands such as RENAME move values of any size, so each needs its own entry. A standby cluster
+// replays each log record as one transaction, which could not hold the values moved by many such
+// commands.
 func TestPipeline_WritesThatMoveValuesHaveAnEntryEach(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -141,6 +148,9 @@ func sendFrames(t *testing.T, addr string, requests []wire.Request) []wire.Respo
 	return replies
 }
 
+// The test sends 100 increments over the native protocol, and then retries them with the same
+// session and sequence numbers. The retries must return the original results rather than increment
+// the keys again.
 func TestNativeFrames_ShareLogEntriesAndKeepTheirVersionsAndIdempotency(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -27,6 +27,9 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests that a slow request does not delay requests for other keys. Rather than build
+// huge values, the tests use a slowKey, whose reads block for as long as the test wants.
+
 // slowKey is a key whose reads are artificially slow. A command that reads it reports a large
 // amount of work, and then blocks until the test releases it. This is a realistic model, because
 // TestWork_BoundsTheTimeOfEveryCommand shows that commands that really are slow also report their
@@ -79,6 +82,7 @@ func newSlowCommands() (table *command.Table, reads []*command.Spec) {
 	return table, reads
 }
 
+// newSlowKey registers a slowKey with a unique name that starts with tag.
 func newSlowKey(tag string) *slowKey {
 	k := &slowKey{name: fmt.Sprint(tag, "slow", slowKeyCount.Add(1)), work: 1_000_000}
 	k.reached = make(chan struct{})
@@ -87,6 +91,8 @@ func newSlowKey(tag string) *slowKey {
 	return k
 }
 
+// delay is the hook that runs before each read of the key. It closes reached on the first read, and
+// blocks until release is signaled.
 func (k *slowKey) delay(c *command.Call) {
 	c.AddWork(k.work)
 	if k.runs.Add(1) == 1 {
@@ -95,8 +101,7 @@ func (k *slowKey) delay(c *command.Call) {
 	<-k.release
 }
 
-// whileRead waits until a request is reading the key, calls meanwhile, and then lets the read
-// finish.
+// whileRead waits until a request is reading the key, calls fn, and then lets the read finish.
 func (k *slowKey) whileRead(t *testing.T, request string, meanwhile func()) {
 	t.Helper()
 	defer close(k.release)
@@ -108,8 +113,8 @@ func (k *slowKey) whileRead(t *testing.T, request string, meanwhile func()) {
 	meanwhile()
 }
 
-// during sends lines, which are separated by semicolons, and calls meanwhile while they are reading
-// the key. It returns the last reply.
+// during sends lines, a list of commands separated by semicolons, and calls fn while one of them is
+// blocked reading the key. It returns the last reply.
 func (k *slowKey) during(t *testing.T, c *resptest.Client, lines string, meanwhile func()) (reply string) {
 	t.Helper()
 	all := strings.Split(lines, ";")
@@ -123,8 +128,9 @@ func (k *slowKey) during(t *testing.T, c *resptest.Client, lines string, meanwhi
 	return reply
 }
 
-// readOf builds a request for the named command with key as its first key. The other arguments may
-// be invalid, because the slowKey hook runs before they are parsed.
+// buildRead builds a request for the named command with key as its first key, and returns it with
+// the spec that it resolves to. The other arguments may be invalid, because the slowKey hook runs
+// before they are parsed.
 func readOf(t *testing.T, named *command.Spec, key string) (string, *command.Spec) {
 	for _, start := range []string{key, "1 " + key, "STREAMS " + key} {
 		args := bytes.Fields([]byte(strings.ReplaceAll(named.FullName(), "|", " ") + " " + start))
@@ -161,7 +167,8 @@ func slowForms() []string {
 }
 
 // otherWrites returns a function that writes to other keys and checks that the writes are fast. The
-// writes cover all lock stripes, the lane of the tag a, and a cross-partition commit.
+// writes cover all lock stripes, the lane (the queue of scripts and transactions) that serves the
+// hash tag a, and a cross-partition commit.
 func otherWrites(c *resptest.Client, a, b string) func() {
 	del := "DEL"
 	for i := range 200 {
@@ -300,6 +307,8 @@ func TestLongRead_StopsAfterItsClientDisconnects(t *testing.T) {
 	})
 }
 
+// testSlowRead sends the named read command in each of the slowForms, and calls write while the
+// read is blocked.
 func testSlowRead(t *testing.T, c *resptest.Client, named *command.Spec, a, b string, write func()) {
 	for _, form := range slowForms() {
 		key := newSlowKey(a)
@@ -404,7 +413,8 @@ func TestSlowTransaction_IsAbortedIfAnotherWaitsForItsKeys(t *testing.T) {
 	})
 }
 
-// SORT with patterns runs as a job, so that it does not have to lock all lock stripes.
+// SORT with patterns runs as a job, like a script, so that it does not have to take every lock
+// stripe. It must still work on followers.
 func TestSort_WithPatternsRunsAtEveryReplica(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

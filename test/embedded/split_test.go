@@ -93,8 +93,9 @@ func scriptCounter(c redis.UniversalClient) counter {
 	return counter
 }
 
-// count cycles through its keys until stop is closed, incrementing each key and reading it back.
-// Every result must be exactly one more than the key's previous value.
+// count cycles through 200 keys until stop is closed, incrementing each key and reading it back.
+// Every result must be exactly one more than the key's previous value. count adds 1 to done after
+// each iteration, and returns the final value of each key.
 func (c counter) count(t *testing.T, name string, stop <-chan struct{}, done *atomic.Int64) (sums []int64) {
 	const keys = 200 // enough to cover all partitions
 	sums = make([]int64, keys)
@@ -151,6 +152,7 @@ func TestSplit_ClientsNoticeNothingWhenPartitionsSplit(t *testing.T) {
 			})
 		}
 
+		// The cluster starts with four partitions, and each split adds one.
 		for p := range suite.Size(2, 4) {
 			work(t, &done)
 			if reply, err := admin.Admin(t.Context(), fmt.Appendf(nil, `{"op":"split","partition":%d}`, p)); err != nil {
@@ -174,7 +176,7 @@ func TestSplit_ClientsNoticeNothingWhenPartitionsSplit(t *testing.T) {
 	})
 }
 
-// work waits until the clients have completed 500 more iterations.
+// awaitIterations waits until the clients have completed 500 iterations, and then resets done.
 func work(t *testing.T, done *atomic.Int64) {
 	t.Helper()
 	suite.EventuallySucceeds(t, func() error {

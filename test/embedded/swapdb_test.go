@@ -15,6 +15,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// The node is started three times. The first round swaps the databases, the second recovers them
+// from the log, and the third from a snapshot.
 func TestSwapDB_SurvivesRestarts(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -45,6 +47,8 @@ func TestSwapDB_SurvivesRestarts(t *testing.T) {
 	})
 }
 
+// The swap must be visible through the other nodes, and must abort a transaction that watches a
+// swapped key. The Redis Cluster port rejects SWAPDB.
 func TestSwapDB_WorksInAClusterWithOnePartition(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

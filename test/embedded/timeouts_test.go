@@ -26,7 +26,9 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// All times in this file are simulated.
+// This file tests request timeouts and lost or delayed messages. A pipeline that is making progress
+// must not time out, a retried pop must not lose its element, and published messages must not be
+// reordered. All times in this file are simulated.
 
 // requestTimeout is the default value of proxy-timeout, request-timeout and the Go client's
 // timeout.
@@ -161,7 +163,8 @@ func TestIdleTimeout_DoesNotCountTheWaitForASlowRead(t *testing.T) {
 	})
 }
 
-// mutable is a network that can mute a server by discarding everything it sends to its clients.
+// mutingNetwork is a network that can mute a server by discarding everything it sends to its
+// clients.
 type mutable struct {
 	network.Network
 	muted atomic.Pointer[string] // address of the muted port, or nil
@@ -194,8 +197,8 @@ func (c mutableConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// startMutable starts a node that can be muted. After a call to mute, the node continues to execute
-// requests, but its replies are lost for the given duration.
+// startWithMute starts a node that can be muted. After a call to mute, the node continues to
+// execute requests, but its replies are lost for the given duration.
 func startMutable(t *testing.T) (addr string, mute func(time.Duration)) {
 	wires := &mutable{Network: bubble.Network(t)}
 	addr = vegadbtest.Start(t, func(cfg *vegadb.Config) { cfg.Machine = &node.Machine{Network: wires} }).Addr()
@@ -206,6 +209,8 @@ func startMutable(t *testing.T) (addr string, mute func(time.Duration)) {
 	}
 }
 
+// The node pops an element, but its reply is lost. The retry must return that same element rather
+// than pop another one.
 func TestBlockingPop_GetsItsElementAfterAnOutageThatIsLongerThanTheTimeout(t *testing.T) {
 	t.Parallel()
 	const (
@@ -338,7 +343,8 @@ func TestPublish_DropsAMessageThatALaterOneHasOvertaken(t *testing.T) {
 	})
 }
 
-// delaying is a network that, like lateConn, holds back the message "late" on its way to one node.
+// delayingNetwork is a network that, like lateConn, holds back the message "late" on its way to one
+// node.
 type delaying struct {
 	network.Network
 	armed   atomic.Bool // whether to hold back the next such PUBLISH
@@ -419,6 +425,9 @@ func TestPublish_KeepsTheOrderOfAConnectionWhicheverNodeSends(t *testing.T) {
 		for _, addr := range cluster.Addrs() {
 			subscribers = append(subscribers, subscribeToNews(t, addr))
 		}
+		// overtake delays a message published with the commands in first, and then publishes two
+		// more with the commands in second. Every subscriber must receive all three, once and in
+		// order.
 		overtake := func(c *resptest.Client, first, second string) {
 			wires.armed.Store(true)
 			publish(c, first, "late")

@@ -68,6 +68,8 @@ func writeCertificate(t *testing.T, dir, name string) (cert, key string, pool *x
 	return cert, key, pool
 }
 
+// Besides ordinary commands, the test checks the minimum TLS version, and that Reload picks up a
+// renewed certificate without breaking open connections.
 func TestTLS_WorksOnInMemoryAndDurableNodes(t *testing.T) {
 	t.Parallel()
 	for _, policy := range []string{"in-memory", "always"} {
@@ -128,6 +130,7 @@ func TestTLS_OptionalServesClientsWithAndWithoutIt(t *testing.T) {
 		t.Cleanup(func() { c.Close() })
 		return c
 	}
+	// The TLS client connects first, so the index is also the number of clients without TLS.
 	for plainClients, secure := range []*tls.Config{{RootCAs: pool}, nil} {
 		info, err := connect(node.Addr(), secure).Info(t.Context(), "clients").Result()
 		if want := fmt.Sprintf("clients_without_tls:%d\r", plainClients); !strings.Contains(info, want) {

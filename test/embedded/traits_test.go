@@ -15,6 +15,10 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests the rules for which commands may run in a transaction, in a script, on a
+// subscribed connection, or during CLIENT PAUSE. The behavior must match the flags that COMMAND
+// INFO reports, on every kind of server.
+
 // withEachKindOfServer runs test against a standalone node, a cluster node, and a router.
 func withEachKindOfServer(t *testing.T, test func(t *testing.T, addr string)) {
 	withPool(t, func(p *pool) {
@@ -24,7 +28,7 @@ func withEachKindOfServer(t *testing.T, test func(t *testing.T, addr string)) {
 	})
 }
 
-// requestOf returns an example request for a command, with a valid number of arguments.
+// exampleRequest returns an example request for a command, with a valid number of arguments.
 func requestOf(spec *command.Spec) []string {
 	words := strings.Split(spec.FullName(), "|")
 	if example := exampleArguments[spec.FullName()]; !strings.Contains(example, `"`) {
@@ -95,6 +99,8 @@ func TestSubscriber_MaySendOnlyWhatRedisAllows(t *testing.T) {
 	})
 }
 
+// CLIENT LIST and CLIENT KILL have to contact the other servers. Inside a transaction, their
+// replies must still appear in order, and later commands must wait for EXEC.
 func TestExec_WaitsForCommandsThatAskOtherServers(t *testing.T) {
 	withEachKindOfServer(t, func(t *testing.T, addr string) {
 		victim := resptest.Dial(t, addr, "CLIENT SETNAME victim")
@@ -148,6 +154,8 @@ func TestClientPause_WriteStopsExactlyWhatMayWrite(t *testing.T) {
 		admin := resptest.Dial(t, addr, "SCRIPT LOAD "+oneScript)
 		admin.Want("shop", "FUNCTION LOAD REPLACE", library)
 		digest := admin.Words("SCRIPT LOAD " + reader)
+		// Each entry is a pipeline and whether it must wait for the pause to end. The function
+		// "peek" is declared no-writes, and "poke" is not.
 		for lines, wantWait := range map[string]bool{
 			"MULTI; GET k; DBSIZE; MEMORY STATS; EXEC": false,
 			"MULTI; FCALL peek 0; GET k; EXEC":         false,

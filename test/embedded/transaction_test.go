@@ -73,6 +73,8 @@ func TestEval_ScriptsFindTheirKeysInACluster(t *testing.T) {
 	})
 }
 
+// countWithWatch runs concurrent WATCH transactions that each increment the key counter and append
+// a byte to the key log. It checks that both keys reflect exactly the successful transactions.
 func countWithWatch(ctx context.Context, t *testing.T, c redis.UniversalClient, counter, log string) {
 	t.Helper()
 	const callers, each = 10, 10
@@ -162,6 +164,8 @@ func TestExec_SortFindsKeysOfOtherPartitionsByPatterns(t *testing.T) {
 		c := dialRESP3(t, cluster.Nodes()[0].Addr())
 		c.WantWords("2", "RPUSH {a}ids 1 2")
 		c.WantWords("OK", "MSET w_1 9 w_2 8")
+		// Each case is a transaction of two commands, and want is their replies, flattened into
+		// words.
 		for _, test := range []struct{ first, sort, want string }{
 			{"INCR {a}n", "SORT {a}ids BY w_* STORE {a}to", "1 2"},
 			{"GET {a}n", "SORT_RO {a}ids GET w_*", "1 9 8"},

@@ -26,6 +26,12 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests that ACL users are replicated across the cluster. In particular, a node that has
+// been down, or that starts with an outdated users file, must not accept credentials that were
+// revoked in the meantime.
+
+// initialUsers disables the default user and defines the administrators "ops" and "gone", both with
+// the password "old".
 const firstUsers = "user default off\nuser ops on >old ~* &* +@all\nuser gone on >old ~* &* +@all\n"
 
 // usersCluster is a three-node cluster whose nodes optionally share a users file.
@@ -60,8 +66,8 @@ func (c usersCluster) must(err error) {
 	}
 }
 
-// talk opens a new connection and runs a dialogue, which alternates between a command and a prefix
-// of its expected reply.
+// expect opens a new connection and checks pairs, which alternates between a command and a prefix
+// of its expected reply. It returns the connection.
 func (c usersCluster) talk(addr string, dialogue ...string) *resptest.Client {
 	c.t.Helper()
 	conn := resptest.Dial(c.t, addr)
@@ -114,6 +120,9 @@ func TestUsers_CreatedConcurrentlyOnDifferentNodesAllExist(t *testing.T) {
 	})
 }
 
+// A node that restarts without a majority cannot know whether its users are current, so it rejects
+// logins with LOADING. The exception is the operator account, whose password is in the file
+// OPERATOR in the node's data directory.
 func TestUsers_ANodeWithoutAMajorityLetsOnlyItsOperatorIn(t *testing.T) {
 	withUsersCluster(t, firstUsers, func(t *testing.T, c usersCluster) {
 		c.stop(2)

@@ -17,6 +17,10 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests a rolling upgrade. The cluster version rises only when all nodes support it, and
+// a change in a command's behavior must apply only to the log entries written after that point,
+// even when the log is replayed.
+
 // startMixedCluster starts three nodes, of which node1 claims to support only the oldest cluster
 // version. upgrade restarts node1 without this restriction, and waits until all nodes use the
 // newest version.
@@ -42,6 +46,7 @@ func startMixedCluster(t *testing.T) (cluster *vegadb.DevCluster, upgrade func()
 	}
 }
 
+// restartNode restarts node i and waits for the cluster to settle.
 func restartNode(t *testing.T, cluster *vegadb.DevCluster, i int) {
 	t.Helper()
 	if err := cluster.Stop(t.Context(), i); err != nil {

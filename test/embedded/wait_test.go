@@ -19,6 +19,10 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests WAIT and WAITAOF. WAIT returns the number of followers that have all of the
+// connection's writes. WAITAOF returns two counts, for the local server and for the followers, of
+// the copies that are on disk. If the writes span several partitions, the lowest count applies.
+
 // expectCounts sends WAIT or WAITAOF and checks the counts in its reply. It returns how long the
 // reply took.
 func expectCounts(c *resptest.Client, command, want string) time.Duration {
@@ -74,6 +78,9 @@ func TestWait_CountsTheReplicasThatHaveTheWrites(t *testing.T) {
 	})
 }
 
+// One of four nodes is stopped, so only some partitions are missing a replica. WAIT must report the
+// lower count only after the connection has written to such a partition. Reading from it does not
+// count.
 func TestWait_IgnoresPartitionsWithoutWritesOfTheConnection(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -21,6 +21,9 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests blocking commands and WATCH, which keep state for a client between requests. They
+// must behave the same whether the client is connected to the leader, a follower or a router.
+
 // everyPort returns the addresses of a single node, and of the client ports and a router of a
 // two-node cluster. The cluster has one partition, so one of the client ports belongs to the leader
 // and the other to a follower.
@@ -36,6 +39,7 @@ func everyPort(t *testing.T) map[string]string {
 
 var blockedField = regexp.MustCompile(`blocked_clients:(\d+)`)
 
+// blockedClients returns the value of the blocked_clients field of INFO.
 func blockedClients(c *resptest.Client) string {
 	return blockedField.FindStringSubmatch(c.Words("INFO clients"))[1]
 }
@@ -123,6 +127,7 @@ func TestBLPop_OnTheLeaderDoesNotTakeAnEarlierClientsElement(t *testing.T) {
 		second := dialRESP3(t, addr)
 		third := dialRESP3(t, addr)
 		otherNode := inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
+		// Imitate another node's client, which waits for an element but never sends the pop.
 		await := wire.Request{Op: wire.OpCommand, OpFlags: wire.CommandReads | wire.CommandAwait}
 		await.Body = wire.AppendCommand(nil, 2, bytes.Fields([]byte("BLPOP q 0")))
 		// A request that carries a session ID keeps its element reserved for longer.
@@ -139,6 +144,8 @@ func TestBLPop_OnTheLeaderDoesNotTakeAnEarlierClientsElement(t *testing.T) {
 		if err := <-done; err != nil || reply.Status != wire.OK {
 			t.Fatalf("the waiting request returned the error %v and the status %v, want OK", err, reply.Status)
 		}
+		// Of the two elements, one is reserved. The second client can take one, but the third must
+		// block.
 		second.WantWords("q a", "BLPOP q 0")
 		third.Send("BLPOP q 0")
 		time.Sleep(time.Millisecond) // simulated time

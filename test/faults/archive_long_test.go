@@ -20,6 +20,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
 )
 
+// This file tests the archive, a continuous backup that a cluster writes to outside storage. A
+// state restored from it must be a prefix of the history: it contains all writes up to some point
+// and none after it.
+
 // awaitArchive waits until the archive contains every write made before the call, and returns the
 // time of the call.
 func awaitArchive(t *testing.T, c *clustertest.Cluster) time.Time {

@@ -42,6 +42,7 @@ func TestRestore_BuiltClientRestoresIntoAForeignClusterOnlyWhenAsked(t *testing.
 		t.Errorf("restore into another cluster: exit code %d, want a failure that mentions "+
 			"--into-other-cluster; output: %s", code, output)
 	}
+	// Corrupt the backup's largest data file, and then remove it.
 	whole := readFiles(t, dir)
 	var largest string
 	for name, text := range whole {

@@ -13,6 +13,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
+// The clocks of leaders jump forward and backward while leaders are also being killed. Reads at
+// every consistency level must keep their guarantees. See scenario for how the history is checked.
 func TestClock_ClusterStaysConsistentWhenClocksJump(t *testing.T) {
 	t.Parallel()
 	options := three

@@ -32,9 +32,10 @@ func awaitExpiry(t *testing.T, cl *client.Client, key string) time.Duration {
 	return time.Since(began)
 }
 
-// Expiration is based on log time, which never runs backward. When the system clock is set back,
-// keys must still expire and must not expire early, even after a restart. When it is set forward,
-// only keys whose expiration time has been passed may expire.
+// Expiration is based on log time, the timestamp of the log's entries, which never runs backward.
+// When the system clock is set back, keys must still expire and must not expire early, even after a
+// restart. When it is set forward, only keys that are past their expiration time may expire. Each
+// key is named after its lifetime.
 func TestClock_ExpiryFollowsLogTimeWhenTheClockJumps(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Faulty: true})

@@ -10,6 +10,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
+// Each test in this file runs clients against a cluster while faults are injected, and then checks
+// the recorded history for consistency (see scenario). Package clustertest describes the individual
+// faults.
+
 func TestCluster_StaysConsistentUnderNetworkFaults(t *testing.T) {
 	t.Parallel()
 	scenario{
@@ -38,6 +42,8 @@ func TestCluster_StaysConsistentWhenNodesPause(t *testing.T) {
 	}.run(t)
 }
 
+// Client connections are lossy and leaders fail, so clients often retry writes. With sessions
+// enabled, the cluster recognizes a retry and must not apply it again.
 func TestSession_RetriedWritesTakeEffectOnce(t *testing.T) {
 	t.Parallel()
 	options := three

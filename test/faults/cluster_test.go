@@ -10,7 +10,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// three configures the cluster that most tests use: three nodes whose traffic passes through
+// threeNodes configures the cluster that most tests use: three nodes whose traffic passes through
 // proxies that can inject network faults.
 var three = clustertest.Options{Nodes: 3, Network: clustertest.Proxied}
 
@@ -18,6 +18,8 @@ var three = clustertest.Options{Nodes: 3, Network: clustertest.Proxied}
 // more often.
 var allLevels = []history.Level{history.Linearizable, history.Linearizable, history.Lease, history.Session, history.Bounded, history.Local}
 
+// Nodes are killed or shut down, and restarted after the given time, while clients read and write.
+// The recorded history must be consistent (see scenario).
 func TestCluster_StaysConsistentWhenNodesAreKilled(t *testing.T) {
 	t.Parallel()
 	scenario{

@@ -22,6 +22,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file tests how a server handles a corrupt log. The tests kill the server, edit a copy of its
+// data directory in memory (see files), write it back, and start the server again.
+
 // seededRand returns the test's source of random choices and logs its seed.
 func seededRand(t *testing.T) *rand.Rand {
 	t.Helper()
@@ -33,6 +36,7 @@ func seededRand(t *testing.T) *rand.Rand {
 // files holds the contents of a directory tree, keyed by relative path.
 type files map[string]string
 
+// readFiles reads all files under dir into memory.
 func readFiles(t *testing.T, dir string) files {
 	t.Helper()
 	all := files{}
@@ -87,7 +91,7 @@ func (f files) with(within, text string) files {
 	return other
 }
 
-// named returns the paths that match a pattern, sorted.
+// glob returns the paths that match a pattern, sorted.
 func (f files) named(pattern string) []string {
 	var names []string
 	for name := range f {
@@ -194,7 +198,7 @@ func mustPutAt(t *testing.T, n *clustertest.Node, key, value string) {
 
 const firstSegment = "log/0000000000000001.wal"
 
-// batchWith returns the byte range of the log batch in segment that contains text. A node may write
+// findBatch returns the byte range of the log batch in segment that contains text. A node may write
 // batches of its own at any time, so a test cannot locate a batch by comparing the file before and
 // after a write. See package wal for the file format.
 func batchWith(t *testing.T, segment, text string) (begin, end int) {
@@ -204,6 +208,8 @@ func batchWith(t *testing.T, segment, text string) (begin, end int) {
 	if at < 0 {
 		t.Fatalf("the log does not contain %q", text)
 	}
+	// Scan forward to the batch's commit record, which is 8-byte aligned and stores the length of
+	// the records before it.
 	for at -= at % 8; !strings.HasPrefix(segment[at:], commitMarker); at += 8 {
 	}
 	recordBytes := binary.LittleEndian.Uint32([]byte(segment[at+4 : at+8]))
@@ -291,6 +297,8 @@ func TestDamage_ServerRejectsACorruptLogAndNamesTheFile(t *testing.T) {
 		"a bit flipped in the header": flipBit(log, rng.IntN(4096), rng.IntN(8)),
 	}
 	for range 3 {
+		// Skip the 4 KiB header, and the last 1000 bytes, where corruption could pass for a torn
+		// write.
 		at := 4096 + rng.IntN(end-1000-4096)
 		corruptions[fmt.Sprint("a bit flipped at offset ", at)] = flipBit(log, at, rng.IntN(8))
 	}

@@ -11,12 +11,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/faultfs"
 )
 
+// This file tests recovery from a crash at a precise point. A faultfs.Rule makes the server kill
+// itself at a chosen file system operation, after letting Skip matching operations pass. See
+// crasher for the workload of the first two tests.
+
 // The server is killed just before a chosen file system operation, and must recover every
 // acknowledged write. The test tries a random sample of these crash points, or all of them with
 // -lasting.
 func TestCrash_AcknowledgedWritesSurviveAtEveryCrashPoint(t *testing.T) {
 	t.Parallel()
 	c := newCrasher(t)
+	// Run once without faults to count the operations.
 	_, ops := c.run()
 	boundaries := []int64{ops - 1}
 	for range 6 {

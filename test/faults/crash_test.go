@@ -72,6 +72,8 @@ func (c *crasher) put(i int) bool {
 	return true
 }
 
+// snapshot makes the node write snapshots and waits for them. It returns false if the node has
+// exited.
 func (c *crasher) snapshot() bool {
 	_, err := c.n.Ask(within(c.t), wire.Request{Op: wire.OpSnapshot, OpFlags: wire.SnapshotWait})
 	return err == nil
@@ -164,7 +166,7 @@ func (c *crasher) maybeCutPower() (what string) {
 	return fmt.Sprintf(", then power loss (some unsynced data kept: %v)", keep != nil)
 }
 
-// failsOnce makes the next fsync of the log fail.
+// failNextFsync makes the next fsync of the log fail.
 var failsOnce = faultfs.Orders{Rules: []faultfs.Rule{
 	{Kinds: []vfs.Kind{vfs.OpSync}, Path: "log/*", Count: 1, Action: faultfs.Fail, Errno: syscall.EIO},
 }}
@@ -182,6 +184,8 @@ func checkFsyncExit(t *testing.T, n *clustertest.Node) {
 	}
 }
 
+// After a failed fsync, the server cannot know which data reached the disk. It must exit without
+// acknowledging the write, and recover all earlier writes when it restarts.
 func TestCrash_ServerExitsAfterOneFailedFsync(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Faulty: true})

@@ -12,6 +12,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
+// This file tests nodes whose disk fills up or stalls, so that disk operations block. The tests
+// that use scenario check the clients' recorded history for consistency.
+
 func TestDisk_NodeStaysConsistentWithAFullOrStalledDisk(t *testing.T) {
 	t.Parallel()
 	scenario{
@@ -25,6 +28,8 @@ func TestDisk_NodeStaysConsistentWithAFullOrStalledDisk(t *testing.T) {
 	}.run(t)
 }
 
+// When the leader's disk stalls, the other nodes must take over and accept a write. The old leader
+// is still reachable, and must not serve the overwritten value.
 func TestStalledDisk_OnLeaderCausesNoOutageOrStaleReads(t *testing.T) {
 	onlyLasting(t)
 	t.Parallel()

@@ -60,6 +60,8 @@ func TestFullDisk_NodeRejectsWritesServesReadsAndRecovers(t *testing.T) {
 	}
 }
 
+// While the disk is stalled, a write cannot become durable, so it must be neither acknowledged nor
+// visible. Other keys must remain readable.
 func TestStalledDisk_NodeServesReadsButAcknowledgesNoWrites(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{DiskBytes: diskBytes})

@@ -15,8 +15,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-// fill writes n keys from concurrent writers and returns the keys and values that were
-// acknowledged. Writes fail silently once ctx is done.
+// fill writes n keys, with values of about size bytes, from concurrent writers. It returns the keys
+// and values that were acknowledged. A failed write fails the test, unless its outcome is unknown
+// or ctx is done.
 func fill(ctx context.Context, t *testing.T, cl *client.Client, n, size int) map[string]string {
 	t.Helper()
 	const writers = 8

@@ -51,6 +51,7 @@ func corruptSnapshots(ctx context.Context, c *clustertest.Cluster, rng *rand.Ran
 		})
 	}
 	paths, err := filepath.Glob(filepath.Join(n.DataDir, "snapshots", "*.snap"))
+	// Each bit of this random mask selects one partition for corruption.
 	half := rng.Uint64()
 	for _, path := range paths {
 		var partition uint

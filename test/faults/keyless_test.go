@@ -95,6 +95,8 @@ func TestFlush_RetryDeletesNoNewerKeys(t *testing.T) {
 	}
 }
 
+// CommandRetry tells a node that an earlier attempt of a broadcast command may already have run.
+// The node must run the command only if it is idempotent, and otherwise reply with Unsupported.
 func TestBroadcast_RetryRunsOnlyIfHarmless(t *testing.T) {
 	t.Parallel()
 	node := clustertest.Start(t, clustertest.Options{Nodes: 1}).Nodes()[0]

@@ -14,6 +14,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
+// This file tests a replica that has fallen so far behind that the leader no longer has the log
+// entries it needs. It must catch up by installing snapshots.
+
 // awaitValues waits until local reads on n return all of the given values.
 func awaitValues(t *testing.T, n *clustertest.Node, all map[string]string) {
 	t.Helper()

@@ -10,8 +10,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-// Each value takes six seconds to reach a follower, which is longer than any timeout between nodes.
-// Heartbeats must not queue up behind it.
+// The links are throttled so that each value takes six seconds to reach a follower, which is longer
+// than any timeout between nodes. Heartbeats must not queue up behind the value, or the followers
+// would start elections.
 func TestLargeValue_OnASlowNetworkCausesNoElections(t *testing.T) {
 	t.Parallel()
 	const (

@@ -65,6 +65,8 @@ func TestLeader_IsolatedOrFlappingNodeDoesNotDisruptOtherLeaders(t *testing.T) {
 	})
 }
 
+// Each case blocks some links in one direction, given as {from, to} pairs. A majority can still
+// communicate, so writes and reads must succeed.
 func TestLeader_ServiceContinuesUnderPartialNetworkFailures(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, three)

@@ -66,6 +66,8 @@ func isolate(t *testing.T, c *clustertest.Cluster, n *clustertest.Node) (heal fu
 	}
 }
 
+// An isolated leader may still believe that it leads. It must not acknowledge writes or serve
+// linearizable reads, and must adopt the majority's value when it is reconnected.
 func TestLeader_IsolatedLeaderServesNoWritesOrLinearizableReads(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, three)
@@ -119,7 +121,8 @@ func awaitValue(t *testing.T, n *clustertest.Node, key, value string) {
 	}
 }
 
-// terms waits for the cluster to settle and returns the Raft term and leader of every partition.
+// termsAndLeaders waits for the cluster to settle and returns the Raft term and leader of every
+// partition.
 func terms(t *testing.T, c *clustertest.Cluster) (of []uint64, leaders []string) {
 	t.Helper()
 	ctx := within(t)
@@ -169,8 +172,8 @@ func checkNoDisruption(t *testing.T, c *clustertest.Cluster, victim *clustertest
 	t.Errorf("%s caused elections in other nodes' partitions in every attempt", victim)
 }
 
-// elapse sleeps for d or until the test finishes. Tests use it to show that something does not
-// happen, for which there is no event to wait on.
+// sleep waits for d or until the test finishes. Tests use it to show that something does not
+// happen, in which case there is no event to wait for.
 func elapse(t *testing.T, d time.Duration) {
 	t.Helper()
 	select {

@@ -11,6 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
+// The rejected writes contain a marker string, which must not appear in any file of the data
+// directory. A value of exactly the maximum size must be accepted and survive a restart.
 func TestLimits_OversizedWritesAreRejectedAndLeaveNoTrace(t *testing.T) {
 	t.Parallel()
 	const limit = 1 << 20 // max-value-bytes in this package's clusters

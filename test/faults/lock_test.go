@@ -20,6 +20,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
+// This file tests the distributed lock of package recipes when its holder is suspended or killed.
+// The holder has to be a separate process, so the test binary runs itself as a child (see
+// holderEnv).
+
 // holderEnv is the environment variable that makes the test binary act as a lock holder. Its value
 // is a comma-separated list of the cluster's addresses.
 const holderEnv = "VEGADB_TEST_LOCK_HOLDER"
@@ -70,6 +74,7 @@ func holdLock(addresses []string) error {
 	return nil
 }
 
+// describeWrite returns the text that the holder prints for the result of its write.
 func verdict(err error) string {
 	switch {
 	case err == nil:

@@ -38,8 +38,9 @@ func TestMain(m *testing.M) {
 	os.Exit(clustertest.Main(m))
 }
 
-// A scenario describes the typical test in this package: clients run a workload while a nemesis
-// injects faults, and the recorded history is then checked for consistency.
+// A scenario describes the typical test in this package: clients run a workload while a nemesis (a
+// goroutine that injects randomly chosen faults) disrupts the cluster. The recorded history of
+// requests and replies is then checked for consistency.
 type scenario struct {
 	options    clustertest.Options
 	workload   history.Workload
@@ -52,6 +53,8 @@ type scenario struct {
 // defaultDuration limits how long faults are injected when -lasting is not set.
 const defaultDuration = 2 * time.Minute
 
+// run starts a cluster and runs the scenario on it, failing the test if the history is
+// inconsistent. It returns the cluster and the checker's report, for further checks.
 func (s scenario) run(t *testing.T) (*clustertest.Cluster, history.Report) {
 	t.Helper()
 	seed := cmp.Or(*seedSet, suite.Seed(t))
@@ -80,7 +83,7 @@ func (s scenario) run(t *testing.T) (*clustertest.Cluster, history.Report) {
 // waitLimit is the timeout for anything that a test waits for. It is long, because the machine may be busy.
 const waitLimit = 2 * time.Minute
 
-// within returns a context that times out after waitLimit.
+// waitCtx returns a context that times out after waitLimit.
 func within(t *testing.T) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), waitLimit)
@@ -88,7 +91,8 @@ func within(t *testing.T) context.Context {
 	return ctx
 }
 
-// onlyLasting skips a test unless the flag -lasting is set. A smaller or faster test checks the same guarantee.
+// skipUnlessLasting skips a test unless the flag -lasting is set. Use it where a smaller or faster
+// test checks the same guarantee.
 func onlyLasting(t *testing.T) {
 	t.Helper()
 	if *lasting == 0 {

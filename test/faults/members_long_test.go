@@ -10,6 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
+// A node that has lost its data directory no longer remembers its Raft votes, so reusing its ID
+// could let it vote twice. It must join as a new member and then receive the data again.
 func TestMembers_WipedNodeRejoinsOnlyWithANewID(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, three)
@@ -47,6 +49,8 @@ func TestMembers_WipedNodeRejoinsOnlyWithANewID(t *testing.T) {
 	awaitValue(t, n, "k", "meanwhile")
 }
 
+// A removed node is started again with its old data directory. It must neither cause elections nor
+// become a member again.
 func TestMembers_RemovedNodeThatReturnsCausesNoElections(t *testing.T) {
 	t.Parallel()
 	options := three

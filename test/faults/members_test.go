@@ -10,6 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
+// A node whose log has been deleted no longer has the entries that it acknowledged. It must exit
+// rather than rejoin under its old ID, and the other two nodes must continue to accept writes.
 func TestMembers_NodeThatLostItsLogFailsToStart(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, three)

@@ -18,7 +18,8 @@ import (
 
 const (
 	elementBytes = 500_000
-	// repetitions * elementBytes is about twice the memory that the sizing formula allows.
+	// repetitions * elementBytes is about twice the memory that the formula in docs/sizing.md
+	// allows.
 	repetitions = 600
 )
 
@@ -49,7 +50,8 @@ func fillKey(key string) [][]string {
 	}[key]...)
 }
 
-// A shape selects one of the requests that a command's syntax allows.
+// A requestBuilder generates one of the requests that a command's syntax allows, by walking the
+// syntax tree of its arguments.
 type shape struct {
 	key    string
 	number string // used for counts, offsets and lengths
@@ -108,6 +110,7 @@ var plainWords = map[string]string{
 	"numreplicas": "0", "numlocal": "0", "script": "return {unpack(ARGV)}", "path": "$..*",
 }
 
+// word returns a value for a single argument, chosen by its type and name.
 func (s *shape) word(a syntax.Arg) string {
 	switch {
 	case a.Type == syntax.Key && (strings.HasPrefix(a.Name, "dest") || a.Name == "dst" || a.Name == "newkey"):
@@ -130,9 +133,9 @@ func (s *shape) word(a syntax.Arg) string {
 	return s.number
 }
 
-// amplifying returns the requests to try for a command and a key. Unless long is set, it returns
-// only the requests with no options, with all options, and with each single option that adds a
-// repeated argument or the request's first number.
+// amplifyingRequests returns the requests to try for a command and a key. Unless long is set, it
+// returns only the requests with no options, with all options, and with each single option that
+// adds a repeated argument or the request's first number.
 func amplifying(spec *command.Spec, key string, long bool) (requests [][]string) {
 	numbers := []string{"300000000", "-600"}
 	if long {
@@ -141,6 +144,8 @@ func amplifying(spec *command.Spec, key string, long bool) (requests [][]string)
 	seen := map[string]bool{}
 	for _, number := range numbers {
 		plain := (&shape{key: key, number: number}).list(spec.Args)
+		// The number of options is not known in advance, so the loop's bound grows as they are
+		// visited.
 		for option, options := -1, 0; option <= options; option++ {
 			s := shape{key: key, number: number, option: option}
 			words := append(strings.Split(spec.FullName(), "|"), s.list(spec.Args)...)

@@ -31,6 +31,7 @@ import (
 // -lasting they try more requests, including inside transactions and scripts. To do that, run "make
 // test-cluster RUN=Memory_ TIME=1s".
 
+// smallMemory holds the server flags that keep the formula's limit low.
 var smallMemory = []string{
 	"--memory-limit", "8MiB", "--buffer-limit", "16MiB", "--output-limit", "8MiB",
 	"--max-value-bytes", "1MiB", "--log-queue-bytes", "2MiB", "--log-level", "error",
@@ -141,6 +142,9 @@ func allCommands() (all []*command.Spec) {
 	return slices.DeleteFunc(all, func(s *command.Spec) bool { return slices.Contains(disruptiveCommands, s.FullName()) })
 }
 
+// The test sends generated requests for every command (see memory_requests_test.go) and checks the
+// peak memory after each one. Invalid requests prove little, so it also checks that enough of them
+// succeeded.
 func TestMemory_StaysBelowTheFormulaForEveryCommand(t *testing.T) {
 	m := startMeasured(t, 1)
 	long := *lasting > 0
@@ -170,6 +174,7 @@ func TestMemory_StaysBelowTheFormulaForEveryCommand(t *testing.T) {
 						m.run(fillKey(key)...)
 					}
 					succeeded := m.run(requests...)
+					// A successful write may have changed the key, which must then be filled again.
 					filled = succeeded == 0 || spec.Flags&command.FlagWrite == 0
 					if i == 0 {
 						tried++
@@ -223,9 +228,9 @@ func TestMemory_StaysBelowTheFormulaWithManyClients(t *testing.T) {
 	}
 }
 
-// manyClients applies one kind of memory-intensive load at a time from many connections that never
-// read their replies. The server must stay within the formula and keep serving another client's
-// small requests.
+// checkManyClients applies one kind of memory-intensive load at a time from many connections that
+// never read their replies. The server must stay within the formula and keep serving another
+// client's small requests.
 func manyClients(t *testing.T, m *measuredServer) {
 	clients := 60
 	if *lasting > 0 {

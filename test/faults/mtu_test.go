@@ -34,8 +34,8 @@ func TestMTU_NodeThatLosesLargePacketsBacksOffFromLeadership(t *testing.T) {
 		}
 		f.cluster.Event("the node leads %d partitions again", led)
 		comebacks++
-		// Each completed backoff allows one comeback. The current backoff is counted too, to allow
-		// for an election that the node may win on a busy machine.
+		// The node may regain leadership once after each completed backoff. The current backoff is
+		// counted too, to allow for an election that the node may win on a busy machine.
 		elapsed := time.Since(f.began)
 		if allowed := backoffsWithin(elapsed); comebacks > allowed {
 			t.Fatalf("the node regained leadership %d times in %v, want at most %d", comebacks, elapsed, allowed)
@@ -62,7 +62,7 @@ func backoffsWithin(elapsed time.Duration) (count int) {
 // largestPacket is the size above which the faulty node's packets are dropped.
 const largestPacket = 4 << 10
 
-// wrongMTU is a cluster of three nodes, one of which cannot send large packets.
+// mtuFixture is a cluster of three nodes, one of which cannot send large packets.
 type wrongMTU struct {
 	t       *testing.T
 	cluster *clustertest.Cluster

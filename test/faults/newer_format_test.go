@@ -17,8 +17,8 @@ import (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// withVersion returns a binary file with the format version at offset at replaced, and the header
-// checksum at offset sumAt updated to match.
+// withVersion takes the contents of a binary file and returns them with the format version at
+// versionOffset replaced, and the header checksum at sumOffset updated to match.
 func withVersion(text string, at, sumAt int, version uint32) string {
 	b := []byte(text)
 	binary.LittleEndian.PutUint32(b[at:], version)
@@ -26,8 +26,8 @@ func withVersion(text string, at, sumAt int, version uint32) string {
 	return string(b)
 }
 
-// replaceInFile returns a text file with the first occurrence of old replaced, and the checksum
-// line updated to match.
+// replaceInFile takes the contents of a text file and returns them with the first occurrence of old
+// replaced, and the checksum line updated to match.
 func replaceInFile(text, old, fresh string) string {
 	body, _, _ := strings.Cut(strings.Replace(text, old, fresh, 1), "crc32c ")
 	return fmt.Sprintf("%scrc32c %08x\n", body, crc32.Checksum([]byte(body), castagnoli))
@@ -67,6 +67,8 @@ func TestFormat_ServerRejectsFilesFromANewerVersion(t *testing.T) {
 	n.Kill()
 	whole := readFiles(t, n.DataDir)
 	snap := whole.newest()[0]
+	// Each case gives a file, its new contents, and part of the expected error. If file is empty,
+	// text is appended to the log as a record instead.
 	for what, later := range map[string]struct {
 		file, text, says string
 	}{

@@ -10,6 +10,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
+// These tests run clients against a single node while it is killed, shut down or paused, and then
+// check the recorded history for consistency (see scenario).
+
 func TestNode_StaysConsistentWhenKilledUnderLoad(t *testing.T) {
 	t.Parallel()
 	scenario{

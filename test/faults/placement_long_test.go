@@ -12,6 +12,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
+// This file tests the "leaders" setting, which controls where partition leaders are placed.
+// "spread" distributes them over the nodes, "together" moves them to the coordinator (the leader of
+// partition 0, which commits cross-partition writes), and "auto" chooses according to the workload.
+
 func setLeaders(t *testing.T, c *clustertest.Cluster, value string) error {
 	t.Helper()
 	request := wire.AdminRequest{Op: wire.AdminSettings, Key: "leaders", Value: value}
@@ -56,6 +60,7 @@ func ledBy(nodes int) func(*wire.ClusterStatus) error {
 // crossPartitionScript increments two keys that are in different partitions.
 const crossPartitionScript = "EVAL \"redis.call('incr', KEYS[1]) return redis.call('incr', KEYS[2])\" 2 @:a @:b"
 
+// The leaders must gather on one node again after the coordinator is killed, restarted or drained.
 func TestLeaders_TogetherFollowTheCoordinator(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Nodes: 3})

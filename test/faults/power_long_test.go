@@ -10,6 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
+// A leader, or all nodes together, lose power and with it the data that was not synced. No
+// acknowledged write may be lost. See scenario for how the history is checked.
 func TestPowerCut_ClusterStaysConsistent(t *testing.T) {
 	t.Parallel()
 	options := three

@@ -54,7 +54,9 @@ func startRouter(t *testing.T, c *clustertest.Cluster) *app.Router {
 	return r
 }
 
-// A counter is the only client that increments its key, so it knows what every reply must be.
+// A counter is the only client that increments its key, so it knows what every reply must be. name
+// is the key and n is its current value. next increments the key once, and returns an error unless
+// the result is want.
 type counter struct {
 	name string
 	next func(want int64) error
@@ -163,6 +165,7 @@ func transactionCounter(t *testing.T, addr string, i int) *counter {
 	}}
 }
 
+// nativeCounter returns a counter that uses the Go client's Increment.
 func nativeCounter(t *testing.T, addr string, i int) *counter {
 	t.Helper()
 	db, err := client.Open(t.Context(), client.Options{Addresses: []string{addr}, Timeout: waitLimit})
@@ -180,8 +183,8 @@ func nativeCounter(t *testing.T, addr string, i int) *counter {
 	}}
 }
 
-// redisCounter returns a counter that runs a Redis command, in which @ is replaced by the key. The
-// command must return the new value. If multi is set, it is wrapped in MULTI and EXEC.
+// redisCounter returns a counter that runs a Redis command, in which "@" is replaced by the key.
+// The command must return the new value. If multi is set, it is wrapped in MULTI and EXEC.
 func redisCounter(t *testing.T, addr string, i int, command string, multi bool) *counter {
 	t.Helper()
 	c := resptest.Dial(t, addr)

@@ -140,7 +140,7 @@ func TestReplicas_AreEqualAfterRandomScripts(t *testing.T) {
 }
 
 // contentHash returns a hash of the values and expiration times of all test keys, as stored on the
-// node at addr.
+// node at addr. If a read is rejected, it returns the error reply instead.
 func contentHash(t *testing.T, addr string) string {
 	conn := resptest.Dial(t, addr)
 	conn.Timeout = 2 * waitLimit

@@ -37,6 +37,7 @@ func TestSnapshot_ClusterSurvivesACorruptNode(t *testing.T) {
 	whole = readFiles(t, n.DataDir)
 	logs := whole.named("log/*.wal")
 	name = logs[len(logs)-1]
+	// Flip a bit halfway between the segment's 4 KiB header and its zero padding.
 	end := len(strings.TrimRight(whole[name], "\x00"))
 	whole.with(name, flipBit(whole[name], 4096+(end-4096)/2, 3)).write(t, n.DataDir)
 	c.Event("corrupted %s on %s", name, n)

@@ -46,6 +46,8 @@ func (f files) newest() []string {
 // corrupted returns text with one bit flipped in the middle.
 func corrupted(text string) string { return flipBit(text, len(text)/2, 3) }
 
+// If the newest snapshots are corrupt, the server must recover all data from the previous snapshots
+// and the log. "vega-server check" must report the corruption without changing any files.
 func TestSnapshot_ServerRecoversFromCorruptNewestSnapshots(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Fsync: "everysec"})
@@ -73,6 +75,8 @@ func TestSnapshot_ServerRecoversFromCorruptNewestSnapshots(t *testing.T) {
 	}
 }
 
+// If all snapshots are corrupt and the start of the log has been truncated, the data cannot be
+// recovered. The server must exit rather than start without it.
 func TestSnapshot_ServerFailsToStartWithoutAValidSnapshot(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Fsync: "everysec"})

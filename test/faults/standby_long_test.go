@@ -28,7 +28,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/standby"
 )
 
-// sites holds a source cluster under load (first) and its standby (second).
+// This file tests a standby, a second cluster that copies a source cluster asynchronously. "The
+// follower" here is the "vega-client follow" process that does the copying, not a Raft follower.
+// The standby may lag, but must always show a prefix of the source's history.
+
+// sites holds a source cluster under load and its standby.
 type sites struct {
 	t             *testing.T
 	first, second *clustertest.Cluster
@@ -51,8 +55,8 @@ func (s *sites) client(ctx context.Context, args ...string) *exec.Cmd {
 
 func (s *sites) url() string { return "vega://" + addressesOf(s.first) }
 
-// follow runs "vega-client follow", killing and restarting it at random intervals until the context
-// kills is canceled. It returns when the follower exits on its own.
+// follow runs "vega-client follow", killing and restarting it at random intervals until killCtx is
+// canceled. It returns when the follower exits on its own.
 func (s *sites) follow(kills context.Context, rng *rand.Rand) {
 	log, err := os.Create(filepath.Join(s.t.TempDir(), "follow.log"))
 	if err != nil {
@@ -85,8 +89,8 @@ func (s *sites) follow(kills context.Context, rng *rand.Rand) {
 	}
 }
 
-// A moment is one observation of the standby. The standby claimed to have all writes made before
-// since, and state was read before until.
+// An observation is the standby's data at one point in time. The standby claimed to have all writes
+// made before since, and state was read before until.
 type moment struct {
 	state        checker.State
 	since, until time.Time
@@ -157,17 +161,17 @@ func (s *sites) awaitFollower() {
 	}
 }
 
-// checkStandby observes a standby at 100 or more random moments while the follower and nodes of
-// both sites are killed and partitions are split. Every observed state must be a consistent prefix
-// of the source's history. The end function promotes the standby and returns the time up to which
-// it claims to have all writes.
+// checkStandby observes a standby at 100 or more random times while the follower and nodes of both
+// sites are killed and partitions are split. Every observed state must be a consistent prefix of
+// the source's history. promote must promote the standby and return the time up to which it claims
+// to have all writes.
 func checkStandby(t *testing.T, first, second clustertest.Options, end func(*sites) time.Time) {
 	seed := cmp.Or(*seedSet, suite.Seed(t))
 	t.Logf("go test -tags long ./test/faults -run '^%s$' -seed %d -lasting %s", t.Name(), seed, *lasting)
 	clustertest.Client(t) // build the client before any timeout starts
 	s := &sites{t: t, first: clustertest.Start(t, first), second: clustertest.Start(t, second)}
 	s.db = s.second.Client(t)
-	// Limit the number of writes, because each moment is checked against the whole history.
+	// Limit the number of writes, because each observation is checked against the whole history.
 	pause := max(10*time.Millisecond, *lasting/5000)
 	s.work = traffic.Start(t, s.first.Client(t), traffic.Options{Seed: seed, RESP: s.first.Addrs(), Pause: pause})
 	s.work.Await(50)

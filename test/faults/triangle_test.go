@@ -89,6 +89,7 @@ func TestTriangle_ServiceInAPartialTriangleIsMeasured(t *testing.T) {
 	if *lasting > 0 {
 		during = *lasting
 	}
+	// Each case lists the pairs of nodes to disconnect. The first case, with none, is the baseline.
 	for _, cut := range [][][2]int{nil, {{1, 2}}, {{1, 3}}, {{2, 3}}, {{1, 2}, {1, 3}}} {
 		if err := c.WaitSettled(within(t)); err != nil {
 			t.Fatal(err)

@@ -15,6 +15,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/traffic"
 )
 
+// This file tests undo, which restores the data to an earlier point in time. Each restored state
+// must be a prefix of the history: it contains all writes up to some point and none after it.
+
 // killAndSplit concurrently kills nodes, splits partitions and triggers snapshots. It runs for
 // -lasting, or a few seconds by default, and in any case until at least one kill and one split have
 // happened. Splits are skipped for a single node.

@@ -26,6 +26,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
+// This file tests rolling upgrades from the release given by -older to the current build. The
+// cluster version rises only after all nodes have been upgraded. Until then, no write may behave in
+// a way that an old node could not replay.
+
 // This test uses the same clients and history checker as "vega-client check".
 func TestRollingUpgrade_FailsNoRequestsUnderLoad(t *testing.T) {
 	if *older == "" {
@@ -107,6 +111,8 @@ func TestRollingUpgrade_WithKillsAndARollbackKeepsNewWritesOutUntilTheEnd(t *tes
 	for _, addr := range u.addresses() {
 		senders.Go(func() { u.sendNewWrites(ctx, addr) })
 	}
+	// Present the steps to the nemesis as a single fault, which runs the next step each time that
+	// it is healed.
 	steps := u.steps()
 	next := clustertest.Fault{Name: "next step",
 		Inject: func(context.Context, *clustertest.Cluster, *rand.Rand) (clustertest.Heal, error) {
@@ -154,6 +160,7 @@ func (u *upgrade) steps() []clustertest.Heal {
 	}
 }
 
+// restart returns a step that restarts n with the given binary and waits for the cluster to settle.
 func (u *upgrade) restart(n *clustertest.Node, program string) clustertest.Heal {
 	return func(ctx context.Context) error {
 		u.cluster.Event("restarting %s with %s", n, program)
@@ -161,6 +168,7 @@ func (u *upgrade) restart(n *clustertest.Node, program string) clustertest.Heal 
 	}
 }
 
+// crash is like restart, but kills the node first.
 func (u *upgrade) crash(n *clustertest.Node, program string) clustertest.Heal {
 	return func(ctx context.Context) error {
 		n.Kill()
@@ -209,6 +217,7 @@ func (u *upgrade) expectAcceptance(ctx context.Context) error {
 	return u.expectReplies(ctx, u.addresses(), (*newWrite).ranAsNew)
 }
 
+// expectReplies sends the newWrites to each address until ok accepts all replies.
 func (u *upgrade) expectReplies(
 	ctx context.Context, addresses []string, ok func(w *newWrite, reply string) bool,
 ) error {
@@ -277,6 +286,7 @@ func (u *upgrade) sendNewWrites(ctx context.Context, addr string) {
 	}
 }
 
+// ranAsNew reports whether reply shows the behavior of the new cluster version.
 func (w *newWrite) ranAsNew(reply string) bool {
 	if w.newError == "" {
 		return reply == "OK"

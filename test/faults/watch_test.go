@@ -84,6 +84,7 @@ func TestWatcher_MissesNothingWhileNodesAreKilled(t *testing.T) {
 		}
 	})
 
+	// When a writer stops, it stores "end N" to tell the watchers that N was the final value.
 	stop := make(chan struct{})
 	for i := range counters {
 		writers.Go(func() {

@@ -56,9 +56,11 @@ var targets = []struct {
 	}},
 }
 
-// withLargeValues restores the default limit, which vegadbtest lowers.
+// withLargeValues restores the default limit on the size of a value, which vegadbtest lowers.
 func withLargeValues(c *vegadb.Config) { c.MaxValueBytes = vegadb.DefaultConfig().MaxValueBytes }
 
+// The test compiles go-redis's own tests, runs them against each target, and compares the failures
+// with the list in testdata/exceptions.txt.
 func TestSuite_PassesExceptForTheListedTests(t *testing.T) {
 	program, dir := buildSuite(t)
 	found := false
@@ -201,8 +203,8 @@ type exception struct {
 	name *regexp.Regexp
 }
 
-// readExceptions returns the exceptions that apply to a target. The format is described in the file
-// itself.
+// readExceptions returns the entries of testdata/exceptions.txt that apply to a target. Each line
+// has the form "TARGET PATTERN ~ REASON", where TARGET is "node", "cluster" or "both".
 func readExceptions(t *testing.T, place string) (list []exception) {
 	data, err := os.ReadFile("testdata/exceptions.txt")
 	if err != nil {

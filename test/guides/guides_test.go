@@ -42,6 +42,8 @@ var introductoryPages = map[string]string{
 ./vega-client dump redis-data/dump.rdb`,
 }
 
+// The test runs all shell blocks of a page in order, in one shell. Every command must succeed, and
+// where the page shows a command's output, the actual output must match it.
 func TestGuides_CommandsWorkAsPrinted(t *testing.T) {
 	t.Parallel()
 	for page, setup := range introductoryPages {
@@ -67,6 +69,8 @@ func TestGuides_CommandsWorkAsPrinted(t *testing.T) {
 	}
 }
 
+// The test runs the commands in docs/troubleshooting.md against a server that has a key with some
+// history. It checks only that they succeed, not what they print.
 func TestGuides_TroubleshootingWorksOnANodeAndOnACluster(t *testing.T) {
 	t.Parallel()
 	const setup = `
@@ -94,6 +98,8 @@ until vega-client history price --at 1s | grep -q 12; do sleep 0.1; done`
 	}
 }
 
+// Every Go example in docs/testing.md must appear verbatim in a test file, so that it is compiled
+// and run.
 func TestGuides_GoExamplesAreRealTests(t *testing.T) {
 	tests, err := os.ReadFile("../../vegadbtest/guide_test.go")
 	if err != nil {
@@ -165,6 +171,8 @@ func runInOneShell(t *testing.T, commands []markdown.Command) []string {
 	t.Helper()
 	script := shellPrelude
 	for i, c := range commands {
+		// Move the server to the background. In this replacement text, $0 is the matched command
+		// line.
 		inBackground := fmt.Sprintf("stop_server; $0 > .server%d 2>&1 & wait_for_server .server%[1]d ", i)
 		text := foregroundServer.ReplaceAllString(c.Text, inBackground)
 		script += fmt.Sprintf("{\n%s\n} > .output%d 2>&1\n", text, i)

@@ -134,7 +134,8 @@ func (p *pod) waitReady() {
 	}
 }
 
-// nodeID returns the ID of the node that runs in the pod.
+// nodeID returns the ID of the node that runs in the pod. It reads the ID from the file named VEGA
+// in the node's data directory.
 func (p *pod) nodeID() string {
 	text, err := os.ReadFile(filepath.Join(p.volume("data"), "VEGA"))
 	p.net.must(err)

@@ -55,6 +55,8 @@ func readManifests(t *testing.T) *manifests {
 	return m
 }
 
+// add decodes one YAML document into the field of m that matches its kind. The file name is used
+// only in failure messages.
 func (m *manifests) add(t *testing.T, file string, document []byte) {
 	var head struct {
 		Kind, APIVersion string
@@ -85,7 +87,8 @@ func (m *manifests) add(t *testing.T, file string, document []byte) {
 	}
 }
 
-// The test checks the references between objects, which strict decoding cannot verify.
+// The test checks what strict decoding cannot: that the objects refer to each other correctly, that
+// the restore and undo jobs never run on a schedule, and that the containers are locked down.
 func TestManifests_FitTogether(t *testing.T) {
 	m := readManifests(t)
 	template := m.set.Spec.Template

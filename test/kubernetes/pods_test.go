@@ -17,20 +17,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-// A network is a Linux bridge with one network namespace per pod. The test process also has an
-// address on the bridge.
+// A network stands in for a Kubernetes cluster. It is a Linux bridge with one network namespace per
+// pod, and it simulates DNS with hosts files. The test process also has an address on the bridge,
+// so that it can call the pods' probes.
 type network struct {
 	t      *testing.T
 	dir    string // holds volumes and logs
 	bridge string
 	subnet string
-	// next is the last byte of the most recently assigned address. A recreated pod always gets a
-	// new one.
+	// lastHost is the last byte of the most recently assigned address. A recreated pod always gets
+	// a new address.
 	next int
 	pods []*pod
 }
 
-// A pod simulates a Kubernetes pod with a single container.
+// A pod simulates a Kubernetes pod with a single container. The container is an ordinary process
+// that runs in the pod's network namespace, and its volumes are local directories.
 type pod struct {
 	net     *network
 	name    string
@@ -86,8 +88,8 @@ func (p *pod) log() string   { return filepath.Join(p.net.dir, p.name+".log") }
 // hosts returns the path of the file that "ip netns exec" mounts as /etc/hosts.
 func (p *pod) hosts() string { return filepath.Join("/etc/netns", p.space(), "hosts") }
 
-// publish simulates the cluster's DNS. It updates every hosts file with the name of each running
-// server pod, and maps the name of the client Service to all of their addresses.
+// updateDNS simulates the cluster's DNS. It updates every hosts file with the name of each running
+// server pod, and maps "vega", the name of the client Service, to all of their addresses.
 func (n *network) publish() {
 	text := "127.0.0.1 localhost\n"
 	for _, p := range n.pods {
@@ -116,8 +118,9 @@ func (p *pod) start() {
 	p.net.must(err)
 }
 
-// inside wraps a command so that it runs in the container, as kubectl exec would. The command sees
-// only the container's environment variables.
+// containerCommand wraps a command so that it runs in the container, as kubectl exec would. It
+// expands $(NAME) references and mount paths in the arguments, and substitutes the binaries that
+// the test has built. The command sees only the container's environment variables.
 func (p *pod) inside(command []string) []string {
 	variables := map[string]string{"POD": p.name, "NAMESPACE": namespace}
 	expand := func(text string) string {
@@ -139,8 +142,7 @@ func (p *pod) inside(command []string) []string {
 	return all
 }
 
-// mounted replaces a volume's mount path in text with the local directory that backs it. Each pod
-// has its own volumes, except for the shared secrets.
+// resolveMount replaces a volume's mount path in text with the local directory that backs it.
 func (p *pod) mounted(text string) string {
 	for _, mount := range p.spec.Containers[0].VolumeMounts {
 		at := regexp.MustCompile(`(^|=)` + regexp.QuoteMeta(mount.MountPath) + `\b`)
@@ -152,6 +154,8 @@ func (p *pod) mounted(text string) string {
 	return text
 }
 
+// volume returns the local directory that backs the named volume. Each pod has its own volumes,
+// except for the shared secrets.
 func (p *pod) volume(name string) string {
 	if name == "secrets" {
 		return filepath.Join(p.net.dir, name)

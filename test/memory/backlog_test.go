@@ -10,14 +10,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// moveDueJobs is modeled on the script that Laravel runs before each pop.
+// moveDueJobs moves all delayed jobs from a sorted set to the list of ready jobs. It is modeled on
+// the script that Laravel's queue runs before each pop.
 const moveDueJobs = `local due = redis.call('ZRANGE', KEYS[1], 0, -1)
 redis.call('ZREMRANGEBYRANK', KEYS[1], 0, #due - 1)
 for first = 1, #due, 100 do redis.call('RPUSH', KEYS[2], unpack(due, first, first + 99)) end
 return due`
 
-// checkBacklogMove checks that a script can move a backlog of 20,000 jobs in a 512 MiB container.
-// With 60,000 jobs, the script must fail with a limit error and write nothing.
+// checkBacklogMove checks that one script can move a backlog of 20,000 jobs of 1,500 bytes each in
+// a 512 MiB container. With 60,000 jobs, the script must fail with a limit error and write nothing.
 func checkBacklogMove(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
@@ -26,6 +27,8 @@ func checkBacklogMove(t *testing.T) {
 			})
 			c := resptest.Dial(t, servers.Node(1).Addr)
 			c.Timeout = *stepTimeout
+			// move adds the given number of delayed jobs, runs the script, and checks that its raw
+			// reply contains want.
 			move := func(jobs int, want string) {
 				for first := 0; first < jobs; first += 500 {
 					var members []string

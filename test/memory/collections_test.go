@@ -14,8 +14,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
-// A hugeType describes how to build a very large collection of one type. Its commands use the same
-// placeholders as dataType.
+// This file contains the scenarios that free a lot of memory on a full node: shrinking huge
+// collections, and deleting or expiring many keys. The freed blocks are scattered, so the node must
+// compact its data before it can return them to the system. See row for the fixture.
+
+// A hugeType describes how to build a very large collection of one type. In its command templates,
+// K stands for the key, N for an element's number, and V for the element's value.
 type hugeType struct {
 	name, add, remove, length string
 }
@@ -37,6 +41,7 @@ func (r *row) hugeCollections(t *testing.T, h hugeType) {
 	defer r.logPeak(t)()
 	c := r.dial(t)
 	w := &writer{dataType: dataType{bytes: 1500}}
+	// added holds the element numbers in each collection.
 	var added [hugeKeys][]int
 	for first := 1; !r.nearlyFull(c); first += 100 {
 		var commands [][]string

@@ -22,6 +22,8 @@ import (
 )
 
 // An event is something that makes full nodes need more memory, such as a snapshot or a split.
+// row.run fills the nodes to their limit and then runs the events one after another. An event
+// passes if no process exceeds its cgroup's limit and the nodes accept writes again afterward.
 type event struct {
 	name         string
 	run          func(*row, *testing.T)
@@ -112,6 +114,7 @@ func (r *row) slowBackup(t *testing.T) {
 	}
 }
 
+// restart kills and restarts every node, so that each one must reload its data from disk.
 func (r *row) restart(t *testing.T) {
 	for _, n := range r.Nodes() {
 		n.Kill()
@@ -157,7 +160,7 @@ func (r *row) largeScripts(t *testing.T) {
 }
 
 // manyClients connects 1,000 clients. Every tenth client requests about 8 MiB of replies and never
-// reads them.
+// reads them. The other clients must still be served.
 func (r *row) manyClients(t *testing.T) {
 	w := r.writers[0]
 	last := len(w.acknowledged) - 1
@@ -189,7 +192,7 @@ func (r *row) manyClients(t *testing.T) {
 	}
 }
 
-// awaitDeparture waits until the server has no client with the given name. The server still
+// awaitDisconnect waits until the server has no client with the given name. The server still
 // executes the remaining commands of a closed connection, so the connection's memory stays in use
 // for a while. Until then, the server may close whichever client uses the most memory.
 func (r *row) awaitDeparture(t *testing.T, name string) {
@@ -214,6 +217,7 @@ func (r *row) newIndex(t *testing.T) {
 	c := r.dial(t)
 	must(t, clustertest.Poll(within(t), func() error {
 		if reply := c.Do(create); !resptest.Match(reply, "+OK") {
+			// Free some memory before the next attempt.
 			r.writers[0].remove(c)
 			return errors.New(reply)
 		}

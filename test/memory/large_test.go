@@ -30,10 +30,10 @@ var (
 // router, so that their connections survive node restarts.
 type largeRun struct {
 	*row
-	data     int // bytes on each of the first three nodes
+	data     int // size of the data set in bytes
 	mu       sync.Mutex
 	counters map[string]float64 // the last value of each counter; guarded by mu
-	step     stepReport         // guarded by mu
+	step     stepReport         // the current step; guarded by mu
 }
 
 // A stepReport records the cost of one step.

@@ -58,12 +58,14 @@ func must(t *testing.T, err error) {
 	}
 }
 
+// stepContext returns a context that expires after the -step-timeout.
 func within(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), *stepTimeout)
 	t.Cleanup(cancel)
 	return ctx
 }
 
+// The test runs every row that the package comment describes, once for each cgroup size.
 func TestFullContainer_SurvivesAndLosesNothing(t *testing.T) {
 	rows := 0
 	for size := range strings.SplitSeq(*sizes, ",") {
@@ -125,6 +127,8 @@ type row struct {
 	writers  []*writer
 }
 
+// startRow starts the given number of empty nodes, each in its own cgroup with a limit of bytes,
+// and creates four writers for keys of type d. The writers use disjoint ranges of key numbers.
 func startRow(t *testing.T, bytes, nodes int, d dataType, flags ...string) *row {
 	args := append(strings.Fields(*settings), flags...)
 	if d.evicts() {
@@ -193,7 +197,7 @@ func memoryInfo(c *resptest.Client) map[string]int {
 }
 
 // startWriters calls writer.run for each writer in its own goroutine, dividing bytes evenly among
-// them.
+// them. The returned function waits for the writers and returns their errors.
 func (r *row) startWriters(ctx context.Context, t *testing.T, bytes int, replace bool) (wait func() error) {
 	var running sync.WaitGroup
 	errs := make([]error, len(r.writers))

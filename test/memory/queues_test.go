@@ -28,6 +28,7 @@ type queue struct {
 	forfeited int         // maximum number of jobs lost on closed connections
 }
 
+// jobDigits is the length of the zero-padded job number at the start of each job.
 const jobDigits = 8
 
 // fillQueue pushes jobs until the nodes are nearly full.
@@ -110,7 +111,9 @@ func (r *row) burst(t *testing.T, jobsPerWorker int) {
 // contain two queues in different partitions, a deleted one and a live one, each large enough to
 // fill the node. The follower must still be able to restart.
 func (r *row) crashAfterCatchUp(t *testing.T) {
-	const first, second, secondGroup = "b", "a", 2 // slots 3300 and 15495
+	// The keys hash to slots 3300 and 15495, which belong to different partitions. secondGroup is
+	// the Raft group of the second key's partition.
+	const first, second, secondGroup = "b", "a", 2
 	defer r.logPeak(t)()
 	r.fillQueue(t, first, 20_000)
 	r.settle(t)

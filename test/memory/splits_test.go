@@ -52,8 +52,9 @@ func (r *row) splitWithoutSnapshots(t *testing.T) {
 	must(t, os.Rename(snapshots, snapshots+".away"))
 	r.splitOnce(t)
 	must(t, follower.Resume())
-	timeutil.Sleep(t.Context(), time.Second)          // let the follower apply the split first
-	lowerHalf := &writer{dataType: cache, tag: "{b}"} // slot 3300
+	timeutil.Sleep(t.Context(), time.Second) // let the follower apply the split first
+	// The hash tag puts every key in slot 3300, which stays in the old partition.
+	lowerHalf := &writer{dataType: cache, tag: "{b}"}
 	must(t, lowerHalf.run(within(t), c, r.bytes/4*3, true))
 	must(t, os.Rename(snapshots+".away", snapshots))
 }
@@ -61,6 +62,7 @@ func (r *row) splitWithoutSnapshots(t *testing.T) {
 // crashAfterFirstSnapshot kills a follower that has written a snapshot of the new partition but not
 // yet of the old one, so that its files contain the moved keys twice.
 func (r *row) crashAfterFirstSnapshot(t *testing.T) {
+	// childGroup is the Raft group of the partition that the split creates.
 	const childGroup = 2
 	follower := r.follower(t)
 	r.splitOnce(t)

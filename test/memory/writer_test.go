@@ -46,6 +46,7 @@ var cache = dataType{"cache", "SET K", "V", "GET K", 1, 10_000}
 // compressed is the only type whose servers compress their values.
 var compressed = dataType{"compressed", "SET K", "V", "GET K", 1, 2000}
 
+// noise is 2 MiB of fixed pseudorandom text from which all values are sliced.
 var noise = func() string {
 	var text []byte
 	for rng := rand.New(rand.NewPCG(1, 1)); len(text) < 2*mib; {
@@ -56,6 +57,9 @@ var noise = func() string {
 
 func (d dataType) evicts() bool { return d == cache }
 
+// value returns the value of an element. It depends only on the arguments, so verify can recompute
+// it instead of storing it. The multipliers are arbitrary primes that vary the offset and the
+// length.
 func (d dataType) value(key, element int) string {
 	value := noise[(key*7919+element*401)%mib:][:d.bytes+key*7919%d.bytes]
 	if d == compressed {
@@ -78,6 +82,7 @@ type writer struct {
 	lastError    string
 }
 
+// expand fills in the placeholders of a command template (see dataType) and returns the arguments.
 func (w *writer) expand(template string, key, element int) []string {
 	words := strings.Fields(template)
 	for i, word := range words {
@@ -136,8 +141,8 @@ func (w *writer) remove(c *resptest.Client) {
 	c.Pipeline(commands)
 }
 
-// run writes the given number of bytes, or until ctx is done. When the node is full, run deletes
-// keys to free memory if replaces is set, and returns otherwise.
+// run writes the given number of bytes, or stops early when ctx is done. When the node is full, run
+// deletes keys to free memory if replace is set, and returns otherwise.
 func (w *writer) run(ctx context.Context, c *resptest.Client, bytes int, replaces bool) error {
 	for goal := w.written + bytes; w.written < goal && ctx.Err() == nil; {
 		full, err := w.add(c)

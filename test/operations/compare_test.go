@@ -9,8 +9,9 @@ import (
 	"testing"
 )
 
-// masks matches the parts of the output that vary between runs. Counts of nodes, partitions and
-// replicas do not vary, so they are still compared.
+// masks matches the parts of a command's output that vary between runs, such as IDs, times and
+// sizes. The actual output and the output printed in a guide are both masked before they are
+// compared. Counts of nodes, partitions and replicas do not vary, so they are not masked.
 var masks = []struct {
 	pattern *regexp.Regexp
 	mask    string
@@ -59,6 +60,8 @@ func matches(got, page []string) bool {
 	return !slices.ContainsFunc(page, func(line string) bool { return line != "…" && !slices.Contains(got, line) })
 }
 
+// Masking must hide differences in entry counts, sizes and durations, but not a different number of
+// partitions or missing words.
 func TestMasks_KeepWhatMatters(t *testing.T) {
 	same := masked("OK 64 partitions with 300,000 entries (34.7 MiB) backed up to /b in 1.1s")
 	if got := masked("OK 64 partitions with 2,000 entries (1 KiB) backed up to /b in 20ms\n"); !matches(got, same) {

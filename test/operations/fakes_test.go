@@ -24,9 +24,10 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// fakePrograms replace the programs that need real machines or that would never exit. TestMain runs
-// one of them when the test binary is invoked under its name. The OPS_* environment variables tell
-// a fake which machine it is running on.
+// fakePrograms replace the programs that need real machines or that would never exit. The guides'
+// commands run on simulated machines, each of which is a directory (see world). TestMain runs a
+// fake when the test binary is invoked under its name. The OPS_* environment variables tell a fake
+// which machine it is running on.
 var fakePrograms = map[string]func(args []string) error{
 	"ssh": ssh, "scp": scp, "systemctl": systemctl, "vega-server": foreground, "redis-cli": redisCLI,
 	"make": makeTarget,
@@ -54,6 +55,7 @@ func environment(dir, bin, machine string) []string {
 	}
 }
 
+// run runs cmd with this process's standard streams.
 func run(cmd *exec.Cmd) error {
 	cmd.Stdin = os.Stdin
 	cmd.Stdout = os.Stdout
@@ -73,6 +75,8 @@ func rebasePaths(text, machine string) string {
 	return strings.ReplaceAll(text, filepath.Join(dir, os.Getenv("OPS_MACHINE"))+"/", filepath.Join(dir, machine)+"/")
 }
 
+// ssh runs a command in a local shell with the environment and home directory of the target
+// machine.
 func ssh(args []string) error {
 	machine := machineOf(args[0])
 	cmd := exec.Command("sh", "-c", rebasePaths(strings.Join(args[1:], " "), machine))
@@ -81,6 +85,7 @@ func ssh(args []string) error {
 	return run(cmd)
 }
 
+// scp copies files into the directory tree of the target machine.
 func scp(args []string) error {
 	host, path, ok := strings.Cut(args[len(args)-1], ":")
 	if !ok {

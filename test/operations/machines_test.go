@@ -21,12 +21,14 @@ const operator = "operator"
 // app is the application's machine. It cannot reach the nodes' loopback addresses.
 const app = "app"
 
-// A world simulates all of the machines that the guides mention. Each machine is a subdirectory of
-// dir.
+// A world simulates, on one host, all of the machines that the operations guides mention. Each
+// machine is a subdirectory of dir with its own /etc, /var and so on. Before a command from a guide
+// runs, translate rewrites its paths and IP addresses to the simulated ones.
 type world struct {
-	t     testing.TB
-	dir   string
-	bin   string // directory of the fake programs
+	t   testing.TB
+	dir string
+	bin string // directory of the fake programs
+	// subnets maps the subnets in the guides to the ones that this test run uses.
 	nets  *strings.Replacer
 	netns string // network namespace of app
 
@@ -94,11 +96,13 @@ func (w *world) must(err error) {
 var (
 	// machinePath matches the absolute paths that must be moved under a machine's root.
 	machinePath = regexp.MustCompile(`(^|[\s'"=:>-])(/(?:etc|var|usr/local|backups)\b)`)
-	// missed matches such paths in any context, to catch the ones that machinePath overlooks.
+	// anyMachinePath matches such paths in any context, to catch the ones that machinePath
+	// overlooks.
 	missed = regexp.MustCompile(`(^|\W)/(etc|var|usr/local|backups)\b`)
 )
 
-// translate replaces the addresses and paths used in the guides with the real ones for machine.
+// translate replaces the addresses and paths used in the guides with the real ones for machine. If
+// a path would still refer to the host's own files, translate fails the test and returns "".
 func (w *world) translate(machine, text string) string {
 	root := w.root(machine)
 	text = machinePath.ReplaceAllString(w.nets.Replace(text), "${1}"+root+"${2}")

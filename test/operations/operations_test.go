@@ -22,6 +22,8 @@ import (
 // waitLimit is the timeout for each command. It is reached only if the test fails.
 const waitLimit = 5 * time.Minute
 
+// TestMain acts as a fake program if the binary was invoked under the name of one (see
+// fakePrograms). Otherwise it runs the tests.
 func TestMain(m *testing.M) {
 	if play := fakePrograms[filepath.Base(os.Args[0])]; play != nil {
 		if err := play(os.Args[1:]); err != nil {
@@ -120,7 +122,8 @@ var steps = map[string]step{
 	},
 }
 
-// A player runs the commands from the guides.
+// A player runs the commands from the guides on a set of simulated machines, and compares their
+// output with the output that the guides print.
 type player struct {
 	t      *testing.T
 	w      *world
@@ -137,6 +140,8 @@ func newPlayer(t *testing.T) *player {
 	return p
 }
 
+// The test runs every shell block of the operations guides, section by section, against one
+// cluster. Each section is surrounded by the before and after functions of its step.
 func TestPage_CommandsWorkAsPrinted(t *testing.T) {
 	p := newPlayer(t)
 	done := map[string]bool{}
@@ -177,6 +182,7 @@ func TestPage_CommandsWorkAsPrinted(t *testing.T) {
 func (p *player) play(machine string, b *markdown.Block, c markdown.Command) {
 	p.t.Helper()
 	want := masked(strings.Join(c.Output, "\n"))
+	// If the page shows an error message, the command is expected to fail.
 	fails := len(c.Output) > 0 &&
 		(strings.HasPrefix(c.Output[0], "vega-client: ") || strings.HasPrefix(c.Output[0], "(error) "))
 	ctx, cancel := context.WithTimeout(p.t.Context(), waitLimit)
@@ -236,7 +242,7 @@ func (p *player) sh(machine, text string) {
 	}
 }
 
-// startAgain starts a stopped node and waits until it serves requests. Until then it replies with
+// startAndWait starts a stopped node and waits until it serves requests. Until then it replies with
 // LOADING, which could fail the guide's next command.
 func (p *player) startAgain(machine, address string) {
 	p.t.Helper()
@@ -369,7 +375,7 @@ func (p *player) addNode(n string) {
 	p.sh(operator, "until vega-client cluster nodes | grep -q 10.0.0."+n+"; do sleep 0.1; done; vega-client cluster status --wait")
 }
 
-// startOther starts a separate single node that uses the cluster's users and CA.
+// startSingleNode starts a separate single node that uses the cluster's users and CA.
 func (p *player) startOther(machine, address string) {
 	p.sh(operator, fmt.Sprintf(`vega-server certs certs %s=%s
 ssh %[1]s mkdir -p /etc/systemd/system/vega-server.service.d

@@ -14,9 +14,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-// scrape starts a real Prometheus with the configuration that the guide has prepared, changing only
-// the targets' subnet and the scrape interval. Prometheus must collect metrics from all three
-// nodes, as a user that is not allowed to read keys.
+// scrape checks the monitoring guide. It starts a real Prometheus with the configuration that the
+// guide's commands have prepared, changing only the targets' subnet and the scrape interval.
+// Prometheus must collect metrics from all three nodes, and the user that it logs in as must not be
+// allowed to read keys.
 func (p *player) scrape() {
 	dir := filepath.Join(p.w.root(operator), "home/monitoring")
 	file := filepath.Join(dir, "prometheus.yml")

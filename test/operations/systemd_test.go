@@ -19,6 +19,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
+// This file simulates just enough of systemd to run the unit files that the guides install. When a
+// guide calls systemctl on a simulated machine (see world), a fake binary forwards the arguments to
+// the test process over a Unix socket. The test process parses the unit and runs the service as its
+// own child.
+
 // A unit holds the settings of a systemd service that determine how its process is run.
 type unit struct {
 	command []string
@@ -39,7 +44,7 @@ func (w *world) loadUnit(machine, name string) (*unit, error) {
 	if err := os.MkdirAll(credentials, 0o700); err != nil {
 		return nil, err
 	}
-	var late []string // EnvironmentFile overrides Environment
+	var late []string // from EnvironmentFile, which overrides Environment
 	installed := filepath.Join(w.root(machine), "etc/systemd/system", name)
 	if _, err := os.Stat(installed); err != nil {
 		installed = filepath.Join(w.root(machine), "usr/local/lib/systemd/system", name)
@@ -120,6 +125,8 @@ func (w *world) systemctl(machine string, args []string) error {
 	return fmt.Errorf("the fake systemctl does not support %s", args[0])
 }
 
+// start starts a service unless it is already running. Like systemd, it waits for a Type=oneshot
+// service to exit and for a Type=notify service to report that it is ready.
 func (w *world) start(machine, name string) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -189,6 +196,7 @@ func (w *world) kill(machine string) {
 	p.Wait()
 }
 
+// stopAll kills all services. If the test has failed, it also logs the end of each service's log.
 func (w *world) stopAll() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -205,7 +213,8 @@ func (w *world) stopAll() {
 	}
 }
 
-// A call is a request from the fake systemctl to the test process, which owns the services.
+// A systemctlRequest is a request from the fake systemctl to the test process, which owns the
+// services.
 type call struct {
 	Machine string
 	Args    []string
@@ -213,6 +222,7 @@ type call struct {
 
 func (w *world) socket() string { return filepath.Join(w.bin, "socket") }
 
+// serveSystemctl serves requests from the fake systemctl until the test ends.
 func (w *world) serveSystemctl() {
 	ln, err := net.Listen("unix", w.socket())
 	w.must(err)

@@ -17,6 +17,7 @@ import (
 // show terminal output, and vega-client prints less when it writes to a pipe. The result is the
 // standard output followed by the standard error.
 func onTerminal(cmd *exec.Cmd) (string, error) {
+	// Allocate a pseudo-terminal: open its master side, look up its number, and unlock it.
 	screen, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
 		return "", err

@@ -25,9 +25,10 @@ import (
 
 var older = flag.String("older", "", "path to a checkout of the previous release, with its three binaries built")
 
-// The test follows the upgrade guide under load, including a rollback after two nodes. Afterward,
-// the cluster, a restore of its archive, and its standby must each contain every acknowledged order
-// and a complete search index.
+// The test starts a cluster of the previous release and follows docs/upgrade.md while clients write
+// orders (see orderLoad). It upgrades two nodes, rolls them back, and then upgrades all nodes.
+// Afterward, the cluster, a restore of its archive (the continuous backup), and its standby must
+// each contain every acknowledged order and a complete search index.
 func TestUpgrade_FollowingTheGuideLosesNothing(t *testing.T) {
 	if *older == "" {
 		t.Fatal("-older is missing: run make test-upgrade")
@@ -176,8 +177,8 @@ func (p *player) upgradeStandby() {
 	p.startFollower()
 }
 
-// startFollower runs the guide's commands that start the standby's follower, and records the
-// follower's process ID.
+// startFollower runs the guide's commands that start the follower, the "vega-client follow" process
+// that copies changes to the standby. It records the follower's process ID.
 func (p *player) startFollower() {
 	commands := strings.Join(p.find("A standby cluster", "sh").Lines, "\n")
 	p.sh(operator, "rm -f follow.log\n"+commands+"\necho $! > follow.pid")

@@ -11,7 +11,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/faultfs"
 )
 
-// The code that injects disk and clock faults must not be linked into a release build.
+// The code that injects disk and clock faults must not be linked into a release build. The test
+// detects that code by searching the binary for the name of the environment variable that controls
+// it. A server built with fault injection is checked too, to show that the search works.
 func TestRelease_ServerContainsNoFaultInjection(t *testing.T) {
 	t.Parallel()
 	for _, server := range []struct {

@@ -37,7 +37,8 @@ type process struct {
 	exited      chan error
 }
 
-// start runs the server on free ports and waits until it reports that it is ready.
+// start runs the server binary at path on free ports and waits until it reports that it is ready.
+// It reads the server's addresses from the startup banner.
 func start(t *testing.T, path string, args ...string) *process {
 	t.Helper()
 	p := &process{exited: make(chan error, 1)}
@@ -133,7 +134,7 @@ func checkFails(t *testing.T, path string, env []string, want []string, args ...
 	}
 }
 
-// tree returns a recursive listing of dir, with file sizes and modification times.
+// listTree returns a recursive listing of dir, with file sizes and modification times.
 func tree(t *testing.T, dir string) string {
 	t.Helper()
 	var b strings.Builder
@@ -198,6 +199,9 @@ func testStopAndRestart(t *testing.T, path string) {
 	}
 }
 
+// testBadSettings checks that each invalid configuration fails with an error that names the
+// mistake, and that no file is created or changed. The misspellings are deliberate: the error must
+// suggest the correct name.
 func testBadSettings(t *testing.T, path string) {
 	dir := t.TempDir()
 	data := filepath.Join(dir, "data")
@@ -247,6 +251,8 @@ func testBadSettings(t *testing.T, path string) {
 	}
 }
 
+// testSecondServer checks that a second server cannot use the data directory or the ports of a
+// running one, and that a data directory cannot be reopened with a different number of partitions.
 func testSecondServer(t *testing.T, path string) {
 	dir := t.TempDir()
 	data := filepath.Join(dir, "data")
@@ -271,6 +277,8 @@ func testSecondServer(t *testing.T, path string) {
 	}
 }
 
+// testReload checks that SIGHUP reloads the users file, that an invalid file does not stop the
+// server, and that password hashes are never logged.
 func testReload(t *testing.T, path string) {
 	dir := t.TempDir()
 	hash := func(password string) string {
@@ -320,6 +328,8 @@ func testReload(t *testing.T, path string) {
 	}
 }
 
+// testCheck checks that "vega-server check" rejects a directory that is in use, and that neither
+// check nor repair modifies a healthy directory.
 func testCheck(t *testing.T, path string) {
 	data := filepath.Join(t.TempDir(), "data")
 	p := start(t, path, "--data-dir", data)

@@ -14,8 +14,9 @@ import (
 // goBacklog is the first argument that makes this binary run the asynq backlog program.
 const goBacklog = "go-backlog"
 
-// backlogPrograms returns the selected backlog programs. Each receives the number of jobs as its
-// last argument.
+// backlogPrograms returns the selected backlog programs. A backlog program is a script that fills
+// one job queue library with many jobs and then runs the library's bulk operations on them. Each
+// program receives the number of jobs as its last argument.
 func backlogPrograms(o options) (programs []program, err error) {
 	self, err := os.Executable()
 	if err != nil {

@@ -8,8 +8,8 @@ import (
 )
 
 // balance makes several servers available at one address, like a load balancer or a Kubernetes
-// Service. For each new connection it calls target, which returns the address of a working server
-// or "" if there is none. balance returns when the listener is closed.
+// Service. For each new connection it calls pickServer, which returns the address of a working
+// server or "" if there is none. balance returns when the listener is closed.
 func balance(l net.Listener, target func() string) {
 	for {
 		client, err := l.Accept()

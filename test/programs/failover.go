@@ -12,6 +12,11 @@ import (
 	"time"
 )
 
+// This file implements the --failover test, which measures whether job queue libraries lose jobs
+// when servers crash. For each library, a producer enqueues jobs and a worker runs them, while
+// servers are killed and restarted. A job is lost if the producer's library accepted it and it
+// never ran.
+
 // goQueue is the first argument that makes this binary run an asynq producer or worker.
 const goQueue = "go-queue"
 
@@ -28,7 +33,9 @@ type queue struct {
 	dir     string
 }
 
-// failover runs queues on the named groups while nodes are killed, and prints how many jobs were lost.
+// failover runs the test on each named group of servers (see groups), and prints how many jobs were
+// lost. Lost jobs are an error only for the groups "router" and "spared", in which the clients'
+// connections are never broken. The other groups are run for comparison.
 func failover(ctx context.Context, o options) error {
 	dir, err := os.MkdirTemp("", "vegadb-failover-")
 	if err != nil {
@@ -113,6 +120,7 @@ func failoverOn(ctx context.Context, o options, name, dir string) (lost int, err
 	defer cancel()
 	kills, leaders, err := group.killRepeatedly(killing, log)
 	for _, q := range queues {
+		// The producer exits when it sees this file.
 		err = errors.Join(err, os.WriteFile(filepath.Join(q.dir, "stop"), nil, 0o600))
 	}
 	for range queues {
@@ -158,7 +166,7 @@ func (q *queue) start(o options, addr, role string) (*exec.Cmd, error) {
 	return startClient(o, addr, filepath.Join(q.dir, role+".log"), append(q.command, role))
 }
 
-// works returns an error until the first job has run.
+// checkStarted returns an error until the first job has run.
 func (q *queue) works() error {
 	_, err := os.Stat(filepath.Join(q.dir, "ran"))
 	return err

@@ -50,8 +50,10 @@ func (c *growingCluster) partitions(ctx context.Context) int {
 	return len(s.Partitions)
 }
 
-// compareQueueRates prints BullMQ's throughput on several cluster configurations. BullMQ connects
-// to the first node and does not use hash tags.
+// compareQueueRates implements --growth. It prints the throughput of the BullMQ job queue on a
+// default cluster, before and after the cluster grows, relative to its throughput on a single
+// partition. BullMQ connects to the first node and does not use hash tags, so its keys may end up
+// in different partitions.
 func compareQueueRates(ctx context.Context, o options) error {
 	cases := []struct {
 		name       string
@@ -95,6 +97,7 @@ func (c *growingCluster) queueRate(ctx context.Context, nodes int) (float64, err
 		if nodes == len(c.Nodes()) {
 			return nil
 		}
+		// Before measuring, give the grown cluster time to decide whether to split.
 		defer time.Sleep(splitDecisionTime)
 		return c.Grow(ctx, nodes)
 	})

@@ -95,7 +95,7 @@ func (c *growingCluster) growSplitAndDrain(t *testing.T) {
 	}
 	must(t, c.Grow(ctx, grownNodes))
 	// The clients' requests would cross any partition boundary, so the cluster would not split on
-	// its own to balance the load.
+	// its own to balance the load. Force it to create one partition per node.
 	must(t, c.Command(ctx, wire.AdminRequest{Op: wire.AdminSettings, Key: "partitions-per-node", Value: "1"}, nil))
 	await("the split", func(s wire.ClusterStatus) bool { return len(s.Partitions) >= grownNodes })
 	must(t, wait(ctx, "the cluster", func() error { return c.WaitSettled(ctx) }))

@@ -64,7 +64,8 @@ func main() {
 	}
 }
 
-// options holds the command-line flags and arguments.
+// options holds the command-line flags and arguments. The flag definitions in main describe the
+// fields.
 type options struct {
 	tools, addr       string
 	limit             time.Duration
@@ -79,6 +80,8 @@ type options struct {
 	rate              time.Duration
 }
 
+// run runs the test that the options select. By default it runs the programs, which are small
+// scripts that each exercise one Redis library or tool.
 func run(ctx context.Context, o options) error {
 	var err error
 	o.tools, err = filepath.Abs(o.tools)
@@ -107,7 +110,9 @@ func run(ctx context.Context, o options) error {
 	return withServers(ctx, o, func(servers ...*server) error { return runPrograms(ctx, o, programs, servers) })
 }
 
-// runPrograms runs each program on each server, and compares the results with those in the docs.
+// runPrograms runs each program on each server, and returns an error if a program fails that
+// RESULTS.md lists as passing. If the last server is a cluster, the programs that subscribe to
+// channels also run through a router in front of it.
 func runPrograms(ctx context.Context, o options, programs []program, servers []*server) error {
 	record, err := os.ReadFile(docs)
 	if err != nil {

@@ -43,7 +43,7 @@ type result struct {
 	Output  string
 }
 
-// find returns the named programs, or all programs if names is empty, sorted by name.
+// findPrograms returns the named programs, or all programs if names is empty, sorted by name.
 func find(tools string, names []string) ([]program, error) {
 	self, err := os.Executable()
 	if err != nil {
@@ -88,8 +88,11 @@ func (o options) script(file string) []string {
 	return append(interpreters(o.tools)[filepath.Dir(file)], filepath.Join(o.tools, file))
 }
 
+// firstLine matches the comment that starts every script, as in "// bullmq: jobs with retries". It
+// captures the library's name and the description of what the script checks.
 var firstLine = regexp.MustCompile(`^(?:<\?php )?(?://|#) (\S+): (.+)\n`)
 
+// findScripts returns a program for each script in the language directories.
 func findScripts(tools string) ([]program, error) {
 	var programs []program
 	for dir, interpreter := range interpreters(tools) {
@@ -126,8 +129,8 @@ func findScripts(tools string) ([]program, error) {
 	return programs, nil
 }
 
-// pinsOf returns the file that pins the library versions for a script directory. The lookup is per
-// directory because two languages may have libraries with the same name.
+// versionsFile returns the file that pins the library versions for a script directory. The lookup
+// is per directory because two languages may have libraries with the same name.
 func pinsOf(dir string) string {
 	if dir == "node" {
 		return "node/package.json"
@@ -135,8 +138,9 @@ func pinsOf(dir string) string {
 	return "install.sh"
 }
 
-// runOn runs the program on a server and then flushes the server. Cluster clients connect to the
-// Redis Cluster port.
+// runOn runs the program on a server and then flushes the server. If o.kill is set and the server
+// is a cluster, its leader is killed during the run and restarted afterward. Programs whose names
+// end in "-cluster" connect to the Redis Cluster port.
 func (p *program) runOn(ctx context.Context, s *server, o options) (r result, err error) {
 	restart := func() error { return nil }
 	if o.kill && s.cluster != nil {
@@ -153,6 +157,8 @@ func (p *program) runOn(ctx context.Context, s *server, o options) (r result, er
 	return r, errors.Join(err, restart(), s.client.FlushAll(ctx).Err())
 }
 
+// run runs the program against the server at addr. The program passes if it exits successfully and
+// its output ends with "PASS". The error is non-nil only if the program could not be run.
 func (p *program) run(ctx context.Context, addr string, o options) (result, error) {
 	dir, err := os.MkdirTemp("", "vegadb-program-")
 	if err != nil {
@@ -208,8 +214,7 @@ func startClient(o options, addr, log string, command []string) (*exec.Cmd, erro
 // killGroup kills a client and any workers that it has started.
 func killGroup(cmd *exec.Cmd) { syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 
-// why returns the reason for a failure, which is the first line that starts with FAIL, or else the
-// last line of output.
+// failureReason returns the first line of output that starts with "FAIL", or else the last line.
 func (r result) why() string {
 	lines := strings.Split(strings.TrimSpace(r.Output), "\n")
 	for _, line := range lines {

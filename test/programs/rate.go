@@ -38,7 +38,8 @@ func printRate(ctx context.Context, o options) error {
 }
 
 // rate starts the queue's producer and worker, calls underLoad once they are running, and then
-// measures how many jobs run per second.
+// measures for the duration o.rate how many jobs run per second. The worker appends one line per
+// job to the file "ran".
 func (q *queue) rate(ctx context.Context, o options, addr string, underLoad func() error) (float64, error) {
 	for _, role := range []string{"produce", "work"} {
 		cmd, err := q.start(o, addr, role)

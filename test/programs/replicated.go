@@ -21,7 +21,8 @@ import (
 )
 
 // A serverGroup is a set of servers that can survive the loss of one: either a VegaDB cluster, or
-// Redis with a replica and Sentinel.
+// Redis with a replica and Sentinel. The failover test starts a group, connects job queues to it,
+// and calls killRepeatedly to find out whether jobs are lost.
 type serverGroup struct {
 	name  string
 	nodes []*node
@@ -62,7 +63,8 @@ func (g *serverGroup) version(ctx context.Context, field string) (string, error)
 	return info["Server"][field], err
 }
 
-// groups maps each group name to the function that starts it.
+// groups maps each group name to the function that starts it. The function returns a group even on
+// error, so that the caller can stop the servers that did start.
 var groups = map[string]func(ctx context.Context, o options, dir string) (*serverGroup, error){
 	"nodes":      startVegaDB,
 	"spared":     startSpared,
@@ -191,7 +193,7 @@ func startRedisCalm(ctx context.Context, o options, dir string) (*serverGroup, e
 	return g, err
 }
 
-// hasReplica returns an error until the Redis master reports a fully synchronized replica.
+// checkReplicaOnline returns an error until the Redis master reports a fully synchronized replica.
 func (g *serverGroup) hasReplica(ctx context.Context) error {
 	c := redis.NewClient(&redis.Options{Addr: g.leader(ctx)})
 	defer c.Close()
@@ -202,7 +204,7 @@ func (g *serverGroup) hasReplica(ctx context.Context) error {
 	return err
 }
 
-// running returns a random node that is not down.
+// randomLiveNode returns a random node that is not down.
 func (g *serverGroup) running() *node {
 	for {
 		if n := g.nodes[rand.IntN(len(g.nodes))]; n != g.down.Load() {

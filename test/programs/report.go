@@ -8,6 +8,12 @@ import (
 	"time"
 )
 
+// This file reports the results of the programs, which are the scripts that each exercise one Redis
+// library. It prints the results, and maintains the table in RESULTS.md that later runs use to
+// detect regressions.
+
+// print prints one line with the program's result on each server, followed by the reason for each
+// failure.
 func (p *program) print() {
 	fmt.Printf("%-22s %-12s", p.Name, p.Version)
 	for _, r := range p.Results {
@@ -25,6 +31,7 @@ func (p *program) print() {
 	}
 }
 
+// printTotals prints how many programs passed on each server.
 func printTotals(programs []program, servers []*server) {
 	for i, s := range servers {
 		ran, passed := 0, 0

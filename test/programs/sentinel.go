@@ -17,6 +17,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
+// This file implements the --sentinel test. VegaDB nodes answer Redis Sentinel queries on their
+// discovery ports, and report the partition leader as the master. The test checks that real
+// Sentinel clients follow a change of master without losing acknowledged writes.
+
 // goSentinel is the first argument that makes this binary run a Sentinel client.
 const goSentinel = "go-sentinel"
 
@@ -70,7 +74,7 @@ func runSentinelClients(ctx context.Context, o options) (err error) {
 	return nil
 }
 
-// leadInTurn makes each node the leader of the first partition, twice.
+// rotateLeader makes each node the leader of the first partition, twice.
 func leadInTurn(ctx context.Context, c *clustertest.Cluster) error {
 	for _, n := range slices.Repeat(c.Nodes(), 2) {
 		id, err := n.ID()
@@ -86,6 +90,7 @@ func leadInTurn(ctx context.Context, c *clustertest.Cluster) error {
 	return nil
 }
 
+// findMaster returns the node that the first node's sentinel reports as the master.
 func findMaster(ctx context.Context, c *clustertest.Cluster) (master *clustertest.Node, err error) {
 	sentinel := redis.NewSentinelClient(&redis.Options{Addr: c.Node(1).Sentinel})
 	defer sentinel.Close()

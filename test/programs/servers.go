@@ -14,7 +14,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-// A server is a deployment that the programs run against.
+// A server is a deployment that the test programs run against: a single node, a cluster, a router
+// in front of a cluster, or an external server given with --addr.
 type server struct {
 	name         string
 	addr         string               // the client port
@@ -71,6 +72,7 @@ func withServers(ctx context.Context, o options, use func(...*server) error) (er
 	return use(one, connectToCluster(all[1], all[1].Node(1)))
 }
 
+// connectToCluster returns a server that reaches the cluster c through the node n.
 func connectToCluster(c *clustertest.Cluster, n *clustertest.Node) *server {
 	s := connect(cluster, n.Addr)
 	s.cluster = c
@@ -144,8 +146,8 @@ func wait(ctx context.Context, what string, ready func() error) error {
 	return nil
 }
 
-// startAgain restarts a killed server. It uses its own context, so that it still works after the
-// kill phase has timed out.
+// restartServer restarts a killed server. It uses its own context, so that it still works after the
+// caller's context has expired.
 func startAgain(p clustertest.Process) error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()

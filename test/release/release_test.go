@@ -25,6 +25,7 @@ func TestRelease_IsReproducibleInstallsAndRuns(t *testing.T) {
 		command(t, "sh", "-c", "umask "+umask+" && scripts/release.sh --snapshot")
 		return command(t, "cat", "dist/release/SHA256SUMS")
 	}
+	// The builds must not depend on the umask or the time zone.
 	if first, second := build("077", "Asia/Tokyo"), build("022", "UTC"); first != second {
 		t.Errorf("the checksums of two builds differ:\n%s\n\n%s", first, second)
 	}
@@ -48,6 +49,7 @@ func TestRelease_IsReproducibleInstallsAndRuns(t *testing.T) {
 		t.Errorf("the Helm chart does not contain appVersion %s", version.Release)
 	}
 
+	// Create an empty dpkg database, so that the package can be installed under root.
 	root := t.TempDir()
 	for _, folder := range []string{"updates", "info", "triggers"} {
 		if err := os.MkdirAll(filepath.Join(root, "var/lib/dpkg", folder), 0o755); err != nil {
@@ -95,7 +97,7 @@ func TestRelease_FailsForADevelopmentVersion(t *testing.T) {
 	}
 }
 
-// single returns the only file that matches pattern, and fails the test unless there is exactly
+// globOne returns the only file that matches pattern, and fails the test unless there is exactly
 // one.
 func single(t *testing.T, pattern string) string {
 	t.Helper()
@@ -106,6 +108,7 @@ func single(t *testing.T, pattern string) string {
 	return files[0]
 }
 
+// command runs a program and returns its trimmed output. It fails the test if the program fails.
 func command(t *testing.T, name string, args ...string) string {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), name, args...)

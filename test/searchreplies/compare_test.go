@@ -12,6 +12,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
+// This file decides whether VegaDB's reply to a search command equals the reply recorded from
+// Redis. Both replies are first converted to a common representation (fromRESP and fromJSON) and
+// then normalized, which removes the differences that the scenario allows, such as row order. The
+// package comment describes the scenario's fields.
+
 // A reply is represented as nil, an int64, a string, a []any, or one of the following types. Simple
 // strings and bulk strings are not distinguished.
 type (
@@ -52,6 +57,7 @@ func fromJSON(x any) any {
 	return x
 }
 
+// fromRESP converts a reply from the server.
 func fromRESP(v resp.Value) any {
 	items := convertAll(v.Elements, fromRESP)
 	if v.Null {
@@ -82,6 +88,7 @@ func convertAll[T any](items []T, convert func(T) any) []any {
 	return converted
 }
 
+// chunks groups items into slices of the given size.
 func chunks(items []any, size int) (all []any) {
 	for chunk := range slices.Chunk(items, size) {
 		all = append(all, chunk)
@@ -122,6 +129,7 @@ func (s *scenario) normalize(reply any) any {
 			text, _ := name.(string)
 			return value, slices.Contains(s.Pick, text)
 		})
+	// Cursor IDs are arbitrary, so compare only whether the cursor is exhausted.
 	case hasCursor(s.command) && len(array) == 2:
 		return []any{s.normalizeResults(array[0]), array[1] != int64(0)}
 	case name == "FT.SEARCH" || name == "FT.AGGREGATE":
@@ -139,6 +147,8 @@ func (s *scenario) normalize(reply any) any {
 	return reply
 }
 
+// normalizeResults normalizes a reply to FT.SEARCH or FT.AGGREGATE. In RESP2 the reply is an array
+// that starts with the total count, and in RESP3 it is a map.
 func (s *scenario) normalizeResults(reply any) any {
 	if array, ok := reply.([]any); ok && len(array) > 0 {
 		rows := convertAll(array[1:], s.fields)
@@ -165,6 +175,8 @@ func (s *scenario) normalizeResults(reply any) any {
 	})
 }
 
+// elementsPerDocument returns how many array elements each document occupies in a RESP2 reply to
+// FT.SEARCH: its key, its fields unless they are omitted, and one for each WITH option.
 func (s *scenario) elementsPerDocument() int {
 	n := 2
 	if line := strings.Join(s.command, " ") + " "; strings.Contains(line, " NOCONTENT ") ||
@@ -179,6 +191,7 @@ func (s *scenario) elementsPerDocument() int {
 	return n
 }
 
+// normalizeTotal returns count, or nil if the scenario ignores the total.
 func (s *scenario) total(count any) any {
 	if s.Total == "any" {
 		return nil
@@ -186,6 +199,7 @@ func (s *scenario) total(count any) any {
 	return count
 }
 
+// normalizeRows converts rows to a set if the scenario ignores their order.
 func (s *scenario) rows(rows []any) any {
 	if s.Order == "any" {
 		return set(rows)
@@ -193,6 +207,8 @@ func (s *scenario) rows(rows []any) any {
 	return rows
 }
 
+// normalizeFields makes the order of a row's fields irrelevant, and also the order within list
+// values if the scenario ignores it.
 func (s *scenario) fields(row any) any {
 	return rewritePairs(row, func(_, value any) (any, bool) {
 		if list, ok := value.([]any); ok && s.Lists == "any" {
@@ -202,7 +218,8 @@ func (s *scenario) fields(row any) any {
 	})
 }
 
-// equal reports whether two normalized replies are equal.
+// equal reports whether two normalized replies are equal. The text of an expected error is not
+// compared: any error other than "unknown command" is accepted if it contains s.Match.
 func (s *scenario) equal(want, got any) bool {
 	switch want := want.(type) {
 	case failure:
@@ -240,6 +257,8 @@ func (s *scenario) equalInAnyOrder(want, got []any) bool {
 	return len(left) == 0
 }
 
+// isClose reports whether a and b are identical, or are numbers within the given relative
+// tolerance. Magnitudes below 0.1 count as 0.1, so that numbers near zero can match.
 func isClose(a, b string, tolerance float64) bool {
 	x, errX := strconv.ParseFloat(a, 64)
 	y, errY := strconv.ParseFloat(b, 64)

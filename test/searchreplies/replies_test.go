@@ -23,7 +23,8 @@ import (
 // differences from growing without bound.
 const minEqual = 750
 
-// A scenario is one line of the recording. See the package comment for its fields.
+// A scenario is one line of testdata/replies.jsonl.gz: setup commands, a search command, and the
+// replies that Redis returned for it. See the package comment for its fields.
 type scenario struct {
 	ID                         string
 	Setup                      [][]any
@@ -60,6 +61,7 @@ func readScenarios(t *testing.T) (all []*scenario) {
 	return all
 }
 
+// commandOf converts recorded arguments to strings.
 func commandOf(args []any) (command []string) {
 	for _, arg := range args {
 		command = append(command, fmt.Sprint(fromJSON(arg)))
@@ -110,6 +112,7 @@ func connect(t *testing.T) *connection {
 	return &connection{client: resptest.Dial(t, vegadbtest.Start(t).Addr())}
 }
 
+// hasCursor reports whether the reply to command includes a cursor.
 func hasCursor(command []string) bool {
 	isRead := command[0] == "FT.CURSOR" && command[1] == "READ"
 	return isRead || slices.Contains(command, "WITHCURSOR")
@@ -132,8 +135,9 @@ func (c *connection) send(commands ...[]string) (reply any) {
 	return reply
 }
 
-// play runs a scenario and returns the reply to its command. It resets the node first, unless the
-// previous scenario had the same setup and made no changes.
+// play runs a scenario in the given protocol version ("2" or "3") and returns the reply to its
+// command. It resets the node first, unless the previous scenario had the same setup and made no
+// changes.
 func (c *connection) play(s *scenario, protocol string) any {
 	onlyReads := s.command[0] == "FT.SEARCH" || s.command[0] == "FT.AGGREGATE"
 	if onlyReads && !c.rejected && c.setup != nil && reflect.DeepEqual(c.setup, s.Setup) {
@@ -175,6 +179,8 @@ func convertSetup(setup [][]any) (commands [][]string) {
 	return commands
 }
 
+// The test replays every recorded scenario against VegaDB. A reply may differ from Redis only if
+// testdata/differences.txt lists the scenario, and every listed scenario must still differ.
 func TestReplies_MatchRedisOrAreListedWithAReason(t *testing.T) {
 	scenarios := readScenarios(t)
 	reasons := readDifferences(t)
@@ -218,7 +224,8 @@ func TestReplies_ReturnScenariosMatchWithoutUnsupportedOptions(t *testing.T) {
 }
 
 // check runs a scenario in RESP2 and RESP3. If reason is empty, the replies must match the
-// recording. Otherwise they must differ, in the way that the reason states.
+// recording. Otherwise they must differ, and VegaDB must have reported an unsupported feature if
+// and only if the reason starts with "Refused".
 func (c *connection) check(s *scenario, reason string) {
 	var difference string
 	for i, recorded := range []any{s.Resp2, s.Resp3} {

@@ -7,14 +7,16 @@ import (
 	"strings"
 )
 
-// A difference records that, for one command, one aspect of a way's outcome differs from the plain
-// outcome.
+// A difference is a mismatch between running a command as a plain command and running it in another
+// way, such as inside MULTI or from Lua. It concerns one aspect of the outcome, such as the reply
+// or the keyspace events. The test fails on any difference that no rule in this file explains.
 type difference struct {
 	way        way
 	aspect     aspect
 	args       []string
 	plain, got outcome
-	// early contains the keys that this way has already invalidated but the plain way has not.
+	// invalidatedEarly contains the keys that this way has already invalidated but the plain way
+	// has not. It is shared by the differences of one run.
 	early map[string]bool
 }
 
@@ -24,7 +26,7 @@ type rule struct {
 	explains func(d difference) bool
 }
 
-// inRedis lists the differences that also occur in Redis 8.8.
+// redisRules lists the differences that also occur in Redis 8.8.
 var inRedis = []rule{
 	{"Lua has its own errors for unknown commands and wrong numbers of arguments", func(d difference) bool {
 		return d.way == lua && d.aspect == reply && rejectedByServer.MatchString(d.plain[reply]) &&
@@ -35,12 +37,13 @@ var inRedis = []rule{
 	}},
 }
 
-// inNative covers the only feature that the native protocol does not support.
+// nativeRule covers client tracking, the only feature that VegaDB's native protocol does not
+// support.
 var inNative = rule{"native clients have no CLIENT TRACKING", func(d difference) bool {
 	return d.way == native && d.aspect == trackedKeys
 }}
 
-// inCluster covers a side effect of delivering the invalidation for a client's own write together
+// clusterRule covers a side effect of delivering the invalidation for a client's own write together
 // with the reply: the key may be invalidated even if the write left it unchanged. Because a key is
 // invalidated only once per read, its next real change then causes no invalidation.
 var inCluster = rule{"in a cluster, a write may invalidate a key that it names and leaves unchanged", func(d difference) bool {
@@ -67,7 +70,8 @@ var inCluster = rule{"in a cluster, a write may invalidate a key that it names a
 	return true
 }}
 
-// ofIdleTime covers the only reply that does not follow the stopped clock. See decision 0140.
+// idleTimeRule covers OBJECT IDLETIME, the only reply that does not follow the test's stopped
+// clock. See decision 0140.
 var ofIdleTime = rule{"idle time follows the real clock, and a cluster needs a setting for it", func(d difference) bool {
 	asks := strings.HasPrefix(strings.Join(d.args, " "), "OBJECT IDLETIME ")
 	return asks && d.aspect == reply && idleReply.MatchString(d.plain[reply]) && idleReply.MatchString(d.got[reply])
@@ -80,6 +84,7 @@ func keysIn(list string) []string {
 	return strings.Split(list, ", ")
 }
 
+// rules returns the rules that apply to the server under test.
 func rules() []rule {
 	if *redisServer != "" {
 		return inRedis

@@ -32,17 +32,21 @@ const marker = "six-ways-marker"
 
 func isMarker(key string) bool { return key == marker }
 
-// An observer collects the effects of the commands sent on one connection.
+// An observer collects the side effects of the commands sent on one connection: keyspace events,
+// client tracking invalidations and INFO statistics. The test sends the same commands in several
+// ways, such as inside MULTI or from Lua, and compares what the observers collect.
 type observer struct {
 	t       *testing.T
 	control *resptest.Client // connected to the leader
-	// proxy is connected to the client port, which counts its own clients' calls. It is nil if
-	// clients connect directly to the leader.
+	// proxy is connected to the non-leader node that forwards the client's commands, because that
+	// node counts its own clients' calls. It is nil if clients connect directly to the leader.
 	proxy    *resptest.Client
 	listener *resptest.Client // receives keyspace events and all invalidations
 	redirect *resptest.Client // receives invalidations of keys that the client has read
 }
 
+// newObserver enables keyspace events on s, and redirects the tracking invalidations of client to
+// the observer.
 func newObserver(t *testing.T, s server, client *resptest.Client) *observer {
 	o := &observer{
 		t:        t,
@@ -85,8 +89,9 @@ func (o *observer) collect() outcome {
 	}
 }
 
-// readPushes reads push messages up to the marker. It returns the events in order and the sorted
-// set of invalidated keys.
+// readPushes reads push messages until the marker's invalidation has arrived, and also the marker's
+// event if awaitEvent is set. It returns the events in order and the sorted set of invalidated
+// keys.
 func (o *observer) readPushes(conn *resptest.Client, awaitEvent bool) (published, invalidated []string) {
 	for awaitInvalidation := true; awaitInvalidation || awaitEvent; {
 		push := conn.Receive()

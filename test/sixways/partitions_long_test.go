@@ -11,7 +11,9 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// Only the replies are compared, because events from different partitions are not ordered.
+// The test runs the commands of the conformance files on a single partition and on a cluster with
+// 12 partitions, in each way of sending them (plain, inside MULTI, and so on). Only the replies are
+// compared, because events from different partitions are not ordered.
 func TestCommands_ReplyTheSameWithTwelvePartitions(t *testing.T) {
 	steps := readSteps(t)
 	now := time.Now().Truncate(time.Second).Round(0)

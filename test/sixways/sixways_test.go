@@ -21,23 +21,28 @@ var conformanceFiles = []string{
 	"internal/types/*/testdata/conformance/*.txt",
 }
 
-// A step is one line of a conformance file.
+// A step is one line of a conformance file, which is a script of Redis commands. It either runs a
+// command or advances the clock.
 type step struct {
 	place   string // file and line
 	first   bool   // first step of its file, which starts with no data
 	args    []string
 	advance time.Duration // if args is nil, advance the clock by this much
-	// late is set once the file has advanced the clock. From then on, a background sweep may remove
-	// expired keys at any time.
+	// clockAdvanced is set once the file has advanced the clock. From then on, a background sweep
+	// may remove expired keys at any time, so events and invalidations are not compared.
 	late bool
-	// lateFields is set if late is set and the file makes hash fields expire. A hash whose fields
-	// have all expired counts as a hit until the sweep removes it, and as a miss afterward.
+	// fieldsMayExpire is set if clockAdvanced is set and the file makes hash fields expire. A hash
+	// whose fields have all expired counts as a hit until the sweep removes it, and as a miss
+	// afterward.
 	lateFields bool
 }
 
 // expiresFields matches the commands that may set an expiration time on a hash field.
 var expiresFields = regexp.MustCompile(`(?im)^H(P?EXPIRE(AT)?|[GS]ETEX) `)
 
+// The test runs every conformance command in each way (plain, inside MULTI, from Lua, and so on),
+// each on its own server. It compares each way's replies and side effects with the plain run. Every
+// difference must be explained by a rule in differences_test.go, and every rule must be needed.
 func TestCommands_BehaveTheSameHoweverTheyArrive(t *testing.T) {
 	steps := readSteps(t)
 	now := time.Now().Truncate(time.Second).Round(0)
@@ -144,6 +149,8 @@ func readSteps(t *testing.T) (steps []step) {
 	return steps
 }
 
+// readFile parses a conformance file. Commands appear between a "run" line and a "----" line, and
+// "advance DURATION" moves the clock forward.
 func readFile(t *testing.T, path string) (steps []step) {
 	text, err := os.ReadFile(path)
 	if err != nil {

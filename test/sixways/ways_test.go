@@ -23,7 +23,9 @@ import (
 
 var redisServer = flag.String("redis-server", "", "path to a redis-server binary to test instead of VegaDB")
 
-// A way is a method of sending a command to the server.
+// A way is a method of sending a command to the server. The test checks that a command behaves the
+// same in all of them. The native way uses VegaDB's own binary protocol, and the proxy way uses a
+// node that forwards commands to the leader.
 type way string
 
 const (

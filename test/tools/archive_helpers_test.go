@@ -32,8 +32,11 @@ const place = "s3://bucket/archive"
 
 var errDown = errors.New("the store is down")
 
-// A world is the fixture for the archive tests. It holds an in-memory object store that can inject
-// faults, and a client for the nodes that upload to the store.
+// An archiveEnv is the fixture for tests of the archive, the continuous backup that nodes upload to
+// an object store. It holds an in-memory store that can inject faults, and a client for the nodes.
+//
+// For each partition, the archive contains base snapshots (".base" and ".snap" objects) and the log
+// records that follow them (".records" objects).
 type world struct {
 	*testing.T
 	dir backup.Folder // direct access to the store, without faults
@@ -63,7 +66,7 @@ func (w *world) failPaths(part string) {
 	})
 }
 
-// faulty is a backup.Folder that calls the world's fault hook before listing or writing.
+// faultyFolder is a backup.Folder that calls the fixture's fault hook before listing or writing.
 type faulty struct {
 	backup.Folder
 	w *world
@@ -85,6 +88,7 @@ func (f faulty) Put(name string, write func(io.Writer) error) error {
 	return f.Folder.Put(name, write)
 }
 
+// useStore is a node option that selects the fixture's object store and two partitions.
 func (w *world) useStore(c *vegadb.Config) {
 	c.Fsync = "never"
 	c.Partitions = 2
@@ -101,18 +105,20 @@ func (w *world) start(dataDir string, more ...func(*vegadb.Config)) *vegadb.Node
 
 func (w *world) connect(addrs ...string) { w.db = connect(w, addrs...) }
 
+// trySet changes a cluster setting.
 func (w *world) trySet(key, value string) error {
 	request := wire.AdminRequest{Op: wire.AdminSettings, Key: key, Value: value}
 	_, err := w.db.Admin(w.Context(), request.Append(nil))
 	return err
 }
 
+// set changes a cluster setting, retrying until it succeeds.
 func (w *world) set(key, value string) {
 	w.Helper()
 	suite.EventuallySucceeds(w, func() error { return w.trySet(key, value) })
 }
 
-// awaitStatus waits until the archive status satisfies wanted.
+// awaitStatus waits until the archive status satisfies cond.
 func (w *world) awaitStatus(wanted func(s *wire.ArchiveStatus) bool) {
 	w.Helper()
 	suite.EventuallySucceeds(w, func() error {
@@ -184,8 +190,8 @@ func (w *world) tryWrite(value string) error {
 	return err
 }
 
-// write sets the keys a and b, which are in partitions 1 and 0, to value in one transaction. It
-// returns a time that lies between this write and the next one.
+// write sets the keys "a" and "b", which are in partitions 1 and 0, to value in one transaction. It
+// returns a time between this write and the next one.
 func (w *world) write(value string) time.Time {
 	w.Helper()
 	w.do("MSET", "a", value, "b", value)
@@ -196,7 +202,8 @@ func (w *world) write(value string) time.Time {
 
 func (w *world) open() *archive.Reader { return must(archive.Open(w.Context(), w.dir, w.timeline)) }
 
-// valuesAt restores the archive to target and returns the values of a and b.
+// valuesAt restores the archive to target and returns the values of "a" and "b", formatted as "[x]
+// [y]".
 func (w *world) valuesAt(target undo.Target) (string, error) {
 	r, err := archive.Open(w.Context(), w.dir, w.timeline)
 	if err != nil {
@@ -206,6 +213,7 @@ func (w *world) valuesAt(target undo.Target) (string, error) {
 	return fmt.Sprint(state["a"], state["b"]), err
 }
 
+// expect checks that "a" and "b" both equal value when the archive is restored to target.
 func (w *world) expect(target undo.Target, value string) {
 	w.Helper()
 	if got, err := w.valuesAt(target); err != nil || got != fmt.Sprintf("[%s] [%[1]s]", value) {
@@ -220,6 +228,7 @@ func (w *world) expectError(err error, text string) {
 	}
 }
 
+// latest returns the plan for restoring the most recent state.
 func (w *world) latest() *undo.Plan {
 	return must(undo.FromArchive(w.open()).Plan(w.Context(), undo.Latest()))
 }
@@ -251,12 +260,13 @@ func removeAll(dir backup.Folder) {
 	}
 }
 
+// problems verifies the archive and returns all problems as one error.
 func (w *world) problems() error {
 	problems, err := w.open().Verify(w.Context(), nil)
 	return errors.Join(append(problems, err)...)
 }
 
-// A file is an object in the archive.
+// An archiveObject is an object in the archive.
 type file struct {
 	dir  backup.Folder
 	name string

@@ -20,6 +20,11 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// These tests check what can be restored from an incomplete or corrupt archive. The archive is the
+// continuous backup: for each partition, it holds base snapshots and the log records that follow
+// them. See archiveEnv for the fixture, whose key "a" is in partition 1 and whose key "b" is in
+// partition 0.
+
 // A base snapshot of partition 1 contains its half of a transaction, but the other half never
 // reaches the archive. A restore must not use that base, or it would apply only part of the
 // transaction.
@@ -65,6 +70,8 @@ func TestRestore_SkipsABaseWithAPartialTransaction(t *testing.T) {
 	}
 }
 
+// The test removes or corrupts one object at a time. Verification must name the problem, and a
+// restore that needs the object must fail.
 func TestReader_ReportsAMissingOrCorruptObject(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -115,6 +122,8 @@ func TestReader_ReportsAMissingOrCorruptObject(t *testing.T) {
 	})
 }
 
+// A split creates a partition whose uploads all fail. The reader must notice that the partition is
+// missing, although the archive has no object for it.
 func TestReader_ReportsAChildPartitionWithoutObjects(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -178,6 +187,8 @@ func TestRestore_ReportsTheLatestCompleteTime(t *testing.T) {
 	}
 }
 
+// The "progress" directory holds the nodes' progress reports. Without them, a restore still works
+// but must warn.
 func TestRestore_WarnsIfTheReportsAreLost(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

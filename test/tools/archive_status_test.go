@@ -19,6 +19,10 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// These tests check that the cluster status reports the archive (the continuous backup in an object
+// store) as healthy only if it can really be restored. Restoring a partition requires its base, a
+// snapshot from which the uploaded log records continue. See archiveEnv for the fixture.
+
 func TestStatus_WaitsForTheBaseOfAPartitionThatWasJustSplitOff(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -84,9 +88,9 @@ func TestStatus_FailsUntilANewLocationHasItsFirstUploads(t *testing.T) {
 	})
 }
 
-// Each node sees its own directory containing the archive's marker, as could happen after a lost
-// mount. Every node therefore finds everything that it uploaded, yet the status must still report a
-// problem.
+// Each node sees its own directory that contains only the marker file that identifies the archive,
+// as could happen after a lost mount. Every node therefore finds everything that it uploaded, yet
+// the status must still report a problem.
 func TestStatus_FailsIfTheNodesSeeDifferentDirectories(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -27,6 +27,11 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// These tests cover the archive, the continuous backup that nodes upload to an object store. For
+// each partition it holds base snapshots and the log records that follow them, so that any point in
+// time can be restored. A gap is a range of records that is missing. The archive forks into two
+// timelines when nodes with diverging histories upload to it. See archiveEnv for the fixture.
+
 const archivedLibrary = "#!lua name=lib\nredis.register_function('hello', function() return 'world' end)"
 
 // After its node is gone, the archive must still provide the FLUSHALL event and the state before
@@ -123,6 +128,8 @@ func TestSetting_RejectsAnUnusableArchiveLocation(t *testing.T) {
 	})
 }
 
+// While the object store is down and clients keep writing, a partition splits and a node stops.
+// Once the store is back, the archive must catch up and restore every acknowledged write.
 func TestArchive_CatchesUpAfterAnOutageAFailoverAndASplit(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -227,6 +234,8 @@ func TestArchive_ReportsAGapAndHealsIt(t *testing.T) {
 	})
 }
 
+// Shortening archive-keep deletes the old records. The latest state must remain restorable from the
+// base snapshots, and corruption in a base must be detected.
 func TestRetention_DeletesOnlyWhatIsTooOld(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -263,6 +272,8 @@ func TestRetention_DeletesOnlyWhatIsTooOld(t *testing.T) {
 	})
 }
 
+// Each case deletes or truncates part of the archive while the node is running. The node must
+// notice and upload enough to make the latest state restorable again.
 func TestArchive_ReplacesALostObjectWithinTenSeconds(t *testing.T) {
 	remove := func(f file) { must(0, f.dir.Remove(f.name)) }
 	truncate := func(f file) { f.replace(f.read()[:len(f.read())/2]) }
@@ -405,6 +416,8 @@ func TestArchive_DoesNotMixACopyWithItsRunningOriginal(t *testing.T) {
 	}
 }
 
+// The store loses one snapshot upload in each of three writers: the archive, a backup, and a backup
+// composed from the archive. Each must start the upload again.
 func TestUpload_RestartsIfTheStoreLosesIt(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -50,7 +50,9 @@ func fill(t testing.TB, db *client.Client, n int) map[string]string {
 // which case the request is not sent.
 type backupHook func(partition int, body *wire.BackupBody, reply *wire.Response) (bool, error)
 
-// hooked wraps db so that hook runs before each BACKUP request.
+// withHook wraps db so that hook runs before each BACKUP request, the request with which a backup
+// fetches the next piece of a partition's snapshot. Tests use it to inject failures in the middle
+// of a backup.
 func hooked(db backup.Cluster, hook backupHook) backup.Cluster {
 	// Embed db one level deeper, so that the new Handle shadows the one in db.
 	type inner struct{ backup.Cluster }
@@ -93,6 +95,7 @@ func contents(t testing.TB, b *backup.Backup) map[string]string {
 	return got
 }
 
+// checkEntries checks that two sets of entries are equal. It reports only the first wrong value.
 func equal(t testing.TB, got, want map[string]string) {
 	t.Helper()
 	for k, v := range want {
@@ -120,7 +123,7 @@ func open(t testing.TB, fs vfs.FS, dir string) *backup.Backup {
 	return b
 }
 
-// flip inverts one bit in the byte at the given offset of a file.
+// flipBit inverts one bit in the byte at the given offset of a file.
 func flip(t testing.TB, fs vfs.FS, path string, at int64) {
 	t.Helper()
 	f, err := fs.OpenReadWrite(path)

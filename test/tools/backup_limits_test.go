@@ -51,6 +51,7 @@ func TestRestore_AcceptsMaximumSizeKeysAndValues(t *testing.T) {
 		do(from, "HSETEX", key("hash"), "EX", "100000", "FIELDS", "1", fmt.Sprint(i), "v")
 		do(from, "XADD", key("stream"), "*", "f", "v")
 	}
+	// Confirm that the keys really have the maximum size: one more byte is rejected.
 	if _, err := from.Put(t.Context(), key("string")+"k", nil); !errors.Is(err, client.ErrTooLarge) {
 		t.Errorf("Put with an oversized key = %v, want ErrTooLarge", err)
 	}

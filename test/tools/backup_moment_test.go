@@ -18,6 +18,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// execute runs a command and reports an error reply as a test failure. It may be called from any
+// goroutine.
 func execute(t *testing.T, db *client.Client, args ...string) {
 	t.Helper()
 	var raw [][]byte
@@ -29,8 +31,9 @@ func execute(t *testing.T, db *client.Client, args ...string) {
 	}
 }
 
-// checkPointInTime takes backups while a client sets twelve keys to 1 in order, then to 2, and so
-// on. In any consistent state, the values are therefore equal except for at most one downward step.
+// checkPointInTime checks that a backup captures all partitions at a single point in time. It takes
+// backups while a client sets twelve keys to 1 in order, then to 2, and so on. In any consistent
+// state, the values are therefore equal except for at most one downward step, as in 3 3 3 2 2.
 func checkPointInTime(t *testing.T, db *client.Client) {
 	const keys = 12
 	round := func(n int) {

@@ -23,6 +23,9 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// These tests cover the ways to copy a whole database: backup.Scan, the SYNC command that
+// "redis-cli --rdb" uses to download an RDB file, and importing an RDB file or a backup at startup.
+
 const library = "#!lua name=lib\nredis.register_function('f', function() return 7 end)"
 
 // call executes a command and returns its RESP-encoded reply.
@@ -51,7 +54,8 @@ func fillTypes(t testing.TB, db *client.Client) {
 	call(t, db, list...)
 }
 
-// expectCopy starts a node that imports the data at place, and checks that it matches the original.
+// expectCopy starts a node that imports the data at source, and checks that it matches the
+// original, which fillTypes has filled with 201 keys.
 func expectCopy(t *testing.T, original *client.Client, place string) {
 	t.Helper()
 	db := serve(t, 3, func(c *vegadb.Config) { c.Import = place })
@@ -72,8 +76,8 @@ func expectCopy(t *testing.T, original *client.Client, place string) {
 	}
 }
 
-// synchronize sends the given commands followed by SYNC. It returns the RDB file, or the first
-// error reply.
+// fetchRDB sends the given commands followed by SYNC. It returns the RDB file, or the first error
+// reply.
 func synchronize(t *testing.T, addr string, commands ...string) (file []byte, errReply string) {
 	t.Helper()
 	conn, err := bubble.Dial(t, addr)
@@ -99,6 +103,7 @@ func synchronize(t *testing.T, addr string, commands ...string) (file []byte, er
 	return file, ""
 }
 
+// rdbOnly is the command with which redis-cli asks for an RDB file without a replication stream.
 const fileOnly = "REPLCONF capa eof rdb-only 1"
 
 func TestSync_SendsTheWholeClusterAtEachPort(t *testing.T) {
@@ -121,6 +126,8 @@ func TestSync_SendsTheWholeClusterAtEachPort(t *testing.T) {
 	})
 }
 
+// The table maps the prefix of the expected error to the commands sent before SYNC. An empty prefix
+// means that SYNC must succeed.
 func TestSync_RejectsReplicasAndUnauthorizedUsers(t *testing.T) {
 	addr := vegadbtest.Start(t).Addr()
 	for want, commands := range map[string][]string{

@@ -18,12 +18,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
+// A series is a directory of backups that are named after their start times. backup.TakeNext adds a
+// backup to a series and then removes all but the newest ones. Its fourth argument is the number of
+// backups to keep.
+
 // daily returns options whose clock is fixed at 04:00 on the given day of January 2030.
 func daily(day int) backup.Options {
 	return backup.Options{Now: func() time.Time { return time.Date(2030, 1, day, 4, 0, 0, 0, time.UTC) }}
 }
 
-// wantSeries checks that /b contains exactly the given backups, and that each is complete and
+// checkSeries checks that /b contains exactly the given backups, and that each is complete and
 // intact.
 func wantSeries(t *testing.T, fs vfs.FS, want ...string) {
 	t.Helper()
@@ -74,6 +78,7 @@ func TestSeries_RemovesOldBackupsOnlyAfterANewOneIsComplete(t *testing.T) {
 	wantSeries(t, fs, "2030-01-03T040000Z", "2030-01-05T040000Z")
 }
 
+// Pruning must not remove another server's backup, or a backup that has a custom name.
 func TestSeries_LeavesOtherFilesAlone(t *testing.T) {
 	db := serve(t, 1)
 	other := serve(t, 1)
@@ -123,6 +128,8 @@ type withoutLock struct{ backup.Folder }
 
 func (withoutLock) Lock() (io.Closer, error) { return nil, errors.ErrUnsupported }
 
+// Without a lock, a second backup can run while the first is incomplete. It must not mistake the
+// first for a leftover and remove it.
 func TestSeries_WithoutALockLeavesARunningBackupAlone(t *testing.T) {
 	db := serve(t, 2)
 	fs := vfs.NewMem()

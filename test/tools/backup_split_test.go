@@ -17,6 +17,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// A split moves half of a partition's keys to a new partition. The test takes one backup after a
+// split and another while a split happens. Both must contain every key.
 func TestBackup_IsCompleteAfterOrDuringASplit(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -30,6 +32,7 @@ func TestBackup_IsCompleteAfterOrDuringASplit(t *testing.T) {
 		}
 		equal(t, contents(t, open(t, fs, "/after")), want)
 
+		// splitting returns a client that splits the partition once the backup has begun to read.
 		// The split happens after the backup's point in time, so the parent partition's file still
 		// contains all of its keys.
 		splitting := func(partition int) backup.Cluster {

@@ -42,6 +42,9 @@ func extract(t *testing.T, archive io.Reader, fs vfs.FS, dir string) error {
 	}
 }
 
+// The test streams a backup as a tar archive. A hook simulates six leader changes by replying
+// NotFound, as a new leader does when asked to continue a snapshot that it does not have. The
+// archive must still contain every entry.
 func TestArchive_StreamedBackupSurvivesLeaderChanges(t *testing.T) {
 	db := serve(t, 3, func(c *vegadb.Config) { c.InMemory, c.DataDir = false, t.TempDir() })
 	want := fill(t, db, 300)

@@ -24,6 +24,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
+// These tests cover backup.Take, which downloads a snapshot of each partition in pieces and writes
+// one file per partition plus the manifest BACKUP.json. Most tests back up a real node to an
+// in-memory file system, and use withHook to intercept the requests for pieces.
+
 func TestBackup_ContainsAllEntries(t *testing.T) {
 	for name, options := range map[string][]func(*vegadb.Config){
 		"in memory": nil,
@@ -55,6 +59,7 @@ func TestBackup_ContainsAllEntries(t *testing.T) {
 					expiring++
 				}
 			}
+			// fill gives every seventh of the 500 entries an expiration time.
 			if expiring != 72 {
 				t.Errorf("%d entries have an expiration time, want 72", expiring)
 			}
@@ -100,7 +105,8 @@ func TestBackup_NothingIsOverwritten(t *testing.T) {
 	}
 }
 
-// interrupt starts a backup of six partitions in /b and cancels it after three files are complete.
+// interruptBackup starts a backup of six partitions in /b and cancels it after three files are
+// complete.
 func interrupt(t *testing.T, db backup.Cluster, fs vfs.FS) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -186,6 +192,8 @@ func TestBackup_ResumesOnlyFromTheSameCluster(t *testing.T) {
 	}
 }
 
+// The hook injects the replies that a backup sees during leader changes: NotFound (the new leader
+// does not have the snapshot), Busy and Unavailable. The backup must retry and be complete.
 func TestBackup_SurvivesLeaderChanges(t *testing.T) {
 	t.Parallel()
 	// Use a real disk, to check that the files of an abandoned backup do not block a new one.
@@ -255,6 +263,8 @@ func TestBackup_FailsWhenAPartitionCannotBeServed(t *testing.T) {
 	}
 }
 
+// encodePiece returns the body of a BACKUP reply that carries data from a snapshot of the given
+// size.
 func piece(token, size uint64, data string) []byte {
 	p := wire.BackupPiece{Token: token, Size: size}
 	return append(p.AppendHeader(nil), data...)
@@ -447,6 +457,7 @@ func truncate(fs vfs.FS, path string, size int64) error {
 	return f.Truncate(size)
 }
 
+// copyFile overwrites path in fs with the contents of source in from.
 func replace(fs vfs.FS, path string, from vfs.FS, source string) error {
 	text, err := readFile(from, source)
 	if err != nil {

@@ -19,7 +19,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
-// entries is a snapshot.Source.
+// entries is a snapshot.Source that yields a fixed list of entries.
 type entries []store.Entry
 
 func (e *entries) Len() int { return len(*e) }
@@ -43,6 +43,8 @@ func TestBackup_PreservesUnknownTypes(t *testing.T) {
 	if err := open(t, fs, "/b").Readable(); err != nil {
 		t.Errorf("Readable() on a backup of strings = %v, want nil", err)
 	}
+	// Replace the partition's file with one that contains the unknown type 99, and update the
+	// manifest to match.
 	f := &m.Files[0]
 	meta, err := snapshot.Load(fs, "/b/"+f.Name, func(snapshot.Meta) (snapshot.Sink, error) {
 		return snapshot.Each(func(*store.Entry) error { return nil }), nil
@@ -155,6 +157,7 @@ func TestBackup_RestoresAllTypes(t *testing.T) {
 			t.Errorf("DUMP %s = %.100q in the source but %.100q after the restore", e.Key, was, is)
 		}
 	}
+	// There are seven types in two sizes, plus one string.
 	if found != 15 {
 		t.Errorf("the backup has %d entries, want 15", found)
 	}

@@ -24,12 +24,14 @@ import (
 
 const compressedLimit = 4 << 20
 
+// enableCompression is a node option that turns on in-memory compression of values and sets a small
+// memory limit.
 func compressing(c *vegadb.Config) {
 	c.Compression = true
 	c.MemoryLimit = compressedLimit
 }
 
-// prose returns n compressible bytes.
+// compressibleText returns n compressible bytes.
 func prose(n int) string { return strings.Repeat("some words ", n/11+1)[:n] }
 
 // withCompression runs a test on a standalone node and on a cluster.
@@ -44,6 +46,8 @@ func withCompression(t *testing.T, test func(t *testing.T, c *resptest.Client, n
 	}
 }
 
+// Commands that use only a key's metadata, such as EXPIRE, TYPE and STRLEN, must not decompress its
+// value. The test runs each of them on several types and watches the nodes' decompression counters.
 func TestCompression_OnlyCommandsThatNeedAValueDecompressIt(t *testing.T) {
 	withCompression(t, func(t *testing.T, c *resptest.Client, nodes []*vegadb.Node) {
 		decompressions := func() (n int64) {

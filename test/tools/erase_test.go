@@ -24,6 +24,11 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// These tests check that deleted data can be erased for good. A deleted value remains in the log,
+// in snapshots and in the change log, which retains past writes for the duration of the History
+// setting. Once that time has passed, the value must be unreadable, and BGREWRITEAOF must remove it
+// from disk.
+
 // secret contains no repeated sequences, so it appears verbatim even in a compressed snapshot.
 const secret = "q7Zp-please-erase-K3xw9"
 
@@ -128,6 +133,8 @@ func TestHistory_HidesChangesOlderThanTheSetting(t *testing.T) {
 	})
 }
 
+// Undo rebuilds a past state from a base snapshot and the changes after it. A recent FLUSHALL must
+// be undoable even if the base and the flushed values are older than the History setting.
 func TestUndo_BeginsAtABaseThatIsOlderThanTheSetting(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -11,6 +11,9 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// follow.Compare checks a migration by comparing a sample of keys on two servers. If the sample is
+// at least as large as the data set, it must compare every key. Otherwise it draws keys at random
+// and must not count a key twice.
 func TestCompare_SampleCountsEachKeyOnceAndCoversASmallDataSet(t *testing.T) {
 	const keys = 200
 	var sides [2]redis.Server

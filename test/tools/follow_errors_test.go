@@ -15,6 +15,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/survey"
 )
 
+// These tests cover errors during a live migration, in which a follow.Follower replicates a Redis
+// server into VegaDB. The source is a fake Redis that returns canned replies.
+
 // followUntilRetry runs a Follower until it either fails or announces a retry. It returns the error
 // or message, and whether it was a retry.
 func followUntilRetry(old *oldServer, vega *rig) (text string, retries bool) {
@@ -37,18 +40,24 @@ func followUntilRetry(old *oldServer, vega *rig) (text string, retries bool) {
 	return err.Error(), false
 }
 
+// snapshotReply returns the reply to PSYNC that starts a full resynchronization with the given RDB
+// file.
 func snapshotReply(file string) string {
 	return fmt.Sprintf("+FULLRESYNC history 0\r\n$%d\r\n%s", len(file), file)
 }
 
+// bloomModule returns a MODULE LIST reply that shows the Bloom filter module loaded with args.
 func bloomModule(args string) string {
 	return "*1\r\n*8\r\n" + resptest.Bulk("name") + resptest.Bulk("bf") + resptest.Bulk("ver") + ":20612\r\n" +
 		resptest.Bulk("path") + resptest.Bulk("bf.so") +
 		resptest.Bulk("args") + encode([]string{args})
 }
 
+// In each case, the source answers one command with a bad reply. The follower must fail on a
+// permanent error and retry a temporary one, with a message that contains want.
 func TestFollow_RetriesOnlyTemporaryErrors(t *testing.T) {
 	t.Parallel()
+	// rdbTrailer is the end-of-file opcode of an RDB file, followed by a zero checksum.
 	const end = "\xff\x00\x00\x00\x00\x00\x00\x00\x00"
 	old := startOld(t)
 	vega := startVega(t)
@@ -97,6 +106,8 @@ func TestFollow_FailsWithoutPermissionToFetchAKey(t *testing.T) {
 	}
 }
 
+// survey.Take inspects a source before a migration. It must report each server feature that would
+// prevent following it.
 func TestSurvey_ReportsObstaclesToFollowing(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

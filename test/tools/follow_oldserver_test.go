@@ -27,8 +27,11 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// An oldServer is a fake Redis master with one replica, used as the source of a migration. It
-// stores its data in a VegaDB node, and the test controls the contents of its replication stream.
+// This file contains the fixtures for tests of live migration, in which package follow replicates a
+// Redis server into VegaDB and then switches over to it.
+
+// A fakeRedis is a fake Redis master with one replica, used as the source of a migration. It stores
+// its data in a VegaDB node, and the test controls the contents of its replication stream.
 type oldServer struct {
 	redis.Server
 	data *rig
@@ -136,6 +139,9 @@ func (o *oldServer) serve(conn net.Conn) {
 	}
 }
 
+// sync returns the reply to PSYNC. The fake's replication ID is "history". A replica that presents
+// this ID continues from its offset, and any other receives a full RDB file. The caller must hold
+// o.mu.
 func (o *oldServer) sync(args []string) string {
 	if next, _ := strconv.Atoi(args[2]); args[1] == "history" {
 		return "+CONTINUE\r\n" + string(o.stream[next-1:])
@@ -150,6 +156,8 @@ func (o *oldServer) sync(args []string) string {
 	return fmt.Sprintf("+FULLRESYNC history %d\r\n$%d\r\n%s", len(o.stream), file.Len(), &file)
 }
 
+// execute returns the reply to a command. It prefers a canned reply, simulates the replication and
+// configuration commands, and forwards everything else to data. The caller must hold o.mu.
 func (o *oldServer) execute(data *redis.Conn, args []string) string {
 	command := strings.Join(args[:min(2, len(args))], " ")
 	if reply, ok := o.replies[command]; ok {
@@ -274,7 +282,7 @@ func (m *migrationTest) expectMissing(texts ...string) {
 	}
 }
 
-// expectEqual switches over and then checks that all keys match.
+// expectEqual performs the switchover and then checks that all keys match on both servers.
 func (m *migrationTest) expectEqual() {
 	m.Helper()
 	if r, err := m.switchOver(false); err != nil {
@@ -286,7 +294,7 @@ func (m *migrationTest) expectEqual() {
 	}
 }
 
-// A rig is a VegaDB node with a native client and a RESP connection.
+// A vegaNode is a VegaDB node with a native client and a RESP connection.
 type rig struct {
 	*testing.T
 	address string

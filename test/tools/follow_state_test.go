@@ -12,8 +12,10 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// A supervisor may restart the follower with --replace after the switchover. That must not
-// overwrite the data in VegaDB.
+// A follower copies a Redis server into VegaDB until the switchover, after which applications write
+// to VegaDB. A supervisor may restart the follower with --replace after that point, which must not
+// overwrite the data in VegaDB. The test simulates a completed switchover by writing the follower's
+// state key.
 func TestFollower_LeavesVegaDBAloneAfterTheSwitchOver(t *testing.T) {
 	target := redis.Server{Address: vegadbtest.Start(t).Addr()}
 	source := redis.Server{Address: "127.0.0.1:1"}

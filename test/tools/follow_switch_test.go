@@ -17,6 +17,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/follow"
 )
 
+// These tests cover the end of a live migration from Redis. follow.Switch fences the source (makes
+// it reject writes, by raising min-replicas-to-write), waits for the follower to catch up, and
+// fails if any data is missing from VegaDB. The source is a fakeRedis.
+
 var large = strings.Repeat("x", 2000)
 
 func smallValues(c *vegadb.Config) { c.MaxValueBytes = 1 << 10 }
@@ -101,6 +105,8 @@ func TestSwitch_NoticesAKeyThatWasDeletedInVegaDB(t *testing.T) {
 	m.expectMissing("database 0 has 1 keys in VegaDB")
 }
 
+// If the source is a replica, writes arrive through its primary, so the primary must be fenced.
+// Switch must first check that the primary has the same replication ID.
 func TestSwitch_FencesThePrimaryOfAReplica(t *testing.T) {
 	t.Parallel()
 	primary := startOld(t)
@@ -174,8 +180,8 @@ func TestFollower_FetchesAStreamAfterAnInexactTrim(t *testing.T) {
 	m.expectEqual()
 }
 
-// divide makes two fake servers report that they form a cluster. a owns the slots below border, and
-// b owns the rest.
+// splitSlots makes two fake servers report that they form a cluster. a owns the slots below
+// boundary, and b owns the rest.
 func divide(a, b *oldServer, border int) {
 	entry := func(first, last int, o *oldServer) string {
 		host, port, _ := net.SplitHostPort(o.Address)
@@ -245,6 +251,8 @@ func TestCompare_IgnoresUnreplicatedStreamMetadata(t *testing.T) {
 	}
 }
 
+// The replication stream of recent Redis versions contains options that the follower must translate
+// or apply, such as IFNE, IDMP and AGGREGATE COUNT.
 func TestFollower_ExecutesLoggedCommandsOfTheNewestServers(t *testing.T) {
 	t.Parallel()
 	future := time.Now().Add(time.Hour).UnixMilli()

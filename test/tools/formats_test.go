@@ -47,6 +47,8 @@ var releasedValues = []struct{ key, write, read, reply string }{
 	{"hyperloglog", "PFADD KEY a b c", "PFCOUNT KEY", ":3"},
 }
 
+// The test starts this build from each release's recorded files, in every way that they can be
+// read, and checks that all of releasedValues are there.
 func TestFormats_FilesOfEachReleaseAreRead(t *testing.T) {
 	t.Parallel()
 	if *recordFormats {
@@ -64,8 +66,8 @@ func TestFormats_FilesOfEachReleaseAreRead(t *testing.T) {
 				defer files.Close()
 				dir := t.TempDir()
 				must(0, os.CopyFS(dir, files))
-				// Every bubble's clock starts at the same time, so advance this one past the end of
-				// the recording.
+				// Every bubble (a test that runs on a simulated clock) starts at the same time, so
+				// advance this one past the end of the recording.
 				time.Sleep(10 * time.Minute)
 				w := worldIn(t, dir)
 				test(w, dir)
@@ -125,6 +127,7 @@ func (w *world) expectReleasedNode(address string) {
 	}
 }
 
+// recordRelease writes this version's zip file to releasedFiles. It runs only with -record-formats.
 func recordRelease(t *testing.T) {
 	dir := t.TempDir()
 	w := worldIn(t, dir)
@@ -170,7 +173,7 @@ func (w *world) writeReleasedValues(prefix string) {
 	w.write(prefix) // a transaction across partitions
 }
 
-// worldIn returns a world whose archive is stored under dir.
+// archiveEnvIn returns a fixture whose archive is stored under dir.
 func worldIn(t *testing.T, dir string) *world {
 	w := newWorld(t)
 	w.dir = backup.Local(vfs.OS(), dir+"/archive")

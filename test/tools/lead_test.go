@@ -1,5 +1,7 @@
 //go:build integration || long
 
+// Package lead makes VegaDB act as a Redis master, so that a Redis replica can copy its data with
+// PSYNC. These tests use package follow, or a raw connection, as the replica.
 package tools
 
 import (
@@ -145,6 +147,7 @@ func TestLead_NothingFollowsTheSnapshotUntilTheReplicaAcknowledgesIt(t *testing.
 		}
 		_, err = fmt.Fprint(conn, "PSYNC ? -1\r\n")
 		must(err)
+		// Skip the snapshot. Its header is "$EOF:" and a mark, and it ends with the same mark.
 		readUpTo("$EOF:")
 		readUpTo(readUpTo("\r\n"))
 

@@ -21,8 +21,13 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// These tests cover package memscan, which scans all keys page by page and reports how memory is
+// divided among databases, types and key prefixes.
+
 const scannedKeys = 3000
 
+// fillForScan writes scannedKeys keys, divided evenly among the prefixes "shop:0:", "shop:1:" and
+// "shop:2:". It returns the connection that it used.
 func fillForScan(t *testing.T, addr string) *resptest.Client {
 	c := resptest.Dial(t, addr)
 	command := []any{"MSET"}
@@ -89,6 +94,7 @@ func TestMemoryScan_CountsEachKeyOnceDuringSplitsAndFailovers(t *testing.T) {
 					t.Errorf("Nodes() = %+v, want 4 nodes", nodes)
 				}
 				scan := startScan(db)
+				// advance continues the scan until the given fraction of it is complete.
 				advance := func(to float64) {
 					for share := 0.0; share < to && scan.Next(ctx); {
 						_, share = scan.Progress()

@@ -30,13 +30,17 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// These tests cover writing saved data back into a running cluster, with putback.Put (for backups
+// and undo) and package loader. A value that is too large for one request is staged: it is sent in
+// chunks to hidden staging keys and then installed atomically.
+
 const smallestValueLimit = 16 << 10
 
 func tightLimits(c *vegadb.Config) { c.MaxValueBytes, c.WorkLimit = smallestValueLimit, 20_000 }
 
-// extremes maps each type to a Lua snippet that runs 40 times, with n = 1, 2 and so on. The snippet
-// grows the key k beyond the size that tightLimits allows for one request. The variable big is an
-// element of exactly the maximum size.
+// oversizedValueScripts maps each type to a Lua snippet that runs 40 times, with n = 1, 2 and so
+// on. The snippet grows the key k beyond the size that tightLimits allows for one request. The
+// variable big is an element of exactly the maximum size.
 var extremes = map[string]string{
 	"string": `if n == 1 then call('SETBIT', k, 8 * 8000 - 1, 1) call('SETRANGE', k, 16000, 'x') end
 		call('APPEND', k, big)`,
@@ -61,8 +65,8 @@ var extremes = map[string]string{
 		call('JSON.SET', k, '$.m' .. n, '"' .. string.rep('\\u0001', 2500) .. '"')`,
 }
 
-// fillExtremes creates one key of each type. The keys are in different databases and have unusual
-// names.
+// fillOversizedValues creates one key of each type. The keys are in different databases and have
+// unusual names.
 func fillExtremes(t *testing.T, db *client.Client) {
 	t.Helper()
 	names := []string{"{}", "}{", "{a}{b}", "", "\x00db3", "\x00db-staging-\x00", "{{", strings.Repeat("k", wire.MaxKeyBytes)}
@@ -92,6 +96,8 @@ func backUp(t *testing.T, db *client.Client) *backup.Backup {
 	return open(t, fs, "/b")
 }
 
+// Oversized values of every type must reach a cluster with tight limits in three ways: through
+// putback.Put, through a standby that follows that Put, and through a standby's initial copy.
 func TestPutBack_RestoresTheExtremesOfEveryType(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -71,6 +71,9 @@ type recordedKey struct {
 	ExpireAt  int64
 }
 
+// A log stores commands, so a change in a command's behavior would silently change the data that an
+// old log produces. The test replays each release's recorded log with this build, and checks that
+// the resulting keys equal the ones that the release held.
 func TestReleasedLog_ReplayReproducesTheReleasesData(t *testing.T) {
 	t.Parallel()
 	for v := clusterversion.V1; v <= clusterversion.Released; v++ {

@@ -23,6 +23,10 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// These tests check how the tools treat search index definitions. The definitions are stored under
+// a hidden key. They must travel with the data through backups, archives, standbys and undo, but
+// must never appear as an ordinary key.
+
 func createIndex(name string) []any { return words("FT.CREATE", name, "SCHEMA", "n", "NUMERIC") }
 
 func expectIndexes(t *testing.T, db *client.Client, when, want string) {
@@ -67,6 +71,9 @@ func TestIndexes_SurviveABackupAnArchiveAndAStandby(t *testing.T) {
 	})
 }
 
+// The index "lost" exists only before the flush, "new" only after it, and "recreated" at both
+// times. The test restores the state before the flush in each mode, one after another, and checks
+// which indexes exist.
 func TestIndexes_AreRestoredByUndoingAFlush(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -26,6 +26,10 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// A standby is a read-only cluster that mirrors a source cluster. Its standby.Follower makes an
+// initial copy and then replays the source's change log, applying the changes in groups. In these
+// tests, "follower" always means that process, not a Raft follower.
+
 // writesOf returns the write commands in a conformance file. It gives their keys a prefix that
 // changes every few cases, so that a single comparison at the end sees the results of all cases.
 func writesOf(t *testing.T, path string) (writes [][][]byte) {
@@ -226,8 +230,8 @@ func TestFollower_KeepsUpWithACacheOfTheSameSize(t *testing.T) {
 	})
 }
 
-// Each op is only a few bytes, but together the copies that they make exceed the memory limit of
-// one transaction.
+// Each COPY takes only a few bytes in the change log, but together the copies exceed the memory
+// limit of one transaction on the standby. The follower must apply them in smaller groups.
 func TestFollower_SplitsAGroupThatTheStandbyRejects(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -76,6 +76,7 @@ func run(t *testing.T, db *client.Client, commands ...[]any) (reply any) {
 	return reply
 }
 
+// words builds a command for run from its name and arguments.
 func words(all ...any) []any { return all }
 
 // dial opens a RESP connection.
@@ -89,7 +90,8 @@ func dial(t *testing.T, address string) *redis.Conn {
 	return c
 }
 
-// A runningFollower is a standby.Follower that runs in its own goroutine.
+// A runningFollower is a standby.Follower that runs in its own goroutine. It copies a source
+// cluster to a read-only standby cluster and keeps the standby up to date.
 type runningFollower struct {
 	*standby.Follower
 	t      *testing.T
@@ -151,13 +153,15 @@ func (f *runningFollower) awaitEqual() {
 	suite.EventuallySucceeds(f.t, func() error { return difference(f.t.Context(), f.Source, f.Target) })
 }
 
+// A storedValue is a key's value and expiration time. If typed is set, bytes holds a DUMP payload
+// rather than a plain string.
 type value struct {
 	bytes    string
 	typed    bool
 	expireAt int64
 }
 
-// difference returns an error that describes one difference between the two clusters, or nil if
+// diffClusters returns an error that describes one difference between the two clusters, or nil if
 // they are equal. It ignores the standby's state key and keys that expire within a second.
 func difference(ctx context.Context, source, target *client.Client) error {
 	var all [2]map[string]value
@@ -191,6 +195,8 @@ func difference(ctx context.Context, source, target *client.Client) error {
 	return nil
 }
 
+// equal reports whether two values have the same contents. Equal collections may have different
+// DUMP payloads, so payloads that differ are decoded and compared.
 func (v value) equal(other value) bool {
 	if v == other || !v.typed || !other.typed || v.expireAt != other.expireAt {
 		return v == other

@@ -22,6 +22,11 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// A standby is a read-only cluster that a standby.Follower keeps in sync with a source cluster.
+// These tests cover how a standby behaves toward clients, and the two ways to make it writable:
+// Switch, a planned switchover that loses no writes, and Promote, which is used after the source is
+// lost.
+
 const standbyLibrary = `#!lua name=lib
 redis.register_function('put', function(keys) return redis.call('SET', keys[1], 1) end)
 redis.register_function('get', function(keys) return redis.call('GET', keys[1]) end)`
@@ -107,12 +112,16 @@ func TestStandby_UnblocksBlockedClients(t *testing.T) {
 	})
 }
 
+// VEGA REPLAY is the command with which the follower applies encoded changes to a standby. It must
+// reject a cluster that is not a standby, truncated input, commands that cannot be replayed, and
+// users who are not administrators.
 func TestReplay_RequiresAStandbyAndAnAdministrator(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		for _, nodes := range []int{1, 3} {
 			c, db := start(t, nodes, 2)
 			conn := dial(t, c.Nodes()[0].Addr())
+			// put is the encoding of a change that sets "k" to "v".
 			const put = "\x01\x00\x01k\x01v"
 			expectError := func(ops, want string) {
 				t.Helper()

@@ -14,6 +14,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/standby"
 )
 
+// A standby cluster mirrors its source's data but not its ACL users, so applications might be
+// unable to log in after a failover. The standby's status must name the users that differ, remember
+// them across a restart without a follower, and report them on promotion.
 func TestStandby_ReportsDifferingUsersEvenAfterARestart(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

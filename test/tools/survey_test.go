@@ -12,8 +12,9 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// The test uses VegaDB as the source server, because it supports all of the commands that a survey
-// needs.
+// A survey samples a Redis server before a migration, to estimate the memory that VegaDB will need
+// and to find data that cannot be migrated. The test uses VegaDB as the source server, because it
+// supports all of the commands that a survey needs.
 func TestSurvey_DescribesVegaDB(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		server := redis.Server{Dialer: bubble.Dialer(t), Address: vegadbtest.Start(t).Addr()}
@@ -51,6 +52,8 @@ func TestSurvey_DescribesVegaDB(t *testing.T) {
 	})
 }
 
+// A string or element above MaxValueBytes cannot be migrated, so the survey must list its key as
+// missing. The list "fine" exceeds the limit only in total, which is allowed.
 func TestSurvey_ReportsLargeKeysOutsideItsSample(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		server := redis.Server{Dialer: bubble.Dialer(t), Address: vegadbtest.Start(t).Addr()}

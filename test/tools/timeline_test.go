@@ -24,6 +24,11 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// These tests cover resuming a change feed or a watch from a saved position. A position includes a
+// timeline, which identifies one history of the log. When data directories are restored from an
+// older copy, a new timeline begins, and positions in the lost part of the old one must be
+// rejected.
+
 // A site is a single node or a cluster whose data directories a test can modify between restarts.
 type site struct {
 	*vegadb.DevCluster
@@ -59,7 +64,7 @@ func (s *site) restart(change func(i int, dir string) error) {
 	s.db = connect(s.t, s.Addrs()...)
 }
 
-// backUp takes a backup, discards its data, and returns its change feed position.
+// backupPosition takes a backup, discards its data, and returns its change feed position.
 func (s *site) backUp() string {
 	s.t.Helper()
 	m, err := backup.Scan(s.t.Context(), s.db, backup.Options{}, func(backup.Entry) error { return nil })

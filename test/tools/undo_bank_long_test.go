@@ -10,8 +10,10 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// No restore point may contain half of a bank transfer, across restarts, splits and the addition of
-// a node. Package test/faults has a similar test that kills nodes but does not move replicas.
+// Clients transfer money between accounts in transactions while the cluster restarts nodes, splits
+// partitions and adds a node. Undo then restores many past points in time, and none of them may
+// contain half of a transfer. Package test/faults has a similar test that kills nodes but does not
+// move replicas.
 func TestRestore_KeepsTransfersAtomicAcrossRestartsAndSplits(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = 2 })

@@ -14,11 +14,18 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// These tests run a workload that transfers money between accounts in transactions (see package
+// traffic). CheckUndo then restores the database to several past points in time, none of which may
+// contain half of a transfer.
+
+// onDisk returns a node option that selects a temporary data directory and the given number of
+// partitions.
 func onDisk(t *testing.T, partitions int) func(*vegadb.Config) {
 	dir := t.TempDir()
 	return func(c *vegadb.Config) { c.InMemory, c.DataDir, c.Fsync, c.Partitions = false, dir, "never", partitions }
 }
 
+// startTraffic starts the workload and waits until it has made some progress.
 func startTraffic(t *testing.T, db *client.Client) *traffic.Traffic {
 	seed := suite.Seed(t)
 	work := traffic.Start(t, db, traffic.Options{Seed: seed})

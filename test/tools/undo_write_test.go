@@ -20,6 +20,10 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// These tests cover package undo, which rebuilds a past state from a base snapshot and the change
+// log records that follow it. An event is a destructive command, such as FLUSHALL, that undo lists
+// as a restore point. A gap is a range of records that is missing from the change log.
+
 // corruptingSource is an undo.Source that flips a bit in every base snapshot held by one node. It
 // reports a gap for all records before the oldest base, so that a restore has to use a base.
 type corruptingSource struct {
@@ -43,6 +47,7 @@ func (d corruptingSource) OpenBase(ctx context.Context, base changelog.BaseSnaps
 	return f, err
 }
 
+// corruptFile is a snapshot.File in whose middle byte one bit is flipped.
 type flipped struct{ snapshot.File }
 
 func (f flipped) ReadAt(p []byte, offset int64) (int, error) {
@@ -100,6 +105,8 @@ func TestWrite_UsesAnotherReplicasBaseIfOneIsCorrupt(t *testing.T) {
 	})
 }
 
+// Every node's change log has the same gap, and one node is down. Listing the events must skip the
+// gap promptly, rather than wait for that node in case it has the records.
 func TestEvents_DoNotWaitAtAGapForANodeThatIsDown(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

@@ -22,13 +22,17 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// tokens checks that a lock's fencing tokens keep increasing.
+// Applications use key versions as fencing tokens for locks, so versions must keep increasing when
+// data moves to another cluster by a switchover, a promotion or an import. The new cluster ensures
+// this by adding an offset, which loader.Announce raises, to the versions that it reports.
+
+// A tokenChecker checks that a lock's fencing tokens keep increasing.
 type tokens struct {
 	*testing.T
 	last uint64
 }
 
-// take acquires the lock and checks its token. It then releases the lock, so that no backup
+// acquire acquires the lock and checks its token. It then releases the lock, so that no backup
 // contains the key.
 func (k *tokens) take(db *client.Client, when string) {
 	k.Helper()

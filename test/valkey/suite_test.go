@@ -35,14 +35,16 @@ const all = "type/string type/incr type/hash type/list type/list-3 type/set type
 	"type/stream-cgroups expire hashexpire scan sort geo bitops bitfield hyperloglog keyspace multi " +
 	"pubsub tracking scripting functions acl acl-v2"
 
-// perFile is the timeout for one file. Most files take a few seconds, but scripting and functions
-// load thousands of libraries, each of which must be confirmed by all nodes.
+// fileTimeout is the timeout for one file. Most files take a few seconds, but "scripting" and
+// "functions" load thousands of libraries, each of which must be confirmed by all nodes.
 const perFile = 30 * time.Minute
 
 // An outcome maps each test's name to its failure message, or to "" if it passed. A test that runs
 // several times must pass every time.
 type outcome map[string]string
 
+// The test runs each suite file against a real Valkey and against VegaDB. A test that passes on
+// Valkey must pass on VegaDB, unless it is listed as a known difference.
 func TestSuite_PassesEveryTestThatValkeyPasses(t *testing.T) {
 	if *files == "" {
 		*files = all
@@ -124,7 +126,9 @@ func run(t *testing.T, suite, address, file string, start starter) outcome {
 	return parse(output)
 }
 
-// converse runs the Tcl driver, starts the servers that it requests, and returns its output.
+// runDriver runs the Tcl driver and returns its output. When the driver prints a "start" line,
+// runDriver starts a server with the settings on that line and writes its port to the driver's
+// standard input.
 func converse(t *testing.T, cmd *exec.Cmd, start starter) (output []byte, err error) {
 	in, inErr := cmd.StdinPipe()
 	out, outErr := cmd.StdoutPipe()
@@ -166,6 +170,8 @@ func startNode(t *testing.T, settings []string) string {
 	}).Addr()
 }
 
+// parse reads the driver's output. Each test prints "ok" or "fail", a tab and its name, and a
+// failure is followed by indented details.
 func parse(output []byte) outcome {
 	o := outcome{}
 	last := ""
@@ -174,6 +180,7 @@ func parse(output []byte) outcome {
 		status, name, _ := strings.Cut(line, "\t")
 		switch {
 		case status == "ok":
+			// Record the test without erasing a failure from an earlier run.
 			o[name] += ""
 		case status == "fail":
 			o[name] += "  "
@@ -188,6 +195,7 @@ func parse(output []byte) outcome {
 	return o
 }
 
+// startValkey starts a real valkey-server with the given settings and returns its address.
 func startValkey(t *testing.T, program string, settings []string) string {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

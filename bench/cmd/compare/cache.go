@@ -16,7 +16,7 @@ import (
 )
 
 // cacheRows returns the benchmarks for cache workloads, which involve large values, expiry and
-// eviction.
+// eviction. See the package comment for the terms row, side and round.
 func cacheRows() []row {
 	set := func(size, connections, requests int, at port) step {
 		c := commands{text: setKey, numbers: 20, size: size, connections: connections, pipeline: 1, port: at}
@@ -125,8 +125,8 @@ const (
 	cacheBytes    = 8e6    // target total size of the cached values
 )
 
-// valueSize returns the size of a key's value. 80% of the values are small, 17% are medium and 3%
-// are large.
+// valueSize returns the size of a key's value, chosen by hashing the key. 80% of the values are
+// small, 17% are medium and 3% are large.
 func valueSize(key int) int {
 	switch percentile := key * 2654435761 >> 8 % 100; {
 	case percentile < 80:

@@ -6,6 +6,9 @@ import (
 	"strings"
 )
 
+// This file renders the benchmark results as the SVG charts in docs/performance.md. Its input is a
+// list of figures, each of which holds all servers' measurements of one metric in one test.
+
 // chart describes a bar chart that has one group of bars per test, with one bar per server.
 type chart struct {
 	file, title, subtitle string
@@ -79,6 +82,7 @@ func (c chart) draw(figures []figure, footer string) string {
 	body.text(chartWidth-margin, 60, "faint end", compared)
 	y := headerHeight
 	for _, f := range figures {
+		// With a single client, throughput is just the inverse of latency, which has its own chart.
 		repeatsLatency := f.Metric == rate && strings.HasSuffix(f.Work, oneClient)
 		if f.Metric != c.metric || !strings.Contains(f.Work, c.filter) || repeatsLatency {
 			continue

@@ -19,7 +19,7 @@ type commands struct {
 	// follow "EVALSHA sha 1".
 	text    string
 	script  string
-	fill    string // optional setup command, run once for each number
+	fill    string // optional setup command, run once for each value in the keyspace
 	numbers int    // distinct values of __rand_int__; the default is 1,000
 	size    int    // value size in bytes; the default is valueBytes
 
@@ -30,7 +30,8 @@ type commands struct {
 
 const valueBytes = 64
 
-// load prepares the server and returns a function that measures one round.
+// load prepares the servers of one product (s), and returns a function that measures one round,
+// which lasts about b.roundTime.
 func (c commands) load(ctx context.Context, b *bench, s *side) (round, error) {
 	c.numbers = b.scaled(cmp.Or(c.numbers, 1000))
 	if err := c.prepare(ctx, b, s); err != nil {
@@ -98,7 +99,7 @@ type step struct {
 	requests int
 }
 
-// inTurn returns a load that cycles through the steps for the duration of a round. It reports only
+// cycle returns a load that runs the steps repeatedly for the duration of a round. It reports only
 // CPU time, because throughput would be skewed by starting valkey-benchmark for each step.
 func inTurn(steps ...step) load {
 	return func(ctx context.Context, b *bench, s *side) (round, error) {

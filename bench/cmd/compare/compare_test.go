@@ -14,6 +14,9 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// The best peer depends on the metric: it is "high" for throughput and "low" for CPU time. It must
+// be listed first and be used for the verdict. In the last case, the metric has no target, so the
+// last two cells are empty.
 func TestTableLine_ChecksTargetAgainstBestPeer(t *testing.T) {
 	for _, c := range []struct {
 		metric  metric
@@ -35,6 +38,8 @@ func TestTableLine_ChecksTargetAgainstBestPeer(t *testing.T) {
 	}
 }
 
+// The fake load reports its position in the overall sequence of calls as its rate, so the results
+// reveal the order in which the sides ran.
 func TestRunTest_RotatesSidesBetweenRounds(t *testing.T) {
 	order := ""
 	counting := test{load: func(_ context.Context, _ *bench, s *side) (round, error) {

@@ -10,6 +10,10 @@ import (
 	"time"
 )
 
+// This file implements --update-docs, which edits the generated parts of the Markdown pages in
+// place. A row is a named group of benchmarks, and occupies several lines of the results table in
+// bench/README.md.
+
 func today() string { return time.Now().UTC().Format(time.DateOnly) }
 
 // publish writes a row's results to bench/README.md. If the row is part of the performance guide,

@@ -18,6 +18,8 @@ func copyOfDocs(t *testing.T) string {
 	return root
 }
 
+// The performance guide is generated from bench/guide.json. Regenerating it must reproduce the
+// committed pages exactly.
 func TestGuide_PagesShowTheSavedResults(t *testing.T) {
 	root := copyOfDocs(t)
 	if err := drawGuide(root); err != nil {
@@ -30,6 +32,8 @@ func TestGuide_PagesShowTheSavedResults(t *testing.T) {
 	}
 }
 
+// All results in the guide must come from one build. A new build therefore has to measure every row
+// (group of benchmarks) of the guide, although it may resume an interrupted run.
 func TestGuide_NeverMixesBuilds(t *testing.T) {
 	root := copyOfDocs(t)
 	rows := guideRows()

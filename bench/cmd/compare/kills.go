@@ -14,8 +14,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
-// This file defines the loads that kill servers in order to measure the memory usage of a fresh
-// process, the restart time, and the failover time.
+// This file defines the benchmarks that kill servers in order to measure the memory usage of a
+// fresh process, the restart time, and the failover time. Each function is a load: it prepares the
+// servers of one product (a side) and returns a function that takes one measurement (a round).
 
 const manyEntries = 5_000_000
 
@@ -72,6 +73,7 @@ const manyPartitions = 12
 // failover kills the nodes one at a time. It reports the longest time from a kill until every
 // partition has accepted a write.
 func failover(ctx context.Context, b *bench, s *side) (round, error) {
+	// Find one key in each partition.
 	keys := map[int]string{}
 	for i := 0; len(keys) < manyPartitions; i++ {
 		keys[s.cluster.PartitionOf(fmt.Sprint(i))] = fmt.Sprint(i)

@@ -13,6 +13,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/workload"
 )
 
+// This file generates load through Go client libraries: VegaDB's own client, rueidis for Redis and
+// Valkey, and the official client for etcd. Each is wrapped in a workload.Target, so that package
+// workload drives them all in the same way.
+
 // records returns a workload configuration for n records with 16-byte keys and values of the given
 // size. The caller adds the request mix.
 func records(n, size int) workload.Config {
@@ -53,6 +57,7 @@ type calls struct {
 	valueBytes     int
 }
 
+// load fills the server with the keys, and returns a function that measures one round.
 func (c calls) load(ctx context.Context, b *bench, s *side) (round, error) {
 	cfg := records(b.scaled(100_000), c.valueBytes)
 	library, err := s.fill(ctx, cfg)

@@ -55,6 +55,7 @@ import (
 
 // bench holds the options and state of one benchmark run.
 type bench struct {
+	// These fields are set by the command-line flags; see main.
 	rounds          int
 	each            time.Duration
 	quick           bool
@@ -114,6 +115,8 @@ func main() {
 	}
 }
 
+// run measures the rows selected by names and prints their results. A failed row does not stop the
+// run, and all errors are returned together.
 func (b *bench) run(ctx context.Context, names string) (failures error) {
 	rows, err := chooseRows(names)
 	if err != nil {

@@ -16,6 +16,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/workload"
 )
 
+// This file defines the job queue benchmarks. The first uses a minimal queue written in Lua, and
+// the others run real queue libraries (BullMQ and asynq) as subprocesses.
+
 // These Lua scripts implement a simple job queue. KEYS[1] is the prefix of the queue's keys.
 const (
 	addJob = `local id = redis.call('INCR', KEYS[1] .. 'id')
@@ -79,6 +82,8 @@ type queueTarget struct {
 	added, finished []int64 // guarded by mu
 }
 
+// Conn returns the connection for the next caller. Each call on a producer's connection adds a job.
+// Each call on a worker's connection takes a job, if there is one, and finishes it.
 func (q *queueTarget) Conn(context.Context) (workload.Conn, error) {
 	if !q.shared || q.callers == 0 || q.callers == producers {
 		c, err := rueidis.NewClient(rueidis.ClientOption{
@@ -150,8 +155,8 @@ func (q *queueTarget) Close() error {
 
 const programs = repository + "/test/programs"
 
-// removal is a Node.js program that either adds 4,000 jobs to a BullMQ queue or removes all of them
-// concurrently.
+// removalProgram is a Node.js program that either adds 4,000 jobs to a BullMQ queue or removes all
+// of them concurrently.
 const removal = `
 const [libraries, url, action] = process.argv.slice(1);
 const { Queue } = require(libraries + '/node/node_modules/bullmq');

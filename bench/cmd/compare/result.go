@@ -11,6 +11,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/status"
 )
 
+// This file aggregates measurements and formats them for the results table. A test is measured in
+// several rounds, on VegaDB and on each peer (Redis, Valkey or etcd). Each of these products is
+// called a side.
+
 // metric is a measured quantity. Its value is the unit shown in the results.
 type metric string
 
@@ -46,8 +50,8 @@ func (s series) median() float64 {
 	return (sorted[(len(s)-1)/2] + sorted[len(s)/2]) / 2
 }
 
-// over returns the ratio of s to other for each round. Dividing per round cancels out noise that
-// affected both sides.
+// dividedBy returns the ratio of s to other for each round. Dividing per round cancels out noise
+// that affected both sides.
 func (s series) over(other series) (ratios series) {
 	for i := range s {
 		ratios = append(ratios, s[i]/other[i])
@@ -72,7 +76,7 @@ func format(v float64) string {
 	return fmt.Sprintf("%.2f", v)
 }
 
-// measured holds one side's measurements of one metric.
+// sideResult holds one side's measurements of one metric.
 type measured struct {
 	name   string
 	values series

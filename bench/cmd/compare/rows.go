@@ -10,12 +10,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/workload"
 )
 
+// This file lists the benchmarks and their performance targets. Each test runs on VegaDB and on its
+// peers, which are normally Redis and Valkey. The running servers of one product are called a side.
+// A target such as {rate: {ratio: 1.3}} requires at least 1.3 times the throughput of the best
+// peer, and {cpu: {ratio: 0.7}} allows at most 0.7 times its CPU time.
+
 // row is a named group of tests that run on the same servers.
 type row struct {
 	name  string
 	setup setup
 	tests []test
-	mean  test // reports the tests' geometric mean, unless its work is empty
+	mean  test // reports the tests' geometric mean, unless its desc is empty
 
 	withEtcd     bool // add etcd as a peer, and check the targets against it
 	withoutRedis bool
@@ -28,7 +33,7 @@ type row struct {
 	baseline string
 }
 
-// test is a single workload and its performance targets. work describes the workload, and
+// test is a single workload and its performance targets. desc describes the workload, and
 // identifies it in the saved results.
 type test struct {
 	work    string
@@ -39,6 +44,7 @@ type test struct {
 // load prepares a side for a test, and returns a function that measures one round on that side.
 type load func(context.Context, *bench, *side) (round, error)
 
+// round runs a workload once and returns one sample per metric.
 type round func() ([]sample, error)
 
 // allRows returns all rows, in the order in which they appear in bench/README.md.

@@ -5,6 +5,8 @@ import (
 	"fmt"
 )
 
+// This file defines the Lua scripting benchmarks.
+
 const incrScript = "return redis.call('INCR', KEYS[1])"
 
 // limiterScript implements a token bucket with a capacity of ARGV[1] tokens.
@@ -62,6 +64,8 @@ func addToFilter(ctx context.Context, b *bench, s *side) (round, error) {
 	}.load(ctx, b, s)
 }
 
+// scriptRows returns three groups of benchmarks: typical scripts that call commands, scripts that
+// only compute, and a script that modifies a large value.
 func scriptRows() []row {
 	script := func(work, text, key string, connections, pipeline int) test {
 		c := commands{script: text, text: key + ":__rand_int__ 100", connections: connections, pipeline: pipeline}

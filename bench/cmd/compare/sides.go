@@ -22,6 +22,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/workload"
 )
 
+// This file starts and stops the servers under comparison: VegaDB, Redis, Valkey and etcd. Each row
+// (a group of benchmarks) specifies a setup, which every product translates into its own flags.
+
 // setup describes the server configuration for a row. All sides are given the same durability
 // before they acknowledge a write, except that Redis and Valkey do not wait for their replicas.
 type setup struct {

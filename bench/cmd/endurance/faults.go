@@ -17,6 +17,7 @@ import (
 // would hide a resource leak.
 const sparedNode = nodes
 
+// restartable picks a random node other than sparedNode.
 func restartable(_ context.Context, c *clustertest.Cluster, rng *rand.Rand) (*clustertest.Node, error) {
 	return c.Node(1 + rng.IntN(sparedNode-1)), nil
 }

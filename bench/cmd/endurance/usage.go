@@ -16,6 +16,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/clustertest"
 )
 
+// This file detects resource leaks. It samples each node's memory, disk space, file descriptors and
+// goroutines throughout the run, and fails the run if any of them keeps growing. Resources that a
+// restart would reset are checked only on the spared node, which is never restarted.
+
 const (
 	// These values are computed from the files in the data directory.
 	snapshotBytes  = "snapshot_bytes"
@@ -102,6 +106,7 @@ type series struct {
 	node, third int
 }
 
+// usage holds all samples taken during the run.
 type usage map[series][]float64
 
 // watchUsage samples all nodes periodically and logs a progress line every minute. When the run

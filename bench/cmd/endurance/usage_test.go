@@ -6,6 +6,12 @@ import (
 	"testing"
 )
 
+// The leak check compares each resource's median in the last third of a run with its median in the
+// second third. Every case starts with a constant usage of 1000, and replaces the last third's
+// samples for one resource on one node.
+//
+// Goroutines may grow by 10%, and are checked only on the spared node, which is never restarted.
+// Snapshots may grow by one cycle of 275 MiB, but not by two.
 func TestUsage_FailsForGrowthAndForMissingSamples(t *testing.T) {
 	for _, c := range []struct {
 		resource string

@@ -6,7 +6,7 @@ import "fmt"
 // Admin allows every command on every key and channel.
 const Admin = "~* &* +@all"
 
-// application allows every command except those that affect other clients.
+// applicationRules allows every command except those that affect other clients.
 const application = "+@all -@admin -flushall -flushdb -swapdb -migrate -memory|purge +role " +
 	"-script|flush -script|kill -function|flush -function|kill -function|restore"
 

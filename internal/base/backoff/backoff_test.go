@@ -9,6 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
+// At each step, the test copies the Pause and passes the smallest and the largest random value to
+// NextJittered, which must return half of the delay and the full delay respectively.
 func TestPauses_DoubleUpToTheMaximumWithJitter(t *testing.T) {
 	b := Bounds{5 * time.Millisecond, 2 * time.Second}
 	var p Pause

@@ -7,11 +7,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/footprint"
 )
 
-// Small is the most bytes that an Account can hold and still draw on the reserve.
+// Small is the maximum number of bytes that an Account can hold and still draw on the reserve.
 const Small = 64 << 10
 
-// Budget tracks the number of bytes in use and enforces a limit on them. It is safe for concurrent
-// use.
+// Budget tracks the number of bytes in use for buffers and enforces a limit on them. The last
+// eighth of its capacity is a reserve for small accounts, so that large requests fail first when
+// memory runs short. A Budget is safe for concurrent use.
 type Budget struct {
 	limit, base func() int64
 	process     *footprint.Budget // nil if only limit applies
@@ -94,6 +95,8 @@ func (b *Budget) unreserved() int64 {
 	return capacity - max(capacity-b.Pool.Used(), 0)/8
 }
 
+// takeUpTo charges n bytes unless that would raise the total above limit, and reports whether it
+// did so.
 func (b *Budget) takeUpTo(n, limit int64) bool {
 	for {
 		used := b.used.Load()

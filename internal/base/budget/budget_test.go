@@ -7,6 +7,8 @@ import (
 	"testing"
 )
 
+// A Budget reserves one eighth of its limit for small accounts, so Take must grant exactly 7000 of
+// 8000 bytes.
 func TestTake_GrantsExactlyTheUnreservedPartToConcurrentCallers(t *testing.T) {
 	b := New(func() int64 { return 8000 })
 	var granted atomic.Int64

@@ -75,6 +75,9 @@ func TestTrim_LimitsIdleBuffersAndFreesUnusedOnes(t *testing.T) {
 	wantIdle("after a period without requests", 0)
 }
 
+// SizeToReceive normally returns twice the bytes that have arrived. It returns the full announced
+// size early only if the pool has an idle buffer of that size and at least 1/32 of the message has
+// arrived.
 func TestSizeToReceive_AllocatesOnlyForBytesThatHaveArrived(t *testing.T) {
 	emptyPool(4 << 20)
 	check := func(arrived, announced, want int) {
@@ -91,6 +94,8 @@ func TestSizeToReceive_AllocatesOnlyForBytesThatHaveArrived(t *testing.T) {
 	check(64<<10, 2<<20, 128<<10)
 }
 
+// Each case misuses a buffer after Put and reports whether the misuse was detected, which must
+// happen only in builds with the invariants tag.
 func TestPut_ExposesMisuseOnlyWithInvariants(t *testing.T) {
 	panics := func(f func()) (panicked bool) {
 		defer func() { panicked = recover() != nil }()

@@ -78,6 +78,7 @@ func (f *Files) read() (contents [][]byte, err error) {
 	return contents, nil
 }
 
+// parse builds a TLS configuration from the file contents returned by read.
 func (f *Files) parse(contents [][]byte) (*tls.Config, error) {
 	pair, err := tls.X509KeyPair(contents[0], contents[1])
 	if err != nil {

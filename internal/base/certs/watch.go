@@ -23,7 +23,7 @@ const (
 // error only after two consecutive failures.
 func (c *Certificates) Watch(ctx context.Context, logger *slog.Logger) {
 	logger = logger.With("certificate", c.files.Cert)
-	var warned time.Time // time of the last warning, if any
+	var warned time.Time // zero if there has been none
 	for failures := 0; ; {
 		if time.Until(c.Expires()) < warnBefore && time.Since(warned) >= warningInterval {
 			warned = time.Now()
@@ -48,6 +48,7 @@ func (c *Certificates) Watch(ctx context.Context, logger *slog.Logger) {
 	}
 }
 
+// warn logs that the certificate has expired or is about to expire.
 func (c *Certificates) warn(logger *slog.Logger) {
 	if expires := c.Expires(); time.Now().After(expires) {
 		logger.Warn("the TLS certificate has expired, so clients that verify it cannot connect; replace the file",

@@ -20,7 +20,8 @@ import (
 	"time"
 )
 
-// create returns a self-signed certificate and its key, in PEM format.
+// newSelfSignedCert returns a self-signed certificate that expires after lifetime, and its key, in
+// PEM format.
 func create(t *testing.T, life time.Duration) (cert, key []byte) {
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -66,6 +67,9 @@ func (b *logBuffer) take() string {
 	return b.text.String()
 }
 
+// The test runs Watch on a fake clock and follows its log through three phases: a certificate nears
+// expiration, it is replaced one file at a time, and it is then replaced by one that has already
+// expired.
 func TestWatch_ReloadsChangedFilesAndWarnsOfExpiry(t *testing.T) {
 	const day = 24 * time.Hour
 	files := Files{Cert: filepath.Join(t.TempDir(), "cert.pem"), Key: filepath.Join(t.TempDir(), "key.pem")}
@@ -81,6 +85,8 @@ func TestWatch_ReloadsChangedFilesAndWarnsOfExpiry(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		var watch sync.WaitGroup
 		watch.Go(func() { c.Watch(ctx, slog.New(slog.NewTextHandler(log, nil))) })
+		// wantLogAfter advances the clock by wait, and checks that exactly the given messages were
+		// logged in that time.
 		after := func(wait time.Duration, messages ...string) {
 			t.Helper()
 			time.Sleep(wait)

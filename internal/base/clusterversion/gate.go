@@ -7,7 +7,10 @@ import (
 )
 
 // Gate tracks the cluster version known to this process and rejects features that require a newer
-// version. It is safe for concurrent use. A nil Gate represents a node that cannot have peers, and
+// version. The cluster version is the highest version that all members support, so during a rolling
+// upgrade a new feature stays disabled until the last node has been upgraded.
+//
+// A Gate is safe for concurrent use. A nil Gate represents a node that cannot have peers, and
 // always reports Newest.
 type Gate struct {
 	// Behind returns the names of the members that are not known to support the needed version. It

@@ -1,6 +1,7 @@
 package clusterversion
 
-// Version is a cluster version. The peer protocol's handshake uses the same numbers.
+// Version is a cluster version. It identifies the message formats and command behavior that all
+// nodes of a cluster must agree on. The peer protocol's handshake uses the same numbers.
 type Version = uint8
 
 // A new version is added for each release that changes a message or the behavior of a write.

@@ -68,6 +68,8 @@ func ReadDictionary(fs vfs.FS, path string) (*Dictionary, error) {
 	return d, nil
 }
 
+// parseDictionary validates the contents of a dictionary file. The returned Dictionary retains
+// file.
 func parseDictionary(file []byte) (*Dictionary, error) {
 	if !bytes.HasPrefix(file, []byte(dictionaryMagic)) {
 		return nil, errors.New("not a dictionary file; create one with 'vega-client dictionary'")

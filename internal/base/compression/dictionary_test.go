@@ -8,6 +8,7 @@ import (
 	"testing"
 )
 
+// withChecksum returns body followed by its SHA-256 checksum, as in a dictionary file.
 func withChecksum(body string) []byte {
 	sum := sha256.Sum256([]byte(body))
 	return append([]byte(body), sum[:]...)

@@ -16,6 +16,8 @@ func (c *Server) MeasuresEach() bool {
 		low(c.LargeRequestBytes, LargeBytes) || low(c.LargeReplyBytes, LargeBytes)
 }
 
+// commandLogSettings returns the settings for SLOWLOG and COMMANDLOG, which record slow commands,
+// large requests and large replies. The returned rows store their values in c.
 func commandLogSettings(c *Server) []*Setting {
 	const cost = "With a value below 64 KiB, each command is measured individually, as with a low " +
 		"`slowlog-log-slower-than`."

@@ -2,6 +2,8 @@ package config
 
 import "testing"
 
+// Common returns the settings that should be the same on every node of a cluster, so it must omit
+// those that legitimately differ, such as addresses and paths.
 func TestCommon_ExcludesMachineSpecificSettings(t *testing.T) {
 	c := Default()
 	c.Fsync = FsyncEverySec

@@ -22,7 +22,9 @@ func originsOf[T any](t *testing.T, table *Table[T], args ...string) Origins {
 	return from
 }
 
-// The expected limits are the ones documented in docs/sizing.md.
+// FitMemory scales the default limits to the size of the container. The table maps a container's
+// memory to the expected memory-limit, BufferBase, output-limit, max-value-bytes and
+// log-queue-bytes, all in MiB. These are the limits documented in docs/sizing.md.
 func TestFitMemory_GivesTheDocumentedLimits(t *testing.T) {
 	for container, want := range map[int64][5]int64{
 		256:   {154, 32, 16, 8, 4},
@@ -42,6 +44,8 @@ func TestFitMemory_GivesTheDocumentedLimits(t *testing.T) {
 	}
 }
 
+// Whatever the container's size, FitMemory must not change a setting that the user chose
+// explicitly, and must keep the other limits consistent with it.
 func TestFitMemory_KeepsSettingsAndStaysValid(t *testing.T) {
 	for _, args := range [][]string{
 		nil,

@@ -5,6 +5,11 @@ import (
 	"strings"
 )
 
+// This file parses the keyspace-events setting. As with Redis's notify-keyspace-events, the value
+// is a string of letters, each of which enables a class of notifications or a kind of channel. For
+// example, "KEA" publishes the events in AllKeyspaceEvents on both keyspace (K) and keyevent (E)
+// channels.
+
 // AllKeyspaceEvents lists the event classes that the letter A selects in keyspace-events.
 const AllKeyspaceEvents = "g$lshzxetd"
 

@@ -8,6 +8,8 @@ import (
 	"testing"
 )
 
+// Live.Set implements CONFIG SET. In each failing case, a valid change to memory-limit precedes an
+// invalid pair. Set must report the invalid pair's name and discard the valid change.
 func TestSet_ChangesAllPairsOrNone(t *testing.T) {
 	l := NewLive(Default())
 	if _, err := l.Set([]Pair{{"maxmemory", "100mb"}, {"Log-Level", "debug"}}, nil); err != nil {
@@ -63,6 +65,8 @@ func TestSet_ConcurrentSetsAreNotLost(t *testing.T) {
 	}
 }
 
+// CONFIG GET lists a setting under both its own name and its Redis alias. The alias uses Redis's
+// format, such as a plain number of bytes or seconds.
 func TestParameters_UseRedisFormatForRedisNames(t *testing.T) {
 	c := Default()
 	c.MemoryLimit = 1 << 30

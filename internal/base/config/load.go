@@ -141,8 +141,8 @@ func (t *Table[T]) readEnv(flags *pflag.FlagSet, env []string) (vars map[string]
 	return vars, file, nil
 }
 
-// foreignEnv reports whether a variable that has this binary's prefix is meant for another program.
-// It may be a vega-client or vega-router setting. It may also be one of the variables that
+// isForeignEnv reports whether a variable that has this binary's prefix is meant for another
+// program. It may be a vega-client or vega-router setting. It may also be one of the variables that
 // Kubernetes sets in every container when a service's name starts with "vega", such as
 // VEGA_SERVICE_HOST, VEGA_PORT, VEGA_PORT_8342_TCP_ADDR or VEGA_DB_SERVICE_PORT.
 func (t *Table[T]) foreignEnv(name string) bool {

@@ -10,6 +10,8 @@ import (
 	"github.com/spf13/pflag"
 )
 
+// fakeFiles returns a substitute for os.ReadFile that serves content, which maps paths to file
+// contents.
 func files(content map[string]string) func(string) ([]byte, error) {
 	return func(path string) ([]byte, error) {
 		if text, ok := content[path]; ok {
@@ -67,8 +69,8 @@ func TestLoad_FlagsOverrideEnvironmentOverridesFileOverridesDefault(t *testing.T
 	}
 }
 
-// companions lists, for each setting, the other names and values that must be set for its example
-// to be valid.
+// requiredWith lists, for each setting, the other settings that must be set for its example to be
+// valid. Each list alternates between names and values.
 var companions = map[string][]string{
 	"tls-cert":            {"tls-key", "k"},
 	"tls-key":             {"tls-cert", "c"},
@@ -84,6 +86,8 @@ var companions = map[string][]string{
 	"peer-tls-ca":         {"peer-tls-cert", "c", "peer-tls-key", "k"},
 }
 
+// The test sets each setting to its example value by flag, by environment variable and by file. All
+// three must produce the same result.
 func TestLoad_EverySettingRoundTripsThroughFlagEnvironmentAndFile(t *testing.T) {
 	for _, s := range Settings() {
 		want := Default()
@@ -215,6 +219,8 @@ func TestLoad_MissingFileWrapsErrNotExist(t *testing.T) {
 	}
 }
 
+// An unknown VEGA_ variable is normally an error. The variables here are exceptions, because they
+// belong to vega-client or are set by Kubernetes.
 func TestLoad_IgnoresOtherProgramsVariables(t *testing.T) {
 	c, err := loadSettings(ServerTable(), nil, []string{
 		"VEGA_ADDR=a:8342,b:8342", "VEGA_USER=u", "VEGA_PASSWORD=x", "VEGA_PASSWORD_FILE=p", "VEGA_TLS_CA=ca.crt", "VEGA_CONTEXT=shop", "VEGA_SERVICE_HOST=10.0.0.1", "VEGA_SERVICE_PORT=8342", "VEGA_PORT=tcp://10.0.0.1:8342",

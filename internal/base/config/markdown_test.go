@@ -7,6 +7,9 @@ import (
 	"time"
 )
 
+// This file contains no tests. It renders the settings tables as Markdown for the tests that
+// generate and check docs/configuration.md and docs/router.md.
+
 // ServerMarkdown and Golden are exported for reference_test.go. That test must be in an external
 // test package, because it imports a package that imports this one.
 func ServerMarkdown() string { return ServerTable().markdown("##") }
@@ -31,6 +34,7 @@ func (t *Table[T]) markdown(level string) string {
 	return b.String()
 }
 
+// codeSpan formats text as inline Markdown code, unless it is empty.
 func code(text string) string {
 	if text == "" {
 		return ""
@@ -38,8 +42,8 @@ func code(text string) string {
 	return "`" + text + "`"
 }
 
-// meaning returns the description column for a setting. It combines the help text, the valid range,
-// the details, an example and the Redis name.
+// describe returns the description column for a setting. It combines the help text, the valid
+// range, the details, an example and the Redis name.
 func meaning[T any](s *SettingOf[T], c *T) string {
 	parts := []string{strings.ToUpper(s.Help[:1]) + s.Help[1:] + "."}
 	if l := limits(s.bind(c)); l != "" {
@@ -61,6 +65,8 @@ func meaning[T any](s *SettingOf[T], c *T) string {
 	return strings.Join(parts, " ")
 }
 
+// describeRange describes the valid range of a numeric value. It returns "" for other values and
+// for sizes without a meaningful bound.
 func limits(v value) string {
 	between := func(lo, hi string, open bool) string {
 		if open {

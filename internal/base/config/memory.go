@@ -1,5 +1,9 @@
 package config
 
+// This file derives default limits from the memory available to the process, so that a server fits
+// in a small container without tuning. Limits that the user set explicitly are left alone; an
+// Origins map tells the two cases apart.
+
 const (
 	defaultBufferLimit = 1 << 30
 
@@ -41,6 +45,8 @@ func (c *Server) FitMemory(m Memory, from Origins) {
 	c.FitBuffers(m, from)
 	lowerDefault(&c.LogQueueBytes, from["log-queue-bytes"], max(m.Bytes/128, minQueueBytes))
 	if m.Dedicated && c.MemoryLimit == 0 {
+		// Set aside memory for everything other than the data: a quarter of the total, or more in a
+		// small process.
 		rest := max(m.Bytes/4, m.Bytes/5+50<<20)
 		// A leader finds out only after a delay that a follower is low on memory, so leave space
 		// for the writes that are already in flight.
@@ -67,6 +73,9 @@ func (r *Router) FitMemory(m Memory, from Origins) {
 	r.Front.fitBuffersInto(m, from)
 }
 
+// fitBuffersInto sizes the client buffers to fit in m, the part of the process's memory that is set
+// aside for them. If the memory is dedicated, it also lowers the default limits on the size of a
+// value and of a connection's replies.
 func (c *Server) fitBuffersInto(m Memory, from Origins) {
 	if m.Dedicated {
 		lowerDefault(&c.MaxValueBytes, from["max-value-bytes"], m.Bytes/requestCopies)
@@ -106,8 +115,8 @@ func GuessOrigins(c *Server) Origins {
 	return from
 }
 
-// lowerDefault reduces *setting to at most to, unless the user set it. It checks the origin rather
-// than the value, because the user may have explicitly chosen the default value.
+// lowerDefault reduces *setting to at most limit, unless the user set it. It checks the origin
+// rather than the value, because the user may have explicitly chosen the default value.
 func lowerDefault(setting *int64, origin Origin, to int64) {
 	if origin == FromDefault {
 		*setting = min(*setting, to)

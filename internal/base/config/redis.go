@@ -11,8 +11,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 )
 
-// derived describes a Redis parameter that has no corresponding VegaDB setting. CONFIG GET reports
-// a value that is either constant or computed from the settings.
+// This file makes CONFIG GET and CONFIG SET work with the parameter names that Redis clients and
+// tools expect. There are three kinds: aliases of VegaDB settings, derived parameters whose values
+// are computed from the settings, and tuning parameters that are accepted but ignored.
+
+// derivedParameter describes a Redis parameter that has no corresponding VegaDB setting. CONFIG GET
+// reports a value that is either constant or computed from the settings.
 type derived struct {
 	name string
 	get  func(*Server) string

@@ -5,6 +5,8 @@ import (
 	"testing"
 )
 
+// A redis-server command line must work unchanged. The --bind and --port flags each replace one
+// half of addr.
 func TestLoad_AcceptsRedisFlags(t *testing.T) {
 	c, err := loadSettings(ServerTable(),
 		strings.Fields("--port 6379 --maxmemory 2gb --maxmemory-policy allkeys-lru --unixsocketperm 770"), nil, nil)
@@ -37,6 +39,9 @@ func TestLoad_AcceptsRedisFlags(t *testing.T) {
 	}
 }
 
+// Each case runs CONFIG SET and reads the parameter back. Some Redis parameters are accepted but
+// ignored, so the value read back, which is the one in effect, can differ from the value that was
+// set.
 func TestSet_AcceptsRedisParametersAndReportsEffectiveValues(t *testing.T) {
 	inMemory := Default()
 	inMemory.InMemory = true

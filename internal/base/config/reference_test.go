@@ -62,6 +62,8 @@ To make a change permanent, run 'CONFIG REWRITE'. Each node then saves its setti
 `
 )
 
+// The test generates docs/configuration.md from the settings tables and compares the result with
+// the checked-in page. Run it with -update to rewrite the page.
 func TestDocumentation_MatchesSettingsTable(t *testing.T) {
 	prose := strings.NewReplacer("'", "`").Replace
 	page := prose(introduction) + config.ServerMarkdown() + prose(clusterIntroduction)

@@ -7,6 +7,8 @@ import (
 	"strings"
 )
 
+// This file formats settings for output, either as --help text or as a TOML configuration file.
+
 // section is a list of settings under a heading.
 type section[T any] struct {
 	heading string
@@ -37,6 +39,8 @@ func (t *Table[T]) Help() (main, others string) {
 	return t.help(all[:1]), t.help(all[1:])
 }
 
+// help formats sections in two columns. A flag that is too wide for the first column gets a line of
+// its own.
 func (t *Table[T]) help(sections []section[T]) string {
 	c := t.defaults()
 	var b strings.Builder

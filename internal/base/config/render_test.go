@@ -34,6 +34,8 @@ func TestHelp_BeginsWithTenSettingsAndHasEachSettingOnce(t *testing.T) {
 	}
 }
 
+// golden checks that the file at path contains exactly got. With the -update flag, it rewrites the
+// file first.
 func golden(t *testing.T, path, got string) {
 	t.Helper()
 	if *update {
@@ -69,6 +71,8 @@ func TestPrintedSettings_RoundTrip(t *testing.T) {
 	}
 }
 
+// The password must appear neither in printed settings nor in errors. The printed settings must
+// also fail to load, because the password has been replaced by a placeholder.
 func TestRequirePass_IsNeitherPrintedNorQuoted(t *testing.T) {
 	c := Default()
 	c.RequirePass = "hunter2"

@@ -8,7 +8,7 @@ import (
 	"github.com/pelletier/go-toml/v2/unstable"
 )
 
-// rewritten is the comment that Rewrite puts above the lines it appends.
+// rewriteHeader is the comment that Rewrite puts above the lines it appends.
 const rewritten = "# Added by CONFIG REWRITE\n"
 
 // Rewrite implements CONFIG REWRITE. It returns the configuration file in data, updated to match
@@ -25,6 +25,8 @@ func (t *Table[T]) Rewrite(path string, data []byte, defaults T, c *T) ([]byte, 
 	rows := t.Differing(&old, c) // settings that still need to be written
 	var out bytes.Buffer
 	written := 0 // bytes of data already copied to out
+	// Replace the values that changed in place. The TOML library's low-level parser reports the
+	// byte range of each value.
 	var p unstable.Parser
 	for p.Reset(data); p.NextExpression(); {
 		e := p.Expression()
@@ -46,6 +48,7 @@ func (t *Table[T]) Rewrite(path string, data []byte, defaults T, c *T) ([]byte, 
 	if len(rows) > 0 {
 		appendLines(&out, tomlLines(rows, c))
 	}
+	// Parse the result again to verify that it yields the intended settings.
 	again := defaults
 	if _, err := t.ApplyFile(&again, path, out.Bytes()); err != nil {
 		return nil, err
@@ -57,8 +60,8 @@ func (t *Table[T]) Rewrite(path string, data []byte, defaults T, c *T) ([]byte, 
 	return out.Bytes(), nil
 }
 
-// appendLines appends lines to the file in out, preceded by the rewritten comment unless the file
-// already contains it.
+// appendLines appends lines to the file in out, preceded by rewriteHeader unless the file already
+// contains it.
 func appendLines(out *bytes.Buffer, lines string) {
 	if text := out.Bytes(); len(text) > 0 && text[len(text)-1] != '\n' {
 		out.WriteByte('\n')

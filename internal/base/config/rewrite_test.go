@@ -9,6 +9,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
+// Rewrite implements CONFIG REWRITE. The input file uses deliberately unusual TOML. Only the values
+// that changed may be replaced, and settings missing from the file are appended under a single
+// header.
 func TestRewrite_PreservesCommentsAndFormatting(t *testing.T) {
 	c := Default()
 	for name, value := range map[string]string{"memory-limit": "2GiB", "fsync": "everysec", "max-connections": "500", "idle-timeout": "30s"} {
@@ -36,6 +39,8 @@ func TestRewrite_PreservesCommentsAndFormatting(t *testing.T) {
 	}
 }
 
+// The test writes a file with a random subset of the settings, and rewrites it to match another
+// random subset. The result must load as the second subset and keep every comment.
 func TestRewrite_RewrittenFileReadsBack(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		draw := func(c *Server, what string) (lines []string) {

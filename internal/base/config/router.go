@@ -11,7 +11,8 @@ import (
 // RouterEnvPrefix is the prefix of vega-router's environment variables.
 const RouterEnvPrefix = "VEGA_ROUTER_"
 
-// Router holds all settings of a router.
+// Router holds the settings of vega-router, a proxy that stores no data and forwards its clients'
+// requests to the nodes of a cluster.
 type Router struct {
 	// Front holds the client-facing settings, which a router shares with a server. Only the fields
 	// that have a row in frontRows are used.
@@ -56,6 +57,8 @@ func RouterTable() *Table[Router] {
 	}
 }
 
+// clusterSettings returns the settings that control how the router connects to the cluster. The
+// returned rows store their values in r.
 func clusterSettings(r *Router) []*SettingOf[Router] {
 	return []*SettingOf[Router]{
 		{

@@ -21,8 +21,8 @@ func TestRouter_DefaultsNeedOnlyTheCluster(t *testing.T) {
 	}
 }
 
-// routerCompanions lists, for each setting, the other flags that must be set for its example to be
-// valid.
+// routerRequiredWith lists, for each setting, the other flags that must be set for its example to
+// be valid.
 var routerCompanions = map[string][]string{
 	"tls-cert":                {"--tls-key=k"},
 	"tls-key":                 {"--tls-cert=c"},
@@ -130,6 +130,8 @@ func TestRouter_ParametersUseRedisFormatForRedisNames(t *testing.T) {
 	}
 }
 
+// The part of docs/router.md between two markers is generated from the settings table. Run the test
+// with -update to rewrite it.
 func TestRouters_DocumentationMatchesSettingsTable(t *testing.T) {
 	const begin, end = "<!-- settings:begin, written by go test ./internal/base/config -update -->\n", "<!-- settings:end -->"
 	path := filepath.Join("..", "..", "..", "docs", "router.md")

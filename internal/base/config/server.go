@@ -71,9 +71,13 @@ type Server struct {
 	HistoryDiskPercent int
 
 	// Security.
-	UsersFile             string
-	InlineUsers           string // ACL file text from redis.conf; not a setting; excludes UsersFile
-	RemovedCommands       string // ACL rules from rename-command, such as "-keys"; not a setting
+	UsersFile string
+	// InlineUsers holds the users defined in redis.conf, in ACL file format. It has no flag of its
+	// own and cannot be combined with UsersFile.
+	InlineUsers string
+	// RemovedCommands holds ACL rules, such as "-keys", that deny the commands disabled with
+	// rename-command in redis.conf. It has no flag of its own.
+	RemovedCommands       string
 	RequirePass           string // the default user's password, or empty for none
 	ACLPubSubDefault      string // ResetChannels or AllChannels
 	ACLPasswordHash       string // HashPBKDF2 or HashSHA256

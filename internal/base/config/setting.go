@@ -18,12 +18,15 @@ type SettingOf[T any] struct {
 	Runtime bool   // whether CONFIG SET can change the setting
 
 	value value // used only by group, to implement bind
-	bind  func(*T) value
+	// bind returns an accessor for the field of its argument that stores this setting.
+	bind func(*T) value
 }
 
-// group returns the rows built by rowsOf, assigned to the given heading. rowsOf must return rows
-// whose values point at fields of its argument. To bind a row to a particular struct, the row calls
-// rowsOf again with that struct.
+// group returns the rows built by rowsOf, assigned to the given heading.
+//
+// rowsOf must return rows whose values point at fields of its argument. A row has to work with any
+// instance of T, however, so group gives each row a bind function. That function calls rowsOf again
+// with the instance to read or modify, and returns the value of the row at the same index.
 func group[T any](heading string, rowsOf func(*T) []*SettingOf[T]) []*SettingOf[T] {
 	rows := rowsOf(new(T))
 	for i, row := range rows {

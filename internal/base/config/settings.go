@@ -6,6 +6,11 @@ import (
 	"time"
 )
 
+// This file defines most of vega-server's settings. Each function below returns one group of rows,
+// whose values point at fields of the given Server. The flags, environment variables, CONFIG GET
+// and CONFIG SET, and the reference documentation are all generated from these rows; see SettingOf
+// for the meaning of each field.
+
 // Group headings for --help and the documentation.
 const (
 	groupListen   = "Listening"

@@ -33,6 +33,8 @@ func ParseSize(text string) (int64, error) {
 		}
 		return int64(lo), nil
 	}
+	// The number is not an integer, so try a plain decimal fraction such as "1.5". The digit checks
+	// exclude the signs and exponents that ParseFloat would accept.
 	if whole, frac, ok := strings.Cut(s, "."); ok && knownUnit && digits(whole) && digits(frac) && len(s) <= 24 {
 		f, err := strconv.ParseFloat(s, 64)
 		if b := f * float64(factor); err == nil && b < 1<<62 {
@@ -42,6 +44,7 @@ func ParseSize(text string) (int64, error) {
 	return 0, fmt.Errorf("%q is not a size (examples: 64MiB, 2GiB, 500mb, or a number of bytes)", excerpt(text))
 }
 
+// isDigits reports whether s consists of one or more decimal digits.
 func digits(s string) bool { return s != "" && strings.Trim(s, "0123456789") == "" }
 
 // FormatSize formats n without rounding, using the largest unit that divides it evenly. For

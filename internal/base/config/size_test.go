@@ -32,6 +32,7 @@ func TestParseSize_ReadsNumbersWithUnits(t *testing.T) {
 func TestFormattedSizes_ReadBackExactly(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		n := rapid.Int64Range(0, math.MaxInt64).Draw(t, "n")
+		// Clear a random number of low bits, so that FormatSize uses the larger units too.
 		n &^= 1<<rapid.IntRange(0, 62).Draw(t, "zeros") - 1
 		if got, err := ParseSize(FormatSize(n)); err != nil || got != n {
 			t.Fatalf("FormatSize(%d) = %s, which parses as %d, %v; want the original size",

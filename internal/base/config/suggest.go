@@ -5,6 +5,9 @@ import (
 	"strings"
 )
 
+// This file produces the "did you mean" hints in errors about unknown settings, flags and
+// environment variables.
+
 // riskySettings lists the settings that turn off durability or a security protection. People tend
 // to follow a suggestion without looking it up, so these are suggested only if the input is a
 // single typo away.
@@ -20,8 +23,8 @@ var redisSettings = map[string]string{
 	"masterauth": "", "no-appendfsync-on-rewrite": "", "logfile": "",
 }
 
-// Suggestion returns ` (did you mean "x"?)`, where x is the element of names most similar to
-// written. It returns "" if none is similar enough.
+// Suggestion returns ` (did you mean "x"?)`, where x is the element of names most similar to input.
+// It returns "" if none is similar enough.
 func Suggestion(written string, names []string) string {
 	return didYouMean(closest(written, names))
 }
@@ -39,6 +42,7 @@ func didYouMean(name string) string {
 // already be in that form.
 func (t *Table[T]) suggestion(written string, spell func(name string) string, other ...string) string {
 	var names []string
+	// suggestionFor maps each candidate to the name to suggest, which differs for a Redis alias.
 	meant := map[string]string{}
 	add := func(name, setting string) {
 		names = append(names, name)
@@ -66,13 +70,15 @@ func (t *Table[T]) suggestion(written string, spell func(name string) string, ot
 	return didYouMean(meant[closest(written, names)])
 }
 
+// asWritten is the spell function for flags and file keys, which use a setting's name unchanged.
 func asWritten(name string) string { return name }
 
-// maxTyped is the length in bytes of the longest input that is treated as a possible typo. It
+// maxTypoInput is the length in bytes of the longest input that is treated as a possible typo. It
 // bounds the cost of distance, which is quadratic.
 const maxTyped = 64
 
-// closest returns the name most similar to written, or "" if none is similar enough.
+// closest returns the name most similar to input, or "" if none is similar enough. It tolerates
+// roughly one typo for every three bytes of input.
 func closest(written string, names []string) string {
 	if len(written) > maxTyped {
 		return ""
@@ -88,6 +94,7 @@ func closest(written string, names []string) string {
 	return best
 }
 
+// typos returns the edit distance between input and name, ignoring case and treating "_" as "-".
 func typos(written, name string) int { return distance(fold(written), fold(name)) }
 
 func fold(name string) string { return strings.ReplaceAll(strings.ToLower(name), "_", "-") }

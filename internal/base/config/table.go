@@ -5,8 +5,9 @@ import (
 	"strings"
 )
 
-// Table describes all the settings of one binary. T is the struct that stores their values, either
-// Server or Router.
+// Table describes all the settings of one binary, with one row per setting. Flag parsing,
+// environment variables, the configuration file and the help text are all driven by the table. T is
+// the struct that stores the values, either Server or Router.
 type Table[T any] struct {
 	Program   string   // name of the binary, such as "vega-server"
 	EnvPrefix string   // environment variable prefix, such as "VEGA_"
@@ -38,8 +39,8 @@ func ServerTable() *Table[Server] {
 // commands that see only some of a running process's settings.
 func (t *Table[T]) SkipValidation() { t.validate = func(*T) error { return nil } }
 
-// variable returns the environment variable that corresponds to a flag, such as VEGA_MEMORY_LIMIT
-// for memory-limit.
+// envVar returns the environment variable that corresponds to a flag, such as VEGA_MEMORY_LIMIT for
+// memory-limit.
 func (t *Table[T]) variable(name string) string {
 	return t.EnvPrefix + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
 }

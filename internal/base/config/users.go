@@ -33,6 +33,8 @@ func (c *Server) ExpectsPasswords() bool {
 // Unprotected reports whether protected-mode is off.
 func (c *Server) Unprotected() bool { return c.ProtectedMode == "no" }
 
+// userSettings returns the settings for users and passwords. The returned rows store their values
+// in c.
 func userSettings(c *Server) []*Setting {
 	return []*Setting{
 		{

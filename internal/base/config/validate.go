@@ -208,9 +208,9 @@ func (c *Server) checkFront() error {
 	return nil
 }
 
-// checkExposure validates the listening addresses. Unless passwords is true or the user has opted
-// out of authentication, they must not be reachable from other machines. The error recommends flags
-// as the way to configure passwords.
+// checkExposure validates the listening addresses. Unless hasPasswords is true or the user has
+// opted out of authentication, they must not be reachable from other machines. The error recommends
+// passwordFlags as the way to configure passwords.
 func (c *Server) checkExposure(passwords bool, flags string) error {
 	if c.Addr == "" {
 		return invalid("addr", "must not be empty: clients need an address to connect to")
@@ -257,9 +257,9 @@ func isWildcard(addr string) bool {
 	return host == "" || (err == nil && ip.IsUnspecified())
 }
 
-// loopback reports whether addr is reachable only from this machine. Any host name other than
-// localhost is assumed to be reachable from outside, because the address that it resolves to may
-// change.
+// isLoopbackAddr reports whether addr is reachable only from this machine. It returns an error if
+// addr is not a valid host:port. Any host name other than localhost is assumed to be reachable from
+// outside, because the address that it resolves to may change.
 func loopback(addr string) (bool, error) {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {

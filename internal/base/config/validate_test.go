@@ -5,6 +5,9 @@ import (
 	"testing"
 )
 
+// Validate must reject settings that would expose a client, admin or peer port without
+// authentication. Each case changes the default settings, and want is a substring of the expected
+// error.
 func TestValidate_PublicAddressRequiresPasswordOrAllowNoAuth(t *testing.T) {
 	const exposed = "--allow-no-auth"
 	for _, tc := range []struct {
@@ -118,7 +121,7 @@ func TestValidate_RejectsInconsistentSettings(t *testing.T) {
 	}
 }
 
-// expect applies change to the default settings and validates them. It checks that the error
+// checkValidate applies change to the default settings and validates them. It checks that the error
 // contains want or, if want is empty, that there is no error.
 func expect(t *testing.T, change func(*Server), want string) {
 	t.Helper()

@@ -59,6 +59,7 @@ func (v passwordValue) Set(text string) error {
 	return nil
 }
 
+// boolValue is a boolean that also accepts "yes" and "no", "on" and "off", and "1" and "0".
 type boolValue struct{ p *bool }
 
 func (v boolValue) Set(text string) error {
@@ -93,6 +94,7 @@ type rangeValue[N ~int | ~int64] struct {
 	zeroMeans string // meaning of 0, such as "never"; if set, 0 is allowed even below min
 }
 
+// intValue returns a value for an integer between min and max.
 func intValue(p *int, min, max int) rangeValue[int] {
 	return rangeValue[int]{p, min, max, "number", parseInt, strconv.Itoa, 1, ""}
 }
@@ -166,6 +168,7 @@ func (v modeValue) Type() string   { return "octal" }
 func (v modeValue) check() error   { return nil }
 func (v modeValue) redis() string  { return v.String() }
 
+// parseDuration is like time.ParseDuration but also accepts a plain number of seconds.
 func parseDuration(text string) (time.Duration, error) {
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
 		if n < 0 || n > math.MaxInt64/int64(time.Second) {

@@ -2,6 +2,10 @@ package database
 
 import "bytes"
 
+// All 16 Redis databases share one table. This file converts between a client's key and its "stored
+// key" in that table, which is prefixed with "\x00db" and the database number in hexadecimal. Keys
+// in database 0 have no prefix unless they would be ambiguous without one.
+
 // Count is the number of databases. They are numbered from 0 to 15.
 const Count = 16
 
@@ -26,7 +30,7 @@ func AppendKey(dst []byte, db int, key []byte) []byte {
 func Plain(key []byte) bool { return len(key) == 0 || key[0] != mark[0] || !ambiguous(key) }
 
 // ambiguous reports whether a key in database 0 must be escaped. That is the case if, after any
-// leading \x00db0 prefixes are removed, it looks like a staging key or a stored key of another
+// leading "\x00db0" prefixes are removed, it looks like a staging key or a stored key of another
 // database.
 func ambiguous(key []byte) bool {
 	for {
@@ -95,7 +99,7 @@ func StoredPrefixes(db int, prefix string) []string {
 
 const (
 	stagingMark = mark + "-staging-"
-	// stagingNumbers is the number of pseudo-databases used for staging keys, two for each real
+	// numStagingDBs is the number of pseudo-databases used for staging keys, two for each real
 	// database.
 	stagingNumbers = 2 * Count
 )

@@ -5,7 +5,8 @@ import "slices"
 // Queue is a first-in, first-out queue. The zero value is an empty queue ready to use. A Queue is
 // not safe for concurrent use.
 type Queue[T any] struct {
-	all  []T
+	all []T
+	// head is the index of the oldest element. The slots before it have been popped and zeroed.
 	head int
 }
 

@@ -9,7 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
-// Level indicates how scarce memory is.
+// Level indicates how scarce memory is. It is based on how much of the headroom is still free,
+// where the headroom is the part of the budget that stored data may not use.
 type Level int
 
 // The levels, in order of increasing scarcity. The measures taken at one level also apply at the
@@ -29,15 +30,19 @@ const (
 
 const (
 	unlimited = 1 << 60
-	// outsideBytes, plus 1% of the total memory, is set aside for the executable's code and the
+	// overheadBytes, plus 1% of the total memory, is set aside for the executable's code and the
 	// kernel.
 	outsideBytes = 16 << 20
 	minHeadroom  = 32 << 20
 	minSize      = minHeadroom + 8<<20 // a smaller budget would block all writes
 )
 
-// Budget tracks the memory used by a process against the amount that it may use. All sizes are in
-// bytes. A Budget is safe for concurrent use.
+// Budget tracks a process's footprint against the amount of memory that it may use. The footprint
+// is the resident memory of the tables that store the data, plus the memory that the Go runtime
+// needs. Tables report their size as it changes, and a monitor goroutine (see Start) samples the
+// rest.
+//
+// All sizes are in bytes. A Budget is safe for concurrent use. A nil *Budget is unlimited.
 type Budget struct {
 	size     int64
 	process  Process
@@ -135,6 +140,7 @@ func (b *Budget) AddTables(n int64) {
 func (b *Budget) AddIndexes(n int64) {
 	if b != nil {
 		b.indexes.Add(n)
+		// Wake the monitor if the new total exceeds its threshold.
 		b.AddTables(0)
 	}
 }
@@ -155,6 +161,7 @@ func (b *Budget) TrackBuffers(reserved func() int64) (stop func()) {
 	}
 }
 
+// reservedBuffers returns the total size of the buffers registered with TrackBuffers.
 func (b *Budget) reservedBuffers() (bytes int64) {
 	if b == nil {
 		return 0

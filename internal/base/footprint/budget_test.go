@@ -4,6 +4,9 @@ import "testing"
 
 const mib = 1 << 20
 
+// The headroom is the part of the budget that data may not use. A 256 MiB process has a budget of
+// about 237 MiB, so a data limit of 192 MiB leaves 45 MiB of headroom. The table maps the size of
+// the data, in MiB, to the expected level.
 func TestBudget_LevelFollowsTheFreeHeadroom(t *testing.T) {
 	for tables, want := range map[int64]Level{200: Ample, 220: Low, 230: Short, 240: Exhausted} {
 		b := NewBudget(256*mib, HostProcess{})
@@ -16,6 +19,9 @@ func TestBudget_LevelFollowsTheFreeHeadroom(t *testing.T) {
 	}
 }
 
+// The steps reserve 20 MiB of buffers, let a garbage collection find them live, and release them.
+// The buffers must never be counted twice. The expected footprint, in MiB, is 150 for the tables,
+// plus 1.25 times the live heap, plus any buffers that no collection has seen yet.
 func TestMonitor_CountsReservationsOnceAndIgnoresGarbage(t *testing.T) {
 	m := monitor{Budget: NewBudget(256*mib, HostProcess{})}
 	var buffers int64
@@ -38,6 +44,8 @@ func TestMonitor_CountsReservationsOnceAndIgnoresGarbage(t *testing.T) {
 	}
 }
 
+// Buffers may borrow the memory that the data is not using, but their capacity must shrink when the
+// data grows.
 func TestBufferRoom_LendsOnlyMemoryUnusedByData(t *testing.T) {
 	const base = 64 * mib
 	m := monitor{Budget: NewBudget(512*mib, HostProcess{})}

@@ -10,16 +10,18 @@ import (
 const (
 	busyPause = 10 * time.Millisecond // while memory is short, or growing near the limit
 	idlePause = 100 * time.Millisecond
-	// safeMargin is more memory than the process can allocate during one idlePause.
+	// safeMargin is more memory than the process can allocate during one idleInterval.
 	safeMargin = 1 << 30
 )
 
-// monitor periodically updates a Budget and Go's soft memory limit. It is used by a single
-// goroutine.
+// monitor periodically samples the process's memory. From each sample it updates the Budget's
+// estimate of the total memory in use (the footprint), and sets Go's soft memory limit so that the
+// heap fits beside the tables that store the data. It is used by a single goroutine.
 type monitor struct {
 	*Budget
-	cycles       uint64
-	reserved     int64 // size of buffers and indexes at the last garbage collection
+	cycles   uint64
+	reserved int64 // size of buffers and indexes at the last garbage collection
+	// collectAfter is the earliest time for the next forced garbage collection.
 	collectAfter time.Time
 }
 
@@ -63,6 +65,8 @@ func (b *Budget) Start(heapLimit func() int64) (stop func()) {
 	}
 }
 
+// nextInterval returns the time to wait before the next sample, given the growth in resident memory
+// since the previous one.
 func (m *monitor) pause(growth int64) time.Duration {
 	growsFast := growth > 64<<10 && m.Available() < safeMargin
 	if growsFast || m.Level() >= Short {
@@ -89,6 +93,8 @@ func (m *monitor) update(s Sample, tables, heapLimit int64) int64 {
 	promised := s.Overhead + buffers + indexes
 	sockets := m.sockets()
 	m.others.Store(max(measured, promised) + sockets)
+	// Let buffers grow into four fifths of the available memory, and sample again early if the
+	// tables and indexes grow by half of the margin.
 	margin := m.Headroom() / 8
 	m.bufferCapacity.Store(buffers + (m.Available()+margin)/5*4)
 	m.wakeAbove.Store(tables + indexes + margin/2)
@@ -96,13 +102,15 @@ func (m *monitor) update(s Sample, tables, heapLimit int64) int64 {
 	return max(limit, needed)
 }
 
-// collect forces a garbage collection if the process needs the memory, and reports whether it did
-// so. While writes are waiting for memory, there may be no allocations to trigger a collection, and
-// a stale Sample.Live would keep the writes waiting.
+// maybeCollect forces a garbage collection if the process needs the memory, and reports whether it
+// did so. While writes are waiting for memory, there may be no allocations to trigger a collection,
+// and a stale Sample.Live would keep the writes waiting.
 func (m *monitor) collect(s Sample) bool {
 	const minPause, lowPause = 50 * time.Millisecond, 5 * time.Second
 	began := time.Now()
 	overdue := began.Sub(m.collectAfter)
+	// Collect promptly if memory is short or many buffers have been released since the last
+	// collection. If memory is merely tight and the live heap is large, collect only occasionally.
 	released := m.reserved - m.reservedBuffers() - m.indexes.Load()
 	loanEnded := released > m.Headroom()/2
 	urgent := m.Level() >= Short || loanEnded || s.Anonymous > m.size
@@ -111,6 +119,7 @@ func (m *monitor) collect(s Sample) bool {
 		return false
 	}
 	m.process.Collect(true)
+	// Spend at most a fifth of the time on forced collections.
 	m.collectAfter = time.Now().Add(max(4*time.Since(began), minPause))
 	return true
 }

@@ -38,6 +38,8 @@ func (a *Area) Ranges() []Range {
 		return a.polygonRanges()
 	}
 	b := a.bounds()
+	// The step is only an estimate, so fall back to the next coarser grid if the nine cells are too
+	// small.
 	center := cellAt(a.Lon, a.Lat, a.step())
 	if center.step > 1 && !b.coveredBy(center) {
 		center = cellAt(a.Lon, a.Lat, center.step-1)
@@ -67,6 +69,7 @@ func (a *Area) Ranges() []Range {
 }
 
 // step estimates the finest grid in which the center's cell and its neighbors cover the whole area.
+// The grid has 2^step columns and 2^step rows.
 func (a *Area) step() uint8 {
 	const quarter = 20037726.37 // half the width of the Mercator map, in meters
 	reach := a.Radius

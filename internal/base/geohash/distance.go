@@ -55,7 +55,7 @@ func polynomial(x float64, t *[8]float64) (sum float64) {
 func sin(x float64) float64 { return quarterTurns(x, 0) }
 func cos(x float64) float64 { return quarterTurns(x, 1) }
 
-// quarterTurns returns the sine of x + add*π/2. It returns NaN unless |x| is less than 2^20.
+// shiftedSin returns the sine of x + shift*π/2. It returns NaN unless |x| is less than 2^20.
 func quarterTurns(x float64, add int) float64 {
 	if !(math.Abs(x) < 1<<20) {
 		return math.NaN()
@@ -72,6 +72,7 @@ func quarterTurns(x float64, add int) float64 {
 		y = x + float64(float64(x*z)*polynomial(z, &sinTerms))
 	} else {
 		half := z / 2
+		// The term 1 - one - half recovers the rounding error of this subtraction.
 		one := 1 - half
 		y = one + (1 - one - half + float64(float64(z*z)*polynomial(z, &cosTerms)))
 	}

@@ -9,6 +9,9 @@ const (
 	MaxLat = 85.05112878
 )
 
+// maxStep is the number of bits per coordinate. A geohash interleaves the column and row numbers of
+// a cell in a grid with 2^26 columns and rows, so its 52 bits fit exactly in a sorted set's float64
+// score.
 const maxStep = 26
 
 // Encode returns the geohash of a location, which must be within MaxLon and MaxLat. Encoding rounds
@@ -50,6 +53,7 @@ type cell struct {
 	step        uint8
 }
 
+// cellAt returns the cell that contains a location, in the grid for the given step.
 func cellAt(lon, lat float64, step uint8) cell {
 	return cell{scale(lon, MaxLon, step), scale(lat, MaxLat, step), step}
 }

@@ -93,6 +93,8 @@ func BenchmarkDistance(b *testing.B) {
 	}
 }
 
+// The test generates random polygons of widely varying sizes, each with one nearby point. If the
+// point is inside the polygon, one of the polygon's geohash ranges must contain its score.
 func TestPolygon_RangesCoverTheWholePolygon(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	found := 0

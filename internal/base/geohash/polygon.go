@@ -20,7 +20,7 @@ func Polygon(vertices []Point) Area {
 	return Area{Lon: angle(y, x) / degree, Lat: angle(z, equatorial) / degree, Vertices: vertices}
 }
 
-// angle is like math.Atan2, but returns identical results on every architecture.
+// atan2 is like math.Atan2, but returns identical results on every architecture.
 func angle(y, x float64) float64 {
 	xx := float64(x * x)
 	yy := float64(y * y)

@@ -14,6 +14,8 @@ func TestAppend_IsReversedByDecode(t *testing.T) {
 	}
 }
 
+// An empty expectation means that Decode must reject the input, such as a truncated escape or an
+// unpaired surrogate.
 func TestDecode_AcceptsOnlyCompleteEscapes(t *testing.T) {
 	for text, want := range map[string]struct {
 		r    rune

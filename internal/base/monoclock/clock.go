@@ -43,8 +43,9 @@ type Clock struct {
 	Wall    func() time.Time
 	Elapsed func() time.Duration // monotonic time since Start; derived from Wall if nil
 	Start   time.Time
-	c       atomic.Int64
-	offset  atomic.Int64 // wall minus monotonic time at the last call to Jumped, or 0
+	// c is the stored term in the formula (m + c) / 2; see the package comment.
+	c      atomic.Int64
+	offset atomic.Int64 // wall minus monotonic time at the last call to Jumped, or 0
 
 	mu       sync.Mutex
 	segments []segment // guarded by mu; see observe
@@ -127,6 +128,8 @@ func (l *Clock) observe(wall, mono int64) {
 	l.segments = append(l.segments, now)
 }
 
+// read returns the wall time in Unix milliseconds and the monotonic time in milliseconds since
+// Start.
 func (l *Clock) read() (wall, mono int64) {
 	t := l.Wall()
 	if l.Elapsed != nil {

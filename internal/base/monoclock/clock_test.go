@@ -7,6 +7,9 @@ import (
 
 const second, hour = int64(1000), int64(3_600_000)
 
+// Each call to check passes a wall time and a monotonic time, in milliseconds, followed by the
+// expected reading. After a small backward jump of the wall clock, the Clock runs at half speed
+// until the wall clock catches up. It follows all other jumps immediately.
 func TestClock_SmoothsSmallJumpsAndFollowsLargeOnes(t *testing.T) {
 	var l Clock
 	at := func(wall, mono, want int64) {
@@ -38,6 +41,8 @@ func TestClock_IgnoresTimestampsFarInTheFuture(t *testing.T) {
 	}
 }
 
+// Each step advances both clocks by 100 ms and moves the wall clock by a further step.set. Jumped
+// must report only the jumps that exceed Tolerance.
 func TestClock_ReportsEachJumpOnce(t *testing.T) {
 	wall := 10 * hour
 	mono := int64(0)
@@ -51,6 +56,9 @@ func TestClock_ReportsEachJumpOnce(t *testing.T) {
 	}
 }
 
+// Ago returns the cutoff for deleting data by age. After the wall clock jumps, Ago must use
+// whichever reading gives the earlier cutoff, and so deletes less, until the age has elapsed. Each
+// step advances the true time and sets the wall clock's error, skew.
 func TestAgo_IgnoresAJumpUntilTheAgeHasPassed(t *testing.T) {
 	const start = 1_800_000_000_000
 	var running, wrongBy time.Duration

@@ -11,6 +11,8 @@ import (
 //go:noinline
 func guarded(n int) int { return n * n }
 
+// product calls guarded only if the EarlyAck mutant is enabled.
+//
 //go:noinline
 func product(n int) int {
 	if On(EarlyAck) {

@@ -19,6 +19,7 @@ type Network interface {
 // OS returns the operating system's network. Its connections are of type *net.TCPConn.
 func OS() Network { return system{} }
 
+// osNetwork implements Network with package net.
 type system struct{}
 
 func (system) Listen(address string, keepAlive net.KeepAliveConfig) (net.Listener, error) {

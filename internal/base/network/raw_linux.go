@@ -34,8 +34,8 @@ func WithRawCalls(c net.Conn) net.Conn {
 	return r
 }
 
-// rawBytes is the maximum number of bytes that one raw call transfers. Calls must be short, because
-// the garbage collector may have to wait for them to return.
+// maxRawBytes is the maximum number of bytes that one raw call transfers. Calls must be short,
+// because the garbage collector may have to wait for them to return.
 const rawBytes = 256 << 10
 
 // rawConn is the net.Conn returned by WithRawCalls.
@@ -100,11 +100,14 @@ func (c *rawConn) run(t *transfer, op string, await func(func(uintptr) bool) err
 	return t.n, err
 }
 
+// read reads once from fd. It returns false if no data is available yet.
 func (t *transfer) read(fd uintptr) (done bool) {
 	t.call(syscall.SYS_READ, fd)
 	return t.errno != syscall.EAGAIN
 }
 
+// write writes until the buffer is exhausted or an error occurs. It returns false if the socket
+// cannot accept more data yet.
 func (t *transfer) write(fd uintptr) (done bool) {
 	for t.errno = 0; t.n < len(t.buf) && t.errno == 0; {
 		t.call(syscall.SYS_WRITE, fd)

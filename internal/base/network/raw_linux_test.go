@@ -28,6 +28,7 @@ func tcpPair() (a, b *net.TCPConn, err error) {
 	return a, b, err
 }
 
+// rawPair returns both ends of a loopback connection, the first of them wrapped by WithRawCalls.
 func rawPair(t *testing.T) (raw net.Conn, other *net.TCPConn) {
 	t.Helper()
 	a, b, err := tcpPair()
@@ -77,6 +78,7 @@ func TestRawCalls_ErrorsMatchPackageNet(t *testing.T) {
 	_, err := c.Read(b)
 	want(err, "read", os.ErrDeadlineExceeded)
 	c.SetDeadline(time.Time{})
+	// With a linger time of zero, Close resets the connection.
 	other.SetLinger(0)
 	other.Close()
 	_, err = c.Read(b)

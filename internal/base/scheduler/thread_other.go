@@ -2,4 +2,5 @@
 
 package scheduler
 
+// yieldThread does nothing outside Linux and in simulations.
 func yieldThread() {}

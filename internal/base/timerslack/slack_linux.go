@@ -7,6 +7,8 @@ import (
 )
 
 const (
+	// Timer slack is the amount by which the kernel may delay a sleeping thread's wakeup. Raise
+	// changes it from defaultSlack, the kernel's default, to raisedSlack.
 	kernelDefault = 50 * time.Microsecond
 	raised        = time.Millisecond
 )

@@ -7,8 +7,9 @@ import (
 	"time"
 )
 
-// The race detector requires cgo, so running this test with -race covers the cgo implementation of
-// setInAllThreads.
+// Raise must change the timer slack of threads started both before and after the call, unless the
+// slack already differs from the kernel's default. The race detector requires cgo, so running this
+// test with -race covers the cgo implementation of setInAllThreads.
 func TestRaise_ChangesAllThreadsUnlessTheOperatorHasChosenASlack(t *testing.T) {
 	const chosen = 7 * time.Microsecond
 	for before, want := range map[time.Duration]time.Duration{kernelDefault: raised, chosen: chosen} {

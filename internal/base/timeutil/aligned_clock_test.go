@@ -6,6 +6,8 @@ import (
 	"time"
 )
 
+// The cases run in sequence on one fake clock. Each sleeps for busy and then waits for
+// Next(period), which must fire when the total time since the start equals want.
 func TestAlignedClock_FiresAtMultiplesOfThePeriod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()

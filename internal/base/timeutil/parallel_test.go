@@ -9,6 +9,8 @@ import (
 	"time"
 )
 
+// Three of ten calls may run concurrently. One of the first three fails while the other two wait to
+// be canceled, so no further call may start.
 func TestParallel_LimitsConcurrencyAndStopsAtFirstError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		failure := errors.New("the second call fails")

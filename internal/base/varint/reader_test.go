@@ -6,6 +6,8 @@ import (
 	"testing"
 )
 
+// The fuzz target encodes a message with one field of each kind and reads every prefix of it. Only
+// the complete message may decode without failure.
 func FuzzReader_ReadsWholeMessagesAndRejectsTruncatedOnes(f *testing.F) {
 	f.Add(uint64(math.MaxUint64), int64(math.MinInt64), "key")
 	f.Add(uint64(0), int64(math.MaxInt64), "")
@@ -25,6 +27,7 @@ func FuzzReader_ReadsWholeMessagesAndRejectsTruncatedOnes(f *testing.F) {
 }
 
 func TestReader_RejectsNumbersAboveTheirLimit(t *testing.T) {
+	// The list claims two items of two bytes each, but only three bytes follow.
 	list := Reader{Unread: []byte{2, 0, 0, 0}}
 	number := Reader{Unread: []byte{2}}
 	if list.Count(2) != 0 || !list.Failed || number.AtMost(1) != 0 || !number.Failed {

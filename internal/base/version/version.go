@@ -52,6 +52,8 @@ var build = sync.OnceValue(func() string {
 	return nameOf(info, commit, executableSum)
 })
 
+// buildName implements Build. linkedCommit is the commit set by the linker, if any. sum returns the
+// executable's checksum, and is called only if the sources are modified or unknown.
 func nameOf(info *debug.BuildInfo, linkedCommit string, sum func() string) string {
 	name := cmp.Or(commitOf(info), short(linkedCommit))
 	if name == "" && isRelease(info) {
@@ -119,6 +121,7 @@ func commitOf(info *debug.BuildInfo) string {
 	return build
 }
 
+// pseudoCommit returns the commit hash in a pseudo-version, or "" if version is not one.
 func pseudoCommit(version string) string {
 	if m := pseudoVersion.FindStringSubmatch(version); m != nil {
 		return m[1]
@@ -126,4 +129,5 @@ func pseudoCommit(version string) string {
 	return ""
 }
 
+// shortHash abbreviates a commit hash to 12 digits.
 func short(commit string) string { return commit[:min(12, len(commit))] }

@@ -34,6 +34,9 @@ func TestCommit_IsFoundHoweverTheProgramWasBuilt(t *testing.T) {
 	}
 }
 
+// A build's name includes the executable's checksum, stubbed here as "SUM", only if the commit is
+// unknown or has local changes. In the table, linked is the commit set by the linker and want is
+// the suffix expected after Release.
 func TestBuild_NamesTheExecutableUnlessTheSourcesAreKnown(t *testing.T) {
 	const hash = "0123456789abcdef0123456789abcdef01234567"
 	own := debug.Module{Path: module, Version: "(devel)"}

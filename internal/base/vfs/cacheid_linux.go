@@ -9,8 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// CacheID implements [FS]. It combines the boot ID, the mount, and the file's inode number and
-// change time.
+// CacheID implements [FS]. The ID lets a restarted process tell whether the page cache, and with it
+// any unsynced writes, has survived. It combines the boot ID, the mount, and the file's inode
+// number and change time.
 func (osFS) CacheID(name string) string {
 	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	var file unix.Statx_t

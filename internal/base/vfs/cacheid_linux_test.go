@@ -5,6 +5,9 @@ import (
 	"testing"
 )
 
+// A restarted process compares the CacheID of its lock file with the previous one, to learn whether
+// unsynced writes are still in the page cache. Locking the file again must not change the ID, but
+// replacing the file must.
 func TestCacheID_SurvivesALockButNotACopy(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "LOCK")
 	idAtStart := func() string {

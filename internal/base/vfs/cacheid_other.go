@@ -2,4 +2,5 @@
 
 package vfs
 
+// CacheID implements [FS]. It returns "", meaning unknown, on this platform.
 func (osFS) CacheID(string) string { return "" }

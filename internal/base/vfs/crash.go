@@ -61,6 +61,8 @@ type crash struct {
 	nodes map[*memNode]*memNode      // cloned files, since a file may survive under two names
 }
 
+// flipCoin randomly decides whether an unsynced change survives. It always returns false if rng is
+// nil.
 func (c *crash) coin() bool { return c.rng != nil && c.rng.Intn(2) == 0 }
 
 // survivors returns the entries of d that survive the crash. The caller may modify the map to add
@@ -74,6 +76,7 @@ func (c *crash) survivors(d *memDir) map[string]any {
 	return s
 }
 
+// cloneDir recursively copies the surviving entries of d. Everything in the copy is durable.
 func (c *crash) cloneDir(d *memDir) *memDir {
 	clone := newMemDir()
 	entries := c.survivors(d)
@@ -91,6 +94,7 @@ func (c *crash) cloneDir(d *memDir) *memDir {
 	return clone
 }
 
+// cloneNode returns a copy of n with its synced contents and whichever unsynced writes survive.
 func (c *crash) cloneNode(n *memNode) *memNode {
 	if clone, ok := c.nodes[n]; ok {
 		return clone
@@ -105,8 +109,8 @@ func (c *crash) cloneNode(n *memNode) *memNode {
 	return clone
 }
 
-// survive applies all, none or a random subset of the sectors of an unsynced write to contents, and
-// returns the result.
+// applySurviving applies all, none or a random subset of the sectors of an unsynced write to
+// contents, and returns the result.
 func (c *crash) survive(w memWrite, contents []byte) []byte {
 	if c.rng == nil {
 		return contents

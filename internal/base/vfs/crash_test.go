@@ -16,7 +16,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-// clones calls check with the strictest crash clone of m, and then with n random ones.
+// forEachCrash simulates power failures on m and calls check with each resulting file system, known
+// as a crash clone. The first clone is the strictest, in which no unsynced change survives. It is
+// followed by n random ones.
 func clones(m *Mem, n int, check func(*Mem)) {
 	check(m.CrashClone(nil))
 	for seed := range n {
@@ -45,6 +47,8 @@ func TestCrash_KeepsSyncedContents(t *testing.T) {
 	})
 }
 
+// An unsynced write that spans several sectors may be lost, survive whole, or be torn. Each
+// individual sector must hold either all of its new bytes or none.
 func TestCrash_TearsUnsyncedWritesAtSectors(t *testing.T) {
 	m := newMemDirFS(t, "/d")
 	f, err := m.Create("/d/a")
@@ -150,6 +154,8 @@ func TestCutPower_NothingWorksAfterCutPower(t *testing.T) {
 	must(t, left.MkdirAll("/d")) // the clone is fully usable
 }
 
+// An unsynced creation and an unsynced rename each may or may not survive, which gives four
+// outcomes. The rename is atomic, so the file always has exactly one of its two names.
 func TestCrash_MayLoseUnsyncedDirectoryChanges(t *testing.T) {
 	m := newMemDirFS(t, "/d")
 	must(t, m.SyncDir("/"))

@@ -35,6 +35,7 @@ func openFile(name string, flag int) (f *os.File, err error) {
 // such as installing a snapshot.
 func WaitingForDescriptors(ctx context.Context, fs FS) FS { return descriptorWaiter{fs, ctx} }
 
+// descriptorWaiter is the FS returned by WaitingForDescriptors.
 type descriptorWaiter struct {
 	FS
 	ctx context.Context

@@ -10,6 +10,8 @@ import (
 	"time"
 )
 
+// The test lowers the open file limit to zero and restores it shortly afterward. Create must retry
+// until then instead of failing.
 func TestOpen_WaitsForADescriptor(t *testing.T) {
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {

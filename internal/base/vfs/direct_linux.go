@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// directBytes is the maximum number of bytes that one direct write copies.
+// maxDirectBytes is the maximum number of bytes that one direct write copies.
 const directBytes = 1 << 20
 
 // directFile is a file that uses O_DIRECT. In this mode the kernel accepts only whole blocks, from
@@ -37,6 +37,7 @@ func bypassCache(f *os.File) randomAccess {
 	return &directFile{f: f, end: -1}
 }
 
+// setDirect sets or clears the O_DIRECT flag on f.
 func setDirect(f *os.File, on bool) error {
 	flags, err := unix.FcntlInt(f.Fd(), unix.F_GETFL, 0)
 	if err != nil {
@@ -74,6 +75,7 @@ func (d *directFile) write(p []byte, off int64) error {
 	before := int(off % BlockBytes)
 	known := d.end == off
 	d.end = -1
+	// Fast path: p is already aligned, so it need not be copied.
 	if before == 0 && len(p)%BlockBytes == 0 && misalignment(p) == 0 {
 		_, err := d.f.WriteAt(p, off)
 		return err
@@ -90,6 +92,7 @@ func (d *directFile) write(p []byte, off int64) error {
 	if _, err := d.f.WriteAt(blocks, off-int64(before)); err != nil {
 		return err
 	}
+	// Move the final partial block to the front of buf for the next sequential write.
 	copy(blocks, blocks[end-end%BlockBytes:end])
 	d.end = off + int64(len(p))
 	return nil

@@ -8,6 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// BypassCache must set O_DIRECT exactly when the file system allows a file to be opened with that
+// flag.
 func TestDirectIO_IsUsedWhereSupported(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "file")
 	f := bypassed(t, OS(), name, make([]byte, BlockBytes))

@@ -11,7 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-// bypassed creates a file with the given content and calls BypassCache on it.
+// createDirect creates a file with the given content and switches it to direct I/O with
+// BypassCache.
 func bypassed(t rapid.TB, fs FS, name string, content []byte) File {
 	f, err := fs.Create(name)
 	if err == nil {
@@ -36,8 +37,9 @@ func wantContent(t rapid.TB, fs FS, name string, want []byte) {
 	}
 }
 
-// This test writes in the same pattern as the log. Writes of any size are appended after existing
-// content, sometimes leaving a gap.
+// Direct I/O transfers only whole blocks, so an unaligned write must preserve the earlier bytes of
+// its first block. This test writes in the same pattern as the log: writes of any size are appended
+// after existing content, sometimes leaving a gap.
 func TestDirectIO_AppendsThatBypassTheCacheKeepEarlierBytes(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "file")
 	sizes := rapid.OneOf(rapid.IntRange(1, 100), rapid.IntRange(1, 3*BlockBytes), rapid.SampledFrom([]int{BlockBytes, 16 * BlockBytes, 1<<20 + 5}))

@@ -62,6 +62,7 @@ type Op struct {
 // operation is skipped and fails with that error.
 func Inject(fs FS, hook func(Op) error) FS { return &injectFS{fs: fs, hook: hook} }
 
+// injectFS is the FS returned by Inject.
 type injectFS struct {
 	fs   FS
 	hook func(Op) error

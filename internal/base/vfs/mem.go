@@ -18,12 +18,12 @@ import (
 type Mem struct {
 	mu    sync.Mutex // guards the fields below and all memNodes
 	root  *memDir
-	ops   []dirChange     // directory changes not yet synced, oldest first
+	ops   []dirChange     // directory changes, oldest first
 	locks map[string]bool // names of locked files
 	limit int64           // maximum total size of all files
 	used  int64           // total size of all files
-	off   bool            // set by CutPower; makes every operation fail
-	cuts  int             // number of simulated power failures so far
+	off   bool            // set by CutPower; fails every operation
+	cuts  int             // simulated power failures so far
 }
 
 // NewMem returns a file system that contains only an empty root directory.
@@ -298,5 +298,5 @@ func (m *Mem) Free(dir string) (uint64, error) {
 	return uint64(max(0, m.limit-m.used)), nil
 }
 
-// CacheID implements [FS].
+// CacheID implements [FS]. The ID changes with each simulated power failure.
 func (m *Mem) CacheID(string) string { return fmt.Sprint(m.cuts) }

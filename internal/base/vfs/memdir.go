@@ -47,7 +47,8 @@ func (m *Mem) change(links ...link) {
 	m.ops = append(m.ops, links)
 }
 
-// SyncDir implements [FS].
+// SyncDir implements [FS]. It makes every unsynced change that involves dir durable. A rename
+// between two directories is therefore durable once either of them has been synced.
 func (m *Mem) SyncDir(dir string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -47,8 +47,8 @@ func setLen(b []byte, n int64) []byte {
 	return append(b, make([]byte, n-int64(len(b)))...)
 }
 
-// do applies w to the current contents of n and records it as unsynced. It returns ENOSPC if the
-// change would exceed the size limit. The caller must hold m.mu.
+// applyWrite applies w to the current contents of n and records it as unsynced. It returns ENOSPC
+// if the change would exceed the size limit. The caller must hold m.mu.
 func (m *Mem) do(n *memNode, w memWrite) error {
 	end := w.size
 	if w.data != nil {
@@ -73,6 +73,7 @@ func (m *Mem) resize(n *memNode, size int64) error {
 	return m.do(n, memWrite{size: size})
 }
 
+// sync makes the pending writes durable.
 func (n *memNode) sync() {
 	for _, w := range n.pending {
 		n.durable = w.apply(n.durable)

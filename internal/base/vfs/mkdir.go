@@ -13,6 +13,7 @@ import (
 // have been killed between creating and syncing it.
 func MkdirAllSync(fs FS, dir string) error {
 	dir = filepath.Clean(dir)
+	// Collect the directories to sync: the parent of dir, and the parent of each missing ancestor.
 	parents := []string{filepath.Dir(dir)}
 	for at := parents[0]; ; at = filepath.Dir(at) {
 		_, err := fs.Stat(at)

@@ -16,15 +16,15 @@ var incidentalNames = []string{
 	".directory", ".gitkeep", ".keep", ".gitignore",
 }
 
-// incidental reports whether name is in incidentalNames, or is a macOS attribute file, a desktop
+// isIncidental reports whether name is in incidentalNames, or is a macOS attribute file, a desktop
 // trash directory, or an NFS placeholder for a file that was deleted while open.
 func incidental(name string) bool {
 	return slices.Contains(incidentalNames, name) || strings.HasPrefix(name, "._") ||
 		strings.HasPrefix(name, ".Trash-") || strings.HasPrefix(name, ".nfs")
 }
 
-// listed converts a directory's entries to the result of List, by removing the incidental files and
-// sorting the rest.
+// visibleNames converts a directory's entries to the result of List, by removing the incidental
+// files and sorting the rest.
 func listed(names []string) []string {
 	names = slices.DeleteFunc(names, incidental)
 	slices.Sort(names)
@@ -45,7 +45,7 @@ var remotePath = regexp.MustCompile(`^([\w.-]+@[A-Za-z][\w.-]*|([\w.-]+@)?\d+(\.
 func CheckLocal(path string) error { return CheckPath(path, "a local path") }
 
 // CheckPath is like CheckLocal, for callers that accept more than just local paths. The error uses
-// wanted to describe what the user should specify instead.
+// expected to describe what the user should specify instead.
 func CheckPath(path, wanted string) error {
 	if path == "-" {
 		return fmt.Errorf("- (standard input or output) is not supported here: specify %s", wanted)

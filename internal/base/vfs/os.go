@@ -12,6 +12,7 @@ import (
 // OS returns the operating system's file system.
 func OS() FS { return osFS{} }
 
+// osFS implements FS with package os.
 type osFS struct{}
 
 // These permissions prevent other users on the machine from reading the data.
@@ -33,7 +34,7 @@ func (osFS) OpenReadWrite(name string) (File, error) {
 func (osFS) Remove(name string) error {
 	err := os.Remove(name)
 	// ErrExist means that name is a non-empty directory. It can still be removed if it contains
-	// only incidental files.
+	// only incidental files, such as .DS_Store, which List omits.
 	if !errors.Is(err, os.ErrExist) {
 		return err
 	}

@@ -26,6 +26,7 @@ func syncData(f *os.File) error {
 	}
 }
 
+// allocate implements File.Allocate with fallocate.
 func allocate(f *os.File, off, n int64) error {
 	fd := int(f.Fd())
 	for {

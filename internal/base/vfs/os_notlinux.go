@@ -11,8 +11,10 @@ import (
 // syncData uses the standard library's Sync, which on macOS also flushes the drive's cache.
 func syncData(f *os.File) error { return f.Sync() }
 
+// allocate always fails, because preallocation is implemented only on Linux.
 func allocate(f *os.File, _, _ int64) error {
 	return fmt.Errorf("allocate %s: %w", f.Name(), errors.ErrUnsupported)
 }
 
+// bypassCache returns f unchanged, because direct I/O is implemented only on Linux.
 func bypassCache(f *os.File) randomAccess { return f }

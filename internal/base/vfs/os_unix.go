@@ -20,6 +20,7 @@ func lockFile(f *os.File) error {
 	return err
 }
 
+// syncDir calls fsync on a directory, which makes changes to its entries durable.
 func syncDir(dir string) error {
 	d, err := openFile(dir, os.O_RDONLY)
 	if err != nil {

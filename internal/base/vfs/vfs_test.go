@@ -44,6 +44,7 @@ func TestImplementations_Agree(t *testing.T) {
 	}
 }
 
+// newMemDirFS returns a Mem in which dir has been created but not synced.
 func newMemDirFS(tb testing.TB, dir string) *Mem {
 	tb.Helper()
 	m := NewMem()
@@ -190,6 +191,8 @@ func checkRemoveOpen(t *testing.T, fs FS, dir string) {
 	must(t, f.Close())
 }
 
+// checkList checks that List and Remove ignore files that other tools create automatically, such as
+// .DS_Store.
 func checkList(t *testing.T, fs FS, dir string) {
 	sub := filepath.Join(dir, "deep", "down")
 	must(t, fs.MkdirAll(sub))

@@ -7,6 +7,9 @@ import (
 	"time"
 )
 
+// With a timeout of 10 ms, a takeover happens 10 to 20 ms after a step begins. A step of 9 ms must
+// therefore never be taken over, and a step of 21 ms always must. The test runs on synctest's fake
+// clock, so these durations are exact.
 func TestWatchdog_TakesOverOnlyFromASlowStep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var takeovers atomic.Int32

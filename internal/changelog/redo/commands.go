@@ -11,8 +11,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// AsCommands replaces the ops of every record in page with the equivalent commands, encoded for
-// changelog.DecodeCommands. Changes to search index definitions are omitted.
+// AsCommands replaces the ops (the encoded low-level changes) of every record in page with the
+// equivalent Redis commands, encoded for changelog.DecodeCommands. Changes to search index
+// definitions are omitted.
 func AsCommands(commands *command.Table, page *changelog.Page) error {
 	var all []byte
 	for i := range page.Records {
@@ -33,7 +34,8 @@ func AsCommands(commands *command.Table, page *changelog.Page) error {
 }
 
 // EachCommand converts every op of r to the command that a client would send to make the same
-// change, and passes it to each. The command is valid only for the duration of the callback.
+// change, and passes it to fn. A "time" op yields no command, but sets the Time of the commands
+// that follow it. The command is valid only for the duration of the callback.
 func EachCommand(commands *command.Table, r *changelog.Record, each func(*changelog.Command)) (err error) {
 	var e command.Effect
 	var c changelog.Command
@@ -95,8 +97,9 @@ func commandOf(commands *command.Table, e *command.Effect) (c changelog.Command,
 	return c, err
 }
 
-// callOf converts a call op, which stores a command verbatim. Keys in the log are prefixed with
-// their database, so callOf strips the prefix and sets Command.Database instead.
+// callOf converts a "call" op, which stores a command verbatim. Keys in the log are prefixed with
+// their database, so callOf strips the prefix, modifying args in place, and sets Command.Database
+// instead.
 func callOf(commands *command.Table, args [][]byte) (c changelog.Command, err error) {
 	spec, err := commands.Resolve(args)
 	if err != nil {
@@ -123,7 +126,8 @@ func callOf(commands *command.Table, args [][]byte) (c changelog.Command, err er
 	return c, nil
 }
 
-// Dump returns the value that a store op writes, serialized in the format of the DUMP command.
+// Dump returns the value that a "store" op writes, serialized in the format of the DUMP command. It
+// applies the op to a scratch table and dumps the resulting entry.
 func Dump(commands *command.Table, e *command.Effect) ([]byte, error) {
 	scratch := store.New(store.Options{Stripes: 1})
 	defer scratch.Close()

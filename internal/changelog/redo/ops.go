@@ -13,6 +13,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file decodes the ops of a change log record, which are its individual changes, and reports
+// which keys each op reads and writes. A record can be as large as an entire transaction, so large
+// records are streamed, and very large ops are abridged to their keys.
+
 // Access describes how an op uses one of its keys.
 type Access struct {
 	Key    []byte
@@ -29,6 +33,7 @@ func AppendAccesses(dst []Access, spec *command.Spec, args [][]byte) []Access {
 	start := len(dst)
 	var hasSource, hasDestination bool
 	for i := range keys.Len() {
+		// These are Redis key flags: "RO" means read-only and "OW" means overwrite.
 		flags := spec.FlagsOfKey(args, i)
 		a := Access{Key: keys.At(i), Writes: !strings.HasPrefix(flags, "RO"), Replaces: strings.HasPrefix(flags, "OW")}
 		a.Reads = !a.Replaces
@@ -49,9 +54,11 @@ func AppendAccesses(dst []Access, spec *command.Spec, args [][]byte) []Access {
 // but its value and other arguments may be truncated or missing.
 type Op struct {
 	command.Effect
-	Accesses []Access // keys in stored form; empty for flush, swap and time ops
-	Size     int64    // size of the complete op, in bytes
-	Omitted  int64    // number of bytes removed by abridging
+	// Accesses lists the keys of the op, including their database prefix. It is empty for "flush",
+	// "swap" and "time" ops.
+	Accesses []Access
+	Size     int64 // size of the complete op, in bytes
+	Omitted  int64 // number of bytes removed by abridging
 
 	encoded []byte
 	whole   *io.SectionReader // nil unless the op is abridged
@@ -68,7 +75,7 @@ func (o *Op) Append(dst []byte) ([]byte, error) {
 	return dst[:len(dst)+n], err
 }
 
-// Command converts the op to a Redis command. It must not be called for a time op. As a side
+// Command converts the op to a Redis command. It must not be called for a "time" op. As a side
 // effect, it strips the database prefix from the keys in o.Args.
 func (o *Op) Command(commands *command.Table) (changelog.Command, error) {
 	return commandOf(commands, &o.Effect)
@@ -193,6 +200,8 @@ func (d *OpReader) abridge(source *io.SectionReader, window []byte) ([]byte, err
 	var keptBytes int
 	var oneKey bool
 	for range count {
+		// Any argument may be a key, so keep enough of it to hold the longest key. If the command
+		// has only one key, later arguments can be emptied or dropped.
 		keep := wire.MaxKeyBytes + 1
 		isComplete := oneKey && len(fields) >= argsOfOneKey
 		if isComplete || (oneKey && keptBytes > windowBytes) {

@@ -8,7 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// An Applier replays change log records onto a table, one at a time.
+// An Applier replays change log records onto a table, one at a time. It wraps the ops of each
+// record in a log entry and executes that entry with the same code that a replica uses.
 type Applier struct {
 	applier *command.Applier
 	effect  command.Effect
@@ -40,7 +41,8 @@ func (a *Applier) Apply(t *store.Table, r *changelog.Record) error {
 		}
 	}
 	entry := command.Begin(a.entry[:0])
-	// An entry may mix a flush or a swap with other ops only if it contains a time op.
+	// An entry may mix a flush or a swap with other ops only if it contains a "time" op, so add one
+	// unless the record has exactly one op.
 	if count != 1 {
 		entry = command.AppendTime(entry, r.Time)
 		command.SetCount(entry, 1+count)

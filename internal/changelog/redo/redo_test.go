@@ -27,6 +27,10 @@ func record(x *commandtest.Executor, line string) *changelog.Record {
 	return &changelog.Record{Index: x.Index, Time: x.Now, Ops: e.Ops}
 }
 
+// The change log records the outcome of a command, so conditions are resolved and relative times
+// become absolute. Each case holds a command and the expected "database command" in the log, or ""
+// if the command changes nothing. The cases run in order on one table. In the expected text, "…"
+// stands for a DUMP payload and "?" for a randomly chosen member.
 func TestEffects_AreCommandsWithoutConditions(t *testing.T) {
 	x := commandtest.New(t, types.Table(), 2)
 	large := strings.Repeat("v", 5000)
@@ -95,6 +99,7 @@ func contents(x *commandtest.Executor, versions bool) map[string]string {
 	return all
 }
 
+// valueOf returns the value of key in a form that can be compared across tables.
 func valueOf(t *testing.T, x *commandtest.Executor, key string) *rdb.Value {
 	x.Data.LockAll()
 	defer x.Data.UnlockAll()

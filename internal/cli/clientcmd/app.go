@@ -22,7 +22,7 @@ type Env struct {
 	Args     []string // excluding the program name
 	In       io.Reader
 	Out, Err io.Writer
-	// These fields report whether each stream is a terminal.
+	// InTerminal, OutTerminal and ErrTerminal report whether each stream is a terminal.
 	InTerminal, OutTerminal, ErrTerminal bool
 	Getenv                               func(string) string
 	// Width returns the width of the terminal in characters.
@@ -71,7 +71,8 @@ type session struct {
 	release context.CancelFunc // restores the default handling of Ctrl-C
 }
 
-// connection holds the settings for connecting to the server, most of which come from flags.
+// connectionSettings holds the settings for connecting to the server, most of which come from
+// flags.
 type connection struct {
 	address      string
 	user         string
@@ -85,6 +86,7 @@ type connection struct {
 	timeout      time.Duration // default for commands in the shell; 0 if unset
 	hasTimeLimit bool          // the user set timeout explicitly
 
+	// These fields are set by the redis-cli-compatible flags (see redisflags.go).
 	host, port, url string
 	urlTLS          *tls.Config
 	database        int
@@ -142,6 +144,8 @@ func (s *session) run(ctx context.Context, args []string) int {
 	if cmd != nil {
 		a.command = strings.TrimSpace(strings.TrimPrefix(cmd.CommandPath(), "vega-client"))
 	}
+	// After Ctrl-C, report a plain interruption unless the error tells the user more, for example
+	// that the outcome of a write is unknown.
 	var silent *silentError
 	e, explained := errors.AsType[*explanation](err)
 	explained = explained && (e.isReply || e.endsScript) // the outcome of a Redis command
@@ -259,11 +263,11 @@ func (s *session) options(timeout time.Duration) (client.Options, error) {
 	return o, err
 }
 
-// exactly is like cobra.ExactArgs, but its error names the missing arguments.
+// exactArgs is like cobra.ExactArgs, but its error names the missing arguments.
 func exactly(names ...string) cobra.PositionalArgs { return between(len(names), names...) }
 
-// between returns a validator that accepts from least to len(names) positional arguments. The names
-// are used in error messages.
+// rangeArgs returns a validator that accepts from minArgs to len(names) positional arguments. The
+// names are used in error messages.
 func between(least int, names ...string) cobra.PositionalArgs {
 	return func(_ *cobra.Command, args []string) error {
 		switch {

@@ -18,11 +18,14 @@ import (
 
 // This file contains the archive support that the backup and change log commands share. An archive
 // is a directory or an S3 prefix to which a cluster continuously uploads its snapshots and change
-// log.
+// log. To rebuild a past state, a command opens the change log as an undo.Past, computes an
+// undo.Plan for the target time, and writes the result to a temporary backup, which it can then
+// read like any other backup.
 
 const archiveFlagHelp = "read the archive at `PLACE` instead of the nodes' disks"
 
-// openArchive opens the archive at place. If there is none, the error matches archive.ErrNoArchive.
+// openArchive opens the archive at location. If there is none, the error matches
+// archive.ErrNoArchive.
 func (a *app) openArchive(ctx context.Context, place string) (*archive.Reader, error) {
 	dir, err := a.backupFolder(ctx, place)
 	if err != nil {
@@ -67,8 +70,8 @@ first, or the archive will fork again.`,
 	}
 }
 
-// openBackupOrArchive opens place as a backup or, if it contains none, as an archive. On success,
-// exactly one of the results is non-nil.
+// openBackupOrArchive opens location as a backup or, if it contains none, as an archive. On
+// success, exactly one of the results is non-nil.
 func (a *app) openBackupOrArchive(ctx context.Context, place string) (*backup.Backup, *archive.Reader, error) {
 	b, err := a.openBackup(ctx, place)
 	if !errors.Is(err, backup.ErrNoBackup) {
@@ -81,8 +84,8 @@ func (a *app) openBackupOrArchive(ctx context.Context, place string) (*backup.Ba
 	return nil, r, archiveErr
 }
 
-// openPast opens the change log in the archive at place or, if place is empty, the change log of
-// the running cluster. A non-nil key indicates that the caller is interested only in that key.
+// openPast opens the change log in the archive at location or, if location is empty, the change log
+// of the running cluster. A non-nil key indicates that the caller is interested only in that key.
 func (a *app) openPast(ctx context.Context, place string, key *undo.Key) (*undo.Past, *archive.Reader, error) {
 	if place == "" {
 		db, err := a.db(ctx)

@@ -16,6 +16,9 @@ import (
 // One node archives its writes, a function and a flush. Every command that reads archives is then
 // run against the result, mostly from a second, unrelated node. Finally, an archive file is
 // truncated, which both verify and restore must detect.
+//
+// The arguments of want are the exit code, standard output and standard error. A leading "~" means
+// that the output must contain the text rather than equal it.
 func TestArchive_SupportsHistoryUndoVerifyAndRestore(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		dataDir := t.TempDir()

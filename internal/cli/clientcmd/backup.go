@@ -71,8 +71,8 @@ the newest N. The systemd timer vega-backup.timer uses this mode.
 	return cmd
 }
 
-// localPaths returns a usage error unless every argument is a local path. It rejects URLs, "-" and
-// empty strings.
+// checkLocalPaths returns a usage error unless every argument is a local path. It rejects URLs, "-"
+// and empty strings.
 func localPaths(paths ...string) error {
 	for _, path := range paths {
 		if path == "" { // probably an unset shell variable
@@ -108,6 +108,8 @@ func (a *app) backupFolder(ctx context.Context, place string) (backup.Folder, er
 	return dir, err
 }
 
+// backup takes the backup that job describes, showing its progress, and prints a summary. It writes
+// the metrics file whenever a backup was completed, even if a later step failed.
 func (a *app) backup(ctx context.Context, job backupJob) error {
 	if job.metrics != "" {
 		if err := localPaths(job.metrics); err != nil {
@@ -237,8 +239,8 @@ time that is archived for all partitions.
 	}
 }
 
-// openBackup opens the backup at place. If the backup is incomplete or corrupt, the error includes
-// a hint for the user.
+// openBackup opens the backup at location. If the backup is incomplete or corrupt, the error
+// includes a hint for the user.
 func (a *app) openBackup(ctx context.Context, place string) (*backup.Backup, error) {
 	dir, err := a.backupFolder(ctx, place)
 	if err != nil {

@@ -21,12 +21,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
+// These tests run the backup and restore commands end to end against in-process nodes. The
+// arguments of want are the expected exit code, standard output and standard error. A leading "~"
+// means that the output must contain the text rather than equal it (see harness_test.go).
+
 func partitions(n int) func(*vegadb.Config) {
 	return func(c *vegadb.Config) { c.Partitions = n }
 }
 
-// someData fills a node with data that is easy to copy incorrectly: empty values, binary keys and
-// values, and keys that are about to expire.
+// loadTestData fills a node with data that is easy to copy incorrectly: empty values, binary keys
+// and values, and keys that are about to expire.
 func someData(t *testing.T, w world) {
 	t.Helper()
 	var lines strings.Builder
@@ -78,7 +82,7 @@ func TestBackup_RestoresIntoAnyNumberOfPartitions(t *testing.T) {
 	}
 }
 
-// Fault 34: restoring a backup into a cluster with a different ID must be rejected unless
+// Restoring a backup into a cluster with a different ID must be rejected unless
 // --into-other-cluster is given.
 func TestRestore_IntoAnotherClusterRequiresAFlag(t *testing.T) {
 	from := serve(t, partitions(3))
@@ -105,6 +109,8 @@ func TestRestore_IntoAnotherClusterRequiresAFlag(t *testing.T) {
 	from.run(t, "get", "other").want(t, exitOK, "stays\n", "")
 }
 
+// The index "both" exists on both sides with different schemas. It must be replaced only with
+// --overwrite, and the target's own index must survive either way.
 func TestRestore_KeepsTheOtherSearchIndexes(t *testing.T) {
 	from := serve(t)
 	to := serve(t)
@@ -176,7 +182,7 @@ func TestBackup_InterruptedBackupIsReportedAsIncomplete(t *testing.T) {
 	w.run(t, "backup", filepath.Dir(dir)).want(t, exitUsage, "", "~is not empty")
 }
 
-// interrupted wraps db so that it calls ctrlC when partition 1 is requested.
+// withInterrupt wraps db so that it calls ctrlC when partition 1 is requested.
 func interrupted(db *client.Client, ctrlC func()) backup.Cluster {
 	return struct {
 		*client.Client

@@ -165,6 +165,8 @@ func classify(err error) string {
 	return cmp.Or(resp.ErrorClass(err), deepest(err))
 }
 
+// bench runs the workload and prints the report. A run that fails or is interrupted partway still
+// prints its partial results before the error is returned.
 func (a *app) bench(ctx context.Context, b *benchFlags) error {
 	target, err := a.benchTarget(ctx, b)
 	if err != nil {
@@ -206,6 +208,7 @@ func (a *app) bench(ctx context.Context, b *benchFlags) error {
 	return nil
 }
 
+// benchTarget returns the workload target for the protocol selected with --protocol.
 func (a *app) benchTarget(ctx context.Context, b *benchFlags) (workload.Target, error) {
 	if b.protocol == protocolNative {
 		if b.connections > 0 && a.client != nil {
@@ -241,6 +244,8 @@ func (a *app) showTick(line *statusLine, t workload.Tick) {
 	}
 }
 
+// writePlot writes the latency chart to the named file. It does nothing if name is empty or no
+// requests were measured.
 func (a *app) writePlot(name string, report *workload.Report) error {
 	if name == "" || report.Run == nil || report.Run.All.Count == 0 {
 		return nil

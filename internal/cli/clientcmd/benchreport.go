@@ -78,7 +78,7 @@ func perSecond(p *workload.PhaseReport) string { return status.Thousands(int64(p
 
 func inSeconds(s float64) string { return fmt.Sprintf("%.2f s", s) }
 
-// errorsOf returns a suffix that lists the errors of a phase by class, or "" if there were none.
+// errorSuffix returns a suffix that lists the errors of a phase by class, or "" if there were none.
 func errorsOf(p *workload.PhaseReport, s style) string {
 	var parts []string
 	for _, class := range p.ErrorClasses() {

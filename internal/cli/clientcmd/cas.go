@@ -21,6 +21,7 @@ type casFlags struct {
 	file    string
 }
 
+// options converts the expiry flags to client options.
 func (p *casFlags) options() []client.Option {
 	var o []client.Option
 	if p.ttl > 0 {
@@ -70,6 +71,9 @@ func (a *app) casValue(args []string, file string) ([]byte, error) {
 	return value, nil
 }
 
+// casCommand returns the cas (compare-and-set) command. Every entry has a version that changes on
+// each write, so a script can read an entry and write it back only if no one else has changed it in
+// the meantime.
 func (a *app) casCommand() *cobra.Command {
 	var p casFlags
 	cmd := &cobra.Command{

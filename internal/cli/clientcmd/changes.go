@@ -14,6 +14,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
 )
 
+// changesCommand returns the changes command, which has two sources. The change feed (see feed.go)
+// delivers every transaction in the cluster as Redis commands and can start in the past. A watch
+// delivers only the changes to one key or prefix, and is used whenever it can serve the request.
 func (a *app) changesCommand() *cobra.Command {
 	var prefix, from, since string
 	var limit int
@@ -111,7 +114,7 @@ func printStream[T any](stream iter.Seq2[T, error], limit int, print func(item *
 
 var errCannotPrint = errors.New("cannot print the changes")
 
-// whyLeftOut returns the reason why a change's value was omitted, or "" if it was not.
+// omissionReason returns the reason why a change's value was omitted, or "" if it was not.
 func whyLeftOut(c *client.Change) string {
 	switch {
 	case c.Typed:
@@ -139,6 +142,8 @@ func changeJSON(c *client.Change, position string) map[string]any {
 	return fields
 }
 
+// printChange prints one change from watcher w as JSON, as a line that fits the terminal, or as
+// tab-separated fields.
 func (a *app) printChange(c *client.Change, w *client.Watcher) error {
 	if a.json {
 		return a.printJSON(changeJSON(c, w.Position()))

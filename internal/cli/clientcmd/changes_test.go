@@ -11,6 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/client"
 )
 
+// The test watches a single key, first from the present and then from an earlier version. In the
+// expected output, a leading "~" means "contains" (see harness_test.go).
 func TestChanges_PrintsChanges(t *testing.T) {
 	w := serve(t)
 	w.run(t, "changes", "k", "--from", "0").want(t, exitError, "", "~COMPACTED")
@@ -38,6 +40,9 @@ func TestChanges_PrintsChanges(t *testing.T) {
 		fmt.Sprintf(`{"key":"k","position":"%s@00000001","type":"modified","value":"d","version":%s}`+"\n", second, second), "")
 }
 
+// A watch cannot report the value of a hash, but the change feed shows the HSET that wrote it. The
+// second half checks that an MSET appears in the feed as one transaction, with binary arguments
+// escaped.
 func TestChanges_PrintsTransactionsAndMarksOmittedHashValues(t *testing.T) {
 	w := serve(t, func(c *vegadb.Config) {
 		c.InMemory = false

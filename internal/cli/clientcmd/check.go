@@ -19,6 +19,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
+// This file implements the check command, which runs a concurrent workload against a live cluster,
+// records every request and reply, and verifies that this history is consistent with the
+// guarantees. Package checker does the work, and checkreport.go formats the result.
+
 // checkFlags holds the flags of the check command.
 type checkFlags struct {
 	consistency string
@@ -113,6 +117,8 @@ unless the check finds a problem with them.`,
 	return cmd
 }
 
+// options validates the flags and converts them to checker options. As a side effect, it makes
+// f.prefix unique to this run.
 func (f *checkFlags) options(a *app) (o checker.Options, err error) {
 	var level history.Level
 	switch f.consistency {

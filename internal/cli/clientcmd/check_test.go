@@ -19,6 +19,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/listappend"
 )
 
+// These tests cover the check command, which runs a workload and verifies that the recorded history
+// is consistent. Some run it against an in-process node, and others format hand-built results. In
+// the expected output, a leading "~" means "contains", and the harness fixes the seed at 42 (see
+// harness_test.go).
+
 func TestCheck_ReportsACorrectServerAsLegal(t *testing.T) {
 	w := serve(t)
 	file := filepath.Join(t.TempDir(), "history.json")

@@ -10,7 +10,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// checkText formats the result of a check for display.
+// checkText formats the result of the check command (see check.go) for display. It prints the
+// operation counts, followed by the verdict on the guarantee of the chosen consistency level
+// (r.Promised). For the weaker levels, it also reports whether the reads happened to be
+// linearizable (r.AsLinearizable).
 func checkText(f *checkFlags, r *checker.Result, s style) string {
 	var out strings.Builder
 	fmt.Fprintf(&out,
@@ -75,8 +78,8 @@ func verdictText(v history.Verdict, s style) string {
 	return s.yellow("unknown")
 }
 
-// promised returns a sentence that applies verdict v to the guarantee of the chosen consistency
-// level.
+// describeGuarantee returns a sentence that states whether the guarantee of the chosen consistency
+// level held, according to verdict v.
 func promised(f *checkFlags, v history.Verdict) string {
 	level := map[string]string{
 		"linearizable": "writes and reads are linearizable",
@@ -88,6 +91,7 @@ func promised(f *checkFlags, v history.Verdict) string {
 	return withVerdict(level, v)
 }
 
+// withVerdict rephrases a guarantee to say that it held, was violated, or could not be checked.
 func withVerdict(guarantee string, v history.Verdict) string {
 	switch v {
 	case history.Legal:
@@ -98,6 +102,7 @@ func withVerdict(guarantee string, v history.Verdict) string {
 	return "could not determine whether " + guarantee + " (search limit reached)"
 }
 
+// writeProblems writes the counterexamples in r, and lists anything on which the checker gave up.
 func writeProblems(out *strings.Builder, r *history.Report) {
 	for _, p := range r.Problems {
 		out.WriteString(p.String())

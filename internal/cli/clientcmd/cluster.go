@@ -91,8 +91,8 @@ func (a *app) clusterStatus(ctx context.Context) (*view, error) {
 	return newView(&st), err
 }
 
-// resolve returns the node that a NODE argument refers to. It fails if the argument is ambiguous,
-// which can happen when a dead node and its replacement share a name or an address.
+// resolveNode returns the node that a NODE argument refers to. It fails if the argument is
+// ambiguous, which can happen when a dead node and its replacement share a name or an address.
 func resolve(v *view, arg string) (*wire.NodeStatus, error) {
 	var found *wire.NodeStatus
 	var all, candidates []string
@@ -119,9 +119,10 @@ func resolve(v *view, arg string) (*wire.NodeStatus, error) {
 // matching another node's ID.
 const minIDDigits = 4
 
-// matchesNode reports whether a NODE argument refers to n. It accepts every form of the name that
-// meta.State.NameOf can produce, so that a name copied from an earlier status still works after
-// other nodes have joined or left.
+// matchesNode reports whether a NODE argument refers to n. Besides an address or an ID prefix, it
+// accepts every form of the name that meta.State.NameOf can produce (with or without a ":port" or
+// "/ID" suffix), so that a name copied from an earlier status still works after other nodes have
+// joined or left.
 func matchesNode(n *wire.NodeStatus, arg string) bool {
 	name, _, _ := strings.Cut(n.Name, "/")
 	name, _, _ = strings.Cut(name, ":")
@@ -163,9 +164,9 @@ func (a *app) findPartition(ctx context.Context, args []string) (v *view, number
 	return v, number, n, err
 }
 
-// change sends a request that modifies the cluster, and prints the message done if it changed
-// anything or the message already if it did not. If done ends with a colon, the server's details
-// are appended to it.
+// sendChange sends a request that modifies the cluster. It prints changedText if the request
+// changed anything, and unchangedText otherwise. If changedText ends with a colon, the server's
+// details are appended to it.
 func (a *app) change(ctx context.Context, request wire.AdminRequest, done, already string) error {
 	var reply wire.AdminReply
 	text, err := a.admin(ctx, request, &reply)

@@ -16,6 +16,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 )
 
+// These tests run the cluster subcommands against a fake server (see fakeadmin_test.go). It
+// initially reports a healthy cluster of three nodes, db1 to db3, with eight partitions, and each
+// test edits that status to create its scenario. The arguments of want are the expected exit code,
+// standard output and standard error, where a leading "~" means "contains".
+
 func TestStatus_ShowsAHealthyCluster(t *testing.T) {
 	_, w := newFakeAdminServer(t)
 	r := w.run(t, "cluster", "status", "--check")

@@ -11,6 +11,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file contains the cluster subcommands that change something: drain, undrain, remove,
+// transfer, split, rebalance, pause, resume and settings. Most of them only start work that the
+// cluster then performs in the background. With --wait, the command polls the cluster's status
+// until that work is done.
+
 func (a *app) clusterDrainCommand() *cobra.Command {
 	var wait waitFlags
 	cmd := &cobra.Command{
@@ -41,8 +46,8 @@ func (a *app) warn(v *view, request *wire.AdminRequest) {
 	}
 }
 
-// begin is like change, but for work that the cluster performs in the background. It also tells the
-// user which command waits for that work to finish.
+// startChange is like sendChange, but for work that the cluster performs in the background. It also
+// prints a hint that the given command waits until the condition described by until holds.
 func (a *app) begin(ctx context.Context, request wire.AdminRequest, done, already, until, command string) error {
 	err := a.change(ctx, request, done, already)
 	if err == nil {
@@ -73,6 +78,7 @@ func (a *app) changeAndWait(ctx context.Context, request wire.AdminRequest, name
 		case !status.MayHold(n):
 			began = true
 		case began:
+			// The node may hold replicas again, so someone has run undrain.
 			undone = true
 			return true, ""
 		default:
@@ -310,6 +316,8 @@ leave. This command triggers it immediately.`,
 // counts as balanced. One poll is not enough, because there can be a short pause between moves.
 const pollsWithoutMoves = 4
 
+// waitForBalance waits until replicas have stopped moving, and prints how many have moved since the
+// status before was taken.
 func (a *app) waitForBalance(ctx context.Context, within time.Duration, before *wire.ClusterStatus) error {
 	begin := a.Now()
 	moved := 0
@@ -410,6 +418,8 @@ configuration file.`,
 	}
 }
 
+// printSettings prints the result of the settings command: all settings if args is empty, the value
+// of KEY, or a confirmation that KEY was set to VALUE.
 func (a *app) printSettings(reply *wire.AdminSettingsReply, args []string) error {
 	if len(args) == 0 {
 		return a.printSettingsTable(reply)

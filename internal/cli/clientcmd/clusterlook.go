@@ -17,6 +17,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file contains the read-only cluster subcommands (status, nodes and partitions) and the
+// polling loop behind every --wait flag. The tables are rendered in clusterview.go.
+
 func (a *app) clusterStatusCommand() *cobra.Command {
 	var check bool
 	var wait waitFlags
@@ -66,8 +69,8 @@ healthy, if a node is rejecting writes, or if undo, the archive or the standby i
 	return cmd
 }
 
-// judgedStatus is the output of cluster status --json: the raw status together with the verdict on
-// the cluster's health.
+// statusWithVerdict is the output of "cluster status --json": the raw status together with the
+// verdict on the cluster's health.
 type judgedStatus struct {
 	*wire.ClusterStatus          // nil for an in-memory node
 	Verdict             string   `json:"verdict"`
@@ -229,7 +232,7 @@ func (w *waitFlags) bind(cmd *cobra.Command, help string) {
 }
 
 const (
-	// pollEvery is how often waitFor fetches the status.
+	// pollInterval is how often waitFor fetches the status.
 	pollEvery = 500 * time.Millisecond
 	// pollTimeout is how long waitFor tolerates transient errors, which are expected while nodes
 	// restart.

@@ -14,6 +14,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// clusterUsersCommand returns the "cluster users" command. When the users are replaced, a node that
+// is stopped only causes a warning, because it receives them when it restarts. A node that fails to
+// confirm the change for any other reason causes an error.
 func (a *app) clusterUsersCommand() *cobra.Command {
 	var file string
 	cmd := &cobra.Command{
@@ -75,10 +78,10 @@ func (a *app) reportStopped(nodes []string) {
 		resp.OneLine(strings.Join(nodes, ", ")))
 }
 
-// maxDocument is the maximum size of a users file, in bytes.
+// maxUsersFileBytes is the maximum size of a users file.
 const maxDocument = 2 << 20
 
-// readDocument reads a users file, or standard input if name is "-".
+// readUsersFile reads a users file, or standard input if name is "-".
 func (a *app) readDocument(name string) ([]byte, error) {
 	if name == "-" && a.shell {
 		return nil, usagef("the shell cannot read users from standard input: use a file")

@@ -69,6 +69,8 @@ type partitionResult struct {
 	wire.Verification
 }
 
+// printVerification prints the partitions whose replicas differ or could not be checked, or every
+// partition with --json. It returns an error unless all replicas were checked and are equal.
 func (a *app) printVerification(v *view) error {
 	var results []partitionResult
 	var details string
@@ -148,6 +150,7 @@ func (a *app) replaceReplica(ctx context.Context, args []string, force bool, wai
 	}
 	old := replicaOn(before, number, n.ID)
 	err = a.waitFor(ctx, wait.within, func(v *view) (bool, string) {
+		// The replacement has a higher replica ID, and becomes a voter once it has caught up.
 		r := replicaOn(v, number, n.ID)
 		return r.ID > old.ID && r.Role == wire.ReplicaVoter, progress
 	})

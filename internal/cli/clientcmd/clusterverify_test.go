@@ -44,6 +44,9 @@ func TestClusterVerify_SucceedsOnlyIfAllReplicasWereCompared(t *testing.T) {
 	})
 }
 
+// The fake server reports two kinds of divergence: in partition 3, one replica differs from the
+// majority, and in partition 4 there is no majority. In the expected output, a leading "~" means
+// "contains".
 func TestClusterVerify_DifferenceFailsTheCommandAndTheStatus(t *testing.T) {
 	f, w := newFakeAdminServer(t)
 	f.mu.Lock()

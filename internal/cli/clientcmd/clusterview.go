@@ -124,6 +124,8 @@ func (v *view) nodesTable(l layout, now time.Time) string {
 		rows = append(rows, row)
 	}
 	if !l.verbose {
+		// Columns are removed from right to left, so that their indexes remain valid: ID (11),
+		// joined (9), lag, replicas and leads (8, 5, 4), and zone (2).
 		columns = omit(columns, rows, 11)
 	}
 	if !joined {
@@ -140,7 +142,8 @@ func (v *view) nodesTable(l layout, now time.Time) string {
 	return l.table(columns, rows)
 }
 
-// omit deletes the column at the given index from every row, and returns the remaining columns.
+// omitColumn deletes the column at the given index from every row, and returns the remaining
+// columns.
 func omit(columns []column, rows [][]cell, at int) []column {
 	for i := range rows {
 		rows[i] = slices.Delete(rows[i], at, at+1)
@@ -156,6 +159,8 @@ func (v *view) joined(n *wire.NodeStatus, now time.Time) string {
 	return v.since(n.Joined, now) + " ago"
 }
 
+// nodeState returns the colored state cell for n. Unless the node is active or removed, the cell
+// includes how long it has been in that state.
 func (v *view) nodeState(n *wire.NodeStatus, now time.Time) cell {
 	c := cell{text: n.State}
 	since := ""
@@ -183,7 +188,8 @@ func (v *view) nodeState(n *wire.NodeStatus, now time.Time) cell {
 	return c
 }
 
-// emptying returns the state to display for a node that is being emptied: "leaving" or "draining".
+// drainState returns the state to display for a node that is being emptied: "leaving" or
+// "draining".
 func emptying(n *wire.NodeStatus) string {
 	if n.Leaving {
 		return "leaving"
@@ -305,7 +311,7 @@ func (v *view) transactionsText(l layout) string {
 	return text
 }
 
-// compact formats a count, abbreviating it with M or G if it is large.
+// compactCount formats a count, abbreviating it with M or G if it is large.
 func compact(n int64) string {
 	switch {
 	case n < 10_000_000:
@@ -323,7 +329,7 @@ func shortBar(share float64) string {
 	return strings.Repeat("█", full) + strings.Repeat("░", width-full)
 }
 
-// nameOr returns the name of the node with the given ID, or the string none if id is empty.
+// nameOr returns the name of the node with the given ID, or fallback if id is empty.
 func (v *view) nameOr(id, none string) string {
 	if id == "" {
 		return none

@@ -15,7 +15,11 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// serve starts a node and returns a world that sends its commands to that node.
+// These tests run the built-in commands end to end against in-process nodes. The arguments of want
+// are the expected exit code, standard output and standard error. A leading "~" means that the
+// output must contain the text rather than equal it (see harness_test.go).
+
+// serve starts a node and returns a testEnv that sends its commands to that node.
 func serve(t testing.TB, options ...func(*vegadb.Config)) world {
 	node := vegadbtest.Start(t, options...)
 	return world{env: map[string]string{"VEGA_ADDR": node.Addr()}}
@@ -38,6 +42,7 @@ func commandsToAPipe(t *testing.T, w world) {
 	w.run(t, "cas", "greeting", "0", "x").want(t, exitOK, "1\n", "")
 	w.run(t, "vega", "version", "greeting").want(t, exitOK, "1\n", "")
 	now := strings.TrimSpace(w.run(t, "CAS", "greeting", "1", "y", "--ttl", "3590s").out)
+	// The TTL is 3590 seconds so that it still starts with "35" if the test is slow.
 	w.run(t, "ttl", "greeting").want(t, exitOK, "~35", "")
 	w.run(t, "cas", "greeting", "1", "z").want(t, exitCondition, "", "~greeting: the entry is now at version "+now)
 	w.run(t, "cas", "fresh", "7", "z").want(t, exitCondition, "", "~the key does not exist")

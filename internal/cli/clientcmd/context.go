@@ -70,7 +70,9 @@ func (s *session) fillConnection(flags *pflag.FlagSet) error {
 	return s.applyAddressFlags()
 }
 
-// context returns the settings of the selected context. It returns nil if no context is selected.
+// context returns the settings of the context selected by --context, VEGA_CONTEXT or the settings
+// file, keyed by flag name. Relative paths are resolved against the file's directory. It returns
+// nil if no context is selected.
 func (s *session) context(flags *pflag.FlagSet) (map[string]string, error) {
 	chosen := cmp.Or(flags.Lookup("context").Value.String(), s.Getenv("VEGA_CONTEXT"))
 	file, err := s.readSettings()

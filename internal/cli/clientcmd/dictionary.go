@@ -18,6 +18,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/dictionary"
 )
 
+// This file implements the dictionary command. Small values compress poorly one at a time, but much
+// better with a shared dictionary of their common fragments. The command samples the data, trains
+// such a dictionary, and estimates how much memory it would save.
+
 func (a *app) dictionaryCommand() *cobra.Command {
 	var from string
 	var force bool
@@ -82,6 +86,8 @@ func checkDictionaryFile(path string, force bool) error {
 	return err
 }
 
+// trainDictionary samples the backup or snapshot at from, or the server if from is empty, and
+// trains a dictionary on the sample.
 func (a *app) trainDictionary(ctx context.Context, from string) (*dictionary.Report, error) {
 	sample := dictionary.NewSample(dictionary.SampleBytes)
 	line := a.statusLine()
@@ -185,6 +191,8 @@ func (a *app) finishDictionary(r *dictionary.Report, file string, force bool) er
 	return errors.Join(err, a.printEither(estimateTable(a.layout(), r)+result.Advice+"\n", result))
 }
 
+// compressionAdvice recommends the next step. It recommends plain compression only if that saves
+// more than 5%.
 func compressionAdvice(r *dictionary.Report) string {
 	const fewValues = 100
 	switch {

@@ -14,12 +14,15 @@ import (
 	"github.com/spf13/cobra"
 )
 
+// These tests keep the help output and the manual, docs/client.md, consistent with the commands,
+// flags and exit codes that actually exist.
+
 var update = flag.Bool("update", false, "regenerate the golden files")
 
 // manual is the path of docs/client.md relative to this package.
 const manual = "../../../docs/client.md"
 
-// commands returns the top-level commands, excluding those that cobra adds.
+// topLevelCommands returns the top-level commands, excluding those that cobra adds.
 func commands() []*cobra.Command {
 	root := newRoot(&app{session: &session{Env: world{}.build(nil, nil, nil)}})
 	return root.Commands()
@@ -48,7 +51,7 @@ func TestHelp_MatchesTheGoldenFile(t *testing.T) {
 	}
 }
 
-// names returns the full name of every command and subcommand, split into words.
+// allCommandPaths returns the full name of every command and subcommand, split into words.
 func names() (args [][]string) {
 	for _, c := range commands() {
 		args = append(args, wordsOf(c)...)
@@ -122,6 +125,7 @@ func TestManual_NamesOnlyFlagsThatExist(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// These redis-cli flags are accepted as aliases, so they do not appear in any flag set.
 	known := map[string]bool{"scan": true, "cacert": true, "cert": true, "key": true, "sni": true}
 	for _, name := range flagNames(commands()[0].Root()) {
 		known[strings.TrimPrefix(name, "--")] = true

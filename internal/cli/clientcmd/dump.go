@@ -80,6 +80,8 @@ func dumpFormat(name, file string) (loader.Format, error) {
 	return f, nil
 }
 
+// dump writes up to limit entries with the given prefix to the named file, or to standard output if
+// name is "-". A limit of 0 means no limit. On failure, the partial file is discarded.
 func (a *app) dump(ctx context.Context, name string, f loader.Format, prefix string, limit int64) error {
 	db, err := a.db(ctx)
 	if err != nil {
@@ -147,8 +149,9 @@ func (a *app) dumpEntries(
 	return done.Load(), nil
 }
 
-// summary prints the final summary of dump or load, either as a line of text on standard error or
-// as JSON.
+// printSummary prints the final summary of a dump or load of n records. With --json, it prints
+// fields along with the duration and rate. Otherwise, it prints the duration and rate between head
+// and tail on standard error.
 func (a *app) summary(fields map[string]any, n int64, took time.Duration, head, tail string) error {
 	perSecond := math.Round(float64(n) / max(took.Seconds(), 1e-3))
 	if a.json {
@@ -166,7 +169,7 @@ func (a *app) summary(fields map[string]any, n int64, took time.Duration, head, 
 	return nil
 }
 
-// mention returns a clause such as "; 3 bad" to append to a summary, or "" if n is 0.
+// countClause returns a clause such as "; 3 invalid" to append to a summary, or "" if n is 0.
 func mention(n int64, format string) string {
 	if n == 0 {
 		return ""

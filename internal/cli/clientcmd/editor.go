@@ -13,7 +13,7 @@ import (
 	"golang.org/x/term"
 )
 
-// typingAids supplies the line editor with history, completion and hints.
+// editorHooks supplies the shell's line editor with history, completion and hints.
 type typingAids struct {
 	history *lineHistory
 	// complete returns the candidates for the word that ends at the cursor, along with the text
@@ -34,6 +34,7 @@ var errLineAborted = errors.New("line aborted")
 // running.
 func newLineEditor(aids typingAids) lineEditor {
 	input := bufio.NewReader(os.Stdin)
+	// Without a capable terminal, fall back to reading plain lines.
 	if os.Getenv("TERM") == "dumb" || !isTerminal(os.Stdout) {
 		return func(prompt string) (string, error) {
 			_, _ = io.WriteString(os.Stderr, prompt) // input still works without the prompt
@@ -54,6 +55,8 @@ func newLineEditor(aids typingAids) lineEditor {
 		completeWord(b, aids.complete)
 		return readline.CONTINUE
 	}))
+	// Enter and Ctrl-C erase the hint first, so that it does not remain on the screen as if it had
+	// been typed.
 	for key, result := range map[keys.Code]readline.Result{
 		keys.CtrlM: readline.ENTER, keys.CtrlJ: readline.ENTER, keys.CtrlC: readline.INTR,
 	} {
@@ -130,6 +133,8 @@ func (t *rawTerminal) GetKey() (key string, err error) {
 			return "", err
 		}
 		key += string(r)
+		// Keep reading while key is an incomplete escape sequence: an introducer, possibly followed
+		// by parameter bytes.
 		isParameter := strings.HasPrefix(key, "\x1b[") && r >= '0' && r <= '?'
 		if key != "\x1b" && key != "\x1b[" && key != "\x1bO" && !isParameter {
 			return normalizeKey(key), nil

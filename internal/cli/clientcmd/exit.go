@@ -21,6 +21,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 )
 
+// This file turns errors into messages and exit codes. Commands simply return errors. app.explain
+// classifies an error and adds a hint on what to do next, and app.report prints the result. A
+// command that knows the right message and exit code returns an *explanation directly.
+
 // Exit codes of vega-client. A test checks that docs/client.md lists each of them.
 const (
 	exitOK          = 0
@@ -193,7 +197,7 @@ func plainMessage(err error) string {
 	return text
 }
 
-// deepest returns the message of the innermost error, such as "connection refused", which is
+// rootCause returns the message of the innermost error, such as "connection refused", which is
 // usually the most helpful one.
 func deepest(err error) string {
 	var failed *client.Error
@@ -214,7 +218,7 @@ func deepest(err error) string {
 	return err.Error()
 }
 
-// hint returns advice on how to resolve err, or "" if the error message is sufficient.
+// errorHint returns advice on how to resolve err, or "" if the error message is sufficient.
 func hint(err error, code int) string {
 	switch {
 	case errors.As(err, new(x509.UnknownAuthorityError)):
@@ -277,7 +281,8 @@ func hint(err error, code int) string {
 // it with the name of the command, which is what the user typed.
 var deniedOperation = regexp.MustCompile(`(may not run |to run the )'native\.\w+'`)
 
-// report prints an error to standard error and returns the exit code.
+// report prints an error to standard error and returns the exit code. It also sets a.broken if the
+// error should stop a script that the shell is running.
 func (a *app) report(err error) int {
 	var silent *silentError
 	switch {

@@ -70,6 +70,8 @@ func threeNodes() wire.ClusterStatus {
 	return st
 }
 
+// newFakeAdminServer starts a fake server with the status from threeNodes, and returns it along
+// with a testEnv that connects to it.
 func newFakeAdminServer(t testing.TB) (*fakeAdminServer, world) {
 	t.Helper()
 	l, err := bubble.Listen(t, "127.0.0.1:0")
@@ -108,6 +110,8 @@ func (f *fakeAdminServer) accept() {
 	}
 }
 
+// serve handles one connection. It discards the client's hello, sends its own, and then replies to
+// length-prefixed request frames one at a time.
 func (f *fakeAdminServer) serve(c net.Conn) {
 	r := bufio.NewReader(c)
 	preamble := make([]byte, wire.HelloPreamble)
@@ -182,6 +186,8 @@ func (f *fakeAdminServer) handle(req *wire.Request) (reply []byte, lost bool) {
 	return wire.AppendReply(nil, req.ID, wire.OK, 0, text), false
 }
 
+// admin records an administrative request, applies it to the fake's state, and returns the reply
+// body. Requests that the fake does not model succeed without any effect.
 func (f *fakeAdminServer) admin(r *wire.AdminRequest) (any, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -14,8 +14,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
 )
 
-// printFeed prints the transactions in the cluster's change feed, restricted to the commands that
-// the filter only selects if it is not nil. It stops after limit transactions, unless limit is 0.
+// printFeed prints the transactions in the cluster's change feed, the ordered stream of all
+// committed writes. If filter is not nil, it prints only the commands that match. It stops after
+// limit transactions, unless limit is 0.
 func (a *app) printFeed(ctx context.Context, from, since string, only *undo.Filter, limit int) error {
 	feed, err := a.openFeed(ctx, from, since)
 	if err != nil {
@@ -77,12 +78,14 @@ func (a *app) feedSince(ctx context.Context, since string) (*client.Feed, error)
 	if err != nil {
 		return nil, err
 	}
+	// Start one millisecond earlier, so that writes made exactly at that time are included.
 	target := undo.At(at.Add(-time.Millisecond))
 	if !past.Allows(target) {
 		oldest := time.UnixMilli(max(past.Oldest, reachOf(past).SinceMs))
 		a.warnf("the change log goes back only to %s; starting there", preciseTime(oldest))
 		target = undo.At(oldest)
 	}
+	// Keep the nodes from trimming the change log until the feed is open.
 	release, err := a.retain(ctx, past, target, true)
 	if err != nil {
 		return nil, err
@@ -133,7 +136,8 @@ func commandJSON(database int, timeMs int64, args [][]byte) feedCommand {
 }
 
 // printTransaction prints one line for each command of t, which is the nth transaction of the
-// output.
+// output. In a pipe, the fields are separated by tabs. On a terminal, each line starts with the
+// time and is truncated to fit.
 func (a *app) printTransaction(t *client.Transaction, n int) error {
 	var out []byte
 	for _, c := range t.Commands {

@@ -16,6 +16,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
+// This file implements the follow command, which migrates a live Redis or Valkey server (the
+// source, or "old server") to VegaDB. One long-running process replicates the data. A second
+// invocation then either compares both sides (--verify) or performs the switchover (--switch). If
+// the source is another VegaDB cluster, the work is done in standby.go.
+
 // bindSourceFlags defines the TLS flags for the connection to the source, the server that data is
 // copied from.
 func (c *connection) bindSourceFlags(cmd *cobra.Command) {

@@ -12,13 +12,19 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 )
 
+// This file contains the harness that runs vega-client in process, with fake streams and
+// environment variables. A typical test line runs one command and checks its exit code, standard
+// output and standard error:
+//
+//	w.run(t, "get", "k").want(t, exitOK, "v\n", "")
+
 // result holds the output and exit code of one run of vega-client.
 type result struct {
 	code     int
 	out, err string
 }
 
-// world describes the simulated environment in which a test runs vega-client. In the zero value,
+// testEnv describes the simulated environment in which a test runs vega-client. In the zero value,
 // all three streams are pipes.
 type world struct {
 	stdin    string
@@ -30,6 +36,7 @@ type world struct {
 	free     func() int64 // reports free memory; nil means no limit
 }
 
+// run executes vega-client with the given arguments and captures the result.
 func (w world) run(t testing.TB, args ...string) result {
 	t.Helper()
 	var out, errOut bytes.Buffer
@@ -39,6 +46,8 @@ func (w world) run(t testing.TB, args ...string) result {
 	return result{code, out.String(), errOut.String()}
 }
 
+// newEnv returns the Env for one run. The terminal is 100 characters wide, and the default seed is
+// 42 (commands discard the low 12 bits of Env.Seed).
 func (w world) build(out, errOut io.Writer, args []string) *Env {
 	return &Env{
 		Args: args, In: strings.NewReader(w.stdin), Out: out, Err: errOut,

@@ -115,6 +115,8 @@ func usageOf(spec *command.Spec) string {
 // similarCommands returns a hint that suggests what the user may have meant by an unknown command.
 func (s *session) similarCommands(word string) string {
 	word = strings.ToLower(word)
+	// These are words that users are likely to try, mapped to the command that does the job. For
+	// other words, a throwaway cobra command suggests names by edit distance.
 	usual := map[string]string{
 		"put": "set", "delete": "del", "rm": "del", "count": "dbsize", "snapshot": "bgsave", "stats": "info",
 		"status": "cluster status", "settings": "cluster settings",

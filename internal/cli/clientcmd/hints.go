@@ -7,6 +7,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command/syntax"
 )
 
+// This file computes the inline hints that the shell shows while the user is typing a command. It
+// starts from the command's argument syntax (a tree of syntax.Arg values), consumes the words typed
+// so far, and prints the syntax that remains. Tab completion uses the same code to find the
+// keywords that may come next.
+
 // hint returns the syntax of the arguments that may follow line, which the shell displays after the
 // cursor. For example, the hint for "SET k v EX " begins with "seconds".
 func (s *session) hint(line string) string {

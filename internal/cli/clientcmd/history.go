@@ -23,6 +23,9 @@ type historyJob struct {
 	limit              int
 }
 
+// historyCommand returns the history command, which reads the change log of a cluster or an
+// archive. Without a key, it lists flushes and swaps (listHistory). With a key, it lists the
+// changes to that key or prints its past value (see keyhistory.go).
 func (a *app) historyCommand() *cobra.Command {
 	var job historyJob
 	cmd := &cobra.Command{
@@ -79,7 +82,8 @@ key in an archive, you must use --at.`,
 	return cmd
 }
 
-// reachOf reports how far back the change log of past can restore the data.
+// restorableRange reports the earliest time to which the change log in past can restore the data,
+// and which partitions cannot be restored because they have no base snapshot.
 func reachOf(past *undo.Past) *wire.ChangeLogStatus {
 	partitions := max(len(past.Ends), past.Roots)
 	for _, span := range past.Spans {

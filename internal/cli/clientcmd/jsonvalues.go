@@ -19,9 +19,9 @@ const kindJSON = 'j'
 // expand to gigabytes of indentation.
 const maxJSONDepth = 32
 
-// indentJSON pretty-prints every string in a reply that contains a JSON object or array. If scalars
-// is set, it accepts any JSON value. Numbers, escape sequences and the order of members are
-// preserved.
+// indentJSON pretty-prints, in place, every bulk string (RESP type '$') in a reply that contains a
+// JSON object or array. If scalars is set, it accepts any JSON value. Numbers, escape sequences and
+// the order of members are preserved.
 func indentJSON(v *resp.Value, scalars bool) {
 	for i := range v.Elements {
 		if v.Kind != '%' || i%2 == 1 { // skip map keys

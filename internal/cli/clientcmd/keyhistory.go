@@ -13,6 +13,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
 )
 
+// This file implements "history KEY", which lists the changes to one key, and "history KEY --at
+// TIME", which rebuilds the key's past value from the change log.
+
 // Maximum number of bytes that the history command prints for each change.
 const (
 	changeBytesInText = 1 << 10
@@ -120,6 +123,7 @@ func (a *app) printValueAt(ctx context.Context, job *historyJob, key undo.Key) e
 		return err
 	}
 	target := undo.At(at).Only(&key)
+	// Keep the nodes from trimming the change log while the value is being rebuilt.
 	release, err := a.retain(ctx, past, target, true)
 	if err != nil {
 		return err
@@ -137,7 +141,9 @@ func (a *app) printValueAt(ctx context.Context, job *historyJob, key undo.Key) e
 	}
 	protocol := a.replies.version
 	if a.json {
-		protocol = 3 // even if --json applies to only one shell command
+		// JSON output needs RESP3 types, even if --json applies to only one command in a RESP2
+		// shell.
+		protocol = 3
 	}
 	value, err := plan.Value(ctx, key, protocol)
 	if err != nil {

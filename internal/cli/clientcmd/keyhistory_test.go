@@ -25,14 +25,16 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// recording is a test fixture: a server or cluster that records a change log and runs on a
-// simulated clock.
+// historyFixture is a server or cluster that records a change log and runs on a simulated clock.
+// The tests in this file use it to write keys and then inspect or revert those writes with the
+// history, changes and undo commands.
 type recording struct {
 	*testing.T
 	world
 	cluster *vegadb.DevCluster
 }
 
+// withHistory runs test against a new cluster that retains five minutes of history.
 func withRecording(t *testing.T, nodes, partitions int, test func(r recording)) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, nodes, inprocess.StandaloneIfAlone(nodes), func(c *vegadb.Config) {
@@ -56,6 +58,8 @@ func (r recording) do(lines ...string) string {
 	return got.out
 }
 
+// want runs one line and checks its output. If want starts with "~", the output only has to contain
+// the rest of it.
 func (r recording) want(line, want string) {
 	r.Helper()
 	if got := r.do(line); !matches(got, want) {
@@ -63,7 +67,7 @@ func (r recording) want(line, want string) {
 	}
 }
 
-// moment advances the clock and returns a time that is later than all previous writes and earlier
+// tick advances the clock and returns a time that is later than all previous writes and earlier
 // than all future ones.
 func (r recording) moment() string {
 	time.Sleep(2 * time.Second)
@@ -92,6 +96,8 @@ func (r recording) wantChanges(args, want string) (h printedHistory) {
 	return h
 }
 
+// snapshot makes every node write a snapshot, which can serve as the base for replaying later
+// changes.
 func (r recording) snapshot() {
 	for _, node := range r.cluster.Nodes() {
 		if err := node.Snapshot(r.Context()); err != nil {
@@ -349,6 +355,8 @@ func TestChanges_ListsTheSameCommandsAsHistory(t *testing.T) {
 	})
 }
 
+// An event is a flush or a swap. Each case affects database 1, and later writes modify database 0.
+// Undoing the event must restore database 1 and leave those later writes alone.
 func TestUndo_OfAnEventChangesOnlyItsDatabases(t *testing.T) {
 	for event, want := range map[string]string{
 		"flushdb":                        `[{"database":1,"missing":1,"present":0,"newer":0,"expired":0,"gone":0}]`,
@@ -482,6 +490,8 @@ func TestUndo_ChangesNothingWithoutEnoughMemory(t *testing.T) {
 	})
 }
 
+// The test fakes a standby's state key, whose "complete_ms" field is later than the undo target.
+// Undo must reject that target even for a key in a different partition than the state key.
 func TestUndo_OfAKeyChecksTheTimeOfAFormerStandby(t *testing.T) {
 	withRecording(t, 1, 4, func(r recording) {
 		state := fmt.Sprintf(`'{"complete_ms":%d}'`, time.Now().Add(15*time.Second).UnixMilli())

@@ -94,6 +94,7 @@ value with which you can resume it.`,
 	return cmd
 }
 
+// complete validates the flags and fills in the reader and load options from them.
 func (l *loadFlags) complete() error {
 	f, err := loader.ParseFormat(l.format)
 	if err != nil {
@@ -225,7 +226,8 @@ func (a *app) loadSummary(name string, f loader.Format, p *loader.Progress, took
 		mention(bad, "%s invalid")+mention(expired, "%s left out: expired")+mention(present, "%s left out: the keys exist"))
 }
 
-// badLines returns a callback that reports skipped lines, and goes quiet after the first few.
+// badLineReporter returns a callback that reports skipped lines, and goes quiet after the first
+// few.
 func (a *app) badLines(line *statusLine, name string) func(error) {
 	const most = 20
 	n := 0

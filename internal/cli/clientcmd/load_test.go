@@ -45,6 +45,9 @@ func gzipped(t *testing.T, content string) string {
 
 func jsonLine(key, value string) string { return fmt.Sprintf(`{"key":%q,"value":%q}`+"\n", key, value) }
 
+// The file's contents take precedence over its name. The only trailing data that may follow an RDB
+// snapshot is the 40-character end mark that Redis appends during diskless replication. In the
+// expected output, a leading "~" means "contains".
 func TestLoad_DetectsTheFormatByContentAndRejectsTrailingData(t *testing.T) {
 	w := serve(t)
 	dir := t.TempDir()
@@ -67,6 +70,9 @@ func TestLoad_DetectsTheFormatByContentAndRejectsTrailingData(t *testing.T) {
 	}
 }
 
+// The cases cover the forms that Redis's append-only persistence takes: a directory, a manifest,
+// base and incremental files, and a snapshot followed by commands. Loading only the snapshot part
+// would silently lose the later writes, so both load and --import must reject all of them.
 func TestAppendOnlyFiles_AreRejectedBeforeAnyKeyIsLoaded(t *testing.T) {
 	const advice = "BGSAVE, or use vega-client follow"
 	w := serve(t)

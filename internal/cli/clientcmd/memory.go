@@ -47,6 +47,8 @@ When followed by a subcommand such as USAGE, memory runs the Redis command inste
 	return cmd
 }
 
+// scanMemory scans the keys and prints the report. If the scan stops early, it prints the partial
+// report before returning the error.
 func (a *app) scanMemory(ctx context.Context, request keystats.Request, top int) error {
 	db, err := a.db(ctx)
 	if err != nil {
@@ -89,7 +91,9 @@ func memoryText(l layout, r *memscan.Report, now time.Time) string {
 	return strings.Join(sections, "\n")
 }
 
-// usageTable formats the breakdown of memory by prefix, type and expiry.
+// usageTable formats the breakdown of memory by prefix, type and expiry. Prefixes form a tree under
+// each database. A prefix is listed if it accounts for at least 0.1% of its parent, and is expanded
+// if it accounts for at least 5% of the total. Everything else is summed up as "(other keys)".
 func usageTable(l layout, r *memscan.Report) string {
 	var rows [][]cell
 	add := func(name, sign string, u keystats.Usage) {

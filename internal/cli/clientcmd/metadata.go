@@ -15,6 +15,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/undo/putback"
 )
 
+// This file handles the parts of an RDB file that are not keys, namely search index definitions and
+// function libraries, for the load and dump commands. Whenever one of them cannot be transferred,
+// the user sees a "left out" notice.
+
 // loadMetadata loads the search indexes and function libraries of an RDB file after its keys have
 // been loaded. It prints a notice for everything that it skips.
 func (a *app) loadMetadata(ctx context.Context, db *client.Client, file *rdb.Reader, l *loadFlags) error {
@@ -106,7 +110,7 @@ func (a *app) dumpMetadata(ctx context.Context, db *client.Client, out *loader.O
 	return err
 }
 
-// noteEach prints one line for each item.
+// noteEach formats each item with format and prints it as a line on standard error.
 func (a *app) noteEach(format string, items []string) {
 	for _, item := range items {
 		a.notef(format, item)

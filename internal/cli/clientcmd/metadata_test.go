@@ -11,7 +11,8 @@ import (
 )
 
 // Every way of copying data (dump, load, backup, undo --into and --import) must either preserve
-// function libraries and search indexes or warn that it omits them.
+// function libraries and search indexes or warn that it omits them. In the expected output, a
+// leading "~" means "contains".
 func TestMetadata_EveryCopyKeepsItOrWarns(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -63,6 +64,8 @@ func TestMetadata_EveryCopyKeepsItOrWarns(t *testing.T) {
 	})
 }
 
+// The source and the target each have a library named "one", whose function returns 42 and 1
+// respectively. A restore must replace the target's library only with --overwrite.
 func TestBackup_IncludesFunctionLibraries(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

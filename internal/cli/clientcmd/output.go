@@ -12,13 +12,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 )
 
+// toRecord converts an entry to the record type that is used for dump files and JSON output.
 func toRecord(e *client.Entry) *loader.Record {
 	expireAt := max(e.ExpiresAt.UnixMilli(), 0) // the zero time is negative in Unix milliseconds
 	return &loader.Record{Key: []byte(e.Key), Value: e.Value, Version: e.Version, Typed: e.Typed, ExpireAt: expireAt}
 }
 
-// printDone prints the result of a write: words on a terminal, the bare value in a pipe, or fields
-// with --json. This lets a script capture the value, as in v=$(vega-client cas …).
+// printDone prints the result of a write. On a terminal, it prints "OK" and message. In a pipe, it
+// prints only the bare value, so that a script can capture it, as in v=$(vega-client cas …). With
+// --json, it prints fields.
 func (a *app) printDone(words, bare string, fields map[string]any) error {
 	text := bare
 	if a.OutTerminal {
@@ -59,7 +61,7 @@ func (a *app) printResult(words string, fields map[string]any) error {
 	return a.printDone(words, words, fields)
 }
 
-// printEither prints value as JSON if --json is set, and text otherwise.
+// printTextOrJSON prints value as JSON if --json is set, and text otherwise.
 func (a *app) printEither(text string, value any) error {
 	if a.json {
 		return a.printJSON(value)

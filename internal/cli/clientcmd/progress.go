@@ -23,6 +23,7 @@ func (a *app) statusLine() *statusLine {
 	return &statusLine{env: a.Env, on: a.ErrTerminal && !a.json}
 }
 
+// show replaces the contents of the line with text, truncated so that it does not wrap.
 func (l *statusLine) show(text string) {
 	if !l.on {
 		return

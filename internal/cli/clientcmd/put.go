@@ -15,11 +15,12 @@ import (
 // command, arguments are taken literally (PUT k -1 stores -1), and replies are printed in the same
 // format.
 
-// isNativeWrite reports whether word names one of the nativeWrites, ignoring case.
+// isNativeWrite reports whether word is "put" or "delete", ignoring case.
 func isNativeWrite(word string) bool {
 	return strings.EqualFold(word, "put") || strings.EqualFold(word, "delete")
 }
 
+// nativeWrites returns the put and delete commands.
 func (a *app) nativeWrites() []*cobra.Command {
 	return []*cobra.Command{{
 		Use:   "put KEY VALUE",

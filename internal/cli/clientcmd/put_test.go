@@ -8,6 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
 )
 
+// The steps run in order against one server. Each gives either command-line arguments or a script
+// on standard input. In the expected output, a leading "~" means "contains".
 func TestPutAndDelete_WorkAsArgumentsOnStandardInputAndInTheShell(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		w := world{env: map[string]string{"VEGA_ADDR": inprocess.OneServer(t, 3)}}

@@ -17,8 +17,8 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// serveCluster starts an in-process cluster of n nodes and returns a world that sends its commands
-// to them.
+// serveCluster starts an in-process cluster of n nodes and returns a testEnv that sends its
+// commands to them.
 func serveCluster(t testing.TB, n int) (*vegadb.DevCluster, world) {
 	t.Helper()
 	c := vegadbtest.StartCluster(t, n, func(c *vegadb.Config) { c.Partitions, c.Fsync, c.AdminAddr = 6, "always", "127.0.0.1:0" })
@@ -26,7 +26,8 @@ func serveCluster(t testing.TB, n int) (*vegadb.DevCluster, world) {
 }
 
 // TestCommands_WorkOnARealCluster takes a cluster through its life cycle as an operator would:
-// backup, node failure, restore, growing, shrinking and changing settings.
+// backup, node failure, restore, growing, shrinking and changing settings. In the expected output,
+// a leading "~" means "contains".
 func TestCommands_WorkOnARealCluster(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

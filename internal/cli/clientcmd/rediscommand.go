@@ -17,6 +17,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// This file sends Redis commands to the server, prints their replies, and maps error replies and
+// lost connections to exit codes. A command is never retried, because it may already have taken
+// effect.
+
 // specOf looks up the Redis command at the start of words, and also returns the number of words in
 // its name. spec is nil if vega-client does not know the command, although a newer server might.
 func specOf(words []string) (spec *command.Spec, length int) {
@@ -81,8 +85,8 @@ func (a *app) connect(ctx context.Context) error {
 	return err
 }
 
-// printBytes is the size of the chunks in which a reply is printed. On a terminal, Ctrl-C takes
-// effect between chunks.
+// printChunkBytes is the size of the chunks in which a reply is printed. On a terminal, Ctrl-C
+// takes effect between chunks.
 const printBytes = 64 << 10
 
 // exchange sends a command on the open connection and prints everything that the server sends in
@@ -166,9 +170,9 @@ func hasEffects(spec *command.Spec) bool {
 	return spec.Access.Changes() && spec.Tag != command.TagMonitor
 }
 
-// lost closes the connection after a command failed to get a reply, and returns the error to show
-// the user. The exit code depends on why the reply is missing and on whether the command could have
-// taken effect.
+// connectionLost closes the connection after a command failed to get a reply, and returns the error
+// to show the user. The exit code depends on why the reply is missing and on whether the command
+// could have taken effect.
 func (a *app) lost(ctx context.Context, spec *command.Spec, cause error) error {
 	r := &a.remote
 	is := func(tag command.Tag) bool { return spec != nil && spec.Tag == tag }

@@ -21,6 +21,10 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// These tests cover vega-client's role as a replacement for redis-cli: telling Redis commands from
+// built-in ones, accepting redis-cli's flags, and formatting replies. The arguments of want are the
+// expected exit code, standard output and standard error, where a leading "~" means "contains".
+
 func TestRedisCommands_AreNotShadowedByBuiltInCommands(t *testing.T) {
 	root := (&session{Env: world{}.build(nil, nil, nil)}).tree()
 	for id := range types.Table().MaxID() + 1 {
@@ -71,8 +75,8 @@ func TestRedisCommands_RestrictedUserReachesItsKeysAtEveryNode(t *testing.T) {
 	})
 }
 
-// servesAllData checks that a connection to a single node can reach keys in every partition, even
-// in a database other than 0.
+// checkServesAllData checks that a connection to a single node can reach keys in every partition,
+// even in a database other than 0.
 func servesAllData(t *testing.T, w world) {
 	w.stdin = "select 2\nmset a 1 b 2 c 3 d 4\nmget a b c d\ndbsize\nmulti\nincr a\nexec\nflushdb\n"
 	w.run(t).want(t, exitOK, "OK\nOK\n1\n2\n3\n4\n4\nOK\nQUEUED\n2\nOK\n", "")
@@ -149,6 +153,8 @@ func TestSubscribeAndMonitor_PrintUntilInterrupted(t *testing.T) {
 	}
 }
 
+// Each case gives a RESP reply, with "|" standing for CRLF, and its expected form in the three
+// output modes.
 func TestReplies_AreReadableRawOrJSON(t *testing.T) {
 	for _, c := range []struct{ reply, readable, raw, json string }{
 		{"$3|\x1b\xff\"|", `"\x1b\xff\""`, "\x1b\xff\"", `{"base64":"G/8i"}`},

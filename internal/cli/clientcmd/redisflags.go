@@ -178,10 +178,11 @@ func asksForHelp(words []string) bool {
 	return slices.Equal(words[length:], []string{"--help"})
 }
 
-// forCobra rewrites a command line for cobra. It inserts "--" before a Redis command, so that an
-// argument such as the -1 in "LRANGE k 0 -1" is not parsed as a flag, and it lowercases the names
-// of built-in commands. It also translates redis-cli's --scan flag into the scan command.
+// rewriteForCobra rewrites a command line for cobra. It inserts "--" before a Redis command, so
+// that an argument such as the -1 in "LRANGE k 0 -1" is not parsed as a flag, and it lowercases the
+// names of built-in commands. It also translates redis-cli's --scan flag into the scan command.
 func forCobra(root *cobra.Command, args []string) ([]string, error) {
+	// Parse the leading flags without applying them, only to find where the command starts.
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	flags.Usage = func() {}
 	flags.SetNormalizeFunc(redisFlagNames)

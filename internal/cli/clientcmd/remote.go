@@ -15,6 +15,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
+// This file manages the single RESP connection on which Redis commands are sent. It picks a node to
+// connect to (dial), and tracks the state that commands such as SELECT, AUTH, HELLO and MULTI leave
+// on the connection (track), so that a new connection can restore the database, credentials and
+// protocol version.
+
 // remote is the connection on which Redis commands are sent, together with its transaction state.
 // The zero value is not connected.
 type remote struct {
@@ -24,7 +29,9 @@ type remote struct {
 
 	inMulti  bool
 	watching bool
-	queued   [][]string // commands queued since MULTI; nil except for SELECT
+	// queued has one element for each command queued since MULTI, so that it lines up with the
+	// reply to EXEC. The element is nil unless the command is SELECT.
+	queued [][]string
 }
 
 func (r *remote) close() {
@@ -46,7 +53,7 @@ func (r *remote) closedByServer() bool {
 	return err != nil && !errors.Is(err, os.ErrDeadlineExceeded)
 }
 
-// nextAddressAfter is how long dial waits for an address to respond before it also tries the next
+// nextAddressDelay is how long dial waits for an address to respond before it also tries the next
 // one.
 const nextAddressAfter = time.Second
 
@@ -54,7 +61,7 @@ const nextAddressAfter = time.Second
 // because nodes forward commands instead of redirecting the client.
 //
 // The addresses are tried in order, and each attempt starts when the previous one fails or after
-// nextAddressAfter. If no node is ready, dial falls back to a node that is still starting up, since
+// nextAddressDelay. If no node is ready, dial falls back to a node that is still starting up, since
 // some commands work there.
 func (s *session) dial(ctx context.Context, timeout time.Duration) (remote, error) {
 	o, err := s.options(timeout)
@@ -180,9 +187,9 @@ func (s *session) setupCommands() (commands [][]string) {
 	return commands
 }
 
-// prepare sends the setup commands. Only SELECT has to succeed, since the others may be rejected
-// before AUTH, or by a server that is older or is not VegaDB. Being told that the port requires TLS
-// is also fatal, because the server then closes the connection.
+// sendSetup sends the setup commands. Only SELECT has to succeed, since the others may be rejected
+// before AUTH, or by a server that is older or is not VegaDB. A reply saying that the port requires
+// TLS is also fatal, because the server then closes the connection.
 func prepare(conn *redis.Conn, commands [][]string) error {
 	for _, words := range commands {
 		reply, err := conn.Do(words...)
@@ -257,18 +264,20 @@ func isArityError(reply *resp.Value) bool {
 	return reply.Err() != nil && strings.HasPrefix(string(reply.Bulk), "ERR wrong number of arguments")
 }
 
+// recordSelect records the database chosen by a successful SELECT command.
 func (s *session) selected(words []string) {
 	s.conn.database, _ = strconv.Atoi(words[1]) // valid, since the server accepted it
 }
 
-// loggedIn records the credentials of a successful login, and resends the setup commands, which the
-// server may have rejected while the client was unauthenticated.
+// recordLogin records the credentials of a successful login, and resends the setup commands, which
+// the server may have rejected while the client was unauthenticated.
 func (s *session) loggedIn(user, password string) error {
 	s.logInAs(user, password)
 	return prepare(s.remote.conn, s.setupCommands())
 }
 
-// logInAs sets the credentials for all future connections.
+// setCredentials sets the credentials for all future connections. It closes the Go client, which
+// logged in with the old ones.
 func (s *session) logInAs(user, password string) {
 	s.conn.user = user
 	s.conn.password = password

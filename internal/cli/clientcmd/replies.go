@@ -14,10 +14,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
+// This file formats the replies to Redis commands in one of three modes: raw (for scripts),
+// readable (in the style of redis-cli on a terminal) or JSON.
+//
+// The Kind of a value is its RESP type byte: '$' bulk string, '=' verbatim string, ':' integer, ','
+// double, '(' big number, '#' boolean, '-' or '!' error, '*' array, '~' set, '>' push, and '%' map.
+// The Elements of a map alternate between keys and values.
+
 // replyFormat holds the flags that control how replies to Redis commands are printed.
 type replyFormat struct {
 	raw, readable  bool
-	between, after string // delimiter and terminator for raw replies
+	between, after string // for raw replies
 	resp2, resp3   bool
 	version        int // RESP version; changed by HELLO
 }
@@ -153,7 +160,7 @@ func spansLines(v *resp.Value) bool {
 	return true
 }
 
-// describe returns the human-readable form of a scalar or empty reply.
+// formatScalar returns the human-readable form of a scalar or empty reply.
 func describe(v *resp.Value, s style) string {
 	if v.Null {
 		return s.dim("(nil)")
@@ -204,6 +211,8 @@ func appendJSON(dst []byte, v *resp.Value) []byte {
 	return appendMarshaled(dst, string(text))
 }
 
+// appendJSONElements appends the comma-separated contents of an array or map. JSON requires string
+// keys, so a map key is first flattened to text.
 func appendJSONElements(dst []byte, v *resp.Value) []byte {
 	for i := range v.Elements {
 		e := &v.Elements[i]

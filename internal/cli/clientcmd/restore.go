@@ -65,6 +65,10 @@ command instead.
 	return cmd
 }
 
+// restore loads the backup or archive at dir into the cluster. Before writing anything, it runs the
+// safety checks and verifies every file. It then raises the cluster's key versions above those in
+// the backup, and restores the function libraries, the entries and the search indexes, in that
+// order.
 func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 	b, archived, err := a.openBackupOrArchive(ctx, dir)
 	if err != nil {
@@ -75,6 +79,8 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 		return err
 	}
 	if archived != nil {
+		// The safety checks need only the cluster ID, so run them before the expensive replay of
+		// the archive.
 		b = &backup.Backup{Manifest: backup.Manifest{ClusterID: archived.ClusterID}}
 	}
 	if err := mayRestore(ctx, db, b, r); err != nil {
@@ -159,8 +165,8 @@ func storeEntries(db *client.Client) loader.Store {
 	}
 }
 
-// mayRestore runs the safety checks that --into-other-cluster and --overwrite disable. It uses only
-// the backup's manifest.
+// checkRestoreAllowed runs the safety checks that --into-other-cluster and --overwrite disable. It
+// uses only the backup's manifest.
 func mayRestore(ctx context.Context, db *client.Client, b *backup.Backup, r *restoreFlags) error {
 	topology, err := db.Topology(ctx)
 	if err != nil {
@@ -172,6 +178,7 @@ func mayRestore(ctx context.Context, db *client.Client, b *backup.Backup, r *res
 	if r.overwrite {
 		return nil
 	}
+	// The loop body runs only if the cluster holds at least one entry.
 	for _, err := range db.Scan(ctx, client.WithKeysOnly(), client.WithAllTypes(), client.WithPageSize(1)) {
 		if err != nil {
 			return err

@@ -17,7 +17,10 @@ const (
 	groupServer = "server"
 )
 
-// newRoot builds the command tree for one command line.
+// newRoot builds the command tree for one command line. The root command itself handles everything
+// that is not a built-in subcommand: it sends its arguments to the server as a Redis command or, if
+// there are none, starts the shell. Inside the shell, the connection flags are omitted, because all
+// lines share one connection.
 func newRoot(a *app) *cobra.Command {
 	root := &cobra.Command{
 		Use:     "vega-client",
@@ -99,7 +102,7 @@ it runs each line of input as a command.`,
 	return root
 }
 
-// completeRoot adds the default commands and flags, which cobra would otherwise add only during
+// addCobraDefaults adds the default commands and flags, which cobra would otherwise add only during
 // execution.
 func completeRoot(root *cobra.Command) *cobra.Command {
 	root.InitDefaultHelpCmd()
@@ -151,7 +154,7 @@ func unknownCommand(parent *cobra.Command, name string) error {
 	return usagef("unknown command %q", name)
 }
 
-// completeCommand applies the common defaults to c and its subcommands. Help lists flags in
+// applyCommandDefaults applies the common defaults to c and its subcommands. Help lists flags in
 // declaration order, and a command that does not set Args requires exactly the arguments named in
 // its Use line, such as one for "drain NODE".
 func completeCommand(c *cobra.Command) {

@@ -61,6 +61,8 @@ When followed by a cursor, scan runs the Redis command instead.`,
 			w := &entryWriter{app: a, out: bufio.NewWriterSize(a.Out, 64<<10), keys: !valuesOnly, values: !keysOnly}
 			w.jsonl, _ = loader.NewWriter(w.out, loader.JSONL) // JSONL is always supported
 			err = w.writeAll(loader.Entries(cmd.Context(), db, options...), limit, func(key []byte) bool {
+				// A client for database 0 also sees the keys of the other databases, which are
+				// stored with a prefix.
 				inOtherDatabase := a.conn.database == 0 && !database.Plain(key)
 				return !inOtherDatabase && compiled.Match(key)
 			})
@@ -86,7 +88,7 @@ type entryWriter struct {
 	keys, values bool
 }
 
-// writeAll writes the entries whose keys satisfy wanted. It stops after limit entries, unless limit
+// writeAll writes the entries whose keys satisfy match. It stops after limit entries, unless limit
 // is 0.
 func (w *entryWriter) writeAll(entries iter.Seq2[client.Entry, error], limit int, wanted func([]byte) bool) error {
 	written := 0

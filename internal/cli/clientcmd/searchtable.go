@@ -20,6 +20,8 @@ func (l layout) searchTable(reply *resp.Value) (text string, ok bool) {
 	if reply.Kind != '%' || total.Kind != ':' || len(reply.Field("warning").Elements) > 0 {
 		return "", false
 	}
+	// A missing field has Kind 0. Only FT.HYBRID reports "execution_time", and it puts the
+	// document's fields directly in each result rather than under "extra_attributes".
 	isHybrid := reply.Field("execution_time").Kind != 0
 	var columns []column
 	rows := make([][]cell, len(results))
@@ -66,6 +68,7 @@ func (l layout) searchTable(reply *resp.Value) (text string, ok bool) {
 	return text + l.dim("("+count+")") + "\n", true
 }
 
+// padded extends row with empty cells until it has at least the given length.
 func padded(row []cell, length int) []cell {
 	return append(row, make([]cell, max(0, length-len(row)))...)
 }

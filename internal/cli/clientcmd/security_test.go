@@ -27,6 +27,9 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// These tests cover passwords, permissions and TLS. The arguments of want are the expected exit
+// code, standard output and standard error, where a leading "~" means "contains".
+
 func TestPasswords_ComeFromEnvironmentFileOrPrompt(t *testing.T) {
 	dir := t.TempDir()
 	hash, err := auth.HashIterations("right", 10_000)

@@ -175,8 +175,8 @@ func (s *session) promptText() string {
 	return text + "> "
 }
 
-// line records one interactive line in the history and executes it. It returns false if the shell
-// should exit.
+// handleLine records one interactive line in the history and executes it. It returns false if the
+// shell should exit.
 func (a *app) line(ctx context.Context, typed *lineHistory, line string) bool {
 	words, err := splitWords(line)
 	if err == nil && len(words) == 0 {

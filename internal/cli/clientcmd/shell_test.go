@@ -13,6 +13,10 @@ import (
 	"testing"
 )
 
+// These tests cover the shell, both in script mode (lines piped to standard input) and in
+// interactive mode (lines supplied by a fakeEditor). The arguments of want are the expected exit
+// code, standard output and standard error, where a leading "~" means "contains".
+
 func TestShell_RunsTheLinesOfAPipe(t *testing.T) {
 	w := serve(t)
 	w.stdin = "set k \"a b\"\n\n# a comment\nGET k\nincr k\n2 incrby n -2\nset 'open\nquit\nset never done\n"
@@ -119,8 +123,8 @@ func TestHints_ShowTheRemainingArguments(t *testing.T) {
 	}
 }
 
-// relayWithout starts a proxy for server that silently drops any data containing word, and returns
-// its address. Calling disconnect closes the most recent connection.
+// startDroppingProxy starts a proxy for server that silently drops any data containing word, and
+// returns its address. Calling disconnect closes the most recent connection.
 func relayWithout(t *testing.T, server, word string) (address string, disconnect func()) {
 	var newest atomic.Value
 	l, err := net.Listen("tcp", "127.0.0.1:0")

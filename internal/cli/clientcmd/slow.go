@@ -38,6 +38,8 @@ You must be an administrator.`,
 	}
 }
 
+// slowText formats the slow requests as a table, followed by a line for each node that did not
+// respond.
 func slowText(l layout, all *wire.SlowRequests) string {
 	columns := []column{
 		leftAligned("time"), {head: "took"}, {head: "running"}, {head: "waiting"}, {head: "attempts"},
@@ -57,6 +59,8 @@ func slowText(l layout, all *wire.SlowRequests) string {
 	return text
 }
 
+// slowRow formats one request. If it was executed on another node, the node column shows both, as
+// in "db1 → db2".
 func slowRow(r *wire.SlowRequest) []cell {
 	const unknown = "–"
 	duration := func(seconds *float64) string {

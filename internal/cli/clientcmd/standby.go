@@ -16,6 +16,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/standby"
 )
 
+// This file contains the commands for standbys. A standby is a read-only VegaDB cluster that
+// "vega-client follow" keeps up to date with a source cluster. It starts accepting writes either
+// through a planned switchover (follow --switch), which loses no writes, or through promote, after
+// the source has been lost.
+
 // openBoth connects to the source cluster at url and to the standby that follows it. The caller
 // must close source.
 func (a *app) openBoth(ctx context.Context, url string, flags *connection) (source, target *client.Client, err error) {
@@ -81,6 +86,8 @@ func (a *app) followCluster(ctx context.Context, source, target *client.Client, 
 	return err
 }
 
+// showStandby displays the replication status. The lag is the time since s.Complete, the point up
+// to which the standby has every write.
 func (a *app) showStandby(line *statusLine, s standby.Status) {
 	lag := max(a.since(s.Complete), 0)
 	switch {

@@ -90,6 +90,8 @@ func (a *app) survey(ctx context.Context, shards []follow.Shard, o survey.Option
 	return nil
 }
 
+// printSurvey prints the report for one server: its size, the estimates derived from the sampled
+// keys, and its features, grouped by how well VegaDB supports them.
 func (a *app) printSurvey(r *survey.Report) {
 	s := a.outStyle()
 	if r.Keys < 0 {
@@ -118,7 +120,7 @@ func (a *app) printSurvey(r *survey.Report) {
 	a.print("\n")
 }
 
-// roughly formats an estimated duration.
+// formatEstimate formats an estimated duration.
 func roughly(d time.Duration) string {
 	if d < time.Second {
 		return "less than a second"

@@ -20,6 +20,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/undo/putback"
 )
 
+// This file implements the undo command, which restores keys to an earlier state. A run has four
+// steps:
+//
+//  1. Resolve the flags to a target point in the change log (undotarget.go).
+//  2. Ask the nodes to retain the change log back to that point.
+//  3. Replay the log on top of a snapshot, and write the selected keys to a backup.
+//  4. Unless --into is set, write the keys from that backup to the running cluster, and print a
+//     summary (undoresult.go).
+
 // undoJob holds the flags and the state of one run of the undo command. An event, in this context,
 // is a flush or a swap of databases.
 type undoJob struct {
@@ -200,6 +209,7 @@ func pastTime(flag, text string, now time.Time) (time.Time, error) {
 // its key.
 func (j *undoJob) revertsLast() bool { return j.to == "" && j.before == "" }
 
+// mode returns how the job treats keys that currently exist.
 func (j *undoJob) mode() putback.Mode {
 	switch {
 	case j.exact, j.overwrite && j.revertsLast(): // the change may have created the key
@@ -210,7 +220,7 @@ func (j *undoJob) mode() putback.Mode {
 	return putback.KeepPresent
 }
 
-// writes reports whether the job modifies any of the keys counted in c.
+// modifiesKeys reports whether the job modifies any of the keys counted in c.
 func (j *undoJob) writes(c putback.Counts) bool {
 	replaces := c.Present > 0 && j.mode() != putback.KeepPresent
 	deletes := c.Newer > 0 && j.mode() == putback.Exact
@@ -249,7 +259,8 @@ func (a *app) undo(ctx context.Context, job *undoJob) error {
 	return err
 }
 
-// retain is like Past.Retain, but rejects a target that is older than the history setting allows.
+// retain asks the nodes to keep the change log back to target until release is called. It rejects a
+// target that is older than the "history" setting allows.
 func (a *app) retain(
 	ctx context.Context, past *undo.Past, target undo.Target, readOnly bool,
 ) (release func(), err error) {
@@ -259,6 +270,8 @@ func (a *app) retain(
 	return past.Retain(ctx, target, readOnly)
 }
 
+// undoTo rebuilds the state at target and writes it to a backup (--into) or to the cluster.
+// archived is nil unless the change log comes from an archive.
 func (a *app) undoTo(
 	ctx context.Context, job *undoJob, past *undo.Past, archived *archive.Reader, target undo.Target,
 ) error {
@@ -303,7 +316,8 @@ func (a *app) writePlan(
 	return backup.Open(dir)
 }
 
-// momentOf returns the point in time that Plan.Describe reports.
+// momentOf returns the point in time that backup b represents, which matches the time in
+// Plan.Describe.
 func momentOf(plan *undo.Plan, b *backup.Backup) time.Time {
 	if moment, limited := plan.Complete(); limited {
 		return moment

@@ -12,6 +12,9 @@ import (
 	"github.com/prakashpandey/vegadb"
 )
 
+// These tests run the undo command against a single durable node. The arguments of want are the
+// expected exit code, standard output and standard error, where a leading "~" means "contains".
+
 // The test undoes a FLUSHALL with each kind of selection and mode: a dry run, a prefix, --exact and
 // --into. It then deletes one partition's change log, which undo must report as a gap.
 func TestUndo_RestoresFlushedKeys(t *testing.T) {
@@ -58,6 +61,8 @@ func TestUndo_RestoresFlushedKeys(t *testing.T) {
 	undo().want(t, exitCondition, "", "~partition 1 has a gap")
 }
 
+// A FLUSHDB inside a script counts as an event. Undoing it restores the state before the whole
+// script, including the script's later SET.
 func TestUndo_FindsAFlushInAScript(t *testing.T) {
 	dir := t.TempDir()
 	w := serve(t, func(c *vegadb.Config) {
@@ -105,6 +110,8 @@ func TestUndo_AtTheMemoryLimit(t *testing.T) {
 	}
 }
 
+// Undo must name the existing keys that it did not overwrite. Every undo, load and restore that may
+// change data must appear in the audit log, but a dry run must not.
 func TestUndo_ListsKeptKeysAndWritesToTheAuditLog(t *testing.T) {
 	dir := t.TempDir()
 	log := filepath.Join(t.TempDir(), "log")

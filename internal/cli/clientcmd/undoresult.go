@@ -12,6 +12,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/undo/putback"
 )
 
+// This file formats the result of the undo command. The selected keys fall into three main
+// categories: keys that existed at the target time and are missing now, keys that existed then and
+// still exist, and keys that were created later. An event is a flush or a swap of databases.
+
 // heading returns the first lines of undo's output, which identify the state being restored.
 func (j *undoJob) heading(plan *undo.Plan) string {
 	switch {

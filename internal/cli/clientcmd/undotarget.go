@@ -12,11 +12,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
 )
 
+// This file translates the flags of the undo command (--to, --before, or --key alone) into the
+// point in the change log whose state is to be restored. Where a request is ambiguous or probably a
+// mistake, it is rejected with a hint, because a wrong guess would overwrite live data.
+
 // errAlreadyReverted indicates that the last change that a client made to the key, stored in
 // undoJob.reverted, was already reverted by an earlier run.
 var errAlreadyReverted = errors.New("the change has already been reverted")
 
-// revertedChanges is the maximum number of a key's recent changes that undo examines and lists.
+// maxChangesExamined is the maximum number of a key's recent changes that undo examines and lists.
 const revertedChanges = 1000
 
 // undoTarget resolves the job's flags to the state that should be restored. If the target is an

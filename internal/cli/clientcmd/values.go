@@ -52,7 +52,7 @@ func parseTime(s string) (time.Time, error) {
 	return t, nil
 }
 
-// span formats a duration using at most two units, such as "1h 5m".
+// formatDuration formats a duration using at most two units, such as "1h 5m".
 func span(d time.Duration) string {
 	const day = 24 * time.Hour
 	switch {
@@ -72,6 +72,8 @@ func span(d time.Duration) string {
 	return twoUnits(d, day, "d", time.Hour, "h")
 }
 
+// twoUnits formats d as a number of large units followed by the remainder in small units, which is
+// omitted if it is zero.
 func twoUnits(d, large time.Duration, largeName string, small time.Duration, smallName string) string {
 	s := strconv.FormatInt(int64(d/large), 10) + largeName
 	if rest := d % large / small; rest > 0 {

@@ -19,6 +19,8 @@ func CgroupMemory(readFile func(string) ([]byte, error)) int64 {
 	}
 	least := int64(math.MaxInt64)
 	for line := range strings.Lines(string(groups)) {
+		// Each line has the form "ID:controllers:path". Cgroup v1 has a line for the "memory"
+		// controller, and cgroup v2 has a single line with ID 0.
 		parts := strings.SplitN(strings.TrimSpace(line), ":", 3)
 		if len(parts) < 3 {
 			continue

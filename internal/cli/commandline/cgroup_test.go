@@ -5,6 +5,8 @@ import (
 	"testing"
 )
 
+// Each case supplies fake /proc and /sys/fs/cgroup files. A result of 0 means that there is no
+// limit.
 func TestCgroup_ReportsLowestMemoryLimit(t *testing.T) {
 	for name, c := range map[string]struct {
 		files map[string]string

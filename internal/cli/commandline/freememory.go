@@ -8,7 +8,7 @@ import (
 
 // FreeMemory returns how many more bytes this process can use before its cgroup, or any ancestor
 // cgroup, reaches 90% of its memory limit. The remaining 10% is headroom for other processes in the
-// cgroup, such as a server.
+// cgroup, such as a server. The result is negative if usage is already above 90%.
 //
 // The page cache counts as free memory, but files in a tmpfs do not. If no cgroup has a limit,
 // limited is false.
@@ -16,6 +16,8 @@ func FreeMemory(readFile func(string) ([]byte, error)) (free int64, limited bool
 	groups, _ := readFile("/proc/self/cgroup") // exists only on Linux
 	for line := range strings.Lines(string(groups)) {
 		var files memoryFiles
+		// Each line has the form "ID:controllers:path". Cgroup v1 has a line for the "memory"
+		// controller, and cgroup v2 has a single line with ID 0.
 		parts := strings.SplitN(strings.TrimSpace(line), ":", 3)
 		switch {
 		case len(parts) < 3:

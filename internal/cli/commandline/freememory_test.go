@@ -2,6 +2,10 @@ package commandline
 
 import "testing"
 
+// Each case supplies fake cgroup files with a limit of 1000 bytes, of which FreeMemory allows 900,
+// and a usage of 990 bytes. The page cache (active_file plus inactive_file) is subtracted from the
+// usage. That leaves 900 - (990 - 300) = 210 bytes in the cgroup v2 case, and 900 - (990 - 40) =
+// -50 bytes in the v1 case, where only the "total_" keys count.
 func TestFreeMemory_CountsOtherProcessesButNotThePageCache(t *testing.T) {
 	for name, c := range map[string]struct {
 		files   map[string]string

@@ -19,7 +19,8 @@ import (
 )
 
 // run executes a test program that has the server's settings, and returns its exit code, standard
-// output and standard error. The root command only passes the effective settings to ran.
+// output and standard error. The root command only passes the effective settings to runRoot. The
+// only file that the program can read is f.toml, which sets partitions to 8.
 func run(args, environ []string, ran func(config.Server) error) (code int, out, errOut string) {
 	var stdout, stderr bytes.Buffer
 	p := &Program[config.Server]{
@@ -125,6 +126,8 @@ func TestProgram_StopAllowsTheFullTimeout(t *testing.T) {
 	})
 }
 
+// If the close function hangs, Run must give up after 8 seconds (the 3-second timeout plus
+// closeAllowance), or earlier if a second signal arrives.
 func TestProgram_StopGivesUpAfterItsTimeLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, _, signals := newTestStop()

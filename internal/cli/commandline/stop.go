@@ -34,9 +34,9 @@ type Stop struct {
 	SignalNote, TimeoutNote string
 }
 
-// Run logs why as the reason for the shutdown, calls close, and waits for it to return. If a second
-// signal arrives or the timeout expires first, Run returns an error while close is still running,
-// and the caller is expected to exit.
+// Run logs the reason for the shutdown, calls close, and waits for it to return. If a second signal
+// arrives or the timeout expires first, Run returns an error while close is still running, and the
+// caller is expected to exit.
 func (s *Stop) Run(why string, close func(context.Context) error) error {
 	s.Logger.Info("stopping", "because", why, "timeout", s.Timeout.String())
 	ctx, cancel := context.WithTimeout(context.Background(), s.Timeout)

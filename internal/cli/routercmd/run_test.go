@@ -22,7 +22,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cli/commandline"
 )
 
-// buffer is a bytes.Buffer that is safe for concurrent use.
+// syncBuffer is a bytes.Buffer that is safe for concurrent use.
 type buffer struct {
 	mu   sync.Mutex
 	text bytes.Buffer
@@ -40,8 +40,8 @@ func (b *buffer) String() string {
 	return b.text.String()
 }
 
-// world is an Env that captures the command's output. It also implements Router, and acts as the
-// fake router that the command starts.
+// testEnv is an Env that captures the command's output and lets the test send signals. It also
+// implements Router, and acts as the fake router that the command starts.
 type world struct {
 	Env
 	out, err buffer
@@ -52,6 +52,7 @@ type world struct {
 	close    func() error
 }
 
+// newTestEnv returns an environment that has the given command-line arguments and no files.
 func newWorld(args ...string) *world {
 	w := &world{signals: make(chan os.Signal), close: func() error { return nil }}
 	w.Env = Env{
@@ -74,6 +75,7 @@ func (w *world) AdminAddr() string           { return "127.0.0.1:8351" }
 func (w *world) Reload() error               { w.reloads++; return w.reload }
 func (w *world) Close(context.Context) error { return w.close() }
 
+// start runs the command in a goroutine and returns a channel that receives its exit code.
 func (w *world) start() <-chan int {
 	done := make(chan int, 1)
 	go func() { done <- Run(&w.Env) }()
@@ -145,6 +147,8 @@ func TestSignals_SecondSignalExitsImmediately(t *testing.T) {
 	})
 }
 
+// The expected 8 seconds are the 3-second shutdown-timeout plus the 5 extra seconds that
+// commandline.Stop allows.
 func TestStop_TimesOutIfTheRouterHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld("--cluster=a:1", "--shutdown-timeout=3s")

@@ -64,6 +64,8 @@ func durabilityGuarantee(fsync string) string {
 func writeReady(w io.Writer, c config.Server, node Node, took time.Duration) {
 	f := node.Facts()
 	inCluster := f.Cluster != nil && len(f.Cluster.Members) > 1
+	// The "users" line is omitted in the default setup, where local clients connect without a
+	// password.
 	users, open := node.Users()
 	switch {
 	case open && c.AllowNoAuth:

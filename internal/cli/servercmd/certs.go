@@ -68,6 +68,8 @@ keys can add nodes and read all data. Nodes and clients reload renewed certifica
 	return cmd
 }
 
+// writeCertificates prints a table of the certificates, and marks those that were just issued as
+// new.
 func writeCertificates(to io.Writer, all []authority.Certificate) error {
 	w := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "file\texpires\tdays left\thosts")

@@ -39,6 +39,8 @@ func TestHelp_NamesCommandsExamplesAndEverySetting(t *testing.T) {
 	}
 }
 
+// One of the four Redis settings, daemonize, cannot be converted. The command must exit with code 1
+// but still write the other settings and the users file. A second run must not overwrite that file.
 func TestConfig_FromWritesSettingsUsersAndAReport(t *testing.T) {
 	users := filepath.Join(t.TempDir(), "users.acl")
 	convert := func() (*world, int) {
@@ -176,6 +178,7 @@ func TestExamples_UsersFileIsAccepted(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// Each pair holds whether the user may write and whether it may run admin commands.
 	for name, may := range map[string][2]bool{"default": {}, "shop": {true, false}, "ops": {true, true}} {
 		if u, err := users.Authenticate(name, "change-me"); err != nil {
 			t.Errorf("Authenticate(%q) with the password documented in the file = %v, want nil", name, err)

@@ -80,6 +80,7 @@ func oneDir(cmd *cobra.Command, args []string) error {
 	return vfs.CheckLocal(args[0])
 }
 
+// printReport writes r to standard output, as text or as JSON.
 func printReport(env *Env, r *datadir.Report, asJSON bool) error {
 	text := strings.Join(r.Lines(), "\n")
 	if asJSON {

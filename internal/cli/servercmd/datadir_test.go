@@ -40,6 +40,8 @@ func TestCheckAndRepair_AcceptAHealthyDirectory(t *testing.T) {
 	}
 }
 
+// The test corrupts the VEGA file, which identifies the data directory. Without --apply, both
+// commands must report the file and leave it unchanged.
 func TestCheckAndRepair_ReportCorruptionWithoutChangingFiles(t *testing.T) {
 	for _, args := range [][]string{{"check", "d"}, {"repair", "d"}, {"check", "--json", "d"}} {
 		w := newWorld(args...)
@@ -107,6 +109,9 @@ func TestCheckAndRepair_RequireOneUnlockedDirectory(t *testing.T) {
 	}
 }
 
+// When the server replaces Redis, it keeps its data in the vega-data subdirectory of Redis's
+// volume. Given the volume's path, both commands must find that subdirectory and recognize the
+// optional files in it.
 func TestCheckAndRepair_FindSubdirectoryAndRecognizeAllFiles(t *testing.T) {
 	for _, command := range []string{"check", "repair"} {
 		w := newWorld(command, "volume")

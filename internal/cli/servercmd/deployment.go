@@ -19,10 +19,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// deployment describes a server that is about to start. Its check methods are referenced by the
-// conventions table in images.go. Each one receives a variable's value or a path that is meant for
-// another Redis container image, and verifies that VegaDB's own settings have the same effect. It
-// returns "" if they do, and otherwise a remedy that tells the operator what to change.
+// deployment describes a server that is about to start, possibly in a container that was set up for
+// another Redis image. Such images are configured through conventions, such as the REDIS_PASSWORD
+// variable or a volume at /bitnami/redis/data, which VegaDB does not implement. The check methods
+// in this file ensure that no convention is silently ignored.
+//
+// The conventions table in images.go maps each variable or path to a check method. The method
+// receives the variable's value or the path, and verifies that VegaDB's own settings have the same
+// effect. It returns "" if they do, and otherwise a remedy that tells the operator what to change.
 type deployment struct {
 	env       *Env
 	settings  config.Server
@@ -33,7 +37,7 @@ type deployment struct {
 	checkedMounts []string
 }
 
-// unless returns remedy, or "" if the convention is already in effect.
+// remedyUnless returns remedy, or "" if the convention is already in effect.
 func unless(inEffect bool, remedy string) string {
 	if inEffect {
 		return ""
@@ -63,6 +67,8 @@ func (d *deployment) checkUsers(string) string {
 	return unless(d.settings.UsersFile != "", "specify the file with --aclfile")
 }
 
+// checkDisabledCommands checks that the server has disabled every command in the comma-separated
+// list.
 func (d *deployment) checkDisabledCommands(list string) string {
 	var flags []string
 	for name := range strings.FieldsSeq(strings.ReplaceAll(list, ",", " ")) {
@@ -86,12 +92,15 @@ func (d *deployment) checkLoopback(string) string {
 	return unless(config.IsLoopback(host), "add --bind 127.0.0.1")
 }
 
+// checkPort checks a variable that sets the plaintext client port. The variable is harmless if it
+// holds Redis's default port, or if the server uses TLS and so has no plaintext port.
 func (d *deployment) checkPort(port string) string {
 	unchanged := port == redisconf.DefaultPort
 	hasOnlyTLSPort := d.settings.TLSCert != ""
 	return unless(unchanged || hasOnlyTLSPort || strings.HasSuffix(d.settings.Addr, ":"+port), "add --port")
 }
 
+// checkCluster checks a variable that would make Redis a replica or a member of a cluster.
 func (d *deployment) checkCluster(string) string {
 	return unless(d.settings.HasPeers(),
 		"this node would accept writes independently, so form a cluster with --join (docs/cluster.md)")
@@ -142,8 +151,8 @@ func (d *deployment) hasEffectOf(args ...string) (inEffect bool, flags []string)
 	return len(unknown) == 0 && err == nil && d.satisfies(result), line.FlagNames()
 }
 
-// satisfies reports whether the server's settings match wanted, ignoring harmless differences such
-// as the log level or a stricter fsync policy.
+// satisfies reports whether the server's settings match the requested settings, ignoring harmless
+// differences such as the log level or a stricter fsync policy.
 func (d *deployment) satisfies(wanted *redisconf.Result) bool {
 	have := d.settings
 	want := wanted.Settings
@@ -155,6 +164,7 @@ func (d *deployment) satisfies(wanted *redisconf.Result) bool {
 			return false
 		}
 	}
+	// Copy the fields that are allowed to differ, so that the final comparison ignores them.
 	want.DataDir = have.DataDir
 	want.RemovedCommands = have.RemovedCommands
 	// This is safe to ignore, because Apply fails if the arguments request persistence from an

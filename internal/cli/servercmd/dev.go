@@ -15,7 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup/s3"
 )
 
-// maxDev is the maximum number of nodes that --dev runs in one process.
+// maxDevNodes is the maximum number of nodes that --dev runs in one process.
 const maxDev = 9
 
 // devTimeout is how long to wait for the nodes to form a cluster.
@@ -86,6 +86,7 @@ func devPort(addr string) (int, error) {
 	return strconv.Atoi(text)
 }
 
+// writeDevBanner prints the nodes' addresses, where their data is stored, and commands to try.
 func writeDevBanner(env *Env, c config.Server, cluster *vegadb.DevCluster, keep bool, took time.Duration) {
 	w := env.Stdout
 	fmt.Fprintf(w, "VegaDB %s: a cluster of %d nodes in one process, for experiments\n",

@@ -51,6 +51,7 @@ func TestDevelopmentFormats_AreRejectedAndLeftUntouched(t *testing.T) {
 	}
 }
 
+// contentsOf returns the contents of every file, keyed by path. Directories map to "".
 func contentsOf(t *testing.T, files fs.FS) map[string]string {
 	contents := map[string]string{}
 	err := fs.WalkDir(files, ".", func(path string, entry fs.DirEntry, err error) error {

@@ -20,7 +20,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
-// buffer is a bytes.Buffer that is safe for concurrent use.
+// This file contains the fakes that let tests run a whole vega-server command in-process. A test
+// creates a testEnv, passes its Env to Run, and inspects the captured output and the configuration
+// that the fakeNode was launched with.
+
+// syncBuffer is a bytes.Buffer that is safe for concurrent use.
 type buffer struct {
 	mu   sync.Mutex
 	text bytes.Buffer
@@ -93,7 +97,8 @@ func (n *fakeNode) Close(context.Context) error {
 	return nil
 }
 
-// world is an Env whose files, streams and signals the test controls.
+// testEnv is an Env whose files, streams and signals the test controls. Env.ReadFile reads from the
+// files map, and Env.Exit sends the exit code to the exits channel instead of exiting.
 type world struct {
 	Env
 	out, err buffer
@@ -103,6 +108,8 @@ type world struct {
 	exits    chan int
 }
 
+// newTestEnv returns an environment that has the given command-line arguments, an in-memory file
+// system and a fakeNode.
 func newWorld(args ...string) *world {
 	w := &world{signals: make(chan os.Signal, 4), node: newFakeNode(), files: map[string]string{}, exits: make(chan int, 1)}
 	w.Env = Env{

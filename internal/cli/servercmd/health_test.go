@@ -9,6 +9,8 @@ import (
 	"testing"
 )
 
+// The health check must succeed if /readyz returns 200, even when the admin address is a wildcard.
+// Otherwise its error must include the response body.
 func TestHealth_FollowsReadyz(t *testing.T) {
 	status := http.StatusOK
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

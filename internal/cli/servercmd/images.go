@@ -24,6 +24,7 @@ type convention struct {
 	check func(d *deployment, value string) (remedy string)
 }
 
+// products lists the words that replace "*" in a convention's names.
 const products = "redis valkey keydb"
 
 // conventions lists all known conventions. They come from Bitnami's images unless a comment says
@@ -115,6 +116,7 @@ func (d *deployment) checkConventions(table []convention, logger *slog.Logger) e
 					"name", name, "remedy", remedy)
 			default:
 				problems = append(problems, name+" is not in effect: "+remedy)
+				// The error suggests a VEGA_IMAGE_IGNORE value that includes this name.
 				ignored = append(ignored, name)
 			}
 		}

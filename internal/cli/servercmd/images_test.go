@@ -11,6 +11,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redisconf"
 )
 
+// These tests cover a container that was set up for another Redis image, for example with
+// REDIS_PASSWORD. VegaDB does not implement such variables and paths, so it must not start unless
+// its own settings have the same effect (see images.go). Lists of arguments and variables are
+// written as single strings, with "|" as the separator.
+
 // withVariables is like inImage, but also sets the given environment variables, which are separated
 // by "|".
 func withVariables(variables, args string) *world {
@@ -112,6 +117,9 @@ func TestOtherImages_CauseOnlyAWarningOutsideTheImage(t *testing.T) {
 	}
 }
 
+// A volume is mounted at or above another image's data directory. The server may start only if it
+// does not ignore a Redis snapshot there and, unless it runs in memory or imports from the volume,
+// stores its own data on the volume.
 func TestOtherImages_VolumeMustBeInUse(t *testing.T) {
 	for name, c := range map[string]struct {
 		mount, dataDir, importing string // the other image's data directory is /other/data

@@ -84,7 +84,8 @@ func dataDirsIn(fs vfs.FS, paths []string) (dirs []string) {
 }
 
 // writeLastCopy prints the recovery report, which shows what each source directory contributed and
-// which data is, or may be, lost.
+// which data is, or may be, lost. The report calls a cross-partition transaction "torn" if only
+// some of its partitions kept its writes.
 func writeLastCopy(w io.Writer, c *node.LastCopy, paths node.LastCopyPaths) {
 	list := func(format string, partitions []int) {
 		if len(partitions) > 0 {

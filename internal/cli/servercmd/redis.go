@@ -25,8 +25,14 @@ import (
 // command line and running in Redis's data directory.
 //
 // Every startup goes through it, whether or not Redis arguments are present. The steps run in this
-// order: split, adjust, review and volume.plan. See
-// docs/decisions/0112-starting-in-place-of-redis.md.
+// order:
+//
+//  1. split separates the Redis arguments from vega-server's own.
+//  2. adjust applies them to the settings and locates the data directory.
+//  3. review logs the settings that have no effect.
+//  4. volume.plan decides whether to import Redis's snapshot.
+//
+// See docs/decisions/0112-starting-in-place-of-redis.md.
 type redisStart struct {
 	env         *Env
 	commandLine redisconf.CommandLine
@@ -118,6 +124,8 @@ func (r *redisStart) chooseStorage(c *config.Server, isDefault, inMemory bool) {
 	if isDefault && (r.asRedis() || !unrelated) {
 		r.volume.dir = "."
 	}
+	// The Redis arguments disabled persistence. Honor that only for a standalone node that has no
+	// existing data.
 	if c.InMemory && !inMemory {
 		c.InMemory = false // cleared temporarily because it affects HasPeers
 		r.staysDurable = c.HasPeers() || used || err != nil
@@ -125,6 +133,7 @@ func (r *redisStart) chooseStorage(c *config.Server, isDefault, inMemory bool) {
 	}
 }
 
+// readFile reads a Redis configuration file. As in Redis, the path "-" means standard input.
 func (r *redisStart) readFile(path string) ([]byte, error) {
 	if path == redisconf.Stdin {
 		return io.ReadAll(io.LimitReader(r.env.Stdin, redisconf.MaxBytes))
@@ -147,9 +156,9 @@ func (r *redisStart) launch(c vegadb.Config) (Node, error) {
 	return node, err
 }
 
-// review logs the Redis settings that have no effect, and checks the conventions of other container
-// images. It ignores the configured log level, because many startup scripts set loglevel to
-// warning. importing is the value of --import.
+// review logs the Redis settings that have no effect, and checks the variables and paths that are
+// meant for other container images (see convention). It ignores the configured log level, because
+// many startup scripts set loglevel to "warning". importPath is the value of --import.
 func (r *redisStart) review(c *config.Server, importing string) error {
 	logger, level := commandline.NewLogger(r.env.Stderr, c)
 	level.Set(slog.LevelInfo)

@@ -11,11 +11,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cli/commandline"
 )
 
+// These tests check that vega-server accepts redis-server's command line. Each command line is
+// written as one string with "|" between the arguments, so "--save||--appendonly|no" passes an
+// empty string to --save.
+
 // imageDefaults holds the environment variables that the container image sets.
 var imageDefaults = []string{"VEGA_ADDR=0.0.0.0:6379", "VEGA_DATA_DIR=/no/data", "VEGA_PROTECTED_MODE=no"}
 
-// inImage returns a world with the container image's environment. The arguments in args are
-// separated by "|".
+// inImage returns a testEnv with the container image's environment, a few Redis configuration
+// files, and further Redis settings on standard input. The arguments in args are separated by "|".
 func inImage(args string) *world {
 	w := newWorld(strings.Split(args, "|")...)
 	w.Environ = imageDefaults
@@ -33,6 +37,8 @@ func (w *world) launch() int {
 	return Run(&w.Env)
 }
 
+// The table maps a Redis command line to the VegaDB settings that it must change. An empty value
+// means that all settings keep the image's defaults.
 func TestRedisCommandLine_ChangesOnlyTheGivenSettings(t *testing.T) {
 	for args, want := range map[string]string{
 		"--save|60|1|--loglevel|warning":                                  "log-level=warn",
@@ -81,6 +87,7 @@ func TestRedisCommandLine_ChangesOnlyTheGivenSettings(t *testing.T) {
 	}
 }
 
+// The table maps a Redis command line to a substring of the expected error.
 func TestRedisCommandLine_RejectsUnsupportedArguments(t *testing.T) {
 	for args, want := range map[string]string{
 		"--replicaof|db|6379":                             "--replicaof: nodes replicate with Raft",

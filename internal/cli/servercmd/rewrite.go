@@ -23,6 +23,9 @@ func rewriter(file string, start config.Server, from config.Origins) func(*confi
 		if err != nil {
 			return err
 		}
+		// Build the settings to save by applying the runtime changes to the startup settings.
+		// Values that were computed at startup are treated as defaults, which keeps them out of the
+		// file.
 		c := start
 		defaults := config.Default()
 		for _, s := range config.Settings() {
@@ -37,6 +40,7 @@ func rewriter(file string, start config.Server, from config.Origins) func(*confi
 				return err
 			}
 		}
+		// If the file is a symbolic link, replace its target rather than the link.
 		path, err := filepath.EvalSymlinks(file)
 		if err != nil {
 			return err

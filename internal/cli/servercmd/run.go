@@ -18,7 +18,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup/s3"
 )
 
-// running supervises a node from its launch until it has shut down.
+// supervisor manages a node from its launch until it has shut down.
 type running struct {
 	env      *Env
 	settings config.Server

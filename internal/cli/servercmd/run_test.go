@@ -17,6 +17,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
+// These tests run vega-server in-process against a fake node (see fake_test.go). Sending nil on
+// w.node.loaded makes the node finish loading its data.
+
 func TestSignals_ShutDownTheServerGracefully(t *testing.T) {
 	for _, sig := range []os.Signal{syscall.SIGTERM, syscall.SIGINT} {
 		for _, loading := range []bool{false, true} {
@@ -107,6 +110,8 @@ func TestSignals_SecondSignalExitsImmediately(t *testing.T) {
 	})
 }
 
+// The expected 8 seconds are the 3-second shutdown-timeout plus the 5 extra seconds that
+// commandline.Stop allows.
 func TestStop_TimesOutIfTheNodeHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld("--shutdown-timeout=3s")

@@ -82,6 +82,7 @@ func (v *volume) files() (map[string]fs.FileInfo, error) {
 	return files, nil
 }
 
+// isDataFile reports whether path names a Redis snapshot or append-only file.
 func (v *volume) isDataFile(path string) bool {
 	name := filepath.Base(path)
 	isNamed := path == v.snapshot() || name == v.names.AppendFile
@@ -90,7 +91,8 @@ func (v *volume) isDataFile(path string) bool {
 }
 
 // plan decides how to handle Redis's files at startup. It either sets c.Import and c.RedisFiles as
-// needed, or returns an error that prevents startup:
+// needed, or returns an error that prevents startup. The outcome depends on whether VegaDB has
+// already used its data directory ("none" means that the server runs in memory):
 //
 //	Data directory  Redis's files                          Result
 //	in use          unchanged or removed since first start start normally

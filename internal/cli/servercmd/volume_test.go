@@ -14,6 +14,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
+// These tests start real nodes in a directory where Redis has left its files. The server must
+// import Redis's snapshot on the first start, and must fail rather than start with missing or stale
+// data (see volume.plan).
+
 // savedAt is the creation time recorded in the test snapshots.
 var savedAt = time.Unix(1_700_000_000, 0)
 
@@ -26,9 +30,11 @@ func snapshot(value, library string) string {
 		"\x00" + text("k") + text(value) + "\xff" + strings.Repeat("\x00", 8)
 }
 
+// library defines the function "read", which returns the value of its key. Calling it verifies that
+// both the keys and the functions of a snapshot were imported.
 const library = "redis.register_function('read', function(keys) return redis.call('get', keys[1]) end)"
 
-// usedVolume is a directory on the real file system, in which tests place Redis's files and start
+// testVolume is a directory on the real file system, in which tests place Redis's files and start
 // real nodes.
 type usedVolume struct {
 	t   *testing.T
@@ -52,7 +58,8 @@ func (v usedVolume) write(name, text string, seconds time.Duration) {
 }
 
 // expect starts a server with args, sends it command, and shuts it down. It checks that want
-// appears in a summary of the exit code, the reply and the log.
+// appears in the summary "exit CODE, reply REPLY, LOG". In args, "DIR" stands for the volume's
+// directory.
 func (v usedVolume) expect(args, command, want string) {
 	v.t.Helper()
 	const small = "--addr 127.0.0.1:0 --admin-addr= --log-segment-bytes 4MiB --max-value-bytes 64KiB --partitions 1 "
@@ -78,6 +85,7 @@ func (v usedVolume) expect(args, command, want string) {
 	}
 }
 
+// send runs command on the server at addr, and returns the reply or the error as text.
 func send(t *testing.T, addr, command string) string {
 	db, err := client.Open(t.Context(), client.Options{Addresses: []string{addr}})
 	if err != nil {

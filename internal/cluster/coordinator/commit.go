@@ -12,6 +12,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 )
 
+// This file implements the normal path of two-phase commit. Commit sends PREPARE to every partition
+// that a batch touches (its participants), collects their votes, and then sends FINISH to commit or
+// abort the batch. See the package documentation for the protocol, and recovery.go for what happens
+// when the coordinator fails.
+
 // A TxnBatch holds the writes of one or more transactions, divided by partition. Commit applies
 // them atomically in a single round of two-phase commit.
 type TxnBatch struct {
@@ -22,7 +27,7 @@ type TxnBatch struct {
 	// extends it by the time needed to transmit large parts.
 	Timeout time.Duration
 	// Sending, if not nil, is called after the wait for earlier batches and just before PREPARE is
-	// sent. It may set Now.
+	// sent. It may set PrepareHead.Now.
 	Sending func()
 	// Locked, if not nil, is called once the batch is committed but before FINISH is sent, while
 	// the keys are still locked.
@@ -35,8 +40,8 @@ type TxnBatch struct {
 // PrepareHead holds the fields that a partition's leader checks before it proposes a PREPARE. They
 // are sent in front of the message and are not written to the log.
 type PrepareHead struct {
-	// Owner identifies the reservation under which the leaders are holding the batch's keys. If
-	// there is no reservation, it is Unreserved or Urgent.
+	// Owner identifies the reservation under which the leaders are holding the batch's keys, to
+	// keep other writes away from them. If there is no reservation, it is Unreserved or Urgent.
 	Owner uint64
 	Now   int64 // the coordinator's clock, in Unix milliseconds
 }
@@ -97,6 +102,7 @@ func (c *Coordinator) Commit(ctx context.Context, b *TxnBatch) error {
 		}
 		timeout += exchange.TravelTime(len(part.Body))
 	}
+	// Stop waiting when either ctx is canceled or this node ceases to be the coordinator.
 	inEpoch, cancel := context.WithCancel(e.ctx)
 	defer cancel()
 	defer context.AfterFunc(ctx, cancel)()
@@ -128,7 +134,7 @@ func (c *Coordinator) Commit(ctx context.Context, b *TxnBatch) error {
 	return nil
 }
 
-// finished reports that a partition applied a FINISH at the given log index.
+// finishReply reports that a partition applied a FINISH at the given log index.
 type finished struct {
 	partition int
 	index     uint64
@@ -205,8 +211,8 @@ func (e *epoch) awaitVote(ctx context.Context, call *exchange.Call, part *Part) 
 		reply, err = txn.DecodeReply(body)
 	}
 	if err != nil {
-		// A rejection that was not logged does not count as a no vote. The request may have been
-		// sent twice, and the partition may have logged a yes for the first copy.
+		// A rejection that was not logged does not count as a "no" vote. The request may have been
+		// sent twice, and the partition may have logged a "yes" for the first copy.
 		return 0, err
 	}
 	part.Index = reply.Index
@@ -225,7 +231,7 @@ func (e *epoch) awaitVote(ctx context.Context, call *exchange.Call, part *Part) 
 // abort aborts a batch for which some participant did not vote yes.
 //
 // It returns cause as soon as the batch is certain never to commit, which is the case once a
-// participant has logged a no vote or applied the abort. Until then, a new coordinator could find
+// participant has logged a "no" vote or applied the abort. Until then, a new coordinator could find
 // that all participants voted yes and commit the batch. If neither happens in time, abort therefore
 // returns ErrUnknownOutcome.
 func (e *epoch) abort(id txn.ID, parts []Part, verdicts []txn.Verdict, cause error) error {
@@ -237,6 +243,8 @@ func (e *epoch) abort(id txn.ID, parts []Part, verdicts []txn.Verdict, cause err
 		p.inBatch = false
 		// A yes vote proves that the partition has applied all earlier FINISH messages.
 		p.mayFollow = verdicts[i] == txn.Yes
+		// The verdicts above Stale are "no" votes. Only the other partitions need a FINISH to abort
+		// the batch.
 		if verdicts[i] > txn.Stale {
 			votedNo = true
 		} else {

@@ -17,8 +17,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// leaders simulates the leaders of three partitions, whose replies are scripted by the test. It
+// fakeLeaders simulates the leaders of three partitions, whose replies are scripted by the test. It
 // implements Node.
+//
+// Messages are identified by a short text: "fence 0", "prepare 2", or "finish 1 5.1 true". The last
+// example is a FINISH for partition 1 that commits (true) batch 1 of epoch 5.
 type leaders struct {
 	*Coordinator
 	term      atomic.Uint64
@@ -78,6 +81,7 @@ func start(t *testing.T, answers map[string]*txn.Reply) *leaders {
 	return l
 }
 
+// commit commits an empty batch that involves the given partitions.
 func (l *leaders) commit(partitions ...int) error {
 	b := TxnBatch{Timeout: time.Second}
 	for _, p := range partitions {
@@ -86,6 +90,7 @@ func (l *leaders) commit(partitions ...int) error {
 	return l.Commit(context.Background(), &b)
 }
 
+// hasSent waits until the coordinator is idle, and reports whether it has sent the given message.
 func (l *leaders) hasSent(text string) bool {
 	synctest.Wait()
 	l.mu.Lock()

@@ -57,8 +57,9 @@ type Stats struct {
 	Recovered uint64
 }
 
-// A Coordinator commits transaction batches across partitions. Every node has one, but it is active
-// only while the node leads partition 0. It is safe for concurrent use.
+// A Coordinator commits transaction batches (see TxnBatch) across partitions with two-phase commit.
+// Every node has one, but it is active only while the node leads partition 0. Each such Raft term
+// is called an epoch. A Coordinator is safe for concurrent use.
 type Coordinator struct {
 	node     Node
 	exchange *exchange.Exchange
@@ -100,6 +101,7 @@ func (c *Coordinator) Run(ctx context.Context) {
 	c.stopped = true
 	c.mu.Unlock()
 	c.currentEpoch()
+	// The call above ended the current epoch, which makes its goroutines exit.
 	c.goroutines.Wait()
 }
 

@@ -10,8 +10,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 )
 
-// epoch holds the coordinator's state for one Raft term of partition 0. The state is never
-// persisted, because the next coordinator can rebuild it from the partitions' replies to FENCE.
+// epoch holds the coordinator's state for one Raft term of partition 0, whose leader is the
+// coordinator. It tracks which partitions are free to take part in the next transaction batch.
+//
+// In each epoch, a partition first receives FENCE, which locks out earlier coordinators and reports
+// any batch that they left pending. After that, it receives a PREPARE and a FINISH for each batch,
+// one batch at a time. The state is never persisted, because the next coordinator can rebuild it
+// from the replies to FENCE.
 type epoch struct {
 	*Coordinator
 	number uint64
@@ -63,6 +68,8 @@ func newEpoch(c *Coordinator, number uint64) *epoch {
 	return e
 }
 
+// end cancels the epoch. It holds e.mu so that start cannot launch a goroutine after end has
+// returned.
 func (e *epoch) end() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -121,7 +128,7 @@ func (e *epoch) begin(ctx context.Context, parts []Part) (txn.ID, error) {
 	}
 }
 
-// firstAwaited returns the first partition that the batch has to wait for, if there is one. Every
+// firstBlocker returns the first partition that the batch has to wait for, if there is one. Every
 // batch waits until partition 0 has been fenced. e.mu must be held.
 func (e *epoch) firstAwaited(parts []Part) (partition int, waits bool) {
 	if e.participants[0].fence == nil {

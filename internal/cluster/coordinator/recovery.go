@@ -9,9 +9,10 @@ import (
 )
 
 // This file implements recovery, which resolves the transaction batches that earlier coordinators
-// left pending. It relies on fencing: once a partition has applied FENCE, it rejects every PREPARE
-// from an earlier coordinator. A participant that has not voted yes by then never will, so the
-// replies to FENCE determine each batch's outcome.
+// left pending, that is, prepared but neither committed nor aborted. It relies on fencing: once a
+// partition has applied a new coordinator's FENCE message, it rejects every PREPARE from an earlier
+// coordinator. A participant that has not voted yes by then never will, so the replies to FENCE
+// determine each batch's outcome. The coordinator then sends that outcome in a FINISH message.
 
 // outcome is the result of resolving a pending batch.
 type outcome uint8
@@ -37,6 +38,8 @@ func decide(id txn.ID, replies []*txn.Reply) outcome {
 		switch {
 		case a == nil:
 			silent = true
+		// Shared lists the last batch that this partition committed together with each other
+		// partition.
 		case slices.Contains(a.Shared, id):
 			return committed
 		case a.Pending != id:

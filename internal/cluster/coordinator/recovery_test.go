@@ -7,6 +7,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 )
 
+// A previous coordinator left batch id pending. Each case lists the participants' replies to the
+// new coordinator's FENCE, with nil for a reply that has not arrived. A reply shows the batch that
+// is pending in the partition (Pending) and the batches that it has committed (Shared).
 func TestDecide_CommitsEveryBatchThatMayHaveBeenAcknowledged(t *testing.T) {
 	id := txn.ID{Epoch: 2, Counter: 7}
 	later := txn.ID{Epoch: 2, Counter: 8}

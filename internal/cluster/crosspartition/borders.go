@@ -57,8 +57,12 @@ func (s *Sampler) Due() bool {
 }
 
 // Borders estimates how many of a node's recent requests would become cross-partition requests if a
-// range of slots were split at a given border. It keeps a histogram for each period of the last
-// minute, using at most 170 KiB. It is safe for concurrent use.
+// range of slots were split at a given slot, called the border. Such requests need two-phase
+// commit, so a split that creates many of them would slow the application down.
+//
+// Callers pass a sample of their requests to Record, and query the result through Window. Borders
+// keeps a histogram for each period of the last minute, using at most 170 KiB. It is safe for
+// concurrent use.
 type Borders struct {
 	length time.Duration // length of one period
 
@@ -121,7 +125,7 @@ func (b *Borders) Record(now time.Duration, s *Sampler, span Span, weight int) {
 	}
 }
 
-// draw returns a pseudorandom number in [0, n). b.mu must be held.
+// randN returns a pseudorandom number in [0, n). b.mu must be held.
 func (b *Borders) draw(n int64) int64 {
 	b.draws = b.draws*6364136223846793005 + 1442695040888963407 // Knuth's MMIX generator
 	return int64(b.draws>>33) % n

@@ -11,6 +11,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
+// A border is a slot at which a partition might be split. These tests check the estimates of how
+// many requests would cross a border, that is, use slots on both sides of it.
+
 func spanOf(slots ...uint16) (s Span) {
 	for _, slot := range slots {
 		s.Add(slot)
@@ -92,6 +95,8 @@ func TestBorders_EstimatePeriodicWorkloadFromFewSamples(t *testing.T) {
 	}
 }
 
+// A request is recorded in the first 10-second period. It must leave the one-period window at 20
+// seconds, and the one-minute window at 70 seconds.
 func TestBorders_ForgetRequestsThatAreOlderThanTheWindow(t *testing.T) {
 	b := NewBorders(Period)
 	requests := func(now time.Duration, periods int) int64 {

@@ -75,6 +75,8 @@ func patterns(keys [][]string, tag func(key []string) (from, to int)) (all []str
 	return slices.Clone(all[:min(len(all), maxPatterns)])
 }
 
+// isID reports whether a key segment looks like an identifier, such as a number, a hash or an email
+// address, rather than a fixed word.
 func isID(segment string) bool {
 	return len(segment) > maxWordBytes || strings.ContainsAny(segment, "0123456789@")
 }
@@ -90,7 +92,7 @@ func commonID(keys [][]string) (id string, ok bool) {
 	return "", false
 }
 
-// commonStart returns the number of leading segments that all keys share.
+// commonPrefixLen returns the number of leading segments that all keys share.
 func commonStart(keys [][]string) (n int) {
 	differs := func(key []string) bool { return len(key) <= n || key[n] != keys[0][n] }
 	for !slices.ContainsFunc(keys, differs) {

@@ -22,21 +22,25 @@ const (
 	maxTracked = 32
 )
 
-// Meter tracks a node's cross-partition writes over the last minute. It groups them by kind, which
-// is the combination of script or command and key patterns (see Describe). It is safe for
-// concurrent use, and the zero value is ready to use.
+// Meter tracks a node's cross-partition writes over the last minute, so that users can find out
+// which of their requests need two-phase commit. It groups the writes by kind, which is the
+// combination of script or command and key patterns (see Describe). Time is divided into periods,
+// and the caller advances it by calling EndPeriod once per Period.
+//
+// A Meter is safe for concurrent use, and the zero value is ready to use.
 type Meter struct {
 	mu      sync.Mutex
 	periods [Minute + 1]period // guarded by mu; newest first
 }
 
+// period holds the counts for one Period.
 type period struct {
 	before  stats.TransactionCounts // the totals at the start of the period
 	tracked []tracked
 }
 
-// tracked is a counter in the Space-Saving algorithm for finding frequent items (Metwally et al.,
-// 2005).
+// kindCounter is a counter in the Space-Saving algorithm for finding frequent items (Metwally et
+// al., 2005).
 type tracked struct {
 	wire.CrossPartitionRequest
 	// inherited is the count of the kind that this counter evicted. It is used for ranking, but is

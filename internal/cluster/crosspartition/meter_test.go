@@ -9,6 +9,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// Each step reports the same numbers of cross-partition (across) and single-partition (within)
+// writes for several periods. Leaders must be brought together after 6 periods at 25% or more, and
+// spread out again after 60 periods below 5%.
 func TestPolicy_SwitchesOnlyAfterSustainedChange(t *testing.T) {
 	var p Policy
 	together := false
@@ -60,6 +63,8 @@ func TestDescribe_SuggestsAHashTag(t *testing.T) {
 	}
 }
 
+// One kind of request occurs 500 times among 10,000 kinds that occur once each. The meter must
+// count it exactly despite its bounded memory, and discard it after an idle minute.
 func TestMeter_FindsAFrequentKindAmongManyAndForgetsIt(t *testing.T) {
 	var m Meter
 	for i := range 10_000 {

@@ -5,8 +5,9 @@ import "time"
 // Period is the time between two observations.
 const Period = 10 * time.Second
 
-// Moving leaders delays requests, so the thresholds for the two directions are far apart to prevent
-// flapping.
+// These are the shares of cross-partition writes, and the numbers of consecutive periods, at which
+// Policy brings the leaders together or spreads them out. Moving leaders delays requests, so the
+// two thresholds are far apart to prevent flapping.
 const (
 	togetherShare   = 0.25
 	togetherPeriods = int(time.Minute / Period)
@@ -14,8 +15,9 @@ const (
 	spreadPeriods   = int(10 * time.Minute / Period)
 )
 
-// Policy decides whether partition leaders should be placed together on the coordinator's node or
-// spread across the cluster. The zero value is ready to use.
+// Policy decides whether partition leaders should be placed together on the node that coordinates
+// cross-partition writes, or spread across the cluster. Keeping them together makes those writes
+// faster, while spreading them balances the load. The zero value is ready to use.
 type Policy struct {
 	// high counts consecutive periods at or above togetherShare, and low counts consecutive periods
 	// below spreadShare.

@@ -14,8 +14,7 @@ import (
 )
 
 // connect creates two connected nodes and returns node 1. Node 2 leads every partition and serves
-// requests with handle. The network drops the given number of frames before it starts delivering
-// them.
+// requests with handle. The network drops the first dropFrames frames.
 func connect(lost int32, handle Handler) *Exchange {
 	var nodes [3]*Exchange
 	var sent atomic.Int32
@@ -34,6 +33,8 @@ func connect(lost int32, handle Handler) *Exchange {
 	return nodes[1]
 }
 
+// The first call must survive two lost frames and two retriable errors. The second call receives
+// TooLarge, which is not retriable and must be returned to the caller.
 func TestCall_IsRetriedUntilItGetsAFinalReply(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		statuses := []wire.Status{wire.NotLeader, wire.Busy, wire.OK, wire.TooLarge}

@@ -27,7 +27,7 @@ var codes = []string{
 
 func (c Code) String() string { return nameOf(codes, int(c)) }
 
-// MarshalText makes JSON show the name.
+// MarshalText implements encoding.TextMarshaler, so that JSON shows the code's name.
 func (c Code) MarshalText() ([]byte, error) { return []byte(c.String()), nil }
 
 // UnmarshalText is the inverse of MarshalText.
@@ -62,7 +62,9 @@ type request struct {
 }
 
 // Apply executes a command from the meta group's log. index and timestampMs are the entry's log
-// index and log time, and neither may decrease between calls.
+// index and the timestamp that the leader assigned to it, and neither may decrease between calls. A
+// retry of a recent command, recognized by its request ID, returns the original result without
+// being executed again.
 //
 // Apply returns an error only if this version does not understand the command or the index has
 // already been applied. The state is then unchanged and must no longer be used. A command that is

@@ -7,6 +7,10 @@ import (
 	"testing"
 )
 
+// These tests apply commands directly to a State, through the helpers in harness_test.go. must
+// expects a command to succeed, and mustReject expects it to fail with the given code and leave the
+// state unchanged. Group 0 is the meta group, and group p+1 is partition p.
+
 func TestApply_FirstNodeIsOnlyVoterOfEveryGroup(t *testing.T) {
 	s := Bootstrap(testCluster, member(0), 4, 3)
 	if err := s.check(); err != nil {
@@ -141,6 +145,8 @@ func TestApply_DrainsAndRemovesMembers(t *testing.T) {
 	m.must(t, &Remove{Node: nodeID(1)}) // removing it again is not an error
 }
 
+// A forced removal tombstones the node immediately, but Forget must wait until the node has left
+// both the target and the reported configuration of every partition.
 func TestApply_ForcedRemovalRequiresADownNode(t *testing.T) {
 	m := boot(1, 1)
 	m.join(t, 1)

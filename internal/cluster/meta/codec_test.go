@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-// busy returns a machine whose state has a non-zero value in nearly every field.
+// populated returns a machine whose state has a non-zero value in nearly every field.
 func busy(t tb) *machine {
 	m := boot(3, 3)
 	for n := 1; n < 5; n++ {
@@ -78,6 +78,8 @@ func TestCodec_CommandEncodingIsPinned(t *testing.T) {
 	}
 }
 
+// Decode must reject every truncation of a valid state, trailing data, and edits that break a limit
+// or an invariant.
 func TestCodec_CorruptStatesAreRejected(t *testing.T) {
 	encoded := busy(t).Encode()
 	for n := range encoded {
@@ -135,7 +137,7 @@ func TestCodec_EveryOpHasACommand(t *testing.T) {
 	}
 }
 
-// within fails the test if fn allocates more than ceiling bytes.
+// checkAllocLimit fails the test if fn allocates more than limit bytes.
 func within(t *testing.T, ceiling uint64, fn func()) {
 	t.Helper()
 	var before, after runtime.MemStats
@@ -165,6 +167,8 @@ func FuzzDecodeState(f *testing.F) {
 	})
 }
 
+// FuzzApply applies an arbitrary command to two copies of a state. They must remain identical and
+// valid, and a command that fails must leave them unchanged.
 func FuzzApply(f *testing.F) {
 	m := busy(&testing.T{})
 	start := m.Encode()
@@ -198,6 +202,8 @@ func FuzzApply(f *testing.F) {
 	})
 }
 
+// Random commands, many of them invalid, must never decrease a group's NextID or bring back a
+// removed node. machine.do checks the other invariants after every command.
 func TestCodec_RandomCommandsPreserveInvariants(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		m := boot(rapid.IntRange(1, 4).Draw(t, "partitions"), 3)

@@ -3,9 +3,9 @@ package meta
 import "math/big"
 
 // This file marks partitions that should not be split because many of their requests use keys in
-// both halves. After a split, which cannot be undone, those requests would have to go through the
-// coordinator. The marks are stored in the replicated state, so that a partition is not split
-// merely because its clients pause for a while or because all nodes restarted and lost their
+// both halves. After a split, which cannot be undone, those requests would span two partitions and
+// need two-phase commit. The marks are stored in the replicated state, so that a partition is not
+// split merely because its clients pause for a while or because all nodes restarted and lost their
 // counters.
 
 // crossedSetting names the setting that stores the marks, as a hexadecimal bitmap with one bit per
@@ -13,14 +13,15 @@ import "math/big"
 const crossedSetting = "crossed-partitions"
 
 const (
-	// markFrom is the minimum number of requests per minute that must use both halves for a
+	// markThreshold is the minimum number of requests per minute that must use both halves for a
 	// partition to be marked.
 	markFrom = 100
-	// unmarkFrom is the minimum number of requests per minute needed to clear a mark. Only a small
-	// share of them may use both halves.
+	// unmarkThreshold is the minimum number of requests per minute needed to clear a mark. Only a
+	// small share of them may use both halves.
 	unmarkFrom = 1000
 )
 
+// crossedMarks returns the marks as a bitmap, in which bit i is set if partition i is marked.
 func (s *State) crossed() *big.Int {
 	if bits, ok := new(big.Int).SetString(s.Setting(crossedSetting), 16); ok {
 		return bits
@@ -29,7 +30,8 @@ func (s *State) crossed() *big.Int {
 }
 
 // planCrossedMarks proposes an update to crossedSetting if the latest usage sets or clears any
-// mark.
+// mark. The share of crossing requests that clears a mark is half the share that sets it, so that
+// marks do not flap.
 func (p *planner) planCrossedMarks() {
 	before := p.s.crossed()
 	marks := new(big.Int).Set(before)

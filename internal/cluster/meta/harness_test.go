@@ -10,6 +10,9 @@ import (
 	"pgregory.net/rapid"
 )
 
+// This file contains the helpers that the package's tests use to apply commands to a State without
+// running Raft. Test nodes are identified by small numbers.
+
 // tb is the subset of *testing.T and *rapid.T that the test helpers use.
 type tb interface {
 	Helper()
@@ -26,6 +29,8 @@ func nodeID(n int) (id ring.NodeID) {
 	return id
 }
 
+// describe returns the description of test node n. The nodes are assigned to three zones in
+// rotation.
 func describe(n int) Describe {
 	return Describe{
 		ID: nodeID(n), Addr: fmt.Sprintf("127.0.0.1:%d", 10000+n), PeerAddr: fmt.Sprintf("127.0.0.1:%d", 20000+n),
@@ -44,6 +49,7 @@ type machine struct {
 	requests uint64
 }
 
+// boot returns a machine for a new cluster whose only member is node 0.
 func boot(partitions, replicas int) *machine {
 	return &machine{State: Bootstrap(testCluster, member(0), partitions, replicas)}
 }
@@ -66,6 +72,7 @@ func (m *machine) do(t tb, op Op) Result {
 	return m.apply(t, command)
 }
 
+// apply is like do, but takes an encoded command. It advances the log time by one second.
 func (m *machine) apply(t tb, command []byte) Result {
 	t.Helper()
 	before := m.Clone()
@@ -87,7 +94,7 @@ func (m *machine) apply(t tb, command []byte) Result {
 	return r
 }
 
-// visiblePart encodes the part of the state that Epoch versions.
+// visiblePart encodes the part of the state whose changes must advance Epoch.
 func visiblePart(s *State) string {
 	c := *s
 	c.Index = 0
@@ -131,7 +138,8 @@ func (m *machine) join(t tb, n int) {
 	m.must(t, &Join{Cluster: testCluster, Node: describe(n)})
 }
 
-// converge reports that every group has reached its target.
+// converge applies a Report for each group that has not reached its target, as if the group had
+// completed its move.
 func (m *machine) converge(t tb) {
 	t.Helper()
 	for g := range uint64(len(m.Placements) + 1) {

@@ -21,8 +21,8 @@ type Library struct {
 type SetLibraries struct {
 	Seen      uint64    `json:"seen"`      // expected revision; 0 if libraries have never been set
 	Libraries []Library `json:"libraries"` // sorted by name
-	// Replayed is true if the libraries were copied from a standby's source cluster. A standby
-	// accepts only replayed libraries, and other clusters never accept them.
+	// Replayed is true if the libraries were copied from the cluster that this one follows as a
+	// standby. A standby accepts only replayed libraries, and other clusters never accept them.
 	Replayed bool `json:"replayed,omitempty"`
 }
 
@@ -54,6 +54,7 @@ func (c *SetLibraries) ApplyAlone(s *State, id RequestID) Result {
 	return r
 }
 
+// check verifies that the libraries have valid names, are sorted, and fit within the size limits.
 func (l *Libraries) check() Result {
 	size := 0
 	for i, lib := range l.All {

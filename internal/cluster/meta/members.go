@@ -11,7 +11,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// Describe is a node's description of itself. The node sends it when it joins the cluster and after
+// This file implements the commands that manage cluster membership. A node enters the cluster with
+// Join, and is marked down and up as it fails and recovers. Drain and Remove make the controller
+// (see Plan) move its replicas away. Once a node that is being removed has no replicas left, Forget
+// deletes it and leaves a tombstone, which prevents its ID from joining again.
+
+// NodeInfo is a node's description of itself. The node sends it when it joins the cluster and after
 // every restart.
 type Describe struct {
 	ID        ring.NodeID `json:"id"`
@@ -174,6 +179,7 @@ func (c *UpdateMember) apply(s *State) (bool, Result) {
 	return s.update(&c.Node)
 }
 
+// update replaces an existing member's description and marks the member as up.
 func (s *State) update(d *Describe) (bool, Result) {
 	m, r := s.member(d.ID)
 	if r.Code != OK {
@@ -228,6 +234,8 @@ type MarkUp struct {
 
 func (c *MarkUp) apply(s *State) (bool, Result) { return s.mark(c.Node, c.Boot, false) }
 
+// setDown implements MarkDown and MarkUp. It rejects the command if the node has restarted since
+// the run identified by boot.
 func (s *State) mark(id ring.NodeID, boot uint64, down bool) (bool, Result) {
 	m := s.Member(id)
 	switch {
@@ -235,12 +243,14 @@ func (s *State) mark(id ring.NodeID, boot uint64, down bool) (bool, Result) {
 		return reject(UnknownNode, "the node %v is not a member of the cluster", id)
 	case m.Boot != boot:
 		return reject(Stale, "the node %v has restarted in the meantime", id)
+	// The member is already in the requested state.
 	case m.Up() != down:
 		return false, Result{}
 	}
 	marked := *m
 	marked.DownSinceMs = 0
 	if down {
+		// Use at least 1, because 0 means that the member is up.
 		marked.DownSinceMs = max(s.TimestampMs, 1)
 	}
 	return s.setMember(marked), Result{}

@@ -70,7 +70,7 @@ func (s *State) fewestVoters() int {
 	return fewest
 }
 
-// highestMinimum returns the highest value of MinReplicas that would not block writes, either now
+// maxMinReplicas returns the highest value of MinReplicas that would not block writes, either now
 // or after the planned moves.
 func (s *State) highestMinimum() int {
 	return min(s.fewestVoters(), s.Replicas, s.ActiveMembers())

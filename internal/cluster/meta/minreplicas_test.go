@@ -6,6 +6,9 @@ import (
 	"testing"
 )
 
+// These tests cover min-replicas, the number of voters that a partition needs in order to accept
+// writes. They run the controller against simulated Raft groups (see sim_test.go).
+
 func (s *sim) wantMinReplicas(when string, want int) {
 	s.t.Helper()
 	if got := s.MinReplicas(); got != want {
@@ -13,6 +16,9 @@ func (s *sim) wantMinReplicas(when string, want int) {
 	}
 }
 
+// A cluster that is created from a list of nodes is "forming", and rejects writes, until every
+// group has enough voters. Each case gives the number of listed nodes and the replica count,
+// followed by the expected number of required voters and the expected min-replicas.
 func TestForming_LastsUntilEveryGroupHasItsVoters(t *testing.T) {
 	for _, c := range []struct{ listed, replicas, voters, minimum int }{
 		{listed: 1, replicas: 3, voters: 0, minimum: 1},
@@ -145,6 +151,8 @@ func TestPlan_NewNodeReplacesDownMemberAtSameAddress(t *testing.T) {
 	}
 }
 
+// Another node takes over the peer address of node 2. That must not cause node 2 to be replaced if
+// it still responds, or if the other node is an existing member rather than a new one.
 func TestPlan_MemberIsKeptIfItRespondsOrAddressesWereSwapped(t *testing.T) {
 	responds := grow(t, seeded(1), 3, 1, 3)
 	responds.joinSuccessor()

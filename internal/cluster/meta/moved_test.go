@@ -36,6 +36,8 @@ func TestAddress_MetaLeaderCanRestartAtANewAddress(t *testing.T) {
 		t.Fatalf("UpdateMember while the previous run is up = %v, want a conflict", r)
 	}
 	v := View{NowMs: timestamp, Alive: map[ring.NodeID]bool{}, MetaCaughtUp: map[uint64]bool{1: true}}
+	// The leader counts its own member entry as alive only if Is matches it. It does not match
+	// here, so Plan proposes MarkDown.
 	if member := s.Member(was.ID); now.Is(member) {
 		v.Alive[member.ID] = true
 	}

@@ -6,7 +6,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// Move describes, for display, a partition whose replicas are moving toward its target.
+// Move describes, for display, a partition whose replicas are being moved from their current nodes
+// (Placement.Actual) to the desired ones (Placement.Target).
 type Move struct {
 	Partition int         `json:"partition"`
 	From      ring.NodeID `json:"from"` // node that loses its replica, or zero

@@ -24,6 +24,7 @@ func (s *State) NameOf(m *Member) string {
 		case other.Name != m.Name || other.ID == m.ID:
 		case other.port() != m.port():
 			port = m.port()
+		// Four hex digits are enough if the first two bytes of the IDs differ.
 		case other.ID[0] != m.ID[0] || other.ID[1] != m.ID[1]:
 			digits = max(digits, 4)
 		default:

@@ -11,6 +11,8 @@ func TestNameOf_IsUniqueForEachMember(t *testing.T) {
 	member := func(id byte, name, addr string) Member {
 		return Member{Describe: Describe{ID: ring.NodeID{0x3f, id}, Name: name, Addr: addr}}
 	}
+	// twin's ID differs from that of member 1 only in the last byte, so NameOf has to print both
+	// IDs in full.
 	twin := member(1, "db1", "b:8342")
 	twin.ID[15] = 1
 	for _, c := range []struct {

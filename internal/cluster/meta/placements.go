@@ -5,6 +5,11 @@ import (
 	"slices"
 )
 
+// This file implements the two commands that update a Raft group's Placement. The controller (see
+// Plan) uses SetTargets to choose the group's target, which is the list of replicas that it should
+// have. The group's leader then reconfigures the group, and uses Report to record the replicas that
+// it actually has. Group 0 is the meta group, and group p+1 is partition p.
+
 // SetTargets changes the targets of one or more groups. Each group is validated separately, and a
 // group whose new target is rejected keeps its old one. The result reports how many groups were
 // rejected, and the reason for the first.

@@ -10,8 +10,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// leadsAndHolds returns, for each node, the number of partitions for which it is the preferred
-// leader and the number of replicas that the targets assign to it.
+// These tests run the controller, Plan, against simulated Raft groups (see sim_test.go). A test
+// builds a balanced cluster with grow, injects an event such as a join or a node failure, and then
+// advances the simulation with run or runToConvergence. The last three arguments of grow are the
+// numbers of nodes, partitions and replicas.
+
+// countByNode returns, for each node, the number of partitions for which it is the preferred leader
+// (leads) and the number of replicas that the targets assign to it (holds).
 func (s *sim) leadsAndHolds() (leads, holds map[ring.NodeID]int) {
 	leads = map[ring.NodeID]int{}
 	holds = map[ring.NodeID]int{}
@@ -26,6 +31,8 @@ func (s *sim) leadsAndHolds() (leads, holds map[ring.NodeID]int) {
 	return leads, holds
 }
 
+// run advances the simulation by the given number of one-second ticks, and runs the controller
+// after each.
 func (s *sim) run(ticks int) {
 	s.t.Helper()
 	for range ticks {
@@ -34,6 +41,8 @@ func (s *sim) run(ticks int) {
 	}
 }
 
+// A join may create at most a third more replicas than the new node's fair share. Afterward, no
+// node may exceed its fair share of leaders or replicas by more than 15%, rounded up.
 func TestPlan_NodeThatJoinsGetsItsShareAndNothingElseMoves(t *testing.T) {
 	for n := 3; n <= 8; n++ {
 		const partitions, replicas = 24, 3

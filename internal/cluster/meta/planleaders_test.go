@@ -7,6 +7,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
+// These tests cover View.LeadersTogether, which places partition leaders on the node that leads
+// partition 0 and therefore coordinates cross-partition transactions. They run the controller
+// against simulated Raft groups (see sim_test.go).
+
 // checkTogether checks that every partition with a replica on the coordinator's node prefers the
 // same nodes as partition 0, in the same order. It returns the coordinator's node.
 func (s *sim) checkTogether() (coordinator ring.NodeID) {
@@ -23,6 +27,8 @@ func (s *sim) checkTogether() (coordinator ring.NodeID) {
 	return order[0]
 }
 
+// Turning LeadersTogether on and off again must change only the leader preferences, without
+// creating any replicas.
 func TestPlan_LeadersAreColocatedAndSpreadWithoutAMove(t *testing.T) {
 	for _, nodes := range []int{3, 5} {
 		s := growInOneZone(t, nodes, 15, 3)

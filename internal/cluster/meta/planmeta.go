@@ -6,9 +6,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// The meta group normally has fewVoters voters. In a cluster with at least manyVoters nodes it has
-// manyVoters, so that it survives the loss of two nodes, unless that would put a majority in a
-// single zone. All other nodes are learners.
+// This file contains the part of the controller (see Plan) that chooses the voters of the meta
+// group, the Raft group that stores the cluster's configuration. Every node has a replica of that
+// group, but only a few of them vote.
+
+// The meta group normally has three voters (fewVoters). In a cluster with at least five nodes it
+// has five (manyVoters), so that it survives the loss of two nodes, unless that would put a
+// majority in a single zone. All other nodes are learners.
 const (
 	fewVoters  = safeVoters
 	manyVoters = 5
@@ -20,6 +24,7 @@ const (
 func (p *planner) planMetaGroup() {
 	pl := &p.s.Meta
 	now := votersOf(pl.Actual)
+	// If a change is already in progress, either let it finish or cancel it.
 	if votersDiffer(now, votersOf(pl.Target)) {
 		if p.targetObsolete(pl) {
 			p.setVoters(now)
@@ -34,6 +39,7 @@ func (p *planner) planMetaGroup() {
 	demote := p.undesired(now, desired)
 	hasNew := promote >= 0
 	hasOld := len(demote) > 0
+	// While the cluster is paused, only a voter on a forcibly removed node may be removed.
 	if purges := hasOld && p.gone(demote[0].Node); p.s.Paused && !purges {
 		return
 	}
@@ -94,9 +100,9 @@ func (p *planner) desiredMetaVoters(now []Replica) (desired []ring.NodeID, want 
 	return ring.Place(eligible, 1, want, [][]ring.NodeID{nodesOf(now)})[0], want
 }
 
-// onlyFewSurviveAZone reports whether a group of manyVoters would have a majority in one zone while
-// a group of fewVoters would not. This happens when there are three zones and two of them have only
-// one node. inZone holds the number of nodes in each zone.
+// fewVotersSafer reports whether a group of five voters would have a majority in one zone while a
+// group of three would not. This happens when there are three zones and two of them have only one
+// node. inZone holds the number of nodes in each zone.
 func onlyFewSurviveAZone(inZone map[string]int) bool {
 	places := 0
 	for _, nodes := range inZone {
@@ -105,6 +111,8 @@ func onlyFewSurviveAZone(inZone map[string]int) bool {
 	return len(inZone) >= fewVoters && places < manyVoters
 }
 
+// caughtUp reports whether the node's meta group replica is close enough to the leader's log to
+// vote.
 func (p *planner) caughtUp(id ring.NodeID) bool {
 	return slices.ContainsFunc(p.s.Meta.Actual, func(r Replica) bool { return r.Node == id && p.v.MetaCaughtUp[r.ID] })
 }

@@ -8,6 +8,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
+// This file contains the part of the controller (see Plan) that places partition replicas on nodes.
+// A partition's target is the list of replicas that it should have, and the partition is moving
+// while its actual replicas differ from that list. Each call computes the ideal placement, cancels
+// moves that have become obsolete, and starts the most urgent of the remaining moves.
+
 // urgency is the priority of a move, with lower values first. Repairs take precedence over
 // rebalancing.
 type urgency int
@@ -205,10 +210,10 @@ func (p *planner) step(pl *Placement, desired []ring.NodeID) (target []Replica, 
 	return target, why
 }
 
-// keepZones chooses which replica to add and which to remove next, and swaps them to the front of
-// adds and drops. It picks the pair that spreads the replicas most evenly across zones. Otherwise,
-// a partition that needs several steps could temporarily depend on a single zone. Only removals
-// that are as urgent as drops[0] are considered.
+// balanceZones chooses which replica to add and which to remove next, and swaps them to the front
+// of adds and drops. It picks the pair that spreads the replicas most evenly across zones.
+// Otherwise, a partition that needs several steps could temporarily depend on a single zone. Only
+// removals that are as urgent as drops[0] are considered.
 func (p *planner) keepZones(from []Replica, adds []ring.NodeID, drops []Replica) {
 	zoneOf := func(id ring.NodeID) string {
 		if m := p.s.Member(id); m != nil {

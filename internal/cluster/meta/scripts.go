@@ -21,8 +21,8 @@ func (s *Scripts) Find(digest string) *Library {
 }
 
 // AddScript stores a script, and evicts the oldest scripts if the total size then exceeds the
-// limit. The proposer is responsible for validating the code. The command does not advance the
-// epoch, because the topology is unchanged.
+// limit. The proposer is responsible for validating the code. The command reports no change, so
+// that State.Epoch does not advance, because the topology is unaffected.
 type AddScript Library
 
 func (c *AddScript) apply(s *State) (bool, Result) {
@@ -30,6 +30,7 @@ func (c *AddScript) apply(s *State) (bool, Result) {
 		return false, Result{}
 	}
 	all := append(slices.Clone(s.Scripts.All), Library(*c))
+	// Keep the newest scripts that fit within the limit.
 	size := 0
 	for i, script := range slices.Backward(all) {
 		size += max(len(script.Name)+len(script.Code), minScriptBytes)

@@ -7,6 +7,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
+// Only three scripts of the maximum size fit, because their names count toward the limit too. Tiny
+// scripts count as minScriptBytes each. Every script is added twice, to check that duplicates are
+// ignored.
 func TestAddScript_EvictsTheOldestScriptsAtTheLimit(t *testing.T) {
 	for _, c := range []struct{ bytes, added, kept int }{
 		{bytes: MaxScriptBytes, added: 5, kept: 3},

@@ -7,6 +7,10 @@ import (
 	"unicode/utf8"
 )
 
+// This file implements the commands that change the cluster-wide configuration: settings, users,
+// the replica count, and the state of the controller that moves replicas (see Plan). Each apply
+// method returns whether the state changed, and the command's result.
+
 // Pause prevents the controller from starting new moves, except for moves off nodes that were
 // forcibly removed.
 type Pause struct{}
@@ -82,7 +86,7 @@ func (s *State) Setting(key string) string {
 // serve OBJECT IDLETIME.
 const SettingIdleTime = "idle-time"
 
-// number returns the value of a numeric setting, or 0 if it is not set.
+// intSetting returns the value of a numeric setting, or 0 if it is not set.
 func (s *State) number(key string) int {
 	n, _ := strconv.Atoi(s.Setting(key))
 	return n
@@ -92,8 +96,8 @@ func (s *State) number(key string) int {
 // changes it, and it never decreases.
 const SettingVersion = "peer-protocol"
 
-// SettingStandby names a setting that is "on" while the cluster is a standby, and "off" if the
-// cluster used to be one.
+// SettingStandby names a setting that is "on" while the cluster is a standby, which is a read-only
+// copy that follows another cluster. It is "off" if the cluster used to be a standby.
 const SettingStandby = "standby"
 
 // SettingStandbyUsers names the setting that holds wire.StandbyStatus.DifferingUsers. The value is

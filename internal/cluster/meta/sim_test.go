@@ -12,9 +12,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// sim runs the controller against simulated Raft groups. Like real groups, they move toward their
-// targets one step at a time, with random delays and a possibly stale view of the state, and make
-// progress only while a majority of their voters is up.
+// sim runs the controller (Plan) against simulated Raft groups. The controller sets each group's
+// target, the list of replicas that it should have. Like real groups, the simulated ones move
+// toward their targets one step at a time, with random delays and a possibly stale view of the
+// state, and make progress only while a majority of their voters is up.
 type sim struct {
 	*machine
 	t       tb
@@ -56,12 +57,15 @@ func newSim(t tb, draw func(n int) int, partitions, replicas int) *sim {
 	return s
 }
 
+// liveMajority reports whether a majority of the voters in list is up.
 func (s *sim) live(list []Replica) bool {
 	voters := votersOf(list)
 	up := slices.DeleteFunc(slices.Clone(voters), func(r Replica) bool { return !s.up[r.Node] })
 	return 2*len(up) > len(voters)
 }
 
+// view returns the View that the meta group's leader would pass to Plan. If freeSlots is set, each
+// slot counts as one byte of data.
 func (s *sim) view() *View {
 	v := &View{NowMs: s.nowMs, Alive: map[ring.NodeID]bool{}, MetaCaughtUp: map[uint64]bool{}, GraceMs: s.graceMs, MaxMoves: s.moves}
 	v.LeadersTogether = s.together
@@ -118,7 +122,7 @@ func (s *sim) control() bool {
 		if s.draw(20) == 0 {
 			continue // simulate a lost proposal
 		}
-		s.TimestampMs = s.nowMs - 1000 // do adds a second
+		s.TimestampMs = s.nowMs - 1000 // machine.do adds one second
 		s.must(s.t, op)
 		if split, ok := op.(*Split); ok {
 			parent := s.groups[split.Partition+1]
@@ -191,6 +195,8 @@ func sameReplicas(a, b []Replica) bool {
 	return p.Converged()
 }
 
+// reconfigure switches a group to the configuration next. It fails the test if the change is
+// unsafe.
 func (s *sim) reconfigure(group uint64, next []Replica) {
 	g := s.groups[group]
 	for _, r := range next {
@@ -223,8 +229,8 @@ func (s *sim) reconfigure(group uint64, next []Replica) {
 	g.index += 1 + uint64(s.draw(5))
 }
 
-// converged runs the simulation until the controller has nothing left to do and every group has
-// reached its target. It fails the test if that does not happen.
+// runToConvergence runs the simulation until the controller has nothing left to do and every group
+// has reached its target. It fails the test if that does not happen.
 func (s *sim) converged() {
 	s.t.Helper()
 	quiet := 0
@@ -285,6 +291,7 @@ func (s *sim) checkConverged() {
 	}
 }
 
+// joinNext adds a new running node to the cluster and returns its ID.
 func (s *sim) joinNext() ring.NodeID {
 	s.t.Helper()
 	node := describe(s.next)
@@ -313,6 +320,7 @@ func growInOneZone(t tb, n, partitions, replicas int) *sim {
 	return s.grow(n)
 }
 
+// grow adds nodes until n have joined, waits for convergence, and resets s.created.
 func (s *sim) grow(n int) *sim {
 	s.t.Helper()
 	for s.next < n {
@@ -323,7 +331,7 @@ func (s *sim) grow(n int) *sim {
 	return s
 }
 
-// seeded returns a deterministic random number generator (SplitMix64) for sim.draw.
+// seeded returns a deterministic random number generator (SplitMix64) for sim.randN.
 func seeded(seed uint64) func(n int) int {
 	return func(n int) int {
 		seed += 0x9e3779b97f4a7c15
@@ -411,7 +419,7 @@ func (s *sim) lostGroup() bool {
 	return slices.ContainsFunc(s.groups, func(g *simGroup) bool { return !s.live(g.config) })
 }
 
-// event performs one random action, such as a node failure, a restart or an operator command.
+// randomEvent performs one random action, such as a node failure, a restart or an operator command.
 func (s *sim) event() {
 	id := s.Members[s.draw(len(s.Members))].ID
 	if !s.live(s.groups[0].config) {

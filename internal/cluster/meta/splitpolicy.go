@@ -6,8 +6,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// This file decides when a partition is split automatically, and at which slot. For the rationale,
-// see decisions 0069 and 0161 in docs/decisions.
+// This file decides when a partition is split automatically, and at which slot. A split moves the
+// upper part of the partition's slot range to a new partition. The decision has three stages: find
+// a reason to split (SplitReason), check that nothing prevents it (SplitObstacle), and choose the
+// first slot to move, called the border. For the rationale, see decisions 0069 and 0161 in
+// docs/decisions.
 
 // SplitRules configures automatic splits. The zero value disables them.
 type SplitRules struct {
@@ -62,7 +65,7 @@ func (r *Requests) Add(o Requests) {
 	*r = Requests{r.All + o.All, r.PerSecond + o.PerSecond, r.Upper + o.Upper, r.CrossPartition + o.CrossPartition}
 }
 
-// cross reports whether at least the given percentage of the requests have keys in both halves.
+// crosses reports whether at least the given percentage of the requests have keys in both halves.
 func (r Requests) cross(percent int64) bool {
 	return r.CrossPartition > 0 && 100*r.CrossPartition >= percent*r.All
 }
@@ -112,14 +115,14 @@ const (
 	// is blocked. It must be below 50, because a request with two random keys spans both halves 50%
 	// of the time.
 	crossPartitionPercent = 40
-	// halfPercent is the minimum percentage of the data or requests that must end up in the smaller
-	// half for a split to be worthwhile.
+	// minHalfPercent is the minimum percentage of the data or requests that must end up in the
+	// smaller half for a split to be worthwhile.
 	halfPercent = 20
 	// A partition is split regardless of the size setting once it fills 1/capacityShare of its
 	// table's capacity. The threshold is low because the large collections of both halves keep
 	// sharing one heap until the node restarts.
 	capacityShare = 4
-	// narrowest is the minimum number of slots in a partition created by an automatic split.
+	// minWidth is the minimum number of slots in a partition created by an automatic split.
 	narrowest = ring.Slots / 1024
 )
 
@@ -133,7 +136,8 @@ type splitPolicy struct {
 }
 
 // judge returns the verdict for the partition that owns the slots from first to last. u is nil if
-// there are no measurements. crossed reports whether the partition is marked in crossedSetting.
+// there are no measurements. marked reports whether crossedSetting records that many of the
+// partition's requests use both halves.
 func (c *splitPolicy) judge(first, last uint16, u *Usage, crossed bool) SplitVerdict {
 	width := int(last) - int(first) + 1
 	v := SplitVerdict{Reason: c.reason(first, width, u)}
@@ -204,12 +208,13 @@ func (c *splitPolicy) tooHot(u *Usage) bool {
 		return false
 	}
 	busy := c.PerSecond > 0 && min(u.Recent.PerSecond, u.Minute.PerSecond) >= c.PerSecond
+	// Require 25% more than an even share of the cluster's requests.
 	aboveShare := u.Minute.PerSecond*int64(c.nodes) > c.perSecond*5/4
 	return busy && aboveShare && divided(u.Minute.Upper, u.Minute.All)
 }
 
-// divided reports whether each half would get at least halfPercent of the total, given that upper
-// out of all belongs to the upper half.
+// splitsEvenly reports whether each half would get at least minHalfPercent of the total, given that
+// upper out of all belongs to the upper half.
 func divided(upper, all int64) bool {
 	return all > 0 && 100*min(upper, all-upper) >= halfPercent*all
 }
@@ -226,9 +231,11 @@ func (u *Usage) obstacle() SplitObstacle {
 	return NoObstacle
 }
 
-// border returns the slot at which to split. This is the middle slot, unless the nodes do not have
-// enough memory to copy half of the data. In that case, it splits off the largest power-of-two
-// number of slots that fits, so that successive splits produce equal partitions.
+// border returns the slot at which to split the partition whose last slot is last. This is the
+// middle slot, unless the nodes do not have enough memory to copy half of the data. In that case,
+// it splits off the largest power-of-two number of slots that fits, so that successive splits
+// produce equal partitions. onlyForSize reports that the partition's size is the only reason for
+// the split.
 func (u *Usage) border(last uint16, width int, onlyForSize bool) (uint16, SplitObstacle) {
 	half := (width + 1) / 2
 	if width%narrowest == 0 && !onlyForSize {

@@ -19,6 +19,11 @@ func spread(width int) (slots []uint16) {
 	return slots
 }
 
+// Each case judges a partition that owns the first width slots, in a cluster with three replicas
+// per partition. By default, the partition is idle and holds 600 evenly spread bytes. It counts as
+// large from 1000 bytes, and as hot from 100 requests per second. A request "crosses" if it has
+// keys in both halves of the partition. The expected verdict consists of the reason, the obstacle
+// and the slot at which to split.
 func TestSplitPolicy_SplitsOnlyWhereItHelps(t *testing.T) {
 	const all, half, eighth = ring.Slots, ring.Slots / 2, ring.Slots / 8
 	rules := SplitRules{Auto: true, Bytes: 1000, PerSecond: 100}
@@ -117,6 +122,7 @@ func TestSplitPolicy_RemembersCrossPartitionRequestsUntilOthersReplaceThem(t *te
 func TestSplitPolicy_EveryNodeOfAGrowingClusterLeadsAndHasItsShare(t *testing.T) {
 	s := growInOneZone(t, 1, 1, 3)
 	s.rules.Auto = true
+	// Each pair is a number of nodes and the expected number of partitions.
 	for _, step := range [][2]int{{3, 1}, {4, 8}, {7, 16}, {12, 16}, {20, 32}, {24, 32}}[:suite.Size(3, 6)] {
 		nodes := step[0]
 		partitions := step[1]

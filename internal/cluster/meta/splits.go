@@ -108,6 +108,7 @@ func (s *State) slots(reserved bool) *ring.Table {
 	firsts := ring.EvenFirsts(founding)
 	for p := founding; p < len(s.Placements); p++ {
 		if pl := &s.Placements[p]; reserved || !pl.AwaitsSplit() {
+			// Earlier partitions that are still awaiting their split own no slots.
 			firsts = append(firsts, slices.Repeat([]uint16{ring.NoSlots}, p-len(firsts))...)
 			firsts = append(firsts, pl.From.At)
 		}

@@ -18,6 +18,9 @@ func replicated(t tb, partitions int) *machine {
 	return m
 }
 
+// The Split command only reserves a placement for the new partition. Until the new group reports
+// its configuration, the slot table must stay unchanged, and neither partition may be moved or
+// split. Group p+1 is partition p.
 func TestSplit_ReservesAPlaceUntilTheNewGroupReports(t *testing.T) {
 	m := replicated(t, 3)
 	m.join(t, 2)

@@ -8,8 +8,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// State is the meta group's replicated state as of some index in its log. It is modified only by
-// Apply.
+// State is the replicated state of the meta group, the Raft group that stores the cluster's
+// members, partition placements, settings and users. It reflects the group's log up to Index, and
+// is modified only by Apply.
+//
+// Timestamps described as "log time" come from log entries rather than the local clock, so they are
+// identical on every node.
 type State struct {
 	Index       uint64 // log index of the last applied command
 	TimestampMs int64  `json:"StampMs"` // log time of that command in Unix ms; never decreases
@@ -104,6 +108,7 @@ func parseName[T ~uint8](value *T, names []string, text []byte) error {
 	return nil
 }
 
+// nameOf returns the name of the enum value i.
 func nameOf(names []string, i int) string {
 	if i < len(names) {
 		return names[i]

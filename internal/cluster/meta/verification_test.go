@@ -38,6 +38,10 @@ func (m *machine) hashes(letters string) *RecordHashes {
 	return c
 }
 
+// Each case records one or more comparisons of the replicas' hashes, separated by spaces and
+// written in the notation of machine.hashes. For example, "aab aa-" means that replica 3 first
+// differs from the others and then does not respond, so it must still be listed as divergent (in
+// Suspects).
 func TestRecordHashes_ReplicaStaysDivergentUntilAMajorityAgrees(t *testing.T) {
 	for _, c := range []struct {
 		comparisons string

@@ -14,6 +14,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 )
 
+// An older node halts on a command that it does not know, so every op added since release 0.3.0
+// must declare its required cluster version in NewerOps.
 func TestNewOps_OpsAddedAfterRelease030HaveAVersion(t *testing.T) {
 	// These are the ops in release 0.3.0. Old logs may contain any of them, so none may ever be
 	// removed.
@@ -27,6 +29,8 @@ func TestNewOps_OpsAddedAfterRelease030HaveAVersion(t *testing.T) {
 	}
 }
 
+// The test parses the package's source to find every type with an apply method. A type that is
+// missing from newOps could not be decoded from the log.
 func TestNewOps_ListsEveryOp(t *testing.T) {
 	listed := map[string]bool{}
 	for _, op := range newOps() {

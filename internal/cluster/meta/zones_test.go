@@ -7,6 +7,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// These tests check that the controller spreads each Raft group's voters across failure zones, even
+// in the intermediate steps of a move. They use the simulator in sim_test.go, which calls
+// checkZones after every configuration change.
+
 // checkZones fails the test if the loss of a single zone would leave any group without a majority.
 func (s *sim) checkZones() {
 	s.t.Helper()
@@ -41,6 +45,8 @@ func TestZones_EveryStepOfAGrowingClusterSurvivesTheLossOfAZone(t *testing.T) {
 	}
 }
 
+// With four of six nodes in one zone, five voters would have a majority there, so the meta group
+// must keep three. It may grow to five once the other zones have more nodes.
 func TestZones_MetaGroupSurvivesTheLossOfAnyZone(t *testing.T) {
 	s := grow(t, seeded(1), 3, 2, 3)
 	s.zone = func(int) string { return "zone 0" }

@@ -16,8 +16,9 @@ import (
 // considered isolated. It allows enough time for several elections.
 const IsolatedAfter = 5 * time.Second
 
-// Local provides access to the node running in this process. In a process without a node, such as a
-// router, all fields are nil. Local's own methods are safe to call in either case.
+// Local gives the client-facing protocol servers access to the node running in this process, with
+// one interface for each aspect of the node. In a process without a node, such as a router, all
+// fields are nil. Local's own methods are safe to call in either case.
 type Local struct {
 	State      State
 	Log        Log
@@ -95,7 +96,8 @@ type State interface {
 	KeyspaceEvents() string
 	// Observation returns the hook through which the node reports changes to keys.
 	Observation() *store.Observation
-	// SetAnnouncer registers the node's Announcer. It must be called before the log is replayed.
+	// SetAnnouncer registers the receiver of the node's pub/sub messages. It must be called before
+	// the log is replayed.
 	SetAnnouncer(a Announcer)
 	// VersionOffset returns the number that is added to a log index to get the version that clients see.
 	VersionOffset() wire.VersionOffset
@@ -150,7 +152,8 @@ type Partitions interface {
 
 // Memory controls a node's memory usage.
 type Memory interface {
-	// ChargeTo makes the node charge b for the replies that it retains for retries.
+	// ChargeTo makes the node charge the budget b for the replies that it retains in case a client
+	// retries a request.
 	ChargeTo(b *budget.Budget)
 	// FreeReplies allows the node to discard old retained replies. It reports whether this will
 	// free memory within a few seconds.
@@ -236,6 +239,6 @@ type BackupInfo struct {
 	Partition int
 	Size      int64  // file size in bytes
 	Index     uint64 // index of the last log entry included in the file
-	Timeline  uint32 // the timeline that Index belongs to
+	Timeline  uint32 // the branch of the history that Index belongs to
 	Entries   uint64
 }

@@ -6,18 +6,19 @@ import (
 	. "github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 )
 
-// admin plays the role of the meta group in simulations. It tracks which replicas should exist on
-// which nodes, and the membership that the group's leader last reported.
+// admin changes the group's membership in simulations (see world), as the meta group would in a
+// real cluster. It tracks which replicas should exist on which nodes, and the membership that the
+// group's leader last reported.
 type admin struct {
 	w        *world
 	next     uint64         // highest replica ID assigned so far
 	wanted   map[uint64]int // node index by replica ID
 	reported *Configuration
-	dropping bool // whether unwanted replicas are deleted
+	dropping bool // whether removed replicas are deleted
 }
 
-// poll records the leader's configuration once it is sealed, and randomly deletes unwanted
-// replicas.
+// poll records the leader's configuration once it is sealed, which means that it would survive a
+// crash of all nodes. It also deletes removed replicas at random times.
 func (a *admin) poll() {
 	l := a.w.leader()
 	if l == nil {
@@ -37,7 +38,7 @@ func (a *admin) poll() {
 	}
 }
 
-// wants reports whether the node with the given index should create or keep replica id.
+// shouldHost reports whether the node with the given index should create or keep replica id.
 func (a *admin) wants(id uint64, index int) bool {
 	if at, ok := a.wanted[id]; ok && at == index {
 		return true
@@ -49,8 +50,8 @@ func (a *admin) wants(id uint64, index int) bool {
 	return ok && nodeIndex(at) == index
 }
 
-// leads returns the leader and its status if a membership change may start, which requires the
-// leader's configuration to match the reported one. Otherwise it returns nil.
+// stableLeader returns the leader and its status if a membership change may start, which requires
+// the leader's configuration to match the reported one. Otherwise it returns nil.
 func (a *admin) leads() (*node, Status) {
 	l := a.w.leader()
 	if l == nil || a.reported == nil || l.paused() {
@@ -81,8 +82,8 @@ func (a *admin) addLearner(n *node) bool {
 	return true
 }
 
-// promote promotes learner id to a voter if it has caught up. If out is nonzero, that voter is
-// removed in the same step.
+// promote promotes learner id to a voter if it has caught up, and reports whether it started the
+// change. If replaced is nonzero, that voter is removed in the same step.
 func (a *admin) promote(id, out uint64) bool {
 	l, _ := a.leads()
 	if l == nil {

@@ -114,10 +114,10 @@ func (r *replica) beforeExclusive(entries []*raftpb.Entry) int {
 // never the host. Each group has at most one outstanding batch, so its entries are applied in
 // order. While a batch is outstanding, the group continues to append, vote and commit, and newly
 // committed entries queue up behind it. Entries that modify the host itself (configuration changes
-// and entries with the Exclusive trait) are never part of a batch. Work applies them once all
+// and entries with Traits.Exclusive) are never part of a batch. Host.Work applies them once all
 // earlier entries are done.
 //
-// If RaftConfig.Batches is not set, Work applies all of the group's entries, so they never run
+// If RaftConfig.Batches is not set, Host.Work applies all of the group's entries, so they never run
 // concurrently with the host.
 
 // maxApplyTime is how long one batch of committed entries may block the loop. In addition, an
@@ -129,8 +129,9 @@ const maxApplyTime = 10 * time.Millisecond
 // must not access the loop again.
 var errTakenOver = errors.New("another goroutine has taken over the loop")
 
-// apply applies batches of committed entries until none are left or the deadline until (in ms) has
-// passed. It reports whether it applied any.
+// apply applies batches of committed entries until none are left or deadlineMs has passed, and
+// reports whether it applied any. The first batch of an iteration is applied regardless of the
+// deadline. If the watchdog replaced this goroutine during a batch, apply returns errTakenOver.
 func (l *Loop) apply(until int64) (applied bool, err error) {
 	for l.host.HasBatch() && !(l.hasApplied && l.NowMs() > until) {
 		b := l.host.NextBatch()
@@ -176,6 +177,8 @@ func (h *Host) NextBatch() *CommittedBatch {
 // HasBatch reports whether NextBatch might return a batch.
 func (h *Host) HasBatch() bool { return h.batches.Len() > 0 }
 
+// beginBatch pairs entries with the waiters of their proposals. It reuses the group's single
+// CommittedBatch, so the previous batch must have ended.
 func (r *replica) beginBatch(entries []*raftpb.Entry) *CommittedBatch {
 	b := &r.unapplied.batch
 	*b = CommittedBatch{r: r, machine: r.c.Machine, entries: entries, waiters: b.waiters[:0]}
@@ -196,6 +199,8 @@ func (b *CommittedBatch) Apply() {
 	}
 }
 
+// applyEntry applies e and notifies its waiter w, which may be nil. A RejectedError from the
+// Machine goes only to the waiter. Any other error is returned, and stops the host.
 func (b *CommittedBatch) applyEntry(e *raftpb.Entry, w Waiter) error {
 	if recordType(e) == RecordEmpty {
 		b.machine.Advance(e.GetIndex(), e.GetTerm(), nil)
@@ -236,6 +241,8 @@ func (h *Host) Applied(b *CommittedBatch) error {
 	return r.endBatch()
 }
 
+// endBatch records the outcome of the batch that was just applied. It returns the error that
+// interrupted the batch, if any.
 func (r *replica) endBatch() error {
 	b := &r.unapplied.batch
 	entries := b.entries
@@ -269,6 +276,7 @@ func (r *replica) recordApplied(entries []*raftpb.Entry) error {
 	return nil
 }
 
+// setApplied sets the applied index and term, and notifies the group's History and Gate.
 func (r *replica) setApplied(index, term uint64) {
 	r.applied = index
 	r.appliedTerm = term

@@ -7,6 +7,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
+// These tests cover a replica that receives a snapshot from its leader. They use a harness, in
+// which the replica under test has ID 1 and the test plays replicas 2 and 3. After the sending node
+// and the group, the arguments of SnapshotArrived are the recipient, the sender, the sender's term,
+// and the snapshot's index and term.
+
 // A snapshot that covers a pending proposal's index may or may not include that proposal, so the
 // outcome must be unknown.
 func TestSnapshot_CoveredProposalHasUnknownOutcome(t *testing.T) {
@@ -81,6 +86,8 @@ func TestSnapshot_FromAnEarlierTermIsRejected(t *testing.T) {
 	}
 }
 
+// A replica whose log conflicts with its snapshot must record a reset right after its hard state,
+// before it writes any entries.
 func TestSnapshot_DivergedLogIsResetBeforeOtherRecords(t *testing.T) {
 	for _, shortened := range []bool{false, true} {
 		h := NewHost(Options{TickMs: 50, ElectionTicks: 12, HeartbeatTicks: 2, KeepBytes: 4 << 10, CatchUpBytes: 64 << 10, Seed: 1}, 0)

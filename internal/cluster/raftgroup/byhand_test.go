@@ -12,7 +12,9 @@ import (
 )
 
 // harness drives a single Host one message at a time. The host runs replica 1 of a group, and the
-// test plays the other replicas. harness also serves as the replica's Machine.
+// test plays the other replicas. A test delivers messages with receive or one of its shorthands,
+// calls work, and then inspects the messages and records that the replica produced. Time passes
+// only when the test advances it. harness also serves as the replica's Machine.
 type harness struct {
 	t       *testing.T
 	h       *Host
@@ -71,7 +73,7 @@ func newHarness(t *testing.T, conf *Configuration, change func(*RaftConfig)) *ha
 	return b
 }
 
-// work calls Host.Work and collects its effects. Unless b.slow is set, records become durable
+// work calls Host.Work and collects its effects. Unless b.slowDisk is set, records become durable
 // immediately.
 func (b *harness) work() {
 	b.t.Helper()
@@ -136,7 +138,7 @@ func newMessage(t raftpb.MessageType, from, term uint64) *raftpb.Message {
 	return &raftpb.Message{Type: t.Enum(), From: &from, Term: &term}
 }
 
-// sent removes and returns the sent messages of type t.
+// takeSent removes and returns the sent messages of type t.
 func (b *harness) sent(t raftpb.MessageType) (all []*raftpb.Message) {
 	for _, m := range b.out {
 		if m.GetType() == t {
@@ -147,7 +149,7 @@ func (b *harness) sent(t raftpb.MessageType) (all []*raftpb.Message) {
 	return all
 }
 
-// lead makes the replica the leader, using votes from replica 2, and returns its term.
+// becomeLeader makes the replica the leader, using votes from replica 2, and returns its term.
 func (b *harness) lead() (term uint64) {
 	b.t.Helper()
 	for range 100 {
@@ -188,7 +190,7 @@ func (b *harness) ackFrom(ids ...uint64) {
 	b.work()
 }
 
-// beat makes replica 2 respond to the heartbeats that were sent to it.
+// ackHeartbeats makes replica 2 respond to the heartbeats that were sent to it.
 func (b *harness) beat() {
 	for _, m := range b.sent(raftpb.MsgHeartbeat) {
 		if m.GetTo() == 2 {
@@ -205,8 +207,9 @@ func (b *harness) status() Status {
 	return s
 }
 
-// appends delivers a MsgApp from replica from. The message has one entry for each element of terms,
-// starting after index prev.
+// receiveAppend delivers a MsgApp that the given replica sent as the leader in term. The message
+// has one entry for each element of terms, following the entry with index prev and term prevTerm,
+// and carries the commit index commit.
 func (b *harness) appends(from, term, prev, prevTerm, commit uint64, terms ...uint64) {
 	m := newMessage(raftpb.MsgApp, from, term)
 	m.Index = &prev

@@ -7,7 +7,11 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// candidate returns a replica that is campaigning in term 2 and whose disk is stalled.
+// These tests cover elections from the candidate's side. They use a harness, in which the replica
+// under test has ID 1 and the test plays replicas 2 and 3.
+
+// newCandidate returns a replica that is campaigning in term 2. Its disk is stalled, so its records
+// become durable only when the test calls Host.Persisted.
 func candidate(t *testing.T) *harness {
 	t.Helper()
 	b := newHarness(t, voters(3), nil)

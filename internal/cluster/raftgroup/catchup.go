@@ -84,7 +84,7 @@ func (c *catchUp) running() bool {
 	return waits && r.rn.BasicStatus().GetTerm() == c.term
 }
 
-// end detaches the catch-up from its follower, which stops it.
+// stop cancels the catch-up by detaching it from its follower.
 func (c *catchUp) end() {
 	if p := c.r.followers[c.to]; p != nil && p.catchUp == c {
 		p.catchUp = nil
@@ -166,11 +166,12 @@ func (c *catchUp) receive(m *raftpb.Message) {
 	case index <= c.match, c.probing && index != c.sent:
 		// Ignore a stale rejection.
 	default:
-		// The follower has accepted nothing so far. Back off, because it may keep rejecting a large
-		// entry.
+		// If the follower has accepted nothing since the window was last reset, delay the next
+		// read, because it may keep rejecting a large entry.
 		if c.window == minWindow {
 			c.readAt = c.r.host.now + c.inflightBytes/slowDiskBytesPerMs
 		}
+		// Rewind to the last entry that the two logs might share, and probe from there.
 		disk := &c.r.log.onDisk
 		hint := min(m.GetRejectHint(), index-1)
 		if applied := m.GetCommit(); applied >= hint {
@@ -204,6 +205,8 @@ func (h *Host) requestRead(fx *Effects) {
 		if h.now-c.sentAt < StuckMs {
 			q.maxBytes -= c.inflightBytes
 		}
+		// Each follower is limited to an equal share of Options.CatchUpBytes, and is served again
+		// once at least half of its window is free.
 		window := max(min(c.window, h.o.CatchUpBytes/int64(len(h.catchUps))), 1)
 		disk := c.r.log.onDisk
 		if c.probing || c.inflightBytes > window/2 || c.sent >= disk.last || h.now < c.readAt {

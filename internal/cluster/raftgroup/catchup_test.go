@@ -10,6 +10,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
+// These tests cover the two ways in which a lagging follower catches up: from the leader's on-disk
+// log (catchup.go and logread.go), and by loading a snapshot (loading.go).
+
 // countingLog is a LogReader that counts the records that it visits.
 type countingLog struct {
 	records []wal.Record
@@ -25,6 +28,9 @@ func (l *countingLog) Scan(_ wal.Position, visit func(wal.Position, wal.Record) 
 	return nil
 }
 
+// Eight groups are interleaved in one log. In each group, entries 3 and 4 from term 1 were
+// overwritten in term 2. Reading indexes 2 through 4 must return only the surviving entries. The
+// termRun values in this test are {index, term} pairs.
 func TestLogRead_ServesAllGroupsInOnePassAndSkipsOverwrittenEntries(t *testing.T) {
 	var log countingLog
 	q := &LogRead{maxBytes: 1 << 20}
@@ -80,6 +86,10 @@ func TestCatchUp_FollowerSuppliesTheTermBeforeATruncatedLog(t *testing.T) {
 	}
 }
 
+// A follower receives 100 entries of about 1 KB while it loads a snapshot at index 50. It must stop
+// acknowledging them once it holds 64 KiB, and acknowledge the rest after the load. Its replies
+// carry the applied index in Commit and the snapshot index in RejectHint, so Commit < RejectHint
+// means that it is still loading.
 func TestLoading_FollowerReportsItAndLimitsItsBacklog(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
 	b.h.SnapshotArrived(nodeID(2), testGroup, 1, 2, 2, 50, 2, voters(3))
@@ -107,6 +117,8 @@ func TestLoading_FollowerReportsItAndLimitsItsBacklog(t *testing.T) {
 	}
 }
 
+// While a follower reports an applied index below its snapshot index, the leader must neither
+// consider it caught up nor transfer leadership to it.
 func TestLoading_FollowerIsNotCaughtUpAndDoesNotLead(t *testing.T) {
 	b := newHarness(t, voters(2), nil)
 	term := b.lead()

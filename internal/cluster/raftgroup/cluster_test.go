@@ -9,6 +9,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
+// These tests run a group of three in a simulated world (see world_test.go), in which durations are
+// in milliseconds. In addition to each test's own checks, the world's witness verifies Raft's
+// safety properties at every step.
+
 func TestGroup_ProposalSucceedsAndIsAppliedOnAllReplicas(t *testing.T) {
 	w := newWorld(t, 3, 0, 1)
 	o := w.witness.put(w.mustLead(), "k", 10)
@@ -24,7 +28,7 @@ func TestGroup_ProposalSucceedsAndIsAppliedOnAllReplicas(t *testing.T) {
 	}
 }
 
-// A write must not be acknowledged until a majority has it on disk (faults 1 and 14).
+// A write must not be acknowledged until a majority has it on disk.
 func TestGroup_NothingIsAcknowledgedWhileAMajorityOfDisksStalls(t *testing.T) {
 	w := newWorld(t, 3, 0, 2)
 	l := w.mustLead()
@@ -44,7 +48,7 @@ func TestGroup_NothingIsAcknowledgedWhileAMajorityOfDisksStalls(t *testing.T) {
 	}
 }
 
-// An isolated leader must neither commit writes nor confirm reads (fault 15).
+// An isolated leader must neither commit writes nor confirm reads.
 func TestGroup_IsolatedLeaderNeitherCommitsNorConfirmsReads(t *testing.T) {
 	w := newWorld(t, 3, 0, 3)
 	l := w.mustLead()
@@ -67,6 +71,9 @@ func TestGroup_IsolatedLeaderNeitherCommitsNorConfirmsReads(t *testing.T) {
 	}
 }
 
+// An isolated follower misses 300 writes of 500 bytes, far more than the leader keeps in memory. It
+// must receive them from the leader's disk, even if the other nodes have restarted. Only a
+// truncated log justifies a snapshot.
 func TestGroup_LaggingFollowerCatchesUpFromDiskUnlessTruncated(t *testing.T) {
 	const missed = 300 * 500
 	for _, event := range []string{"nothing", "restart", "truncation"} {
@@ -101,7 +108,7 @@ func TestGroup_LaggingFollowerCatchesUpFromDiskUnlessTruncated(t *testing.T) {
 }
 
 // Increments that are retried within a session must each take effect exactly once, despite crashes,
-// network partitions and message loss (fault 28).
+// network partitions and message loss.
 func TestGroup_IncrementsRetriedThroughFaultsCountOnce(t *testing.T) {
 	for seed := range uint64(8) {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
@@ -130,6 +137,7 @@ type incrementer struct {
 
 func newIncrementer(w *world, number int) *incrementer {
 	c := &incrementer{w: w, key: fmt.Sprint("counter", number), seq: 1}
+	// A session ID starts with its creation time, in big-endian order.
 	for i := range 8 {
 		c.session.ID[i] = byte(uint64(w.now) >> (56 - 8*i))
 	}

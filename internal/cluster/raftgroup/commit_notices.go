@@ -2,8 +2,10 @@ package raftgroup
 
 import "go.etcd.io/raft/v3/raftpb"
 
-// This file implements an optimization that suppresses redundant appends. Without it, Raft would
-// send every follower an extra message each time the commit index advances.
+// This file implements an optimization that suppresses redundant appends. Each time the commit
+// index advances, Raft sends every follower a commit notice, which is an append that has no entries
+// and only carries the new index. Most notices can be skipped, because the next append carries the
+// index too.
 
 // commitNotices holds one commitNotice per follower.
 type commitNotices []commitNotice
@@ -54,7 +56,7 @@ func isSuperseded(m *raftpb.Message, later []*raftpb.Message) bool {
 	return false
 }
 
-// of returns the commitNotice for replica id, creating it if necessary.
+// forReplica returns the commitNotice for replica id, creating it if necessary.
 func (all *commitNotices) of(id uint64) *commitNotice {
 	for i := range *all {
 		if n := &(*all)[i]; n.id == id {

@@ -50,6 +50,7 @@ type Configuration struct {
 	nodes    []replicaNode // sorted by replica ID
 }
 
+// replicaNode associates a replica ID with the node that hosts the replica.
 type replicaNode struct {
 	id   uint64
 	node ring.NodeID
@@ -153,7 +154,7 @@ func (c *Configuration) confState() *raftpb.ConfState {
 	}
 }
 
-// changed returns the configuration that results from the configuration change at index. cs is
+// afterChange returns the configuration that results from the configuration change at index. cs is
 // Raft's state after the change, and context is the change's context, as encoded by changeContext.
 func (c *Configuration) changed(index uint64, cs *raftpb.ConfState, context []byte) (*Configuration, error) {
 	next := &Configuration{
@@ -197,6 +198,7 @@ func (c *Configuration) Append(dst []byte) []byte {
 	return appendReplicaNodes(append(dst, leave), c.nodes)
 }
 
+// appendReplicaNodes appends the number of nodes, followed by each replica ID and node ID.
 func appendReplicaNodes(dst []byte, places []replicaNode) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(places)))
 	for _, p := range places {
@@ -279,6 +281,8 @@ func (c *Configuration) check() error {
 	return c.confState().Equivalent(changer.Tracker.ConfState())
 }
 
+// decodeReplicaNodes reverses appendReplicaNodes, and returns nil if d has no more input. Each
+// element takes at least 17 bytes: a uvarint replica ID and a 16-byte node ID.
 func decodeReplicaNodes(d *varint.Reader) (all []replicaNode) {
 	if len(d.Unread) == 0 {
 		return nil

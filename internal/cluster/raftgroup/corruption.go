@@ -49,6 +49,7 @@ func (d *CorruptionCheck) Add(rec *wal.Record) {
 	if d.err == nil {
 		_, d.err = d.r.Add(&checked)
 	}
+	// Discard the committed entries, which a real recovery would apply.
 	for d.r.Next() != nil {
 	}
 }

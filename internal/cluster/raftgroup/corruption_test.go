@@ -8,6 +8,10 @@ import (
 
 // In every case, the group's latest snapshot is at index 20 and is corrupt. CorruptionCheck must
 // report that only the snapshot is lost exactly when the log is otherwise intact.
+//
+// Each case lists the log's records. stateRec(replica, term, commit) is a hard state,
+// entryRecs(term, indexes...) is a sequence of entries, reset(index) records that a snapshot was
+// received, and gone(id) records that a replica was removed.
 func TestDamage_OnlySnapshotIsLostIfTheLogIsIntact(t *testing.T) {
 	reset := func(index uint64) []wal.Record { return one(ResetRecord(1, index, 3)) }
 	gone := func(id uint64) []wal.Record { return one(GoneRecord(1, id)) }

@@ -29,7 +29,8 @@ func (r *replica) expireStalled() {
 	q.stalledMs += h.o.TickMs
 	timeoutMs := h.o.RequestTimeout.Milliseconds()
 	bytesPerMs := int64(slowDiskBytesPerMs)
-	// The entries may still be in transit on a slow network.
+	// Large proposals are allowed extra time. If they are not committed yet, they may still be in
+	// transit on a slow network, so assume the lower rate.
 	if len(r.conf.Voters) > 1 && r.commit == r.applied {
 		bytesPerMs = slowestBytesPerMs
 	}
@@ -52,7 +53,8 @@ func (r *replica) abandonProposals() {
 	q.failQueue(ErrTimeout)
 }
 
-// failEarly fails the replica's proposals that are waiting for an early acknowledgement.
+// failEarly fails, with ErrUnknown, the replica's proposals that are waiting to be acknowledged
+// before their commit (see early.go).
 func (r *replica) failEarly() {
 	r.host.early = slices.DeleteFunc(r.host.early, func(e earlyWait) bool {
 		if e.r == r {
@@ -67,9 +69,11 @@ func (r *replica) failEarly() {
 type diskWait struct {
 	limit time.Duration
 	timer *time.Timer
-	over  chan struct{} // the borrower receives from over to return the state
+	over  chan struct{} // signals the borrower to give the state back
 }
 
+// newDiskWait returns a diskWait that calls borrow on a new goroutine whenever a call blocks for
+// longer than StallTimeout, or than o.RequestTimeout if that is shorter.
 func newDiskWait(o *Options, borrow func()) diskWait {
 	limit := min(StallTimeout, cmp.Or(o.RequestTimeout, StallTimeout))
 	w := diskWait{limit: limit, timer: time.AfterFunc(time.Hour, borrow), over: make(chan struct{})}

@@ -9,6 +9,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
+// These tests check that requests fail instead of waiting forever when the disk hangs (see
+// deadline.go). They run a Loop one iteration at a time against a fakeEnv, whose records become
+// durable only when the test sets its durable field.
+
+// A write whose fsync hangs must fail with ErrUnknown after RequestTimeout. When the fsync finally
+// completes, the entry is applied, but its waiter must not be notified again.
 func TestDeadline_WriteOnSoleVoterTimesOutIfFsyncHangs(t *testing.T) {
 	w := &fakeEnv{}
 	loop, machine := drive(t, w, 1, Options{Policy: wal.Always, RequestTimeout: time.Second})
@@ -90,6 +96,8 @@ type callCounter int
 func (c *callCounter) Done()        { *c++ }
 func (c *callCounter) Failed(error) { *c++ }
 
+// A function passed to Loop.Do blocks on the log after the same iteration has processed two reads,
+// one still pending and one already complete. Each read must be notified exactly once.
 func TestDeadline_ReadCompletesOnceIfACallBlocksOnTheLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &fakeEnv{quietLog: true}

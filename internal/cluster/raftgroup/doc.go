@@ -107,7 +107,7 @@
 //	reads            reads, rounds, lease, instant
 //	membership       configuration, reconfigure, snapshots
 //	formats          records, hardstate, message
-//	crash recovery   recovery, damage, halt, power_cut
+//	crash recovery   recovery, corruption, halt, power_loss
 //	optimizations    group_commit, spare, commit_notices, heartbeats, large, early, follower_reads
 //
 // # Goroutines and locks

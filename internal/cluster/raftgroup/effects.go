@@ -50,6 +50,7 @@ type Install struct {
 	Index, Term uint64
 }
 
+// markChanged adds group to fx.Changed, unless it is already listed.
 func (fx *Effects) changed(group uint32) {
 	if !slices.Contains(fx.Changed, group) {
 		fx.Changed = append(fx.Changed, group)
@@ -75,6 +76,7 @@ func (fx *Effects) Reset() {
 	fx.Changed = fx.Changed[:0]
 }
 
+// maxKeptOut is the capacity, in bytes, of the largest buffer in Effects.Out that Reset retains.
 const maxKeptOut = 4 << 20
 
 // add appends encoded messages to the output for node.

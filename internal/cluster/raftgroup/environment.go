@@ -75,9 +75,9 @@ type Supervisor interface {
 
 // DiskMonitor is notified of problems with the disk that holds the log. See full_disk.go.
 type DiskMonitor interface {
-	// NoSpace is called for each proposal while the disk is full. The boolean argument is true if
-	// this particular proposal does not fit in the log. Returning an error rejects the proposal.
-	// The error should be wal.ErrBusy if another node could accept the proposal.
+	// NoSpace is called for each proposal while the disk is full. doesNotFit is true if this
+	// particular proposal is too large for the remaining log space. Returning an error rejects the
+	// proposal. The error should be wal.ErrBusy if another node could accept the proposal.
 	NoSpace(group uint32, lacks bool) error
 	// Full is called when the disk becomes full and when it stops being full. freeBytes is the
 	// space that remains for the log.
@@ -94,7 +94,8 @@ type Snapshots interface {
 	Install(Install)
 }
 
-// unsupervised is the default Supervisor and DiskMonitor.
+// unsupervised is the default Supervisor and DiskMonitor. It ignores all notifications and rejects
+// proposals while the disk is full.
 type unsupervised struct{}
 
 func (unsupervised) UnknownGroup(*Message)      {}

@@ -13,7 +13,7 @@ import (
 // imports this package. They must therefore be in package raftgroup_test, and this file exports the
 // Host internals that they need.
 
-// Inside exposes the replica state that traces display.
+// ReplicaState exposes the replica state that traces display.
 type Inside struct {
 	Status
 	Role    raft.StateType
@@ -21,7 +21,7 @@ type Inside struct {
 	Entries []*raftpb.Entry // the in-memory entries
 }
 
-// Inside returns the state of the group's local replica, or nil if there is none.
+// ReplicaState returns the state of the group's local replica, or nil if there is none.
 func (h *Host) Inside(group uint32) *Inside {
 	s, ok := h.Status(group)
 	if !ok {

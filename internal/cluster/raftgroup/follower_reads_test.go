@@ -8,9 +8,15 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
+// These tests cover linearizable reads on followers (see follower_reads.go). The follower asks its
+// leader for the commit index in a read round, and serves the read once it has applied that index.
+// A response with index 0 is a rejection. The harness runs replica 1 as either the follower or the
+// leader, and the test plays the other side.
+
+// leaderClock is an arbitrary time on the leader, in Unix milliseconds.
 const leaderClock = 1_700_000_000_000
 
-// followerOf returns a replica that follows replica 2 in term 2 and has applied index 1.
+// newFollower returns a replica that follows replica 2 in term 2 and has applied index 1.
 func followerOf(t *testing.T, conf *Configuration) *harness {
 	b := newHarness(t, conf, nil)
 	b.receive(newMessage(raftpb.MsgHeartbeat, 2, 2))
@@ -36,7 +42,7 @@ func (b *harness) requestSeq() (round uint64) {
 	return asked[0].m.Seq
 }
 
-// commitIs returns the response in which the leader from followerOf reports the given commit index.
+// commitResponse returns the response in which newFollower's leader reports the given commit index.
 func commitIs(index uint64) roundEntry {
 	return roundEntry{group: testGroup, to: 1, from: 2, term: 2, index: index, time: leaderClock + int64(index)}
 }
@@ -121,6 +127,9 @@ func TestFollowerRead_LeaderRespondsWithoutARound(t *testing.T) {
 	}
 }
 
+// The leader delays appends to the spare, the follower that it does not need for a quorum (see
+// spare.go). A read request from the spare must flush them, because the read has to wait for those
+// entries.
 func TestFollowerRead_SpareReceivesEntriesWithTheResponse(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
 	b.leadWithSpare()

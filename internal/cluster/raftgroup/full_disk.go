@@ -44,7 +44,8 @@ type backlogBatch struct {
 
 // LogReserve returns the size of the log's reserve in bytes. The reserve is large enough for
 // several copies of every group's hard state, plus the records that are in flight when the disk
-// fills up.
+// fills up. It is normally an eighth of a segment, up to 4 MiB. It grows if there are many groups,
+// but never exceeds a quarter of a segment.
 func LogReserve(segmentBytes int64, partitions int) int64 {
 	const most, perGroup, usual = 4 << 20, 256, 64 << 20
 	if segmentBytes <= 0 {

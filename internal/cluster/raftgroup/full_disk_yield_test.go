@@ -6,8 +6,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// When a large write does not fit, the node marks itself as full, and thereby gives up leadership,
-// only if another node has space for the write, which the DiskMonitor signals with wal.ErrBusy.
+// A leader with 256 KiB of free log space receives a 512 KiB write, which it must reject. If the
+// DiskMonitor returns wal.ErrBusy, another node has space for the write, so this node must mark
+// itself as full in order to give up leadership. If it returns wal.ErrNoSpace, no other node could
+// do better, so this node must not be marked as full.
 func TestFullDisk_LargeWriteMakesANodeFullOnlyIfAnotherCanTakeIt(t *testing.T) {
 	for rejection, wantFull := range map[error]bool{wal.ErrBusy: true, wal.ErrNoSpace: false} {
 		w := &fakeEnv{limited: true, free: 256 << 10, rejectWith: rejection}

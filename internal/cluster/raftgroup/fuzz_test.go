@@ -9,7 +9,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// within fails the test if fn allocates more than ceiling bytes.
+// checkAllocs fails the test if fn allocates more than maxBytes.
 func within(t *testing.T, ceiling int, fn func()) {
 	t.Helper()
 	var before, after runtime.MemStats
@@ -21,10 +21,10 @@ func within(t *testing.T, ceiling int, fn func()) {
 	}
 }
 
-// noise is the allowance for background allocations by the runtime and the fuzzer.
+// allocSlack is the allowance, in bytes, for background allocations by the runtime and the fuzzer.
 const noise = 256 << 10
 
-// someMessages returns encoded samples of the message types that nodes exchange.
+// sampleFrames returns one encoded frame for each type of message that nodes exchange.
 func someMessages() (frames [][]byte) {
 	kind := func(k raftpb.MessageType) *raftpb.Message {
 		m := &raftpb.Message{}

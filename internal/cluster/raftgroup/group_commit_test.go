@@ -2,8 +2,13 @@ package raftgroup
 
 import "testing"
 
+// Group commit holds proposals back during an fsync, but only while recent fsyncs have each covered
+// at least threshold proposals. It must take effect as soon as the load rises, survive a brief
+// lull, and stop once the load stays low. The arguments of shouldDelay are whether an fsync is in
+// progress and whether a tick is due.
 func TestGroupCommit_DelaysProposalsOnlyUnderLoad(t *testing.T) {
 	c := groupCommit{threshold: 16}
+	// runSyncs simulates n fsyncs, each of which covers one proposal from every writer.
 	rounds := func(n, writers int) {
 		for range n {
 			c.proposed(writers)

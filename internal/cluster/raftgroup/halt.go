@@ -85,6 +85,8 @@ func (r *replica) hasOutdatedSummary(m *raftpb.Message) bool {
 	return m.Context != nil && m.GetIndex() < r.commit && m.GetCommit() < r.commit
 }
 
+// hasOtherHistory reports whether summary, which describes another replica's History, conflicts
+// with the entries that this replica has applied.
 func (r *replica) hasOtherHistory(summary []byte) bool {
 	return summary != nil && r.c.History != nil && r.c.History.Contradicts(summary, r.applied)
 }

@@ -8,7 +8,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/changelog"
 )
 
-// fixedHistory is a History whose timeline history never changes.
+// These tests check that a follower halts when its committed entries conflict with the leader's log
+// (see halt.go). Terms alone do not reveal every conflict, so the leader also sends a summary of
+// its timeline history. A timeline is an ID for a stretch of the log, and the history lists the
+// index at which each timeline starts. Two logs conflict if the same index is on different
+// timelines.
+
+// fixedHistory is a History that is backed by a constant list of timelines.
 type fixedHistory changelog.TimelineHistory
 
 func (fixedHistory) Refresh()          {}
@@ -31,6 +37,8 @@ func followerWithHistory(t *testing.T) *harness {
 }
 
 func TestHalt_OnlyIfCommittedEntriesContradictTheLeader(t *testing.T) {
+	// withHistory delivers an empty MsgApp from replica 3 whose terms match the follower's log, and
+	// whose summary lists the given timelines.
 	withLineage := func(l ...changelog.Branch) func(*harness) {
 		return func(b *harness) {
 			m := newMessage(raftpb.MsgApp, 3, 2)

@@ -8,6 +8,10 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
+// These tests cover the requests that are in flight when a leader loses leadership. After a
+// deliberate transfer, the next leader is about to appear, so the requests wait for it. Otherwise
+// reads fail immediately.
+
 // deposedLeader returns a former leader that has just voted for replica 2, with one read and one
 // write in flight. If transfer is set, the leader itself started the leadership transfer.
 func deposedLeader(t *testing.T, transfer bool) (b *harness, term uint64, read, write *fakeWaiter) {
@@ -37,6 +41,8 @@ func deposedLeader(t *testing.T, transfer bool) (b *harness, term uint64, read, 
 	return b, term, read, write
 }
 
+// No request may fail until the next leader is known. The writes are then rejected with
+// ErrNotLeader so that they can be redirected, and the read is confirmed by the new leader.
 func TestHandOver_RequestsWaitForTheNextLeader(t *testing.T) {
 	b, term, read, write := deposedLeader(t, true)
 	late := new(fakeWaiter)

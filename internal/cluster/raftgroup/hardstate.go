@@ -2,6 +2,11 @@ package raftgroup
 
 import "github.com/prakashpandey/vegadb/internal/storage/wal"
 
+// This file produces the log records that are written outside of Raft's normal append path. Most of
+// them store a hard state, which is a replica's term, vote and commit index. The shared write-ahead
+// log must always contain a hard state for every replica, so one is written when the replica starts
+// and again before the log is truncated.
+
 // StateRecords returns a record of every group's hard state. The caller must append these records
 // before it truncates the front of the log, so that the hard states are not lost.
 func (h *Host) StateRecords() []wal.Record {
@@ -24,7 +29,9 @@ func (h *Host) StateRecords() []wal.Record {
 }
 
 // firstRecords appends to recs the records that must precede all other records of a new or
-// restarted replica.
+// restarted replica. These are its hard state, preceded by a RecordFork if the replica was just
+// split off from a parent group, and followed by a RecordReset if its log conflicts with its
+// snapshot.
 func (r *replica) firstRecords(recs []wal.Record) []wal.Record {
 	if parent := r.host.replicas[r.c.Parent]; r.c.Parent != 0 {
 		// Record the parent's commit index first, so that recovery applies the split before it

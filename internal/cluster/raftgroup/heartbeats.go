@@ -58,16 +58,18 @@ func (r *replica) skipsHeartbeat(m *raftpb.Message) bool {
 		return false
 	}
 	every := h.batchTicks()
+	// Keep m only if a batch is sent before Raft produces the next heartbeat.
 	ahead := b.ticks + h.o.HeartbeatTicks - 1
 	if !b.due && ahead%every >= h.o.HeartbeatTicks {
 		return true
 	}
+	// Adding the replica ID spreads the learners' heartbeats over different batches.
 	idleLearner := m.GetCommit() == r.log.last() && !r.conf.votes(m.GetTo())
 	return idleLearner && (uint64(ahead/every)+m.GetTo())%learnerBatches != 0
 }
 
 // activeMs returns how long replica id is considered active after Raft last reported it as recently
-// active.
+// active. A learner is allowed extra time if it receives fewer heartbeats.
 func (r *replica) activeMs(id uint64) int64 {
 	h := r.host
 	if h.heartbeats.fewer && !r.conf.votes(id) {
@@ -76,6 +78,7 @@ func (r *replica) activeMs(id uint64) int64 {
 	return h.electionMs()
 }
 
+// tick counts one tick, and marks the batch as due once per interval ticks.
 func (b *heartbeatBatch) tick(every int) {
 	b.ticks++
 	b.due = b.due || b.ticks%every == 0

@@ -8,6 +8,10 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
+// These tests cover heartbeat coalescing (see heartbeats.go), which sends the heartbeats and
+// heartbeat responses of all groups together. In the harness, a tick is 50 ms and a batch is sent
+// every second tick, or every fourth tick with SetFewerHeartbeats.
+
 // A node's own heartbeats and its responses to other leaders are sent on the same ticks, and none
 // are dropped.
 func TestHeartbeats_AreCoalescedAcrossGroups(t *testing.T) {
@@ -55,6 +59,8 @@ func TestHeartbeats_AreCoalescedAcrossGroups(t *testing.T) {
 	}
 }
 
+// A received frame may wait for the next tick, without waking the loop, only if it consists
+// entirely of plain heartbeats and their responses.
 func TestHeartbeats_OnlyFramesOfHeartbeatsMayWait(t *testing.T) {
 	frame := func(kinds ...raftpb.MessageType) (b []byte) {
 		for i, kind := range kinds {

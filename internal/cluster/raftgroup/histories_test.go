@@ -18,9 +18,8 @@ var (
 )
 
 // TestGroup_KeepsItsPromisesInRandomHistories runs a group under random network, disk and clock
-// faults and random operator actions. A witness checks the safety invariants throughout, and the
-// group must make progress once the faults stop. The test covers faults 1 to 3, 9, 11 to 16, 18 to
-// 20, 22 to 24, and 26 to 28.
+// faults and random operator actions. Each seed produces one such run, called a history. A witness
+// checks the safety invariants throughout, and the group must make progress once the faults stop.
 //
 // Every failure reports its seed S, which can be rerun alone with -seed S -seeds 1.
 func TestGroup_KeepsItsPromisesInRandomHistories(t *testing.T) {
@@ -60,7 +59,8 @@ type randomHistory struct {
 	interval int   // average number of steps between events
 }
 
-// events lists the faults and operator actions that can occur in a history.
+// events lists the faults and operator actions that can occur in a history. Each is applied to a
+// randomly chosen node n, and all durations are in milliseconds.
 var events = []func(w *world, n *node){
 	func(w *world, n *node) { w.bounce(n, w.rng.IntN(1500)) },
 	func(w *world, n *node) { w.bounce(n, 0) },
@@ -76,6 +76,7 @@ var events = []func(w *world, n *node){
 		w.isolate(n, true)
 		w.after(w.rng.IntN(1500), func() { w.isolate(n, false) })
 	},
+	// Cut one link in one direction.
 	func(w *world, n *node) { w.cut[[2]int{n.index, w.anyNode().index}] = true },
 	func(w *world, n *node) { // partition the network in two
 		for _, o := range w.nodes {
@@ -84,6 +85,7 @@ var events = []func(w *world, n *node){
 			}
 		}
 	},
+	// Restore all links.
 	func(w *world, _ *node) { clear(w.cut) },
 	func(w *world, n *node) {
 		w.heldUntil[[2]int{n.index, w.anyNode().index}] = w.now + int64(w.rng.IntN(2000))
@@ -144,7 +146,7 @@ var events = []func(w *world, n *node){
 
 func (w *world) anyNode() *node { return w.nodes[w.rng.IntN(len(w.nodes))] }
 
-// bounce crashes a node and restarts it after afterMs.
+// restart crashes a node and starts it again after afterMs.
 func (w *world) bounce(n *node, afterMs int) {
 	n.crash()
 	life := n.life
@@ -168,6 +170,7 @@ func (w *world) transfer(n *node) {
 	}
 }
 
+// newHistory derives the group size, timeouts, disk speed and mix of events from seed.
 func newHistory(t *testing.T, seed uint64) *randomHistory {
 	draw := rand.New(rand.NewPCG(seed, 2))
 	one := func(of ...int) int { return of[draw.IntN(len(of))] }
@@ -215,6 +218,8 @@ func (h *randomHistory) event() {
 	}
 }
 
+// run executes 1000 steps of random events and client load. It then heals all faults and checks
+// that the replicas converge and the clients make progress.
 func (h *randomHistory) run() {
 	w := h.w
 	w.mustLead()

@@ -73,6 +73,7 @@ func NewHost(o Options, nowMs int64) *Host {
 	return h
 }
 
+// electionMs returns the minimum election timeout in milliseconds.
 func (h *Host) electionMs() int64 { return int64(h.o.ElectionTicks) * h.o.TickMs }
 
 // MaxTicks is the maximum number of times that Tick may be called in a row to make up for a pause.
@@ -87,6 +88,7 @@ const (
 	maxApplyingBytes    = 16 << 20
 )
 
+// raftConfig returns the Raft library's configuration for r.
 func (h *Host) raftConfig(r *replica) *raft.Config {
 	return &raft.Config{
 		ID:                        r.id,
@@ -151,6 +153,8 @@ func (h *Host) instant() Instant { return Instant{h.now, h.wall} }
 // Tick advances every group's logical clock by one tick. Call it at most MaxTicks times in a row.
 func (h *Host) Tick() {
 	h.heartbeats.tick(h.batchTicks())
+	// If the in-memory logs are too large, leaders stop retaining entries for lagging followers
+	// (see replica.tick).
 	keptPerGroup := (h.LogBytes() - h.PendingBytes() - h.o.CatchUpBytes) / int64(max(len(h.order), 1))
 	h.logsAreLarge = keptPerGroup > h.o.KeepBytes
 	for _, r := range h.order {

@@ -45,8 +45,8 @@ type commitProgress struct {
 	leaderlessSince int64 // first leaderless tick in term; 0 if a leader is known
 }
 
-// Impeded reports whether a leader on this node has recently failed to commit. The node should not
-// lead any group while it is impeded.
+// Impeded reports whether this node is pausing because one of its leaders recently failed to
+// commit. The node should not lead any group while it is impeded.
 func (h *Host) Impeded() bool { return h.now < h.impediment.until }
 
 // checkCommitProgress makes the leader step down if it has been unable to commit for too long. It
@@ -67,6 +67,7 @@ func (r *replica) checkCommitProgress() {
 	if h.now-r.progress.changedAt < impededMs+r.proposals.bytes()/slowestBytesPerMs || !r.leads() {
 		return
 	}
+	// Step down only if there is another voter that could take over.
 	for _, other := range r.conf.nodes {
 		if other.id != r.id && r.conf.votes(other.id) {
 			h.beginPause()

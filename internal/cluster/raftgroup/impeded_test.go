@@ -7,6 +7,10 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
+// These tests cover a leader whose heartbeats succeed but whose entries never commit (see
+// impeded.go). It must step down after impededMs. Its node is then "impeded" for a while, and
+// campaigns only if the group stays without a leader for leaderlessMs.
+
 // runHeartbeatsOnly advances the clock while replica 2 responds to heartbeats but to nothing else,
 // as if the network dropped large packets.
 func (b *harness) runHeartbeatsOnly(ms int64) {
@@ -18,6 +22,7 @@ func (b *harness) runHeartbeatsOnly(ms int64) {
 
 func isPreVote(m *raftpb.Message) bool { return m.GetType() == raftpb.MsgPreVote }
 
+// The leader fails to commit twice, and the second pause must be twice as long as the first.
 func TestLeader_StepsDownWithBackoffIfItCannotCommit(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
 	b.runTicks(1000)
@@ -61,6 +66,7 @@ func TestLeader_StepsDownWithBackoffIfItCannotCommit(t *testing.T) {
 	}
 }
 
+// Each new term shows that another replica is electable, so it restarts the leaderlessMs timer.
 func TestLeader_StaysPausedDuringSplitVotes(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
 	b.runTicks(1000)

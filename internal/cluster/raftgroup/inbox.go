@@ -27,14 +27,15 @@ type Inbox struct {
 	mu      sync.Mutex // guards the fields below
 	emptied sync.Cond  // signaled when the loop takes the queued frames
 	waiting requests
-	chunk   []byte // buffer into which proposals are copied
+	chunk   []byte // block into which proposals are copied
 	closed  bool
 	// roundPending is set while a read round is waiting for responses. New reads have to wait for
 	// the next round anyway, so they do not wake the loop.
 	roundPending bool
 }
 
-// requests holds the input for one loop iteration.
+// requests holds the input for one loop iteration. calls are the functions queued by Do and
+// DoAndWait, and inspections are the functions queued by Inspect.
 type requests struct {
 	frames      []Frame
 	proposals   []Proposal
@@ -123,6 +124,8 @@ func (in *Inbox) DoAndWait(f func()) bool { return in.enqueueAndWait(&in.waiting
 // loop is blocked on a hung disk.
 func (in *Inbox) Inspect(f func()) bool { return in.enqueueAndWait(&in.waiting.inspections, f) }
 
+// enqueueAndWait is like enqueue, but waits for f to return. It returns false if the loop stops
+// first.
 func (in *Inbox) enqueueAndWait(list *[]func(), f func()) bool {
 	returned := make(chan struct{})
 	queued := in.enqueue(list, func() {

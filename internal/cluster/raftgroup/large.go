@@ -49,7 +49,8 @@ type LargeMessage struct {
 	Parts [][]byte
 }
 
-// addLarge adds a LargeMessage to the effects.
+// addLarge adds m to the effects as a LargeMessage. Headers and small entries are copied into new
+// parts, and each large entry becomes a part of its own.
 func (fx *Effects) addLarge(node ring.NodeID, group uint32, m *raftpb.Message) {
 	var parts [][]byte
 	copied := appendMessageHead(nil, group, m)
@@ -67,6 +68,7 @@ func (fx *Effects) addLarge(node ring.NodeID, group uint32, m *raftpb.Message) {
 	for _, part := range parts {
 		size += len(part)
 	}
+	// Fill in the length prefix, which does not count its own four bytes.
 	le.PutUint32(parts[0], uint32(size-4))
 	fx.Large = append(fx.Large, LargeMessage{node, len(fx.Out[node]), parts})
 }

@@ -10,6 +10,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/buffers"
 )
 
+// These tests cover the handling of large entries, which must be neither copied nor retransmitted
+// needlessly (see large.go).
+
+// While Raft probes a follower, it resends the append after every heartbeat response. A large
+// append must be sent only once, unless the connection is lost.
 func TestLargeAppend_IsNotResentWhileInFlight(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
 	b.runTicks(1000)
@@ -44,6 +49,8 @@ func TestLargeAppend_IsNotResentWhileInFlight(t *testing.T) {
 	}
 }
 
+// The host returns the buffer of a proposal with Owned set to the pool. If it did so too early, the
+// next user of the pool would overwrite the entry.
 func TestPropose_ReturnsAnOwnedEntryOnlyAfterRaftHasCopiedIt(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
 	b.runTicks(1000)
@@ -66,6 +73,8 @@ func TestPropose_ReturnsAnOwnedEntryOnlyAfterRaftHasCopiedIt(t *testing.T) {
 	}
 }
 
+// The parts of a LargeMessage must add up to the ordinary encoding, and must reference the data of
+// large entries instead of copying it.
 func TestLargeMessage_HasTheUsualEncodingAndSharesLargeEntries(t *testing.T) {
 	for _, sizes := range [][]int{
 		{UncopiedBytes}, {10, UncopiedBytes, 0}, {UncopiedBytes, 3 * UncopiedBytes, UncopiedBytes - 1, UncopiedBytes},

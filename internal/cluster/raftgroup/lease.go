@@ -74,7 +74,9 @@ func (s *SharedReadState) UseLease(now Instant) bool {
 	return age < leaseMs
 }
 
-// takeLease starts or extends the lease after a quorum has confirmed a round.
+// takeLease starts or extends the lease after a quorum has confirmed a round. It does nothing if
+// leases are disabled, if the leader has started a transfer in this term, or during a membership
+// change.
 func (r *replica) takeLease(roundBegan Instant) {
 	transferred := r.lease.releasedTerm >= r.term
 	membersChange := r.applied < r.lastConfIndex

@@ -7,6 +7,11 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
+// These tests cover leader leases (see lease.go). A follower that confirms its leader in a read
+// round promises not to vote for promiseMs. Once a quorum has confirmed, the leader holds a lease
+// for the shorter leaseMs, during which it serves reads without another round. The harness runs
+// replica 1 in either role, and the test plays the other replicas.
+
 // advanceClock advances the clock by ms milliseconds without ticking.
 func (b *harness) advanceClock(ms int64) {
 	b.now += ms
@@ -33,7 +38,7 @@ func leaseHolder(t *testing.T) *harness {
 	return b
 }
 
-// promiser returns a follower that has just confirmed its leader, replica 2, in term 2.
+// followerWithPromise returns a follower that has just confirmed its leader, replica 2, in term 2.
 func promiser(t *testing.T) *harness {
 	b := newHarness(t, voters(3), nil)
 	b.advanceClock(1000)
@@ -137,7 +142,7 @@ func TestLease_IsLostWhenAnotherLeaderBecomesPossible(t *testing.T) {
 }
 
 // The target of a leadership transfer receives votes regardless of any lease, and its MsgTimeoutNow
-// may arrive late. The leader must therefore not take another lease in the same term (fault 27).
+// may arrive late. The leader must therefore not take another lease in the same term.
 func TestLease_IsNotTakenAgainAfterAFailedTransfer(t *testing.T) {
 	b := leaseHolder(t)
 	b.h.Transfer(testGroup, 2)

@@ -24,7 +24,9 @@ func isReply(m *raftpb.Message) bool {
 	return m.GetType() == raftpb.MsgAppResp || m.GetType() == raftpb.MsgHeartbeatResp
 }
 
-// annotate piggybacks replica state on the unused fields of an outgoing message.
+// annotate piggybacks replica state on the unused fields of an outgoing message. A follower's reply
+// carries the values described above. A leader's heartbeat carries the index after which the group
+// still needs the log (see catchup.go).
 func (r *replica) annotate(m *raftpb.Message) {
 	switch {
 	case m.GetType() == raftpb.MsgHeartbeat:

@@ -101,6 +101,7 @@ func (q *LogRead) scan(log LogReader, ranges []*entryRange) (waiting []*entryRan
 	return waiting
 }
 
+// wantsMore reports whether the range has both entries left to read and bytes left in its budget.
 func (e *entryRange) wantsMore() bool { return e.bytesLeft > 0 && e.next <= e.terms.last }
 
 // offer adds rec to the range if it is the next entry, and returns the memory that the entry uses.

@@ -98,6 +98,7 @@ func (l *Loop) Run(stop <-chan struct{}, env Environment) {
 	<-l.done // another goroutine may have taken over
 }
 
+// attach connects the loop to its environment, substituting defaults for the optional parts.
 func (l *Loop) attach(env Environment) {
 	env.Supervisor = cmp.Or[Supervisor](env.Supervisor, unsupervised{})
 	l.env = env
@@ -178,7 +179,8 @@ func (l *Loop) sleep(d time.Duration) error {
 func (l *Loop) shutdown() {
 	l.close()
 	for ; l.detached > 0; l.detached-- {
-		<-l.applied // the batch is still using its Machine
+		// Wait for each slow batch, which is still using its Machine.
+		<-l.applied
 	}
 	l.reader.Wait()
 	l.take(&l.taken, false)

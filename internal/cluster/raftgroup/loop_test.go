@@ -17,7 +17,8 @@ import (
 )
 
 // fakeEnv implements all of a Loop's external dependencies, and records the calls that it receives
-// in events.
+// in events. Tests control it through its fields: they advance the clock with now, queue requests
+// in inbox, and complete an fsync by setting durable to pos.
 type fakeEnv struct {
 	LogReader // never called
 
@@ -115,8 +116,8 @@ type waiter struct {
 func (w *waiter) Done()            { w.done = true }
 func (w *waiter) Failed(err error) { w.failed = err }
 
-// drive returns a loop that hosts replica 1 of a group with count voters. The loop is not running,
-// so the test must execute each iteration itself.
+// newTestLoop returns a loop that hosts replica 1 of a group with numVoters voters. The loop is not
+// running, so the test must execute each iteration itself.
 func drive(t testing.TB, w *fakeEnv, count int, o Options) (*Loop, *indexMachine) {
 	t.Helper()
 	o.Partitions = 1
@@ -349,6 +350,8 @@ func TestDisk_StallIsDetected(t *testing.T) {
 	}
 }
 
+// Node 1 leads a group of three. A write needs space on the leader and on a quorum. If only the
+// leader is full, the error is wal.ErrBusy for TransferMs, while another node may still take over.
 func TestDisks_RejectWritesThatCannotBeCommitted(t *testing.T) {
 	var all []Replica
 	for i := range 3 {
@@ -401,6 +404,8 @@ func appendFrom(term, index uint64, entries ...[]byte) Frame {
 	return Frame{From: ring.NodeID{2}, Data: AppendMessage(nil, 1, m)}
 }
 
+// The log keeps a reserve of space for a full disk (see full_disk.go). A follower may spend only
+// half of it on writes, even if more arrive in a single iteration.
 func TestDisk_ReplicatedWritesUseAtMostHalfOfTheReserve(t *testing.T) {
 	w := &fakeEnv{}
 	d, _ := drive(t, w, 3, Options{Policy: wal.Always})

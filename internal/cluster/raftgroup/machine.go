@@ -111,7 +111,7 @@ func (h *Host) traits(group uint32, entry []byte) Traits {
 }
 
 // announceAppended reports a newly appended entry to the Gate and the Packer. If the entry is a
-// configuration change, it also records its index for mustSync and drops the lease.
+// configuration change, it also records its index for mustSync and drops the leader lease.
 func (r *replica) announceAppended(e *raftpb.Entry) {
 	if recordType(e) == RecordConf {
 		r.lastConfIndex = e.GetIndex()

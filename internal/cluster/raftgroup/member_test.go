@@ -43,6 +43,8 @@ func (c *counter) SendParts(to ring.NodeID, parts ...[]byte) bool {
 	return ok
 }
 
+// openCounter opens the member with zero-based index i, keeping its log in fs, and registers it in
+// peers.
 func openCounter(t *testing.T, i int, fs *vfs.Mem, peers *sync.Map) *counter {
 	c := &counter{id: nodeID(i + 1), fs: fs, peers: peers}
 	var err error
@@ -58,7 +60,7 @@ func openCounter(t *testing.T, i int, fs *vfs.Mem, peers *sync.Map) *counter {
 	return c
 }
 
-// threeCounters starts a group of three and waits for a leader. When the test ends, it closes
+// startCounters starts a group of three and waits for a leader. When the test ends, it closes
 // whichever members are in the returned slice at that time.
 func threeCounters(t *testing.T) (all []*counter, leader *counter) {
 	peers := new(sync.Map)
@@ -73,6 +75,8 @@ func threeCounters(t *testing.T) (all []*counter, leader *counter) {
 	return all, leaderAmong(all)
 }
 
+// waitForLeader allows time for an election, and returns the member that considers itself the
+// leader.
 func leaderAmong(all []*counter) *counter {
 	time.Sleep(10 * time.Second) // synctest's fake time
 	return all[slices.IndexFunc(all, func(c *counter) bool { return c.Leader() == c.id })]
@@ -156,6 +160,8 @@ func (m slowMachine) Apply(uint64, uint64, []byte, Waiter) error {
 	return nil
 }
 
+// While group 1 is blocked in Apply, a write to group 2 must complete. Stopping the loop must then
+// wait for the blocked Apply to return.
 func TestLoop_SlowApplyDoesNotBlockOtherGroups(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := NewLoop(Options{})

@@ -21,8 +21,8 @@ type memLog struct {
 	// onDisk holds the terms of the entries up to offset. All entries in this range except the
 	// first can be read from disk.
 	onDisk Terms
-	// newest is the term of the last entry, and newestFrom is the first index in that term. Raft
-	// looks up terms very frequently, mostly for recent entries, and caching them here avoids
+	// newestTerm is the term of the last entry, and newestFrom is the first index in that term.
+	// Raft looks up terms very frequently, mostly for recent entries, and caching them here avoids
 	// dereferencing the entry.
 	newest, newestFrom uint64
 	// applied returns the index, term and configuration that a snapshot taken now would have.
@@ -36,6 +36,7 @@ const entryOverhead = 150
 
 func entryBytes(e *raftpb.Entry) int64 { return int64(len(e.Data)) + entryOverhead }
 
+// InitialState returns the hard state and the configuration with which Raft starts.
 func (l *memLog) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
 	_, _, conf := l.applied()
 	return &l.hard, conf, nil
@@ -133,9 +134,9 @@ func (l *memLog) append(entries []*raftpb.Entry) {
 	}
 }
 
-// keepNewest lowers the compaction index upTo so that about half of keepBytes remains in memory. It
-// never retains a large entry to reach that amount, because one large entry per group would add up
-// to too much memory.
+// keepNewest returns the index up to which the log should be compacted. It starts at upTo and
+// lowers the index until about half of keepBytes would remain in memory. It never retains a large
+// entry to reach that amount, because one large entry per group would add up to too much memory.
 func (l *memLog) keepNewest(upTo uint64, keepBytes int64) uint64 {
 	kept := int64(0)
 	for at := l.last(); at > upTo && kept < keepBytes; at-- {

@@ -58,6 +58,8 @@ func TestMemoryLog_HandlesRangeBoundaries(t *testing.T) {
 		return all
 	}
 	l.reset(10, 2)
+	// check verifies that the log holds the indexes first through last. terms lists the expected
+	// terms, starting with the term at index first-1.
 	check := func(step string, first, last uint64, terms ...uint64) {
 		t.Helper()
 		f, _ := l.FirstIndex()

@@ -138,8 +138,8 @@ type decoder struct{ varint.Reader }
 
 func decoderOf(b []byte) decoder { return decoder{varint.Reader{Unread: b}} }
 
-// message bundles a Message with the storage for its pointer fields, so that decoding needs only
-// one allocation.
+// decodedMessage bundles a Message with the storage for its pointer fields, so that decoding needs
+// only one allocation.
 type message struct {
 	m      Message
 	raft   raftpb.Message
@@ -148,6 +148,7 @@ type message struct {
 	reject bool
 }
 
+// decodeMessage decodes and validates one message, without its length prefix.
 func decodeMessage(b []byte) (*Message, error) {
 	if isRound(b) {
 		q, err := decodeRound(b)
@@ -243,6 +244,8 @@ type wireEntry struct {
 	term, index uint64
 }
 
+// entries decodes a non-empty list of entries, each of which takes at least 4 bytes. The entries'
+// data aliases the input.
 func (d *decoder) entries() []*raftpb.Entry {
 	n := d.Count(4)
 	if n == 0 {
@@ -311,6 +314,8 @@ func onlyHeartbeats(frame []byte) bool {
 	return len(frame) == 0
 }
 
+// isHeartbeat reports whether the encoded message b is a heartbeat or heartbeat response with no
+// flags set.
 func isHeartbeat(b []byte) bool {
 	_, n := binary.Uvarint(b)                  // skip the group ID
 	if n <= 0 || len(b) < n+2 || b[n+1] != 0 { // b[n+1] holds the flags

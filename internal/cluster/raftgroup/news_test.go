@@ -7,6 +7,10 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
+// These tests cover commit notices, the empty appends with which a leader announces a new commit
+// index. The leader skips a notice if another append will soon carry the same information (see
+// commit_notices.go). The harness runs the leader as replica 1, and the test plays followers 2 and 3.
+
 // ackUpTo makes replica id acknowledge the log up to index.
 func (b *harness) ackUpTo(id, index uint64) {
 	b.t.Helper()
@@ -36,7 +40,7 @@ func (b *harness) sentNotices() map[uint64][]uint64 {
 	return news
 }
 
-// leading returns the leader of a group of three in which all replicas are up to date.
+// newSyncedLeader returns the leader of a group of three in which all replicas are up to date.
 func leading(t *testing.T) *harness {
 	b := newHarness(t, voters(3), nil)
 	b.lead()

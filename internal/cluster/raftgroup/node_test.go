@@ -15,7 +15,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// node is a simulated node. It drives a Host as package node does in production.
+// node is a simulated node in a world (see world_test.go). It drives a Host as package node does in
+// production, but with an in-memory disk and a clock that may run fast or slow.
 type node struct {
 	w       *world
 	index   int
@@ -32,7 +33,7 @@ type node struct {
 	inbox       []packet
 	calls       []func() // run in the next iteration, after the received messages
 	arrived     *image   // the most recently received snapshot
-	// recording is the probability that an iteration rewrites the hard states, as a node does
+	// rewriteProb is the probability that an iteration rewrites the hard states, as a node does
 	// before it truncates the log.
 	recording float64
 	leads     bool
@@ -52,6 +53,7 @@ type disk struct {
 	slowMs       int // maximum extra fsync latency
 }
 
+// pendingSync is an fsync that completes at time due, and makes the first upTo records durable.
 type pendingSync struct {
 	batch uint64
 	upTo  int
@@ -87,7 +89,7 @@ func (n *node) replica() uint64 {
 
 func (n *node) paused() bool { return n.w.now < n.pausedUntil }
 
-// turn simulates one iteration of the event loop.
+// iterate simulates one iteration of the event loop.
 func (n *node) turn() {
 	if n.host == nil || n.paused() {
 		return
@@ -124,6 +126,7 @@ func (n *node) turn() {
 	n.executeEffects()
 }
 
+// executeEffects performs the I/O that the last Work requested on the simulated disk and network.
 func (n *node) executeEffects() {
 	fx := &n.fx
 	if len(fx.Records) > 0 && n.w.weakFsync {
@@ -313,6 +316,7 @@ func (n *node) writeSnapshot() {
 	})
 }
 
+// publish stores a snapshot, replacing any snapshot with the same index.
 func (d *disk) publish(img image) {
 	d.files = slices.DeleteFunc(d.files, func(f image) bool { return f.state.Index == img.state.Index })
 	d.files = append(d.files, img)
@@ -418,7 +422,7 @@ func (n *node) install(in Install) {
 	})
 }
 
-// welcome creates an empty replica when the node first receives a message from a group that it
+// maybeJoin creates an empty replica when the node first receives a message from a group that it
 // should join.
 func (n *node) welcome(m *Message) {
 	to := m.Raft.GetTo()

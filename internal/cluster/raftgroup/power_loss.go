@@ -43,14 +43,15 @@ type lossRecovery struct {
 	lostTerm  uint64            // 0 if there was no power failure
 	crashTerm uint64            // see Host.AfterCrash; 0 if there was no crash
 	logEnds   map[uint64]logEnd // by replica ID
-	excused   []uint64          // see Host.StopWaiting
+	excused   []uint64          // voters that need not respond; see Host.StopWaiting
 	queryAt   int64             // when to send the next query
 }
 
 // logEnd identifies the last entry in another replica's log.
 type logEnd struct {
 	term, index uint64
-	// expires ensures that a voter that responds and then fails is awaited again.
+	// expires is the time after which this information is too old to use, so that the replica does
+	// not rely on a voter that responded and then failed.
 	expires int64
 }
 
@@ -151,6 +152,7 @@ func (r *replica) queryLogEnds() {
 	}
 }
 
+// recoveryMessage returns a message of the given type that is marked with powerLossContext.
 func (r *replica) recoveryMessage(kind raftpb.MessageType, to uint64) *raftpb.Message {
 	return &raftpb.Message{Type: &kind, To: &to, From: new(r.id), Term: new(r.term), Context: []byte(powerLossContext)}
 }

@@ -4,8 +4,12 @@ import (
 	"testing"
 )
 
-// excuseVoters stops waiting for voters if the replica has missed a membership change, as package
-// replicas does.
+// These tests simulate power failures under a weak fsync policy, where a replica can lose entries
+// that it has already acknowledged (see power_loss.go). They run in a simulated world, whose
+// witness fails the test if an acknowledged write is lost.
+
+// skipStaleVoters makes a recovering replica stop waiting for its voters if it has missed a
+// membership change, as package replicas does.
 func (n *node) excuseVoters() {
 	s, _ := n.status()
 	for _, voter := range s.Awaited {
@@ -36,6 +40,7 @@ func weakWorld(t *testing.T) *world {
 	return w
 }
 
+// losePower crashes the node and discards all of its unsynced records.
 func (n *node) losePower() {
 	n.disk.records = n.disk.records[:n.disk.synced]
 	n.crash()
@@ -59,6 +64,7 @@ func TestPowerCut_ReplicaElectsNobodyWithoutTheOnlyCopyOfAWrite(t *testing.T) {
 		if role == "follower" {
 			victim, keeper = keeper, victim
 		}
+		// The node indexes 1, 2 and 3 add up to 6, so this is the third voter.
 		behind := w.at(6 - victim.index - keeper.index)
 		w.isolate(behind, true)
 		w.mustPut()
@@ -90,6 +96,8 @@ func TestPowerCut_FollowerRejoinsWithoutAnElectionTimeout(t *testing.T) {
 	w.quiesce()
 }
 
+// All nodes lose power when only one of them has synced a write, and that node is then isolated for
+// a while. The write must survive. Node 4 covers the case in which that replica is a learner.
 func TestPowerCut_OnAllNodesKeepsAWriteSyncedByOneReplica(t *testing.T) {
 	for index := 1; index <= 4; index++ {
 		w := weakWorld(t)
@@ -113,6 +121,8 @@ func TestPowerCut_OnAllNodesKeepsAWriteSyncedByOneReplica(t *testing.T) {
 	}
 }
 
+// A follower loses power but restarts as if only its process had crashed. It must detect the
+// missing entries from the leader's messages, and report the loss once.
 func TestPowerCut_MistakenForACrashIsDetected(t *testing.T) {
 	w := weakWorld(t)
 	w.mustPut()

@@ -12,7 +12,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// restored runs recovery on recs, as at startup, and returns the payloads of the committed entries.
+// These tests cover corner cases in which the Host must add to the Raft library's guarantees, such
+// as overwritten proposals, durability of votes, and membership changes. They use a harness, in
+// which the replica under test has ID 1 and the test plays the other replicas.
+
+// mustRecover runs recovery on recs, as at startup, and returns the payloads of the committed
+// entries.
 func restored(t *testing.T, base BaseSnapshot, recs []wal.Record) (committed []string, r *Recovery) {
 	t.Helper()
 	r = NewRecovery(testGroup, base)
@@ -176,7 +181,7 @@ func TestRaft_DeposedLeaderDoesNotForwardRequests(t *testing.T) {
 	}
 }
 
-// A replica whose disk was restored from an older copy must stop (fault 11).
+// A replica whose disk was restored from an older copy must stop.
 func TestRaft_ReplicaStopsIfItLostAcknowledgedEntries(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
 	m := newMessage(raftpb.MsgHeartbeat, 2, 2)
@@ -361,7 +366,7 @@ func TestRaft_WhileVotersAreReplacedAnEntryNeedsBothMajorities(t *testing.T) {
 	}
 }
 
-// ordered is an OrderedWaiter that records its position and error.
+// fakeOrderedWaiter is an OrderedWaiter that records its entry's position and its error.
 type ordered struct {
 	only, index, term uint64
 	err               error

@@ -36,9 +36,11 @@ type readQueue struct {
 	acks        []roundAck
 	spare       []Waiter // empty slice for reuse
 
-	following []followerRead // oldest first
+	// followerReads holds the reads that are waiting for the leader's response, oldest first.
+	following []followerRead
 }
 
+// raftRound is one of Raft's own ReadIndex rounds, together with the reads that are waiting for it.
 type raftRound struct {
 	context uint64
 	began   Instant // when the round started, before any message was sent

@@ -11,6 +11,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
+// This file screens the messages from other replicas before Host.Receive passes them to Raft. The
+// Raft library trusts its peers, and panics on a message that contradicts its own state. Such
+// messages do occur, for example when a node is restored from an old copy of its disk. Most of them
+// are simply dropped. If a message proves that this replica has lost entries that it acknowledged,
+// the host stops with ErrAmnesia.
+
 // maxTerm is higher than any term that a real group can reach. Messages with higher terms are
 // rejected, because Raft increments terms without checking for overflow.
 const maxTerm = 1 << 62
@@ -21,7 +27,8 @@ func (r *replica) isPeer(id uint64) bool {
 	return id != 0 && id != r.id && !raft.IsLocalMsgTarget(id)
 }
 
-// acceptable reports whether it is safe to pass m, a message from another replica, to Raft.
+// acceptable reports whether it is safe to pass m, a message from another replica, to Raft. If m
+// reveals data loss, acceptable may also halt the replica (see halt.go) or stop the host.
 func (r *replica) acceptable(m *raftpb.Message) bool {
 	h := r.host
 	switch m.GetType() {
@@ -43,6 +50,8 @@ func (r *replica) acceptable(m *raftpb.Message) bool {
 	case raftpb.MsgAppResp:
 		return r.role != raft.StateFollower && (m.GetReject() || r.acceptAcknowledgement(m))
 	case raftpb.MsgHeartbeat:
+		// A heartbeat's commit index never exceeds what this replica has acknowledged, so an index
+		// beyond the end of the log proves that entries were lost.
 		if m.GetCommit() > r.log.last() && m.GetTerm() >= r.term {
 			if !r.explainLoss(m.GetTerm()) {
 				h.failLostLog(r, m.GetCommit())
@@ -53,6 +62,7 @@ func (r *replica) acceptable(m *raftpb.Message) bool {
 		// checked the log. The leader will send the commit index again.
 		return m.GetCommit() <= r.mayEndAt
 	case raftpb.MsgReadIndex:
+		// Raft would let a sole voter respond before it knows the commit index.
 		return len(r.conf.Voters) != 1 || !r.commitUnknown()
 	case raftpb.MsgProp:
 		// Drop forwarded entries that are too short for any replica to apply.
@@ -83,7 +93,8 @@ func (r *replica) acceptAcknowledgement(m *raftpb.Message) bool {
 // confirm.
 type readContexts struct{ term, upTo uint64 }
 
-// record records the ReadIndex context in the outgoing heartbeat m, if it has one.
+// record records the ReadIndex context in the outgoing heartbeat m, if it has one. Raft's contexts
+// are 8-byte counters.
 func (c *readContexts) record(m *raftpb.Message) {
 	if len(m.GetContext()) != 8 {
 		return

@@ -13,8 +13,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// stranger generates random messages such as a buggy peer, or a peer that has lost its state, might
-// send. It favors values at or just beyond the boundaries of the receiver's state.
+// faultyPeer generates random messages such as a buggy peer, or a peer that has lost its state,
+// might send. It favors values at or just beyond the boundaries of the receiver's state.
 type stranger struct{ *rand.Rand }
 
 func (s stranger) pick(of ...uint64) uint64 { return of[s.IntN(len(of))] }
@@ -117,6 +117,8 @@ func TestReceive_UnrequestedConfirmationsAreDropped(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
 	b.lead()
 	b.ack()
+	// confirm delivers heartbeat responses from both followers. The context is a little-endian
+	// counter, which is 1 for the leader's first read.
 	confirm := func(context ...byte) {
 		for _, from := range []uint64{2, 3} {
 			b.h.Receive(nodeID(int(from)), &Message{Group: testGroup, Raft: &raftpb.Message{
@@ -149,7 +151,8 @@ func TestReceive_RaftPanicStopsTheHost(t *testing.T) {
 	}
 }
 
-// A snapshot must be rejected if its configuration, term or sender is invalid.
+// A snapshot must be rejected if its configuration, term or sender is invalid. The case with an
+// empty name changes nothing, and must be accepted.
 func TestReceive_InvalidSnapshotIsRejected(t *testing.T) {
 	good := func(b *harness) (from, term uint64, conf *Configuration) { return 2, b.status().Term + 1, voters(3) }
 	for what, bad := range map[string]func(from, term *uint64, conf *Configuration){

@@ -79,6 +79,8 @@ func (r *replica) leads() bool {
 	return r.role == raft.StateLeader && r.rn.BasicStatus().RaftState == raft.StateLeader
 }
 
+// applyConfiguration applies the committed configuration change e to Raft and to the Machine, and
+// schedules the empty entry that seals it (see proposeSeal).
 func (r *replica) applyConfiguration(e *raftpb.Entry, fx *Effects) error {
 	// Reject any local proposal that had this index.
 	r.proposals.take(e.GetIndex(), e.GetTerm())

@@ -9,6 +9,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
+// This file defines the records that a replica writes to the node's write-ahead log, and their
+// encodings. Recovery reads them back at startup.
+
 var le = binary.LittleEndian
 
 // Log record types. These values are part of the on-disk format and must never change their
@@ -115,6 +118,8 @@ func GoneRecord(group uint32, replica uint64) wal.Record {
 	return wal.Record{Group: group, Type: RecordGone, Payload: le.AppendUint64(nil, replica)}
 }
 
+// decodeNumber decodes a payload that consists of one uint64, which is the snapshot index in a
+// RecordReset and the replica ID in a RecordGone.
 func decodeNumber(rec *wal.Record) (uint64, error) {
 	if len(rec.Payload) != resetBytes {
 		return 0, wrongSize(rec, resetBytes)

@@ -141,6 +141,9 @@ func unknown(rec *wal.Record) error {
 		rec.Group, rec.Index, rec.Type)
 }
 
+// addEntry handles an entry record. In a standalone group, it reports that the entry can be applied
+// now. In a Raft group, it adds the entry to the tail, overwriting any entries at or after its
+// index.
 func (r *Recovery) entry(rec *wal.Record) (apply bool, err error) {
 	if rec.Index == 0 {
 		return false, r.gapError("an entry has no index")
@@ -176,7 +179,8 @@ func (r *Recovery) entry(rec *wal.Record) (apply bool, err error) {
 	return false, nil
 }
 
-// missingBefore handles an entry whose predecessor is missing.
+// missingBefore handles an entry whose predecessor is missing. It returns a gap error, unless the
+// gap may yet prove harmless (see lateStart).
 func (r *Recovery) missingBefore(index uint64) error {
 	if r.lateStart != nil {
 		return nil
@@ -190,7 +194,7 @@ func (r *Recovery) missingBefore(index uint64) error {
 	return err
 }
 
-// covered handles an entry that is covered by the snapshot. When the entry was written, it
+// addCovered handles an entry that is covered by the snapshot. When the entry was written, it
 // overwrote all entries with a higher index, so the tail is discarded.
 func (r *Recovery) covered(rec *wal.Record) {
 	r.dropTail()
@@ -223,6 +227,7 @@ func (r *Recovery) otherHistory(rec *wal.Record) bool {
 	return r.diverged
 }
 
+// addHardState handles a RecordState, which also shows that the group uses Raft.
 func (r *Recovery) state(rec *wal.Record) error {
 	h, err := decodeHardState(rec)
 	if err != nil {
@@ -412,6 +417,7 @@ func (r *Recovery) Applied() uint64 { return r.returned }
 // Tail returns the entries that are not known to be committed.
 func (r *Recovery) Tail() []Entry { return r.tail }
 
+// advice ends the error messages about missing data.
 const advice = "run 'vega-server check' on the data directory to see what is corrupt, or restore a copy of " +
 	"the missing files"
 

@@ -12,6 +12,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
+// These tests feed hand-written and generated logs to a Recovery, and check which entries it
+// returns and which gaps it reports. An entry is written as "index@term". In the tables,
+// stateRec(replica, term, commit) is a hard state and entryRecs(term, indexes...) is a sequence of
+// entries.
+
 // entryList lists the entries that a Recovery returned, in order, each formatted as "index@term".
 type entryList []string
 
@@ -38,7 +43,7 @@ func (k *entryList) feed(r *Recovery, recs ...wal.Record) error {
 
 func (k entryList) String() string { return strings.Join(k, " ") }
 
-// run returns an entry record in the given term for each index.
+// entryRecs returns an entry record in the given term for each index.
 func run(term uint64, indexes ...uint64) (recs []wal.Record) {
 	for _, i := range indexes {
 		recs = append(recs, wal.Record{Group: 1, Type: RecordEntry, Term: term, Index: i, Payload: fmt.Appendf(nil, "%d@%d", i, term)})
@@ -245,7 +250,7 @@ func TestRecovery_EntriesOfARaftGroupWaitUntilTheyAreCommitted(t *testing.T) {
 			recs: join(one(state(5, 1, 0)), one(GoneRecord(1, 5)), one(state(5, 2, 0))), gap: "already removed",
 		},
 		"successor starts from a snapshot": {
-			// MustReach is from the removed replica
+			// MustReach was left behind by the removed replica.
 			base: BaseSnapshot{Index: 70, Term: 6, Raft: true, MustReach: 900},
 			recs: join(one(state(5, 1, 0)), run(1, 1, 2), one(state(5, 1, 2)), one(GoneRecord(1, 5)),
 				one(state(6, 6, 0)), one(ResetRecord(1, 70, 6)), run(6, 71), one(state(6, 6, 71))),

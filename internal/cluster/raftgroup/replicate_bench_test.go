@@ -19,6 +19,7 @@ func BenchmarkReplicate(b *testing.B) {
 			for i := range callers {
 				c.callers = append(c.callers, &benchCaller{c: c, group: uint32(i%len(c.leaders)) + 1})
 			}
+			// Done queues the caller for its next write, which here is its first.
 			for _, w := range c.callers {
 				w.Done()
 			}
@@ -37,7 +38,7 @@ func BenchmarkReplicate(b *testing.B) {
 	}
 }
 
-// replicated is a cluster of three hosts that run on one goroutine.
+// benchCluster is a cluster of three hosts that run on one goroutine.
 type replicated struct {
 	nodes    [3]*replicatedNode
 	leaders  []int // node index of each group's leader, indexed by group-1
@@ -100,7 +101,7 @@ func newReplicated(b *testing.B, groups int) *replicated {
 	return c
 }
 
-// settle makes each group elect its designated leader.
+// electLeaders makes each group elect its designated leader.
 func (c *replicated) settle(b *testing.B) {
 	for g, leader := range c.leaders {
 		if err := c.nodes[leader].host.replicas[uint32(g+1)].rn.Campaign(); err != nil {

@@ -42,9 +42,10 @@ type Round struct {
 	body       []byte // a sequence of encoded roundEntry values
 }
 
-// roundEntry is the part of a Round that concerns one group. In a request, it asks replica to
-// whether it is in the given term and follows replica from. In a response, it states that replica
-// from does follow replica to.
+// roundEntry is the part of a Round that concerns one group. The fields "to" and "from" are the
+// replica IDs of the recipient and the sender. In a request, the entry asks whether the recipient
+// is in the given term and follows the sender. In a response, it confirms that the sender follows
+// the recipient.
 type roundEntry struct {
 	group          uint32
 	to, from, term uint64
@@ -67,6 +68,7 @@ const (
 	roundHead    = 2
 )
 
+// appendRound appends the encoding of a round request or response, given its encoded entries.
 func appendRound(dst []byte, seq uint64, isResponse bool, entries []byte) []byte {
 	start := len(dst)
 	kind := byte(typeRequest)
@@ -144,8 +146,8 @@ type peer struct {
 	entries   []byte // request entries for the round being built
 	rank      int    // order of its response to fullRound; 0 if it has not responded
 	responses []byte // responses to send in the next Work
-	// waits is set if the node has sent a follower read request. Its reads may be waiting for
-	// entries, so any appends that were delayed for it as a spare (see spare.go) are sent along
+	// hasFollowerReads is set if the node has sent a follower read request. Its reads may be
+	// waiting for entries, so any appends to it that were delayed (see spare.go) are sent along
 	// with the responses.
 	waits bool
 }
@@ -308,6 +310,7 @@ func (h *Host) receiveRound(from ring.NodeID, m *Round) {
 		switch r := h.activeReplica(e.group, e.to); {
 		case r == nil:
 			continue
+		// A nonzero index marks a follower's read request.
 		case e.index != 0:
 			e.index, e.time = r.serveReadIndex(&e)
 			p.waits = true
@@ -374,7 +377,8 @@ func (h *Host) sendResponses(fx *Effects) {
 	}
 }
 
-// inRound holds the reads from one group that are waiting for a host round to be confirmed.
+// hostRound holds the reads from one group that are waiting for one of the host's rounds to be
+// confirmed.
 type inRound struct {
 	seq     uint64
 	index   uint64 // commit index when the round began

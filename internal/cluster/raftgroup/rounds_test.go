@@ -10,6 +10,11 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
+// These tests cover read rounds (see rounds.go), in which a leader asks the other voters to confirm
+// its leadership before it serves a linearizable read. The harness runs replica 1, and the test
+// plays the others. It collects the leader's requests with takeRounds and responds to them with
+// confirm.
+
 // sentRound is a round request or response that was sent to a node.
 type sentRound struct {
 	to int
@@ -72,7 +77,7 @@ func (b *harness) read() *fakeWaiter {
 	return w
 }
 
-// leaderOf returns a leader that has committed an entry in its term.
+// newLeader returns a leader that has committed an entry in its term.
 func leaderOf(t *testing.T, conf *Configuration) *harness {
 	b := newHarness(t, conf, nil)
 	b.lead()
@@ -150,6 +155,8 @@ func TestReadRound_InvalidResponsesAreIgnored(t *testing.T) {
 	}
 }
 
+// Nodes 2 and 3 are the outgoing voters, and nodes 4 and 5 are the incoming voters. Whichever pair
+// responds first, the read must wait for a node from the other pair.
 func TestReadRound_JointConfigurationNeedsBothMajorities(t *testing.T) {
 	for first := range 2 {
 		b := leaderOf(t, voters(3))

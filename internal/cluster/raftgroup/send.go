@@ -74,6 +74,8 @@ func (r *replica) send(m *raftpb.Message, fx *Effects) {
 		return
 	}
 	r.shortenProbe(m)
+	// Sending any other message to the node first flushes the appends that were delayed for it, so
+	// that order is preserved.
 	copiesAll := !slices.ContainsFunc(m.GetEntries(), isUncopied)
 	if copiesAll && r.isForSpare(m) {
 		r.host.spare.add(node, r.group, m)
@@ -126,6 +128,8 @@ func (l *Loop) sendTo(node ring.NodeID) bool {
 	return l.sendFrames(node, messages[at:])
 }
 
+// sendFrames splits messages into frames and sends them to node. It returns false as soon as the
+// transport drops a frame.
 func (l *Loop) sendFrames(node ring.NodeID, messages []byte) bool {
 	for len(messages) > 0 {
 		n, urgent := CutMessages(messages, SendBytes)

@@ -7,6 +7,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
+// This file contains the Host's side of a snapshot transfer. The Host never handles a snapshot's
+// contents. On the leader, it emits a SendSnapshot request, and the caller reports the result with
+// SnapshotSent. On the follower, the caller stores the file and calls SnapshotArrived. The Host
+// then emits an Install request, and the caller loads the file and calls Installed.
+
 // SnapshotSent tells the host that a SendSnapshot request has finished. ok indicates whether it
 // succeeded.
 func (h *Host) SnapshotSent(group uint32, to uint64, ok bool) {
@@ -24,6 +29,11 @@ func (h *Host) SnapshotSent(group uint32, to uint64, ok bool) {
 
 // SnapshotArrived passes a received snapshot to Raft as a MsgSnap. Call it after the snapshot file
 // is in place. If the snapshot needs to be installed, the next Work emits an Install.
+//
+// The snapshot was sent by replica sender, which runs on node from and is the leader in term, to
+// the local replica with ID to. index and snapTerm identify the last entry that it covers, and conf
+// is the configuration at that entry.
+//
 // SnapshotArrived returns false if the replica cannot accept a snapshot right now, or if the sender
 // is no longer the leader.
 func (h *Host) SnapshotArrived(
@@ -52,7 +62,9 @@ func (h *Host) SnapshotArrived(
 	return r.rn.BasicStatus().GetCommit() >= index
 }
 
-// Installed tells the host that the snapshot requested by an Install has been loaded.
+// Installed tells the host that the snapshot requested by an Install has been loaded. Pending
+// proposals that the snapshot covers fail with ErrUnknown, and the replica resumes applying
+// entries.
 func (h *Host) Installed(group uint32, index, term uint64) {
 	r := h.replicas[group]
 	if r == nil || !r.installing {

@@ -67,6 +67,7 @@ func (r *replica) isForSpare(m *raftpb.Message) bool {
 // spareAppends holds the delayed appends of all groups, by destination node.
 type spareAppends map[ring.NodeID]*spareFrame
 
+// spareFrame accumulates the delayed appends for one node.
 type spareFrame struct {
 	messages []byte // same format as Effects.Out
 	sentAt   int64  // when the previous frame was sent
@@ -93,7 +94,8 @@ func (s spareAppends) release(node ring.NodeID, now int64, fx *Effects) {
 }
 
 // releaseSpareAppends sends the delayed appends that are due, as well as any for nodes that are
-// being sent a frame anyway.
+// being sent a frame anyway. It sets h.wakeAt to the time at which the next appends are due, and
+// discards the buffers of idle nodes.
 func (h *Host) releaseSpareAppends(fx *Effects) {
 	const forgetAfterMs = 10_000
 	h.wakeAt = 0

@@ -8,6 +8,10 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
+// These tests cover the delayed appends to the spare, which is the follower that a group of three
+// does not need for its commit quorum (see spare.go). The harness runs the leader as replica 1.
+// Replica 2 acknowledges first, so replica 3 is the spare.
+
 const testSpareDelayMs = 5
 
 // leadWithSpare makes the replica the leader, with replica 3 as a spare that has just been sent a
@@ -89,6 +93,9 @@ func TestSpare_FrameHasALimitInBytes(t *testing.T) {
 	b.expectEntries("immediately", 4, 4)
 }
 
+// An entry with Traits.Urgent disables the delay for noSpareMs. After that, the first write is
+// still sent to the spare immediately because no frame was sent recently, but the second is
+// delayed.
 func TestSpare_DoesNotWaitWhileTheCoordinatorUsesTheGroup(t *testing.T) {
 	g := newHarness(t, voters(3), nil)
 	g.h.o.Classify = func(entry []byte) Traits { return Traits{Urgent: strings.HasSuffix(string(entry), "fence")} }

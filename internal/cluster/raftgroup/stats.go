@@ -9,6 +9,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
+// This file computes a node's Raft statistics. Event counters accumulate in Host.counters as the
+// events occur. Gauges, such as the number of leaders or pending reads, are summed over all groups
+// when Stats is called.
+
 // countRole updates the election counters for a change of role. If the role changed several times
 // between two calls, only the net change is counted.
 func countRole(c *stats.Raft, was, is raft.StateType) {
@@ -33,6 +37,7 @@ func (h *Host) Stats() stats.Raft {
 	return s
 }
 
+// addStats adds this replica's role, memory use and pending requests to the gauges in s.
 func (r *replica) addStats(s *stats.Raft) {
 	commit := r.rn.BasicStatus().GetCommit()
 	switch {
@@ -69,8 +74,8 @@ func (r *replica) addProgress(s *stats.Raft, commit uint64) {
 		if id == r.id {
 			return
 		}
-		// Laggards does not depend on RecentActive, because Raft clears that flag after each quorum
-		// check.
+		// Laggards counts inactive followers too. It cannot depend on RecentActive, because Raft
+		// clears that flag after each quorum check.
 		if r.lags(id, &pr, commit) {
 			s.Laggards++
 		}

@@ -8,8 +8,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// The statistics must accurately reflect each stage of a failover: the initial election, the
-// leader's isolation, the new election, recovery, and a transfer.
+// The statistics must accurately reflect each stage of a failover in a simulated group of three:
+// the initial election, the leader's isolation, the new election, recovery, and a transfer. A
+// laggard is a follower that is not caught up.
 func TestStats_CountersShowTheOutcomeOfAFailover(t *testing.T) {
 	c := newWorld(t, 3, 0, 7)
 	l := c.mustLead()
@@ -67,7 +68,7 @@ func TestStats_CountersShowTheOutcomeOfAFailover(t *testing.T) {
 	}
 }
 
-// fakeWaiter is a Waiter that records its results and outcome.
+// resultWaiter is a Waiter that records its results and outcome.
 type told struct {
 	results []command.Result
 	done    bool

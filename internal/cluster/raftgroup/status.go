@@ -52,7 +52,7 @@ type Progress struct {
 	// few entries behind. A replica must be caught up before it is promoted or given leadership,
 	// and for the cluster to be considered healthy.
 	CaughtUp bool
-	Stuck    bool // see StuckMs
+	Stuck    bool // it is out of contact or making no progress; see StuckMs
 }
 
 // Groups calls f with the ID of each group that has a replica on this node, in ascending order.
@@ -161,6 +161,8 @@ func (r *replica) active(id uint64, pr *tracker.Progress) bool {
 	return pr.RecentActive || earlier
 }
 
+// nodeOf returns the node that hosts replica id, according to the configuration or, failing that,
+// to the messages received from that replica.
 func (r *replica) nodeOf(id uint64) (ring.NodeID, bool) {
 	if node, ok := r.conf.Node(id); ok {
 		return node, true

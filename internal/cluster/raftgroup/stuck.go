@@ -39,7 +39,7 @@ type followerState struct {
 	explained    bool     // whether the reason for that snapshot was logged
 }
 
-// followerOf returns the state of follower id, creating it if necessary.
+// stateOf returns the state of follower id, creating it if necessary.
 func (r *replica) followerOf(id uint64) *followerState {
 	p := r.followers[id]
 	if p == nil {

@@ -220,7 +220,7 @@ func (tr *trace) addNodes(count, learners int) {
 	}
 }
 
-// deliver delivers the messages currently in flight for which fits returns true.
+// deliver delivers the messages currently in flight for which match returns true.
 func (tr *trace) deliver(fits func(*envelope) bool) {
 	var now []envelope
 	tr.inFlight = slices.DeleteFunc(tr.inFlight, func(l envelope) bool {
@@ -263,7 +263,7 @@ func (tr *trace) arrive(l *envelope) {
 	fmt.Fprintf(&tr.out, "%d->%d  %s\n%s", l.from, l.to, text, effects)
 }
 
-// during runs f and returns its output instead of adding it to the trace.
+// capture runs f and returns its output instead of adding it to the trace.
 func (tr *trace) during(f func()) string {
 	before := tr.out.String()
 	tr.out.Reset()
@@ -274,6 +274,7 @@ func (tr *trace) during(f func()) string {
 	return text
 }
 
+// stabilize delivers messages until none are in flight.
 func (tr *trace) stabilize() {
 	for len(tr.inFlight) > 0 {
 		tr.deliver(func(*envelope) bool { return true })
@@ -303,8 +304,8 @@ func (tr *trace) unreachable(l *envelope) bool {
 	return tr.nodes[l.from-1].isolated || tr.nodes[l.to-1].isolated
 }
 
-// lost prints a lost message, unless it is a heartbeat or the same message was already printed for
-// this command.
+// printLost prints a lost message, unless it is a heartbeat or the same message was already printed
+// for this command.
 func (tr *trace) lost(l *envelope) {
 	line := fmt.Sprintf("%d->%d  LOST: %s\n", l.from, l.to, tr.text(l))
 	if !l.routine() && !tr.missed[line] {

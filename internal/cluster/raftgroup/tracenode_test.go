@@ -16,7 +16,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// traced is one node in a trace.
+// traceNode is one node in a trace, a scripted scenario from testdata/traces (see trace_test.go).
+// It drives a Host and prints what the host does, so that the output can be compared with the trace
+// file.
 type traced struct {
 	*trace
 	id       int
@@ -29,7 +31,7 @@ type traced struct {
 	said     []string // buffered output lines
 }
 
-// tracedPart is the Machine for a node's replica of one partition.
+// tracePartition is the Machine for a node's replica of one partition.
 type tracedPart struct {
 	machine // embedded for its snapshot support
 	n       *traced
@@ -48,8 +50,8 @@ type envelope struct {
 	order    SendSnapshot // set only for a snapshot
 }
 
-// routine reports whether the message is a heartbeat or heartbeat response that does not confirm a
-// read.
+// isPlainHeartbeat reports whether the message is a heartbeat or heartbeat response that does not
+// confirm a read.
 func (l *envelope) routine() bool { return l.m != nil && IsPlainHeartbeat(l.m) }
 
 func (l *envelope) acknowledges() bool { return l.m != nil && l.m.GetType() == raftpb.MsgAppResp }
@@ -133,6 +135,8 @@ func (n *traced) post() {
 	}
 }
 
+// receive passes a message or snapshot to the host. A node without a replica first creates an empty
+// one, unless the message is a vote request.
 func (n *traced) receive(l *envelope) {
 	if l.snapshot != nil {
 		img := l.snapshot
@@ -172,7 +176,8 @@ func (n *traced) install(in Install) {
 	n.say("has the state at index %d: %s", in.Index, p.contents())
 }
 
-// begin starts the replica of a partition that a split has just created.
+// finishSplit starts the replica of a partition that a split has just created, and moves that
+// partition's keys to it.
 func (n *traced) begin() {
 	for _, p := range n.parts {
 		if p.fork == nil {

@@ -13,7 +13,10 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// seen is a replica's state as it was last printed.
+// This file formats the output of the trace tests (see trace_test.go): the messages between nodes,
+// each node's state changes, and the table of logs. The texts appear verbatim in testdata/traces.
+
+// printedState is a replica's state as it was last printed.
 type seen struct {
 	role       raft.StateType
 	term, lead uint64
@@ -21,7 +24,7 @@ type seen struct {
 	committed  uint64
 }
 
-// say buffers a line of output about the node, until the next call to flush.
+// printf buffers a line of output about the node, until the next call to flush.
 func (n *traced) say(format string, args ...any) {
 	n.said = append(n.said, fmt.Sprintf("      %d %s\n", n.id, fmt.Sprintf(format, args...)))
 }
@@ -86,6 +89,8 @@ func (n *traced) printChanges() {
 	}
 }
 
+// partitionSuffix returns the text that names group in the output, which is empty for the default
+// group.
 func partition(group uint32) string {
 	if group == testGroup {
 		return ""
@@ -218,6 +223,8 @@ func (tr *trace) status() {
 	}
 }
 
+// drawLogs prints one row for each replica of group. Compacted entries appear as "..", and
+// uncommitted entries are in parentheses.
 func (tr *trace) drawLogs(group uint32) {
 	rows := [][]string{{"", "", "index"}}
 	first := uint64(math.MaxUint64)

@@ -44,7 +44,7 @@ type witness struct {
 
 type leaderID struct {
 	replica uint64
-	life    int // the node's life counter
+	life    int // see node.incarnation
 }
 
 type committed struct {
@@ -93,7 +93,7 @@ func (v *witness) applied(n *node, index, term uint64, payload []byte) {
 	}
 }
 
-// reached checks a node's state against the other nodes' states at the same index. It is called
+// checkState checks a node's state against the other nodes' states at the same index. It is called
 // after each entry or snapshot.
 func (v *witness) reached(m *machine) {
 	index := m.group.State().Index
@@ -137,7 +137,7 @@ func (o *op) Done() {
 	o.v.know(o.index, o.n, "an acknowledged write")
 }
 
-// know records that a client has observed index.
+// recordObserved records that a client has observed index.
 func (v *witness) know(index uint64, n *node, from string) {
 	if index > v.known {
 		v.known = index
@@ -145,7 +145,7 @@ func (v *witness) know(index uint64, n *node, from string) {
 	}
 }
 
-// saw checks that a read observed at least index floor.
+// checkRead checks that a read observed at least minIndex.
 func (v *witness) saw(n *node, index, floor uint64, what string) {
 	if index < floor {
 		v.fatalf("at time %d, %s on node %d observed index %d, want at least %d; the highest known index "+
@@ -173,7 +173,7 @@ func (o *op) end(err error) {
 	o.err = err
 }
 
-// forget fails the pending requests on a crashed node. Their outcome is unknown.
+// failPending fails the pending requests on a crashed node. Their outcome is unknown.
 func (v *witness) forget(n *node) {
 	for _, o := range v.ops {
 		if o.n == n && !o.over {
@@ -191,7 +191,7 @@ func (v *witness) waiting() (count int) {
 	return count
 }
 
-// verdict checks the outcomes reported to clients against the committed log.
+// checkOutcomes checks the outcomes reported to clients against the committed log.
 func (v *witness) verdict() {
 	v.t.Helper()
 	at := map[string]uint64{}

@@ -19,7 +19,7 @@ import (
 // network, the disks and the clocks, so the same seed always produces the same history.
 //
 // Time advances in steps of 10 ms. In each step, every running node receives the packets that have
-// arrived, processes them, and executes the resulting effects (see (*node).turn). Tests inject
+// arrived, processes them, and executes the resulting effects (see node.iterate). Tests inject
 // faults by setting the fields of world and node, while a witness checks the safety properties that
 // must hold despite those faults.
 type world struct {
@@ -73,6 +73,7 @@ func newWorld(t *testing.T, voters, spare int, seed uint64) *world {
 	return newWorldOf(t, voters, spare, seed, 12, 2)
 }
 
+// newWorldWithTicks is like newWorld, but sets the election timeout and the heartbeat interval.
 func newWorldOf(t *testing.T, voters, spare int, seed uint64, electionTicks, heartbeatTicks int) *world {
 	cryptotest.SetGlobalRandom(t, seed) // seeds Raft's election timeouts
 	w := &world{
@@ -144,6 +145,8 @@ func (w *world) describe() string {
 	return b.String()
 }
 
+// step advances the clock by stepMs, runs the events that are due, and lets each node run one
+// iteration.
 func (w *world) step() {
 	w.now += stepMs
 	due := w.events
@@ -224,7 +227,7 @@ func (n *node) receivePackets() {
 // at returns the node with the given index, which starts at 1.
 func (w *world) at(index int) *node { return w.nodes[index-1] }
 
-// isolate disconnects n from all other nodes if off is true, and reconnects it otherwise.
+// isolate disconnects n from all other nodes if isolated is true, and reconnects it otherwise.
 func (w *world) isolate(n *node, off bool) {
 	for _, o := range w.nodes {
 		if o != n {
@@ -246,7 +249,7 @@ func (w *world) leader() (best *node) {
 	return best
 }
 
-// mustLead waits until the group has a leader and returns it.
+// waitForLeader waits until the group has a leader and returns it.
 func (w *world) mustLead() *node {
 	w.t.Helper()
 	w.until("a leader", func() bool { return w.leader() != nil })

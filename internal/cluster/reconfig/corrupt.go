@@ -7,6 +7,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/raftgroup"
 )
 
+// This file handles the two cases in which a replica leaves its group before a replacement has been
+// added: the replica is corrupt, or an administrator has asked to replace it. Both checks are
+// called from nextStep in mover.go.
+
 // corruptReplica returns the ID of a replica that its node has reported as corrupt, provided that
 // the group can operate without it. It returns 0 if there is no such replica.
 //

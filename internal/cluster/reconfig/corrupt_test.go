@@ -8,6 +8,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
+// These tests check when a Mover removes a replica ahead of its replacement, because the replica is
+// corrupt or an administrator has asked to replace it. They use the fixture from mover_test.go, in
+// which replica 1 leads and replica i is on node i.
+
 // corrupt marks the given replicas as inactive and makes their nodes report them as corrupt.
 func (s *scene) corrupt(ids ...uint64) {
 	for _, id := range ids {
@@ -27,6 +31,8 @@ func (s *scene) corrupt(ids ...uint64) {
 	}
 }
 
+// removeCorrupt returns the Action that removes the corrupt replica id. The target's revision is 3
+// in a new fixture, and 4 after retarget.
 func removeCorrupt(id, revision uint64) Action {
 	return Action{Change: &raftgroup.Change{Remove: []uint64{id}, Revision: revision}, Corrupt: id}
 }

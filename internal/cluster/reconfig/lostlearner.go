@@ -14,13 +14,15 @@ const defaultLearnerTimeout = 15 * time.Second
 
 // lostLearner returns the ID of a learner that can never become a voter, because its node is alive
 // but no longer holds the replica. It returns 0 if there is no such learner. A learner counts as
-// lost once it has been inactive for LearnerTimeout while its node was responsive.
+// lost once it has been inactive for LearnerTimeout while its node was responsive. To measure that
+// time across calls, lostLearner records the learner in the group's history.
 //
-// This can happen when a target is changed and then changed back. In between, the node may have
-// deleted the replica, because the meta group did not yet know that the replica was part of the
-// configuration. A node never reuses the ID of a deleted replica, since it may have acknowledged
-// entries under that ID. Once the learner has been removed from the configuration, the meta group
-// assigns a new ID to the replica in the target (see meta.Report) and the move starts over.
+// A learner can be lost when the group's target (the list of nodes on which its replicas belong) is
+// changed and then changed back. In between, the node may have deleted the replica, because the
+// meta group did not yet know that the replica was part of the configuration. A node never reuses
+// the ID of a deleted replica, since it may have acknowledged entries under that ID. Once the
+// learner has been removed from the configuration, the meta group assigns a new ID to the replica
+// in the target (see meta.Report) and the move starts over.
 func (d *driver) lostLearner() uint64 {
 	var silent uint64
 	for _, r := range d.st.Conf.Replicas() {

@@ -10,6 +10,12 @@ import (
 )
 
 // Mover chooses the configuration changes and leader transfers for all groups that one node leads.
+//
+// Each group has a target, which is the list of replicas that the meta group wants it to have.
+// Every call to [Mover.Drive] compares the group's Raft configuration with its target and returns
+// at most one step: add learners, promote them while removing the old replicas, or transfer
+// leadership to the preferred replica. After each change, the new configuration is reported to the
+// meta group before the next step is taken. See the package comment for the invariants.
 type Mover struct {
 	// LearnerTimeout is how long a learner on a live node may be inactive before it is removed.
 	LearnerTimeout time.Duration
@@ -32,7 +38,8 @@ type history struct {
 	// until which the leader is pinned.
 	transferredAt time.Time
 
-	// silentLearner is the learner that lostLearner is timing, or 0 if there is none.
+	// inactiveLearner is the learner that lostLearner is timing, or 0 if there is none.
+	// inactiveSince is when it was first seen to be inactive.
 	silentLearner uint64
 	silentSince   time.Time
 }
@@ -84,8 +91,8 @@ type View struct {
 	// Progress calls f for each of the other replicas of a group that this node leads. See
 	// raftgroup.Host.
 	Progress func(group uint32, f func(raftgroup.Progress))
-	// Declines is set if this node should not lead any group. PeerDeclines reports the same about
-	// another node.
+	// Declines is set if this node declines leadership, meaning that it should not lead any group.
+	// PeerDeclines reports the same about another node.
 	Declines     bool
 	PeerDeclines func(node ring.NodeID) bool
 	// CanReconfigure allows a node that declines leadership to keep moving a group's replicas when
@@ -133,7 +140,9 @@ type driver struct {
 	progress map[uint64]raftgroup.Progress
 }
 
-// Drive returns the next step for a group that this node leads.
+// Drive returns the next step for a group that this node leads, given its Raft status st and its
+// placement pl in the meta state. Drive assumes that the caller executes the step, and does not
+// return it again right away.
 func (m *Mover) Drive(st *raftgroup.Status, pl *meta.Placement, v *View, now time.Time) Action {
 	progress := map[uint64]raftgroup.Progress{st.Replica: {Active: true}}
 	v.Progress(st.Group, func(p raftgroup.Progress) { progress[p.ID] = p })
@@ -145,7 +154,9 @@ func (m *Mover) Drive(st *raftgroup.Status, pl *meta.Placement, v *View, now tim
 		}
 	}
 	if st.Transferring || st.Conf.Joint() || !st.Sealed {
-		return Action{} // the previous step is still in progress
+		// The previous step is still in progress, or a crash of all nodes could still undo it (the
+		// configuration is not sealed).
+		return Action{}
 	}
 	if st.Conf.Index != pl.ActualIndex {
 		// Wait until this node's meta state reflects the previous step, because the target could
@@ -313,10 +324,10 @@ func (d *driver) votersAreActive(except uint64) bool {
 	})
 }
 
-// blocksSplit reports whether a learner on the given node would hold up a reserved split for as
-// long as the node is unreachable. A group cannot split while it has a learner, and its target
-// cannot change until the split has finished. This situation arises when the learner replaces a
-// corrupt replica.
+// blocksSplit reports whether a learner on the given node would hold up a reserved (that is,
+// planned but not yet executed) split because the node is unresponsive. A group cannot split while
+// it has a learner, and its target cannot change until the split has finished. This situation
+// arises when the learner replaces a corrupt replica.
 func (d *driver) blocksSplit(node ring.NodeID) bool {
 	return d.v.HasReservedSplit != nil && !d.v.Heard(node) && d.v.HasReservedSplit(d.st.Group)
 }
@@ -400,8 +411,8 @@ func Unwanted(st *raftgroup.Status, pl *meta.Placement, self ring.NodeID) bool {
 }
 
 // ShouldCreate reports whether node self should create an empty replica with the given ID when the
-// first message from its group arrives. gone is the highest replica ID that this node has deleted
-// for the group.
+// first message from its group arrives. lastDeleted is the highest replica ID that this node has
+// deleted for the group.
 func ShouldCreate(pl *meta.Placement, self ring.NodeID, id, gone uint64) bool {
 	return id > gone &&
 		slices.ContainsFunc(pl.Target, func(r meta.Replica) bool { return r.Node == self && r.ID == id })

@@ -11,7 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// scene is a test fixture that holds a Mover and its inputs for a group led by replica 1.
+// fixture holds a Mover and its inputs for a group led by replica 1. A test modifies the inputs to
+// set up a situation, and then calls expect to check which step the Mover chooses.
 type scene struct {
 	m         *Mover
 	st        raftgroup.Status
@@ -33,8 +34,9 @@ func target(ids ...int) (list []meta.Replica) {
 	return list
 }
 
-// newScene returns a fixture for a group with the given voters and learners. Its target consists of
-// the voters.
+// newFixture returns a fixture for a group with the given voters and learners, all of which are
+// active and caught up. The target consists of the voters and has revision 3. The configuration has
+// index 7 and has already been reported to the meta group.
 func newScene(voters []int, learners ...int) *scene {
 	s := &scene{m: New(4), now: time.Unix(1_000_000, 0), declining: map[ring.NodeID]bool{}, silent: map[ring.NodeID]bool{}}
 	var list []raftgroup.Replica
@@ -71,7 +73,7 @@ func (s *scene) progress(id uint64) *raftgroup.Progress {
 	return &s.all[i]
 }
 
-// wants calls Drive and fails the test unless it returns want. what describes the situation.
+// expect calls Drive and fails the test unless it returns want. situation labels the failure.
 func (s *scene) wants(t *testing.T, what string, want Action) {
 	t.Helper()
 	if got := s.drive(); !reflect.DeepEqual(got, want) {
@@ -79,6 +81,7 @@ func (s *scene) wants(t *testing.T, what string, want Action) {
 	}
 }
 
+// change returns an Action that proposes c for revision 4 of the target, which retarget sets.
 func change(c raftgroup.Change) Action {
 	c.Revision = 4
 	return Action{Change: &c}

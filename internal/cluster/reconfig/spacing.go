@@ -32,9 +32,9 @@ func newSpacing(spread time.Duration, partitions int, maxInterval time.Duration)
 	return spacing{interval: min(spread/time.Duration(partitions), maxInterval)}
 }
 
-// take reports whether an operation may start now, and if so, charges it to the limiter. Because
-// callers poll at the interval Every, take lets them catch up on that much lost time. A longer
-// pause does not earn a larger burst.
+// take reports whether an operation may start now, and if so, charges it to the limiter. Callers
+// poll only at the interval [Every], so take allows a burst that makes up for one polling interval.
+// Being idle for longer does not allow a larger burst.
 func (s *spacing) take(now time.Time) bool {
 	if now.Before(s.next) {
 		return false

@@ -23,6 +23,7 @@ func TestSpacing_LimitsTheRateInEveryWindow(t *testing.T) {
 		for _, s := range []spacing{newSpacing(movesSpread, partitions, maxMoveInterval), newSpacing(transfersSpread, partitions, maxTransferInterval)} {
 			at := startTimes(s, rand.New(rand.NewPCG(1, uint64(partitions))))
 			for _, window := range []time.Duration{Every, time.Second, 10 * time.Second} {
+				// take may make up for one polling interval, so extend the window by Every.
 				most := int((window+Every)/s.interval) + 1
 				end := 0
 				for i := range at {

@@ -7,6 +7,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
+// This file encodes and decodes the two relay messages: the Report that a node sends to the relay,
+// and the Update that the relay sends back. The package comment shows their layout.
+
 var le = binary.LittleEndian
 
 // These are the sizes, in bytes, of the fixed-length parts of a message.

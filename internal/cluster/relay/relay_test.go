@@ -17,6 +17,8 @@ type receiver struct {
 	states map[ring.NodeID]string
 }
 
+// apply passes an update through the wire encoding, and applies it unless it is out of sequence. It
+// reports whether the update was applied.
 func (r *receiver) apply(t *testing.T, sent Update) (complete bool) {
 	t.Helper()
 	u, err := DecodeUpdate(sent.Append(nil))
@@ -116,6 +118,8 @@ func TestTable_DropsSilentAndRemovedNodes(t *testing.T) {
 	}
 }
 
+// FuzzDecode checks that any input that decodes successfully encodes back to the same bytes. The
+// seeds are all prefixes of a valid update.
 func FuzzDecode(f *testing.F) {
 	whole := (&Update{1, 2, 3, []ring.NodeID{{4}}, []Entry{{ring.NodeID{5}, 6, []byte("state")}}}).Append(nil)
 	for length := range len(whole) + 1 {

@@ -49,8 +49,10 @@ func (c Cursor) After(u *Update) (next Cursor, complete bool) {
 	return Cursor{u.Source, u.To}, true
 }
 
-// Table holds the latest state that each node has reported to the relay. It is not safe for
-// concurrent use.
+// Table holds the latest state that each node has reported to the relay, which is the node that
+// collects these reports and redistributes them to the whole cluster. Each entry is stamped with
+// the version at which it last changed, so the relay can send a node only what it is missing. A
+// Table is not safe for concurrent use.
 type Table struct {
 	source    uint64
 	version   uint64 // incremented on every change
@@ -59,6 +61,7 @@ type Table struct {
 	silent    []ring.NodeID
 }
 
+// versioned is an Entry together with the table version at which it last changed.
 type versioned struct {
 	Entry
 	version uint64

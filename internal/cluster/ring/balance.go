@@ -2,6 +2,10 @@ package ring
 
 import "slices"
 
+// This file implements the last phase of Place, which evens out the load after every partition has
+// been given its replicas. A node's share is the fractional number of replicas (or preferred
+// leaderships) that it would hold in a perfectly fair placement; see share.go.
+
 // balance moves replicas until every node's replica count is between the floor and the ceiling of
 // its share.
 //
@@ -102,6 +106,7 @@ type balancer struct {
 // total excess or deficit. If the shares are unattainable, it gets as close to them as possible.
 // That can happen only for preferred leaders, which are constrained by where the replicas are.
 func (b *balancer) run() {
+	// A node is stuck once a search has found no path that would bring it closer to its share.
 	stuck := make([]bool, len(b.lists))
 	for {
 		source, sink := b.extremes(stuck)
@@ -165,7 +170,7 @@ func (b *balancer) step(from, to int) bool {
 }
 
 // path uses a breadth-first search to find a shortest path from start to a node whose account
-// satisfies end, and moves items along it. If backwards is set, the items move from that node
+// satisfies isGoal, and moves items along it. If backwards is set, the items move from that node
 // toward start instead. It reports whether it found a path.
 func (b *balancer) path(start int, end func(*account) bool, backwards bool) bool {
 	const unseen, root = -2, -1

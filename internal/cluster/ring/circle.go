@@ -10,9 +10,12 @@ import (
 // virtualNodes is the number of virtual nodes assigned to a node of average capacity.
 const virtualNodes = 64
 
-// circle is the consistent hashing ring. It lists the virtual nodes, sorted by position.
+// circle is the consistent hashing ring. It lists the virtual nodes, sorted by position. Place uses
+// it to choose a node for a partition that is missing a replica.
 type circle []virtual
 
+// virtualNode is one of the points that a node owns on the circle. node is an index into
+// placement.nodes.
 type virtual struct {
 	at   uint64
 	node int

@@ -2,6 +2,8 @@ package ring
 
 import "testing"
 
+// The test splits the last slot of partition 1 off into a new partition 4. Keeps must return false
+// for those two partitions, since their slots have changed, and true for all others.
 func TestSlot_ReadIsRejectedIfThePartitionHasSplit(t *testing.T) {
 	before := Even(4)
 	_, last := before.Range(1)

@@ -18,9 +18,9 @@ type Member struct {
 // each partition it returns min(replicas, number of members) distinct nodes, the first of which is
 // the preferred leader.
 //
-// present is the current placement. It may be nil, cover fewer partitions, or be out of date.
+// current is the current placement. It may be nil, cover fewer partitions, or be out of date.
 // Replicas stay where they are whenever the rules allow, so passing the result of Place back in as
-// present returns the same placement.
+// current returns the same placement.
 //
 // The result depends only on the arguments. The order of members does not matter, and duplicate
 // members count once.
@@ -52,7 +52,8 @@ type node struct {
 }
 
 // account compares the number of replicas or preferred leaderships that a node holds with its fair
-// share.
+// share. The share is fractional, so an account is balanced if count equals the share rounded up or
+// down.
 type account struct {
 	share uint64 // fixed-point; see shareBits
 	have  int
@@ -150,8 +151,8 @@ func (pl *placement) surplus(p int) int {
 	for _, n := range pl.sets[p] {
 		counts[pl.nodes[n].zone]++
 	}
-	// After every zone has received its minimum lo, there are replicas − Σ lo places left over.
-	// Count how many of them the zones above their minimum are using.
+	// Every zone must hold at least lo replicas, which leaves replicas − Σ lo extra replicas to
+	// distribute. Count how many of these extras the zones are using.
 	used := 0
 	places := pl.replicas
 	for z, zone := range pl.zones {

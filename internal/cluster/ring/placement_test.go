@@ -13,6 +13,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
+// These tests check that Place follows the rules in the package comment (distinct nodes, even
+// zones, bounded load) and that it moves few replicas when nodes join or leave. A node's share is
+// the fractional number of replicas that it would hold in a perfectly fair placement.
+
 // testID returns a pseudorandom node ID that is derived from n.
 func testID(n int) (id NodeID) {
 	sum := sha256.Sum256(fmt.Append(nil, "node ", n))
@@ -30,6 +34,8 @@ func equalMembers(n, zones int) []Member {
 	return members
 }
 
+// drawMembers generates up to 24 members in up to 5 zones, with equal, similar or very different
+// capacities. The IDs start at a random offset, so successive draws overlap only in part.
 func drawMembers(t *rapid.T, label string) []Member {
 	n := rapid.IntRange(1, 24).Draw(t, label)
 	zones := rapid.IntRange(1, 5).Draw(t, label+" zones")
@@ -72,6 +78,7 @@ func moved(before, after [][]NodeID) int {
 	return count
 }
 
+// leadersMoved returns the number of partitions whose preferred leader has changed.
 func leadersMoved(before, after [][]NodeID) int {
 	count := 0
 	for p := range after {
@@ -209,6 +216,8 @@ func TestPlacement_MembershipChangesMoveLittle(t *testing.T) {
 				members := equalMembers(n+1, zones)
 				before := Place(members[:n], partitions, replicas, nil)
 				after := Place(members, partitions, replicas, before)
+				// Below three nodes, a new node adds a replica to every partition. Those do not
+				// count as moves.
 				grown := len(after[0]) - len(before[0])
 				got := moved(before, after) - grown*partitions
 				all := replicas * partitions
@@ -273,6 +282,8 @@ func TestPlacement_MembershipChangesMoveLittleAfterAnyHistory(t *testing.T) {
 	})
 }
 
+// Nodes that run different versions must compute the same placement, so this test pins the digests
+// of a few placements.
 func TestPlacement_IsTheSameInEveryVersion(t *testing.T) {
 	digest := func(placed [][]NodeID) string {
 		h := sha256.New()
@@ -306,8 +317,8 @@ func TestPlacement_IsTheSameInEveryVersion(t *testing.T) {
 	}
 }
 
-// placeWithoutPresent implements consistent hashing with bounded loads as published, as a baseline
-// for Place. It processes the partitions in order, and puts each replica on the next node clockwise
+// placeByHashing implements consistent hashing with bounded loads as published, as a baseline for
+// Place. It processes the partitions in order, and puts each replica on the next node clockwise
 // that is below ceil(1.15 × its share).
 func placeWithoutPresent(members []Member, partitions, replicas int) [][]NodeID {
 	pl := newPlacement(members, partitions, replicas)

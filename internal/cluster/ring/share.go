@@ -6,6 +6,10 @@ import (
 	"slices"
 )
 
+// This file computes the targets that Place works toward: how many replicas of a partition each
+// failure zone may hold, and each node's share, which is the fractional number of replicas that it
+// would hold in a perfectly fair placement.
+
 // Shares are fixed-point numbers with 32 fractional bits. That is precise enough for rounding
 // errors not to matter, and it produces the same result on every machine.
 const (
@@ -24,14 +28,14 @@ func mulDiv(a, b, c uint64) uint64 {
 }
 
 // quota is one claim on the total that divide distributes. It receives a part proportional to
-// weight, but no less than lo and no more than hi. divide stores the result in got.
+// weight, but no less than lo and no more than hi. divide stores the result in part.
 type quota struct {
 	weight, lo, hi uint64
 	got            uint64
 }
 
 // divide distributes total among the claims in proportion to their weights, subject to their
-// limits. Each claim receives got = clamp(λ × weight, lo, hi), where λ is chosen so that the parts
+// limits. Each claim receives part = clamp(λ × weight, lo, hi), where λ is chosen so that the parts
 // add up to total. The lo values must sum to at most total, and the hi values to at least total.
 //
 // Each round divides the remaining total among the claims that are still free, and compares the sum
@@ -150,6 +154,7 @@ func (pl *placement) setShares() {
 			pl.nodes[n].held.share = perNode[i].got
 		}
 	}
+	// A node can lead only partitions that it stores, so its replica share caps its leader share.
 	firsts := make([]quota, len(pl.nodes))
 	for n, node := range pl.nodes {
 		firsts[n] = quota{weight: node.weight, hi: node.held.share}

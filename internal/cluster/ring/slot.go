@@ -19,6 +19,8 @@ func Slot(key []byte) uint16 {
 	return crc16(hashTag(key)) & (Slots - 1)
 }
 
+// hashTag returns the bytes that determine the key's slot: its hash tag if it has one, and
+// otherwise the whole key without its database prefix.
 func hashTag(key []byte) []byte {
 	if !database.Plain(key) {
 		_, key = database.Split(key)

@@ -15,9 +15,9 @@ import (
 // the first slots of its partitions, and the order in which a node learns about splits does not
 // matter.
 type Table struct {
-	// blocks holds the partition of each block of blockSlots slots, or mixed if the block spans
-	// several partitions. Unlike the per-slot array of, it is small enough to stay in the L1 cache
-	// of a busy server.
+	// blocks holds the partition of each block of blockSlots slots, or the value mixed if the block
+	// spans several partitions. Unlike bySlot, it is small enough to stay in the L1 cache of a busy
+	// server.
 	blocks [Slots / blockSlots]uint16
 	of     [Slots]uint16
 	ranges []slotRange // indexed by partition; first > last if it has no slots
@@ -37,9 +37,9 @@ const NoSlots = 1<<16 - 1
 // MaxPartitions is the number of partitions that any cluster can reach by splitting.
 const MaxPartitions = 1024
 
-// MaxPartitionsFor returns the maximum number of partitions for a cluster that was created with
-// founding partitions. That is founding rounded up to a power of two, or MaxPartitions if that is
-// larger.
+// MaxPartitionsFor returns the maximum number of partitions for a cluster that was created with the
+// given initial number. The result is initial rounded up to a power of two, or MaxPartitions if
+// that is larger.
 func MaxPartitionsFor(founding int) int { return max(MaxPartitions, 1<<bits.Len(uint(founding-1))) }
 
 // Even returns a table that divides the slots among n partitions in ascending order, with sizes
@@ -77,6 +77,8 @@ func FromFirsts(n int, firsts []uint16) (*Table, error) {
 	return tableOf(firsts)
 }
 
+// tableOf builds the table in which partition p starts at slot firsts[p] and extends up to the next
+// higher first slot. It fails if a slot would belong to no partition or to several.
 func tableOf(firsts []uint16) (*Table, error) {
 	t := &Table{ranges: make([]slotRange, len(firsts))}
 	var order []int // partitions that have slots, to be sorted by first slot
@@ -165,9 +167,9 @@ func (t *Table) firsts() []uint16 {
 	return firsts
 }
 
-// Split returns the table that results from splitting at slot at. The new partition, into, takes
-// over the slots from at to the end of the partition that previously owned them. If t already
-// contains this split, Split returns t.
+// Split returns the table that results from a split. The partition that owns the slot "at" gives up
+// that slot and all higher ones to a new partition, whose number is "into". If t already contains
+// this split, Split returns t.
 func (t *Table) Split(at uint16, into int) (*Table, error) {
 	if into < t.Len() && t.ranges[into].first == at && at <= t.ranges[into].last {
 		return t, nil

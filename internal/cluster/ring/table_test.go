@@ -42,6 +42,8 @@ func TestTable_FollowsFromTheFirstSlots(t *testing.T) {
 }
 
 func TestTable_InvalidFirstSlotsAreRejected(t *testing.T) {
+	// Each case leaves slot 0 without a partition, starts two partitions at the same slot, or
+	// starts one out of range.
 	for _, firsts := range [][]uint16{{1}, {0, 0}, {0, 5, 5}, {0, Slots}, {NoSlots}} {
 		if _, err := FromFirsts(len(firsts), firsts); err == nil {
 			t.Errorf("FromFirsts(%v) succeeded, want an error", firsts)

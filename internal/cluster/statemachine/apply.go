@@ -24,11 +24,13 @@ var ErrLocked error = raftgroup.RejectedError("a transaction across partitions h
 
 // Apply applies the next log entry to t and passes its results to sink. If the entry is a retry of
 // a write that was already executed, the table is left unchanged and sink receives the stored
-// results. See applyWrite for the steps involved.
+// results. Each write passes through four steps: checkConflicts, advanceClock, deduplicate and
+// execute. The package comment explains them.
 //
 // If Apply returns ErrMoved or ErrLocked, the entry has consumed its index but has had no other
-// effect. A shared entry is never rejected as a whole, because its members are rejected
-// individually. Any other error is fatal: nothing has changed, and the node must stop.
+// effect. A shared entry, which packs several writes (its members) into one, is never rejected as a
+// whole, because its members are rejected individually. Any other error is fatal: nothing has
+// changed, and the node must stop.
 //
 // After applying an entry built with command.AppendSplit, the caller must call Fork.
 func (g *Group) Apply(t *store.Table, index, term uint64, entry []byte, sink command.Sink) (err error) {
@@ -38,6 +40,7 @@ func (g *Group) Apply(t *store.Table, index, term uint64, entry []byte, sink com
 	}
 	invariants.Check(index == g.applied+1, "group %d must apply entries in order, but received index %d after %d",
 		g.id, index, g.applied)
+	// A new leader's first entry carries no data. It only starts a timeline (see timeline.go).
 	if timeline := command.TimelineOf(entry); timeline != 0 {
 		g.Advance(index, term, nil)
 		g.branch(changelog.Timeline(timeline), index)
@@ -124,9 +127,9 @@ func (g *Group) checkConflicts(entry []byte) error {
 	return nil
 }
 
-// advanceClock is step 2. It determines the write's log time and expires sessions as of that time.
-// It uses the timestamp that the leader put in the entry, so replicas never consult their own
-// clocks.
+// advanceClock is step 2. It determines the write's log time (the group's replicated clock) and
+// expires sessions as of that time. It uses the timestamp that the leader put in the entry, so
+// replicas never consult their own clocks.
 func (g *Group) advanceClock(w *write) error {
 	entry := w.entry
 	if len(entry) < command.HeaderBytes {

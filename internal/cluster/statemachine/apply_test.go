@@ -12,12 +12,15 @@ type counter struct{ *groupWithTable }
 
 // incr applies an increment of key with the given sequence number, and returns its result.
 func (c counter) incr(key string, seq uint64) (r command.Result, err error) {
+	// A session ID starts with its creation time, here 1,000,000 ms to match the fixture's clock.
 	id := command.Session{ID: [16]byte{0, 0, 0, 0, 0, 15, 0x42, 0x40}, Seq: seq}
 	entry := command.AppendIncr(command.BeginSession(nil, id), []byte(key), 1, 0)
 	err = c.apply(entry, command.SinkFunc(func(_ int, result *command.Result) { r = *result }))
 	return r, err
 }
 
+// Each step increments the same key. A step that reuses a sequence number is a retry, and must
+// return the value from its first attempt instead of incrementing again.
 func TestApply_RetryGetsTheStoredResultAndChangesNothing(t *testing.T) {
 	c := counter{newGroupWithTable(t)}
 	for _, step := range []struct {

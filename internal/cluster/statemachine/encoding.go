@@ -16,6 +16,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file encodes and decodes the state that a snapshot stores in addition to the keys and
+// values. All replicas must produce the same bytes for the same state, so maps are written in
+// sorted order.
+
 // stateFormat is the first byte of a group's encoded state: version 1, with the high bit set.
 // Builds that predate timelines did not set that bit, so the states that they wrote are rejected.
 const stateFormat = 0x81
@@ -103,6 +107,7 @@ func (s *watches) append(dst []byte) []byte {
 	return dst
 }
 
+// watches decodes the output of watches.append.
 func (d *decoder) watches() *watches {
 	s := &watches{}
 	all := make([]*keyWatch, d.Count(7))
@@ -147,6 +152,8 @@ func (d *decoder) watches() *watches {
 	return s
 }
 
+// append encodes the replicated fields of s, followed by each session's ID, acknowledged sequence
+// number and unacknowledged outcomes.
 func (s *Sessions) append(dst []byte) []byte {
 	dst = binary.AppendVarint(dst, s.lowWatermark)
 	dst = binary.AppendVarint(dst, s.purgedAt)
@@ -164,6 +171,7 @@ func (s *Sessions) append(dst []byte) []byte {
 	return dst
 }
 
+// append encodes the stored results of one write.
 func (o *outcome) append(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, o.seq)
 	dst = binary.AppendVarint(dst, o.at)
@@ -180,11 +188,15 @@ func (o *outcome) append(dst []byte) []byte {
 	return dst
 }
 
-// decoder decodes the output of the append methods in this package.
+// decoder decodes the output of the append methods in this package. Errors are sticky: they set
+// Failed, which decodeState checks at the end. The argument to Count is the minimum encoded size of
+// one element, which lets it reject a corrupt count before anything is allocated.
 type decoder struct{ varint.Reader }
 
 func decoderOf(b []byte) decoder { return decoder{varint.Reader{Unread: b}} }
 
+// sessions decodes the output of Sessions.append, and recomputes the memory counters, which are not
+// encoded.
 func (d *decoder) sessions() *Sessions {
 	s := NewSessions()
 	s.lowWatermark = d.Signed()

@@ -13,7 +13,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// within fails the test if fn allocates more than ceiling bytes.
+// checkAllocs fails the test if fn allocates more than limit bytes.
 func within(t *testing.T, ceiling int, fn func()) {
 	t.Helper()
 	var before, after runtime.MemStats
@@ -25,10 +25,10 @@ func within(t *testing.T, ceiling int, fn func()) {
 	}
 }
 
-// noise is an allowance for unrelated allocations by the runtime and the fuzzer.
+// allocSlack is an allowance for unrelated allocations by the runtime and the fuzzer.
 const noise = 256 << 10
 
-// someState returns an encoded state that has a configuration, sessions, watches and splits.
+// sampleState returns an encoded state that has a configuration, sessions, watches and splits.
 func someState() []byte {
 	c := voters(4)
 	c.Index = 9

@@ -6,9 +6,10 @@ import (
 	"slices"
 )
 
-// Stored replies and the recorded changes of watched keys hold copies of values, and those copies
-// end up in snapshots even after the keys have been deleted. An entry built with
-// command.AppendForget discards the old copies on all replicas.
+// This file removes lingering copies of deleted values. Besides the table, two parts of a group
+// hold copies of values: the replies stored for client retries (sessions.go) and the recorded
+// changes of watched keys (watches.go). Those copies end up in snapshots even after the keys have
+// been deleted. An entry built with command.AppendForget discards the old copies on all replicas.
 
 // OldestCopy returns the log time of the oldest value copy that the group holds, or math.MaxInt64
 // if it holds none.
@@ -36,6 +37,7 @@ func (g *Group) forget(upTo int64) {
 	}
 }
 
+// eachWithValue calls f for every stored outcome whose reply may contain a copy of a value.
 func (s *Sessions) eachWithValue(f func(*session, *outcome)) {
 	for _, ses := range s.byID {
 		for i := ses.head; i < len(ses.outcomes); i++ {

@@ -9,9 +9,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// An entry that conflicts with a prepared transaction is rejected with ErrLocked when it is
-// applied. To spare clients that error, the leader holds back such a proposal and appends it right
-// after the transaction's Finish:
+// A cross-partition transaction locks its keys from its Prepare entry until its Finish entry (the
+// two phases of two-phase commit). An entry that conflicts with those locks is rejected with
+// ErrLocked when it is applied. To spare clients that error, the leader delays such a proposal and
+// appends it right after the transaction's Finish:
 //
 //	proposed   Prepare(a)  SET a  SET b  Finish  Prepare(a)
 //	log        Prepare(a)  SET b  Finish  SET a  Prepare(a)
@@ -47,8 +48,8 @@ type LockGate struct {
 
 	admitted []raftgroup.Proposal // result of the current call to Admit
 	delayed  []delayedProposal    // in arrival order
-	// streams and sessions hold the streams and idempotency keys of the delayed proposals. Later
-	// proposals that depend on them are delayed too, which preserves their order.
+	// streams and sessions hold the streams (see StreamWaiter) and idempotency keys of the delayed
+	// proposals. Later proposals that depend on them are delayed too, which preserves their order.
 	streams  map[any]struct{}
 	sessions map[sessionWrite]struct{}
 	// awaited lists the transactions that were open when delayed was last examined.
@@ -81,9 +82,10 @@ func (g *LockGate) MayReject() bool { return g.splitAt != 0 || g.mayBeLocked() }
 // anymore.
 func (g *LockGate) HasReleased() bool { return len(g.delayed) > 0 && len(g.openTransactions()) == 0 }
 
-// Admit delays the arriving proposals that conflict with an open transaction. It returns the
-// others, along with any delayed proposals that no longer have to wait. Proposals that have waited
-// for MaxLockWaitMs are returned in expired, and fail with ErrLocked.
+// Admit delays the arriving proposals that conflict with an open transaction. It returns the others
+// in admitted, for the caller to append, along with any delayed proposals that no longer have to
+// wait. Proposals that have waited for MaxLockWaitMs are returned in expired, and the caller fails
+// them with reason, which is ErrLocked.
 func (g *LockGate) Admit(arrived []raftgroup.Proposal, nowMs int64) (admitted, expired []raftgroup.Proposal, reason error) {
 	allPass := len(arrived) == 0 || (!g.mayBeLocked() && !slices.ContainsFunc(arrived, isMessage))
 	if allPass && len(g.delayed) == 0 {
@@ -109,11 +111,13 @@ func (g *LockGate) Admit(arrived []raftgroup.Proposal, nowMs int64) (admitted, e
 	return admitted, expired, ErrLocked
 }
 
+// isMessage reports whether p is a two-phase commit message.
 func isMessage(p raftgroup.Proposal) bool {
 	_, ok := command.TransactionOf(p.Entry)
 	return ok
 }
 
+// messageOf returns the two-phase commit message in entry, or nil if it is an ordinary entry.
 func messageOf(entry []byte) txn.Message {
 	encoded, ok := command.TransactionOf(entry)
 	if !ok {
@@ -191,6 +195,7 @@ func (g *LockGate) admit(p delayedProposal, open []*Locks) {
 	eachSession(p.Entry, func(s command.Session) { g.sessions[sessionWrite{s.ID, s.Seq}] = struct{}{} })
 }
 
+// takeDelayed empties the list of delayed proposals and returns its contents.
 func (g *LockGate) takeDelayed() []delayedProposal {
 	delayed := g.delayed
 	g.delayed = nil
@@ -235,6 +240,7 @@ func (g *LockGate) Appended(index uint64, entry []byte) {
 	if _, ok := command.TransactionOf(entry); !ok {
 		return
 	}
+	// A message that came through Admit is already in tail and only needs its index.
 	if at := slices.IndexFunc(g.tail, func(m loggedMessage) bool { return m.index == noIndex }); at >= 0 {
 		g.tail[at].index = index
 	} else if m := messageOf(entry); m != nil {

@@ -15,8 +15,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// gated is a replica that runs a real Group behind a LockGate. Tests describe its entries with
-// lines in the syntax of testdata/participant.
+// gatedReplica is a Raft replica that runs a real Group behind a LockGate, which delays writes to
+// keys that a cross-partition transaction has locked. The tests propose entries and check the order
+// in which they are applied. Each entry is written as a line in the syntax of testdata/participant:
+//
+//	set:a:1                 SET a 1
+//	set:a:1 session=3>2     the same, as write 3 of a session, with write 2 as its predecessor
+//	prepare 1.2 set:a:1     prepare transaction 2 of coordinator epoch 1, which locks a
+//	prepare 1.2 a@99 ...    the same, but vote no unless a has version 99
+//	finish 1.2 commit       commit that transaction and release its locks
+//	fence 2                 start epoch 2, and ignore messages from older epochs
 type gated struct {
 	*harness
 	group    *Group
@@ -41,6 +49,8 @@ func newGated(t *testing.T) *gated {
 	return g
 }
 
+// gatedMachine implements raftgroup.Machine. It applies entries to the group and records their
+// lines in log.
 type gatedMachine struct{ *gated }
 
 func (m gatedMachine) ClientError(reason error) error { return reason }
@@ -60,6 +70,7 @@ func (m gatedMachine) Apply(index, term uint64, entry []byte, w raftgroup.Waiter
 	return err
 }
 
+// entry builds the log entry that line describes.
 func (g *gated) entry(line string) (entry []byte) {
 	switch words := strings.Fields(line); words[0] {
 	case "prepare", "finish", "fence":
@@ -72,7 +83,8 @@ func (g *gated) entry(line string) (entry []byte) {
 	return entry
 }
 
-// streamed is a fake StreamWaiter.
+// streamWaiter is a fake StreamWaiter. Setting alone keeps its write out of shared entries, and
+// setting watched keeps it from sharing a key's version with another write.
 type streamed struct {
 	fakeWaiter
 	stream         any
@@ -84,7 +96,7 @@ func (s *streamed) Stream() any                     { return s.stream }
 func (s *streamed) MayShare() (entry, version bool) { return !s.alone, !s.watched }
 
 // propose proposes one entry per line and returns the last waiter. Lines that end in "!" all belong
-// to the same stream.
+// to the same stream, as if they had been sent on one connection.
 func (g *gated) propose(lines ...string) (last *streamed) {
 	for _, line := range lines {
 		last = &streamed{}

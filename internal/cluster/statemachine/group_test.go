@@ -13,6 +13,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// These tests check how a standalone Group maintains its log time, the clock by which keys and
+// sessions expire, when the system clock drifts or jumps. Each entry goes through Prepare, Accept
+// and Apply, as it does on a standalone node.
+
+// clockEntry returns an entry that does nothing except advance the log time.
 func entry() []byte { return command.AppendClock(command.Begin(nil)) }
 
 func prepare(g *Group, now int64, entry []byte) (rec wal.Record) {
@@ -115,8 +120,8 @@ func TestGroup_LogTimeStepsBackByAnEntry(t *testing.T) {
 	}
 }
 
-// incrementAt applies, with the clock set to at, the first write of a session with the given
-// creation time.
+// incrementAt applies the first write of a session that was created at the time "created", with the
+// clock set to "at". Calls with the same creation time are retries of the same write.
 func incrementAt(t *testing.T, g *Group, tab *store.Table, created, at int64) (r command.Result) {
 	t.Helper()
 	session := command.Session{Seq: 1}
@@ -142,6 +147,8 @@ func TestGroup_RetryIsDeduplicatedAcrossClockJumps(t *testing.T) {
 	}
 }
 
+// A clock jump postpones the purge of expired sessions. In a mostly idle group, every entry looks
+// like a jump, but the number of sessions must still stay bounded.
 func TestGroup_MostlyIdleGroupStillPurgesSessions(t *testing.T) {
 	g := NewGroup(types.Table(), 1, State{})
 	tab := table(t)
@@ -153,6 +160,7 @@ func TestGroup_MostlyIdleGroupStillPurgesSessions(t *testing.T) {
 	}
 }
 
+// resultFunc adapts a function to command.Sink.
 type resultFunc func(*command.Result)
 
 func (f resultFunc) Result(_ int, r *command.Result) { f(r) }

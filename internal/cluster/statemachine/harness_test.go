@@ -37,7 +37,7 @@ const testGroup = 1
 
 func nodeID(i int) ring.NodeID { return ring.NodeID{byte(i)} }
 
-// newHarness creates a replica that has applied one entry. change may adjust its configuration.
+// newHarness creates a replica that has applied one entry. configure may adjust its configuration.
 func newHarness(t *testing.T, conf *raftgroup.Configuration, change func(*raftgroup.RaftConfig)) *harness {
 	b := &harness{t: t, now: 10_000}
 	b.h = raftgroup.NewHost(raftgroup.Options{TickMs: 50, ElectionTicks: 12, HeartbeatTicks: 2, KeepBytes: 4 << 10, CatchUpBytes: 64 << 10, Seed: 1, Classify: Classify}, b.now)

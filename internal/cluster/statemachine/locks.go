@@ -7,16 +7,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// Locks describes the keys and idempotency keys that a prepared transaction has locked in one
-// partition. It is immutable once published, so its methods are safe for concurrent use.
+// Locks describes what a prepared cross-partition transaction has locked in one partition, from its
+// Prepare until its Finish. It locks keys, and also the idempotency keys of its writes, because a
+// retry of those writes cannot be handled until the outcome is known. A Locks is immutable once
+// published, so its methods are safe for concurrent use.
 type Locks struct {
 	ID           txn.ID
 	Participants []int
 	AllKeys      bool // whether every key in the partition is locked
 
-	// keys is the set of locked keys. A key maps to true if it counts as written, either because
-	// the transaction modifies it or because it has an expiration time.
-	keys       map[string]bool
+	// keys is the set of locked keys. Every locked key blocks writers. A key maps to true if it
+	// counts as written and therefore blocks readers too, either because the transaction modifies
+	// it or because it has an expiration time.
+	keys map[string]bool
+	// allWritten is set if every key in the partition counts as written.
 	allWritten bool
 	sessions   map[sessionWrite]struct{}
 }
@@ -50,6 +54,8 @@ func newLocks(m *txn.Prepare, body *command.CommitParts, replies []byte) *Locks 
 	return l
 }
 
+// lockSessions locks the idempotency keys in replies, which is the entry that holds the
+// transaction's replies to its clients. replies may be nil.
 func (l *Locks) lockSessions(replies []byte) {
 	if replies == nil {
 		return
@@ -58,7 +64,7 @@ func (l *Locks) lockSessions(replies []byte) {
 	eachSession(replies, func(s command.Session) { l.sessions[sessionWrite{s.ID, s.Seq}] = struct{}{} })
 }
 
-// eachSession calls each for every idempotency key in an entry.
+// eachSession calls f for every idempotency key in an entry.
 func eachSession(entry []byte, each func(command.Session)) {
 	if s, ok := command.EntrySession(entry); ok {
 		each(s)

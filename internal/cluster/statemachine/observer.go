@@ -12,5 +12,6 @@ import (
 // entry. In ordinary builds, the compiler eliminates the code that it guards.
 const simulated = false
 
+// applies and advances are no-op stubs for the hooks in observer_simulated.go.
 func applies(*Group, *store.Table, uint64, uint64, []byte, command.Sink) command.Sink { return nil }
 func advances(*Group, uint64, uint64, *raftgroup.Configuration)                       {}

@@ -5,11 +5,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// This file deduplicates entries that combine writes from several sessions (see
+// This file deduplicates entries that combine writes from several client sessions (see
 // command.AppendOnce). Those writes are scripts and transactions that the leader executed in
 // sequence before it wrote the entry. If one of them turns out to be a retry, the ones after it
 // computed their results from the wrong state, so no part of the entry is executed. The leader then
 // looks up the retry's stored result with OutcomeAt and writes a new entry that omits it.
+//
+// A write may name a predecessor (command.Session.After), which is an earlier write in its session
+// that must have been executed first.
 
 // OutcomeAt looks up a session's write without executing it. isNew is true if the write may be
 // executed. Otherwise r is the stored result if the write has already been executed, SessionExpired
@@ -21,7 +24,8 @@ func (g *Group) OutcomeAt(id command.Session, now int64) (r command.Result, isNe
 	return g.sessions.lookup(id, max(now, g.appliedTime))
 }
 
-// lookup makes the same decision as begin, but does not modify any state.
+// lookup makes the same decision as Sessions.begin, but does not modify any state. See OutcomeAt
+// for its results.
 func (s *Sessions) lookup(id command.Session, timestamp int64) (r command.Result, isNew bool) {
 	expired := command.Result{Status: wire.SessionExpired}
 	created := id.CreatedAt()
@@ -51,6 +55,7 @@ func (s *Sessions) allNew(entry []byte, timestamp int64) bool {
 	var buffer [16]command.Session
 	earlier := buffer[:0]
 	_ = command.EachOnce(entry, func(id command.Session, r *command.Result) { // Apply reports the error
+		// A predecessor that appears earlier in the same entry counts as executed.
 		for i := len(earlier) - 1; i >= 0 && id.After != 0; i-- {
 			if earlier[i].Seq == id.After && earlier[i].ID == id.ID {
 				id.After = 0
@@ -77,7 +82,7 @@ func checkedByLock(entry []byte) bool {
 	return (swaps || flushes) && command.HasSessions(entry)
 }
 
-// executes reports whether begin would execute a write.
+// executes reports whether Sessions.begin would execute a write.
 func (s *Sessions) executes(id command.Session, timestamp int64) bool {
 	_, isNew := s.lookup(id, timestamp)
 	ses := s.byID[id.ID]

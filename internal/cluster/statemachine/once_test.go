@@ -23,6 +23,8 @@ func TestSession_EntryContainingARetryIsNotExecuted(t *testing.T) {
 		return id
 	}
 	index := uint64(0)
+	// apply applies one entry that records the replies "+1", "+2" and so on for the given sequence
+	// numbers, checks that key has the given version, and increments it.
 	apply := func(key string, version uint64, seqs ...uint64) (status wire.Status) {
 		entry := command.Begin(nil)
 		command.SetOnce(entry)
@@ -61,6 +63,9 @@ func TestSession_EntryContainingARetryIsNotExecuted(t *testing.T) {
 	}
 }
 
+// A write may name a predecessor in its session, and must be executed only if that predecessor was.
+// A script that failed with NOSCRIPT does not count as executed. The steps run in order against one
+// group, and each increments a new key, so the table grows if and only if the step was executed.
 func TestSession_WriteIsExecutedOnlyAfterItsPredecessor(t *testing.T) {
 	const now, noScript = 1_800_000_000_000, "-NOSCRIPT No matching script.\r\n"
 	type write struct {

@@ -27,8 +27,9 @@ type PackerConfig struct {
 	LogTime func() int64
 	// TimestampAt is the offset of the 8-byte, little-endian timestamp within an entry.
 	TimestampAt int
-	// Timeline is the timeline that the replica starts whenever it becomes leader. If it is zero,
-	// no timeline is started.
+	// Timeline is the ID that the replica records in the log whenever it becomes leader, so that
+	// change log readers can tell which process wrote the subsequent entries. If it is zero, no
+	// timeline is started.
 	Timeline changelog.Timeline
 	// SharedBytes is the maximum size of a shared entry. Commands is used to extract the keys of
 	// its members. ClientError has the same role as raftgroup.Machine.ClientError, for members that
@@ -81,7 +82,9 @@ func (k *EntryPacker) FirstEntry() []byte {
 	return entry
 }
 
-// Classify implements raftgroup.Options.Classify for the entries of a partition.
+// Classify tells package raftgroup, which treats entries as opaque bytes, which of a partition's
+// entries need special handling. Those are splits and the two-phase commit messages Prepare, Finish
+// and Fence (see package txn). It implements raftgroup.Options.Classify.
 func Classify(entry []byte) raftgroup.Traits {
 	_, splits := command.SplitOf(entry)
 	message, isMessage := command.TransactionOf(entry)
@@ -99,8 +102,8 @@ func Classify(entry []byte) raftgroup.Traits {
 	}
 }
 
-// Sideloads returns the ops in a log record that lend or take sideloaded values. See
-// command.Sideload.
+// Sideloads returns the ops in a log record that refer to sideloaded values, which are large values
+// that are stored outside the log. See command.Sideload.
 func Sideloads(rec *wal.Record) []command.Sideload {
 	if rec.Group == 0 || rec.Type != raftgroup.RecordEntry {
 		return nil

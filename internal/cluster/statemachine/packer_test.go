@@ -49,6 +49,8 @@ func TestPacker_NewLeaderDoesNotMoveTheLogTimeBack(t *testing.T) {
 	}
 }
 
+// Ordinary writes need no special handling from the Raft layer. Only splits and the two-phase
+// commit messages (prepare, finish and fence) do.
 func TestClassify_GivesTraitsOnlyToSplitsAndMessages(t *testing.T) {
 	g := newGated(t)
 	for line, want := range map[string]raftgroup.Traits{

@@ -10,8 +10,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// This file implements a group's role as a participant in two-phase commit, by applying the
-// messages defined in package txn. See testdata/participant for example traces.
+// This file implements a group's role as a participant in two-phase commit. The coordinator sends
+// three kinds of messages (see package txn), each of which is applied as a log entry:
+//   - Prepare checks the key versions, stores the writes, locks the keys and votes.
+//   - Finish commits or aborts the prepared transaction and releases its locks.
+//   - Fence announces a new coordinator. Each coordinator has a higher epoch than its predecessor,
+//     and messages from older epochs are ignored from then on.
+//
+// At most one transaction is prepared at a time. See testdata/participant for example traces.
 
 // participant is a group's replicated two-phase commit state.
 type participant struct {
@@ -33,7 +39,7 @@ type preparedTransaction struct {
 	writes, replies []byte // see command.CommitParts
 	// tableTime is the log time of the Prepare. The table's clock is frozen at this time until the
 	// Finish, so that no replica expires a locked key, and the writes are applied to the same state
-	// that their jobs read.
+	// from which they were computed.
 	tableTime int64
 }
 
@@ -89,6 +95,7 @@ func (g *Group) applyTransaction(
 	return nil
 }
 
+// raise advances high to id, unless it is already higher.
 func (s *participant) raise(id txn.ID) {
 	if id.Compare(s.high) > 0 {
 		s.high = id

@@ -12,6 +12,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
+// This file encodes a group's two-phase commit state (see participant.go) for snapshots, so that a
+// replica restored from one still holds the prepared transaction and its locks.
+
 // These flags describe the prepared transaction in an encoded participant.
 const (
 	flagPrepared   = 1

@@ -23,8 +23,10 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the expected output in testdata/participant")
 
-// Each file in testdata/participant applies a sequence of entries to partition 0. The README.md in
-// that directory explains the commands. Run with -update to regenerate the expected output.
+// This test checks a group's behavior as a participant in two-phase commit. Each file in
+// testdata/participant is a trace, which applies a sequence of entries to partition 0 and lists
+// their expected results. The README.md in that directory explains the commands. Run with -update
+// to regenerate the expected output.
 func TestParticipant_MatchesTraces(t *testing.T) {
 	if *update {
 		if err := flag.Set("rewrite", "true"); err != nil {
@@ -67,6 +69,7 @@ type participantTrace struct {
 	stepBack bool
 }
 
+// run executes one line of a trace and returns its output.
 func (p *participantTrace) run(words []string) string {
 	leader := p.replicas[0]
 	switch words[0] {
@@ -101,6 +104,7 @@ func number(s string) uint64 {
 	return n
 }
 
+// parseID parses a transaction ID of the form "epoch.counter".
 func parseID(s string) txn.ID {
 	epoch, counter, _ := strings.Cut(s, ".")
 	return txn.ID{Epoch: number(epoch), Counter: number(counter)}
@@ -149,6 +153,7 @@ func parseWrite(words []string, now int64) []byte {
 	return entry
 }
 
+// parseMessage parses a "prepare", "finish" or "fence" line into a two-phase commit message.
 func parseMessage(words []string, now int64) txn.Message {
 	switch words[0] {
 	case "fence":
@@ -259,6 +264,7 @@ func (p *participantTrace) restart(r *tracedReplica) {
 	*r = tracedReplica{group, loaded}
 }
 
+// describeReply formats an encoded txn.Reply for the trace's output.
 func describeReply(t *testing.T, encoded []byte) string {
 	a, err := txn.DecodeReply(encoded)
 	if err != nil {

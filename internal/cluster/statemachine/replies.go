@@ -14,6 +14,10 @@ import (
 // docs/decisions/0048). A reply may hold the only copy of a popped element, so a write whose reply
 // would not fit is rejected without being executed.
 //
+// Replies are divided into size classes, each with a budget per session and per group. A reply is
+// normally freed when its client acknowledges it. If a budget is exhausted, reclaim also evicts
+// replies, but only those older than ProtectedMs, so that a client has time to retry.
+//
 // The rules depend only on the log, so that all replicas make the same decisions. For the same
 // reason, changing any constant in this file requires a new version of the peer protocol. Node-wide
 // limits are carried in each entry (see command.ReplyBudget).
@@ -58,8 +62,9 @@ type replyBudget struct {
 	// maxValue is the max-value-bytes setting carried by the latest write, or 0 if no entry has had
 	// a session yet.
 	maxValue int64
-	// since is the log time of the first entry in term. The protection period of every reply
-	// restarts at that time, because clients could not retry while there was no leader.
+	// term is the Raft term of the latest entry, and since is the log time of that term's first
+	// entry. The protection period of every reply restarts at that time, because clients could not
+	// retry while there was no leader.
 	term        uint64
 	since       int64
 	reclaimedAt int64

@@ -14,6 +14,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// A group stores the reply to each write until the client acknowledges it, so that a retry can
+// receive the same reply. These tests check the memory budgets for those replies (see replies.go).
+// A write whose reply does not fit must fail with Busy and have no effect.
+//
+// The fixture sets max-value-bytes to 4 MiB, so large replies have a budget of 4 MiB per group and
+// 1 MiB per session. A 5000-byte reply counts as large, and a 4000-byte reply as small.
+
 // replyGroup applies each entry to two replicas and checks that their states stay identical. The
 // second replica is restored from its own snapshot before each entry, and applies entries without a
 // sink, as a follower does.
@@ -41,6 +48,8 @@ func newReplyGroup(t *testing.T) *replyGroup {
 	return r
 }
 
+// writeOf returns the idempotency key for a client's write number seq, which also acknowledges the
+// client's replies up to acked.
 func writeOf(client byte, seq, acked uint64) command.Session {
 	id := command.Session{Seq: seq, Acked: acked}
 	binary.BigEndian.PutUint64(id.ID[:], replyEpoch)
@@ -74,6 +83,7 @@ func (r *replyGroup) do(id *command.Session, commands ...string) (status wire.St
 	return status, values
 }
 
+// apply applies an entry to both replicas, with the fixture's current time, term and node budget.
 func (r *replyGroup) apply(entry []byte, sink command.SinkFunc) {
 	r.t.Helper()
 	command.SetValueLimit(entry, 4*mebibyte)
@@ -144,6 +154,9 @@ var dataWrites = [][2]string{
 	{"XADD k 1-1 f JOB;XGROUP CREATE k g 0;XREADGROUP GROUP g c STREAMS k >", "XAUTOCLAIM k g d 0 0"},
 }
 
+// The test first exhausts the session's budget with an unacknowledged 1 MiB reply, so each command
+// must fail with Busy. Once that reply is acknowledged, the command must succeed, and its retry
+// must return the same value.
 func TestSessions_StoreALargeReplyOrRejectItsWrite(t *testing.T) {
 	job := strings.Repeat("j", 20_000)
 	for _, c := range dataWrites {

@@ -40,7 +40,8 @@ type Sessions struct {
 	capacity int   // total capacity of all outcomes slices
 	replyBudget
 	// recording is the outcome that is being recorded between begin and end. It belongs to the
-	// session last.
+	// session in the field "last". sink is the caller's callback, to which its results are
+	// forwarded.
 	recording *outcome
 	sink      command.Sink
 }
@@ -60,8 +61,9 @@ type session struct {
 
 // outcome holds the results of one write, which has one result per op.
 type outcome struct {
-	seq   uint64
-	at    int64 // log time of the write
+	seq uint64
+	at  int64 // log time of the write
+	// first is the result of the first op. It is stored inline, because most writes have only one.
 	one   result
 	n     int    // number of results
 	extra *extra // nil if there is at most one result and it has no value
@@ -125,6 +127,8 @@ func (s *Sessions) begin(
 		ses = s.create(id.ID, created)
 		s.last = ses
 	}
+	// A write is an orphan if its predecessor was not executed. Check this before processing the
+	// acknowledgment, which may remove the predecessor's outcome.
 	orphan := id.After != 0 && !ses.mayFollow(id.After)
 	s.acknowledge(ses, id.Acked)
 	at, known := ses.search(id.Seq)
@@ -184,7 +188,7 @@ func (s *Sessions) find(id [16]byte) *session {
 // count returns the number of stored outcomes.
 func (ses *session) count() int { return len(ses.outcomes) - ses.head }
 
-// search returns the position of seq in outcomes, or the position at which to insert it if known is
+// search returns the position of seq in outcomes, or the position at which to insert it if found is
 // false.
 func (ses *session) search(seq uint64) (at int, known bool) {
 	n := len(ses.outcomes)
@@ -213,6 +217,7 @@ func (ses *session) mayFollow(seq uint64) bool {
 
 // insert adds an empty outcome for seq at a position returned by search.
 func (ses *session) insert(at int, seq uint64) *outcome {
+	// Reuse the space before head instead of growing a slice that is mostly unused.
 	if len(ses.outcomes) == cap(ses.outcomes) && ses.head > len(ses.outcomes)/2 {
 		n := copy(ses.outcomes, ses.outcomes[ses.head:])
 		clear(ses.outcomes[n:])
@@ -288,6 +293,7 @@ func (s *Sessions) dropOldest() {
 	}
 }
 
+// drop removes a session and all of its outcomes.
 func (s *Sessions) drop(ses *session) {
 	s.acknowledge(ses, math.MaxUint64)
 	s.capacity -= cap(ses.outcomes)

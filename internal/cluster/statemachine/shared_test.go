@@ -16,6 +16,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// These tests cover shared entries, in which the leader packs several writes (the members) into one
+// log entry. See shared.go for the rules, and gatedReplica for the syntax of the writes.
+
 // newSharing returns a leader that packs its writes into shared entries.
 func newSharing(t *testing.T) *gated {
 	g := newGated(t)
@@ -57,6 +60,9 @@ func (g *gated) commit() (members []int) {
 	return members
 }
 
+// Two members may use the same key only if they belong to one pipeline, which is a stream ("@x") or
+// a chain of predecessors ("session=2>1"). want lists the number of members in each resulting
+// entry.
 func TestSharedEntry_RepeatsAKeyOnlyWithinAPipeline(t *testing.T) {
 	for _, c := range []struct {
 		writes []string
@@ -79,6 +85,8 @@ func TestSharedEntry_RepeatsAKeyOnlyWithinAPipeline(t *testing.T) {
 	}
 }
 
+// Each case queues five writes that could share one entry, and then changes the third write or a
+// limit. want lists the number of members in each resulting entry.
 func TestSharedEntry_EndsAtItsLimits(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(g *gated, third *streamed)
@@ -126,6 +134,8 @@ func outcomeText(w *streamed) string {
 	return fmt.Sprint(w.results[0].Int)
 }
 
+// The six members are, in order: a successful write, a write to a moved key, an increment of a
+// non-integer, a retry, a write whose predecessor is missing, and another successful write.
 func TestSharedEntry_EachMemberHasItsOwnOutcome(t *testing.T) {
 	g := newSharing(t)
 	g.queue("set:text:x", "incr:old session=1")

@@ -11,6 +11,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file applies splits. A split is a log entry that transfers a partition's slots, from slot At
+// upward, to the new partition Into. Applying it creates the new partition's Group, which the
+// caller collects with Fork. From then on, this group rejects writes to the moved keys with
+// ErrMoved.
+
 // movedSlots describes the slots that splits have moved to other groups. A split always takes the
 // upper end of a partition, so all slots from end onward belong to other groups. There is no need
 // to check for slots below the partition's first slot, because a request is only ever routed to a
@@ -44,14 +49,14 @@ func (g *Group) MaySplit(s command.Split) bool {
 	return ownsSlot && isNewPartition && !replicasChange
 }
 
-// HasSplit reports whether the partition into was split off from this group.
+// HasSplit reports whether the given partition was split off from this group.
 func (g *Group) HasSplit(into int) bool {
 	return slices.ContainsFunc(g.movedSlots.splits, func(s command.Split) bool { return s.Into == into })
 }
 
-// split transfers slots to a new group. The new group inherits this group's membership, sessions
-// and watches, and starts at the same log index. As a result, key versions and session tokens never
-// decrease, and retries are still deduplicated.
+// split transfers slots to a new group, or does nothing if MaySplit returns false. The new group
+// inherits this group's membership, sessions and watches, and starts at the same log index. As a
+// result, key versions and session tokens never decrease, and retries are still deduplicated.
 func (g *Group) split(s command.Split) error {
 	if !g.MaySplit(s) {
 		return nil
@@ -67,6 +72,7 @@ func (g *Group) split(s command.Split) error {
 		logSummary:  changelog.Page{Changed: g.Changed(), Timelines: g.Timelines()},
 		participant: participant{high: g.participant.high},
 	}
+	// Encoding and decoding the state gives the new group a deep copy.
 	fork, err := RestoreGroup(g.applier.Commands(), uint32(s.Into)+1, g.State(), state.append(nil))
 	if err != nil {
 		return err

@@ -12,6 +12,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// These tests apply split entries to a group. A split moves all slots from a given one upward to a
+// new partition, whose group is returned by Fork. A group's ID is its partition number plus one.
+
 // groupWithTable is a test fixture that pairs a group with its table.
 type groupWithTable struct {
 	t *testing.T
@@ -41,8 +44,8 @@ func split(at uint16, into int) []byte {
 	return command.AppendSplit(command.Begin(nil), command.Split{At: at, Into: into})
 }
 
-// "low" and "high" are two keys in different slots. A key such as "{low}x" has the same slot as its
-// hash tag.
+// low and high are the slots of the keys "low" and "high". They differ, but the tests do not assume
+// which is greater. A key such as "{low}x" has the same slot as its hash tag.
 var low, high = ring.Slot([]byte("low")), ring.Slot([]byte("high"))
 
 func TestSplit_GroupRejectsMovedSlots(t *testing.T) {

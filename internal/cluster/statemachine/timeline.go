@@ -9,7 +9,11 @@ import (
 
 // This file maintains a summary of the group's change log: its timeline history, its splits, and
 // the index of its last change. The summary lets a change log reader resume without consulting the
-// log files. See docs/decisions/0085.
+// log files.
+//
+// A timeline identifies the process that wrote a range of entries. Readers need it because log
+// indexes are reused when a cluster is restarted from an older copy of its files, so an index alone
+// does not identify an entry. See the package comment and docs/decisions/0085.
 
 // newLogSummary returns the summary for a group whose entries up to and including index are
 // unknown.

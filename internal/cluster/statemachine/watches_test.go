@@ -18,7 +18,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// watcher is a test replica, consisting of a group and its table.
+// watchReplica is a test replica, consisting of a group and its table.
 type watcher struct {
 	g   *Group
 	tab *store.Table
@@ -38,7 +38,8 @@ func (w *watcher) sweep() [][]byte {
 	return w.tab.SweepUntil(limit, w.g.State().Timestamp, 1000).Kept
 }
 
-// all returns the decoded changes that the group has recorded for a watch, starting at from.
+// changesSince returns the decoded changes that the group has recorded for a watch, starting at
+// from.
 func (w *watcher) all(t rapid.TB, key string, prefix bool, from wire.WatchPosition) (list []wire.Change, next wire.WatchPosition) {
 	t.Helper()
 	c, ok := w.g.Changes(key, prefix, from, 1<<30)
@@ -55,13 +56,15 @@ func (w *watcher) all(t rapid.TB, key string, prefix bool, from wire.WatchPositi
 	return list, c.Next
 }
 
+// watchEntry returns an entry that starts a watch, which lasts until the given log time.
 func begin(key string, prefix bool, until int64) []byte {
 	return command.AppendWatch(command.Begin(nil), command.Watch{Key: key, Prefix: prefix, Until: until})
 }
 
-// All replicas must record the same changes, regardless of how often they sweep expired keys and of
-// whether they were restored from a snapshot. Replaying those changes into a map must reproduce the
-// contents of the table.
+// All replicas must record the same changes to watched keys. The test applies random entries to
+// three replicas: replica 0 acts as the leader, replica 1 sweeps expired keys at random times, and
+// replica 2 is restored from a snapshot at random times. Finally, replaying the recorded changes
+// into a map must reproduce the contents of the table.
 func TestWatch_AllReplicasRecordTheSameChanges(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		var replicas [3]*watcher
@@ -209,6 +212,7 @@ func TestWatch_AllReplicasRecordTheSameChanges(t *testing.T) {
 	})
 }
 
+// describe returns a string's value, or the kind of any other type, for comparison with the model.
 func describe(kind uint8, value []byte) string {
 	if kind != store.KindString {
 		return fmt.Sprintf("kind %d", kind)

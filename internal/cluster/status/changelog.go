@@ -7,6 +7,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file formats status lines for two recovery features. Undo restores keys to an earlier time
+// from the change log that the nodes retain, and the archive is a continuously updated copy of the
+// data outside the cluster.
+
 // ChangeLogReach describes how far back in time an undo can restore data.
 func ChangeLogReach(h *wire.ChangeLogStatus, now time.Time) string {
 	switch {
@@ -15,6 +19,7 @@ func ChangeLogReach(h *wire.ChangeLogStatus, now time.Time) string {
 	case h.SinceMs == 0:
 		return "undo reaches back to the beginning"
 	}
+	// Round up to a whole second, so that the reported time is one that undo can reach.
 	since := time.UnixMilli(h.SinceMs + 999).Truncate(time.Second)
 	return fmt.Sprintf("undo reaches back to %s (%s)", since.UTC().Format(time.RFC3339),
 		max(now.Sub(since), 0).Truncate(time.Second))

@@ -9,8 +9,8 @@ import (
 )
 
 // Converged returns nil if the cluster has no further changes planned, meaning that all replicas
-// are in place and every partition has its final leader. Otherwise it returns an error that
-// describes one of the outstanding changes.
+// are in place and every partition is led by its preferred leader, the first node in its Target.
+// Otherwise it returns an error that describes one of the outstanding changes.
 func Converged(st *wire.ClusterStatus) error {
 	if err := ReplicasPlaced(st); err != nil {
 		return err

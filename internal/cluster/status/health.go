@@ -54,6 +54,7 @@ type Reason struct {
 	Text    string
 }
 
+// addReason records a reason, and worsens the overall verdict to v if it is currently better.
 func (h *Health) addReason(v Verdict, format string, args ...any) {
 	h.Verdict = max(h.Verdict, v)
 	h.Reasons = append(h.Reasons, Reason{v, fmt.Sprintf(format, args...)})
@@ -86,6 +87,7 @@ func (h *Health) Line() string {
 	return text
 }
 
+// note adds an informational note, which does not affect the verdict.
 func (h *Health) note(format string, args ...any) {
 	h.Notes = append(h.Notes, fmt.Sprintf(format, args...))
 }
@@ -323,6 +325,7 @@ func (h *Health) noteDraining(n *wire.NodeStatus) {
 	}
 }
 
+// notePlacement adds notes about replica placement: too few nodes, a pause, and moves in progress.
 func (h *Health) notePlacement(v *View) {
 	st := v.Status
 	if members := v.Members(); st.Replicas > members && members > 0 && !v.Standalone() {

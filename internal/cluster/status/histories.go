@@ -6,9 +6,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// checkHistories reports nodes that were rolled back to an old copy of their data, and replicas
-// that have halted. These reasons are listed first because the usual remedy for other problems,
-// deleting a data directory, could lose acknowledged writes here.
+// checkHistories reports conflicts between the logs of different nodes: a node that was rolled back
+// to an old copy of its data, or a replica that has halted because its log contradicts its
+// leader's. These reasons are listed first because the usual remedy for other problems, deleting a
+// data directory, could lose acknowledged writes here.
 func (h *Health) checkHistories(v *View) {
 	var setBack []string
 	for _, n := range v.Status.Nodes {
@@ -17,6 +18,7 @@ func (h *Health) checkHistories(v *View) {
 			continue
 		}
 		groups := partitionList(n.Halted)
+		// A negative partition number stands for the meta group.
 		if n.Halted[0] < 0 {
 			groups = "the meta group"
 			if len(n.Halted) > 1 {
@@ -37,7 +39,8 @@ func (h *Health) checkHistories(v *View) {
 }
 
 // checkPowerLoss reports the nodes that partitions must hear from before they can elect a leader
-// after a power failure.
+// after a power failure. The other replicas may have lost the end of their logs, so such a node may
+// have the only copy of the latest writes.
 func (h *Health) checkPowerLoss(v *View) {
 	for _, awaited := range v.Status.Nodes {
 		var waiting []int

@@ -30,8 +30,8 @@ func (v *View) WhyNotReady(joined bool) string {
 	isNew := joined || self.Replicas == 0
 
 	var behind []int
-	// others collects the voters of the groups in which this node does not vote. It may be
-	// replacing one of them.
+	// candidates collects the voters of the groups in which this node does not vote. This node may
+	// be replacing one of them.
 	var others []string
 	if !slices.Contains(st.Meta.Voters, self.ID) {
 		others = slices.Clone(st.Meta.Voters)
@@ -76,7 +76,8 @@ func (v *View) isBehind(p *wire.PartitionStatus, node string, isNew bool) bool {
 }
 
 // predecessor returns the first of the given voters that is down and that self is probably
-// replacing, or nil if there is none.
+// replacing, or nil if there is none. It assumes a replacement if the two nodes have the same
+// address, or if self is new and has never seen the other node.
 func (v *View) predecessor(self *wire.NodeStatus, voters []string, isNew bool) *wire.NodeStatus {
 	for _, id := range voters {
 		n := v.Node(id)

@@ -7,8 +7,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// trio returns the status of a healthy cluster with three nodes and two partitions, as reported by
-// node c.
+// healthyStatus returns the status of a healthy cluster with three nodes (a, b and c) and two
+// partitions, as reported by node c. Each test case modifies it to create one problem.
 func trio() *wire.ClusterStatus {
 	ids := func() []string { return []string{"a", "b", "c"} }
 	st := &wire.ClusterStatus{Node: "c", Replicas: 3, MinReplicas: 2, Meta: wire.MetaStatus{Leader: "a", Voters: ids()}}
@@ -75,6 +75,7 @@ func TestJudge_HealthyMeansTheClusterSurvivesLosingANode(t *testing.T) {
 }
 
 func TestWhyNotReady_ReportsWhatTheNodeIsWaitingFor(t *testing.T) {
+	// markDown marks a node as down and as never seen by the reporting node.
 	lose := func(st *wire.ClusterStatus, node int) {
 		st.Nodes[node].State = wire.NodeDown
 		st.Nodes[node].LastSeenMsAgo = -1

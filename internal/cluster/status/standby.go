@@ -8,7 +8,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Standby describes how far a standby cluster lags behind its source.
+// Standby returns a status line that describes how far a standby lags behind its source. A standby
+// is a read-only cluster that follows another cluster's change log so that it can take over from
+// it.
 func Standby(s *wire.StandbyStatus, now time.Time) string {
 	if s.CompleteMs == 0 {
 		return "standby: rejects writes, and no follower is reporting progress"

@@ -9,7 +9,8 @@ import (
 )
 
 // OldBatch is the age at which a pending batch of cross-partition transactions is reported as a
-// problem, because requests for its keys start to fail.
+// problem, because requests for its keys start to fail. The coordinator commits such transactions
+// in batches, and a batch keeps its keys locked for as long as it is pending.
 const OldBatch = 5 * time.Second
 
 // checkTransactions reports the batches of transactions that have been pending for too long.
@@ -86,7 +87,7 @@ func (v *View) Transactions() (lines []string) {
 	return lines
 }
 
-// Percent formats part as a percentage of a total, such as "12 %". A nonzero share is never rounded
+// Percent formats part as a percentage of total, such as "12 %". A nonzero share is never rounded
 // down to zero.
 func Percent(part, of uint64) string {
 	share := 100 * mean(part, of)

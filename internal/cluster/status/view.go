@@ -86,6 +86,7 @@ type replicaCounts struct {
 	corrupt  int // on a node that is up, but corrupt or halted
 }
 
+// replicas counts the voters of a partition by state. Learners are ignored.
 func (v *View) replicas(p *wire.PartitionStatus) replicaCounts {
 	// A target changes by one replica at a time, so also take the final number of replicas into
 	// account.
@@ -146,7 +147,7 @@ func (v *View) hasTooFewVoters(voters []string, wanted int) bool {
 }
 
 // PartitionState returns a short description of a partition's state, along with the corresponding
-// verdict.
+// verdict. If several descriptions apply, it returns the most serious one.
 func (v *View) PartitionState(p *wire.PartitionStatus) (string, Verdict) {
 	c := v.replicas(p)
 	switch {
@@ -192,6 +193,8 @@ func (v *View) PartitionState(p *wire.PartitionStatus) (string, Verdict) {
 	return "ok", Healthy
 }
 
+// replicaVerdict returns the verdict for an available partition, based only on its number of live
+// replicas.
 func (v *View) replicaVerdict(c replicaCounts) Verdict {
 	if c.live < c.wanted {
 		return Degraded

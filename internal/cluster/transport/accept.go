@@ -16,9 +16,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
-// This file implements the accepting side of the handshake: it reads the hello of an incoming
-// connection, decides whether to admit the peer, and serves the connection according to its
-// purpose. The dialing side is in dial.go.
+// This file implements the accepting side of the handshake. Every connection begins with a hello, a
+// message in which the dialing node identifies itself and states the connection's purpose (frames,
+// a snapshot, a call, and so on). The accepting side reads the hello, decides whether to admit the
+// peer, and serves the connection according to that purpose. The dialing side is in dial.go.
 
 // accept accepts connections until the listener is closed.
 func (t *Transport) accept() {
@@ -149,9 +150,9 @@ func host(c *conn) string {
 	return host
 }
 
-// acceptHello performs the first half of the handshake on the accepting side. It sleeps for pause,
-// sets up TLS and exchanges nonces if they are configured, and then reads and authenticates the
-// hello.
+// acceptHello performs the first half of the handshake on the accepting side. It first sleeps for
+// delay, which throttles hosts with recent failures. It then sets up TLS and exchanges nonces if
+// they are configured, and reads and authenticates the hello.
 func (c *conn) acceptHello(pause time.Duration) (hello, error) {
 	if !timeutil.Sleep(c.t.ctx, pause) {
 		return hello{}, ErrClosed

@@ -27,6 +27,7 @@ func BenchmarkSend(b *testing.B) {
 			b.SetBytes(int64(size))
 			b.ReportAllocs()
 			for b.Loop() {
+				// Spin until at most 8 MiB is in flight and the frame has been queued.
 				for sent-(received.Load()-before) > int64(8<<20/size) || !a.Send(z.id, frame) {
 				}
 				sent++

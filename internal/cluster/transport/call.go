@@ -8,6 +8,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
+// This file implements calls. A call is a single request and its reply, exchanged over a connection
+// that is opened for that purpose and closed afterward.
+
 // callHeader is the size of the header of a call request. A request is a single frame that holds a
 // u8 kind, the caller's remaining time in milliseconds as a u32 (0 if unknown), and the body.
 const callHeader = 5
@@ -29,6 +32,7 @@ func (t *Transport) CallNode(ctx context.Context, to ring.NodeID, kind uint8, bo
 	return t.call(ctx, addr, to, kind, body)
 }
 
+// call implements Call and CallNode. If "to" is zero, any node at addr is accepted.
 func (t *Transport) call(ctx context.Context, addr string, to ring.NodeID, kind uint8, body []byte) ([]byte, error) {
 	if len(body) > t.limits.CallBytes {
 		return nil, fmt.Errorf("call request of %d bytes exceeds the limit of %d", len(body), t.limits.CallBytes)
@@ -59,6 +63,7 @@ func (t *Transport) call(ctx context.Context, addr string, to ring.NodeID, kind 
 func (t *Transport) receiveCall(c *conn, h hello) error {
 	from := h.from
 	largest := t.limits.CallBytes
+	// A caller that has not joined the cluster is anonymous, and may send only small requests.
 	if h.cluster.IsZero() {
 		from = ring.NodeID{}
 		largest = t.limits.NonMemberCallBytes

@@ -17,6 +17,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
+// These tests check the encoding of handshake messages, frames and snapshot bodies, without using
+// the network. The package comment describes the formats.
+
 func drawID(t *rapid.T, name string) ring.NodeID {
 	return ring.NodeID(rapid.SliceOfN(rapid.Byte(), 16, 16).Draw(t, name))
 }
@@ -98,7 +101,7 @@ func TestCodec_FramesSurviveArbitraryReadBoundaries(t *testing.T) {
 	})
 }
 
-// stutter is a reader that returns at most n bytes per call.
+// shortReader is a reader that returns at most n bytes per call.
 type stutter struct {
 	src io.Reader
 	n   int
@@ -137,6 +140,7 @@ func TestCodec_SnapshotBodyRequiresAValidEndFrame(t *testing.T) {
 
 func TestCodec_ReaderReleasesItsBufferAfterALargeFrame(t *testing.T) {
 	stream := appendFrame(appendFrame(nil, make([]byte, 5<<20)), []byte("small"))
+	// Deliver the small frame (the last 13 bytes) separately, so that the reader has to refill.
 	frames := frameReader{src: iotest.OneByteReader(bytes.NewReader(stream[len(stream)-13:])), max: 8 << 20}
 	frames.src = io.MultiReader(bytes.NewReader(stream[:len(stream)-13]), frames.src)
 	for range 2 {
@@ -149,7 +153,7 @@ func TestCodec_ReaderReleasesItsBufferAfterALargeFrame(t *testing.T) {
 	}
 }
 
-// within fails the test if fn allocates more than ceiling bytes. Allocations are counted for the
+// checkAllocs fails the test if fn allocates more than limit bytes. Allocations are counted for the
 // whole process, so other goroutines add a little noise. Other fuzz workers do not, because they
 // run in separate processes.
 func within(t *testing.T, ceiling uint64, fn func()) {
@@ -163,7 +167,7 @@ func within(t *testing.T, ceiling uint64, fn func()) {
 	}
 }
 
-// noise is the allowance for unrelated allocations by the runtime and the fuzzer.
+// allocSlack is the allowance for unrelated allocations by the runtime and the fuzzer.
 const noise = 256 << 10
 
 func TestCodec_AnnouncedLengthAllocatesNothing(t *testing.T) {

@@ -22,8 +22,9 @@ type conn struct {
 	net.Conn          // used for reads and writes
 	raw      net.Conn // the underlying TCP connection
 	t        *Transport
-	// proof is nil if no secret is configured. It is set during the handshake, and afterward used
-	// only by the goroutine that sends or reads a reply.
+	// proof authenticates messages with the cluster secret, and is nil if no secret is configured.
+	// It is set during the handshake, and afterward used only by the goroutine that sends or reads
+	// a reply.
 	proof   *proof
 	writing sync.Mutex
 
@@ -76,7 +77,7 @@ func (c *conn) send(b []byte) error {
 }
 
 // frames returns a reader for the connection's frames. The reader fails if a payload exceeds
-// largest bytes or if no data arrives for idle.
+// maxBytes or if no data arrives within idleTimeout.
 func (c *conn) frames(largest int, idle time.Duration) *frameReader {
 	return &frameReader{src: c, max: largest, deadline: c.SetReadDeadline, idle: idle, frameTimeout: c.t.limits.Frame}
 }

@@ -14,7 +14,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// This file implements the dialing side of the handshake. The accepting side is in accept.go.
+// This file implements the dialing side of the handshake. The dialer sends a hello that identifies
+// it and states the connection's purpose, and then checks that the reply comes from the expected
+// node. Much of the code diagnoses misconfigurations, such as a wrong port or mismatched TLS
+// settings. The accepting side is in accept.go.
 
 // open dials addr, performs the handshake, and returns the connection and the remote node's reply.
 // The to argument is the ID that the remote node must have, or zero to accept any node.

@@ -23,6 +23,7 @@ type failures struct {
 	byHost map[string]failureCount // guarded by mu
 }
 
+// failureCount is the number of recent failed handshakes from one host, and the time of the latest.
 type failureCount struct {
 	number int
 	last   time.Time
@@ -43,6 +44,7 @@ func (f *failures) add(host string) {
 	if len(f.byHost) >= maxFailures {
 		maps.DeleteFunc(f.byHost, func(_ string, c failureCount) bool { return now.Sub(c.last) >= failureTTL })
 	}
+	// If the map is still full, a new host is not tracked, which keeps memory bounded.
 	if _, known := f.byHost[host]; known || len(f.byHost) < maxFailures {
 		f.byHost[host] = failureCount{count.number + 1, now}
 	}

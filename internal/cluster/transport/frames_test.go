@@ -17,6 +17,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// These tests exchange frames (one-way, best-effort messages) between real transports over the
+// loopback interface. By convention, a is the sending node and z is the receiving node. Each node
+// records its Handler calls as strings: "1 up 2" means that node 1 connected with boot ID 2, "1:
+// text" is a frame from it, and "1 down" is its disconnection. Node "ee" is a raw connection driven
+// by the test. See harness_test.go.
+
 func TestFrames_ArriveIntactAndInOrder(t *testing.T) {
 	b := newBook()
 	a := startNode(t, b, 1)

@@ -14,6 +14,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// These tests check which connections a node accepts during the handshake, and how it explains a
+// rejection. Most of them start a real node z and speak the wire protocol to it over a raw
+// connection, posing as node 0xee. The node records its Handler calls as strings: "ee up 9" means
+// that the fake node connected with boot ID 9 (which identifies its process), "ee: text" is a frame
+// from it, and "ee down" is its disconnection.
+
 // Each kind of invalid hello is rejected with its own code and explanation. The connection is
 // closed, the rejection is logged, and the Handler is never called.
 func TestHandshake_EveryRejectionIncludesItsReason(t *testing.T) {

@@ -25,7 +25,7 @@ var testCluster = ring.NodeID{0xc1}
 
 func nodeID(n byte) ring.NodeID { return ring.NodeID{n} }
 
-// book is the address book that all nodes in a test share.
+// addrBook maps node IDs to addresses. All nodes in a test share one.
 type book struct {
 	mu    sync.Mutex
 	addrs map[ring.NodeID]string
@@ -52,8 +52,10 @@ type (
 	callFunc     func(ctx context.Context, from ring.NodeID, kind uint8, body []byte) ([]byte, error)
 )
 
-// recorder records the Handler calls of a test node. A test can also install its own functions to
-// handle frames, snapshots and calls.
+// recorder records the Handler calls of a test node as strings, which start with the first byte of
+// the peer's ID in hexadecimal: "1 up 2" for PeerUp with boot ID 2, "1: text" for a frame, and "1
+// down" for PeerDown. A test can also install its own functions to handle frames, snapshots and
+// calls.
 type recorder struct {
 	mu         sync.Mutex
 	events     []string // PeerUp, PeerDown and Frame calls for all peers, in order
@@ -193,7 +195,7 @@ func (n *testNode) peerStats(id ring.NodeID) stats.Peer {
 	return stats.Peer{}
 }
 
-// sendUntilHeard resends a frame until the receiver has recorded it, because Send does not
+// sendUntilReceived resends a frame until the receiver has recorded it, because Send does not
 // guarantee delivery.
 func sendUntilHeard(t *testing.T, from, to *testNode, text string) {
 	t.Helper()
@@ -227,7 +229,7 @@ func validHello(to *testNode, what purpose) hello {
 	}
 }
 
-// shake sends a hello over c and returns the reply.
+// handshake sends a hello over c and returns the reply.
 func shake(t *testing.T, c net.Conn, h hello) helloReply {
 	t.Helper()
 	if _, err := c.Write(h.append(nil)); err != nil {

@@ -12,6 +12,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
+// This file defines the two handshake messages with which every connection begins: the dialing
+// node's hello and the accepting node's reply. The package comment shows their byte layout.
+
 const (
 	magic = "VNODE"
 	// developmentMagic is the magic string of pre-release development builds, which numbered their
@@ -49,7 +52,8 @@ type hello struct {
 	cluster         ring.NodeID // zero if the sender is not a cluster member yet
 	from            ring.NodeID
 	to              ring.NodeID // zero matches any node
-	boot            uint64
+	// boot is a random ID that changes whenever the sender's process restarts.
+	boot uint64
 }
 
 func (h *hello) append(b []byte) []byte {
@@ -74,6 +78,7 @@ func (e *notAPeerError) Error() string {
 	case first == developmentMagic:
 		return "the remote side is a development build from before the first release, and cannot be in a " +
 			"cluster with this node"
+	// A TLS handshake record starts with these two bytes.
 	case e.first[0] == 0x16 && e.first[1] == 3:
 		return "the remote side speaks TLS, but this node's peer port does not; use the same peer TLS " +
 			"settings on both nodes"

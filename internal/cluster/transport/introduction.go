@@ -10,7 +10,9 @@ import (
 )
 
 // Introduction gives Options.Introduce access to a connection between two cluster members, after
-// the hello has been accepted and before the connection carries any other traffic.
+// the hello has been accepted and before the connection carries any other traffic. It lets the
+// layer above extend the handshake with messages of its own. Nodes use it to compare their sets of
+// users.
 type Introduction struct {
 	Peer ring.NodeID
 

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// outsider starts a fake server that calls respond for each connection, and returns its address.
+// startFakeServer starts a server that calls respond for each connection, and returns its address.
 // The server stops when the test ends.
 func outsider(t *testing.T, respond func(c net.Conn)) (addr string) {
 	t.Helper()
@@ -35,7 +35,8 @@ func outsider(t *testing.T, respond func(c net.Conn)) (addr string) {
 	return l.Addr().String()
 }
 
-// untilLineEnd reads up to the first blank line, as a line-based server does before it responds.
+// readUntilBlankLine reads up to the first blank line, as a line-based server does before it
+// responds.
 func untilLineEnd(c net.Conn) {
 	var seen []byte
 	b := make([]byte, 1)

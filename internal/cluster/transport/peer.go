@@ -15,6 +15,10 @@ import (
 
 // peer holds the transport's state for one remote node: the queues of outgoing frames, the state of
 // the goroutine that sends them (see run), and the connection on which the node's frames arrive.
+//
+// The node may restart, or a second process may be started with the same node ID. Each process
+// therefore has a random boot ID. Once a new process has sent a frame, the previous one is
+// considered stale and its connections are rejected.
 type peer struct {
 	t     *Transport
 	node  ring.NodeID

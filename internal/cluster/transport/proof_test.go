@@ -17,6 +17,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// These tests cover authentication with the shared cluster secret (see proof.go). By convention,
+// node a dials and node z listens.
+
+// withSecret configures a secret in which every byte is fill. If fill is 0, the node has no secret.
 func withSecret(fill byte) func(*Options) {
 	return func(o *Options) {
 		if fill > 0 {
@@ -128,8 +132,11 @@ type tap struct {
 	to   chan []byte
 }
 
+// sent waits for the connection to close, and returns all bytes that the dialer sent.
 func (t *tap) sent() []byte { return <-t.to }
 
+// newTap starts a proxy to the given address. If tamper is not nil, it may rewrite each piece of
+// data on its way to the node.
 func newTap(t *testing.T, to string, change func([]byte) []byte) *tap {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -61,6 +61,7 @@ type queue struct {
 	takenFrames   int
 }
 
+// addResult is the outcome of an attempt to add a frame to a queue.
 type addResult uint8
 
 const (

@@ -8,6 +8,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
+// This file implements the receiving side of a peer's main connection, which carries its ordinary
+// frames (see urgent.go for the other kind). A boot ID identifies one run of the peer's process,
+// which allows a replaced process to be told apart from its successor.
+
 // errReplaced closes the connection of a process that a newer process has replaced. If the old
 // process dials again, it is rejected with DuplicateID.
 var errReplaced = errors.New("a newer process has connected with the same node ID")
@@ -41,6 +45,7 @@ func (t *Transport) receiveFrames(c *conn, p *peer, h hello) error {
 	if err := c.sendHelloReply(h); err != nil {
 		return err
 	}
+	// The peer is evidently alive, so the sender can skip its backoff.
 	timeutil.Signal(p.dialNow)
 	return c.receiveAll(p.deliver, h.boot)
 }

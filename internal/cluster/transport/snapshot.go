@@ -72,14 +72,15 @@ func (t *Transport) SendSnapshot(
 	return nil
 }
 
-// sendBody sends all of a snapshot's frames. If it fails, local reports whether the error came from
-// body rather than from the connection.
+// sendBody sends all of a snapshot's frames. If it fails, bodyFailed reports whether the error came
+// from body rather than from the connection.
 func (c *conn) sendBody(header []byte, size int64, body io.Reader, pace func(int)) (local bool, err error) {
 	if err := c.send(appendFrame(nil, le.AppendUint64(nil, uint64(size)), header)); err != nil {
 		return false, err
 	}
 	pieceBytes := int64(bodyPiece)
 	if size >= 0 {
+		// The extra byte lets a single read detect the end of a small body, or that it is too long.
 		pieceBytes = min(pieceBytes, size+1)
 	}
 	piece := make([]byte, pieceBytes)
@@ -164,8 +165,8 @@ func (b *bodyReader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// more reads and validates the next frame, and stores any body data in b.rest. It returns io.EOF
-// after the end frame.
+// readFrame reads and validates the next frame, and stores any body data in b.rest. It returns
+// io.EOF after the end frame.
 func (b *bodyReader) more() error {
 	frame, err := b.frames.next()
 	if err == io.EOF {

@@ -16,6 +16,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// These tests cover the two kinds of traffic that use a connection of their own: calls (a request
+// and its reply) and snapshots (a stream of any length). By convention, node a sends and node z
+// receives.
+
 func TestCall_ReturnsTheRemoteHandlersReplyOrError(t *testing.T) {
 	b := newBook()
 	a := startNode(t, b, 1)

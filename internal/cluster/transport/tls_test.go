@@ -23,6 +23,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// These tests run the transport over mutual TLS, in which each side must present a certificate
+// signed by the cluster's CA.
+
 // authority is a certificate authority for tests.
 type authority struct {
 	cert *x509.Certificate
@@ -228,6 +231,8 @@ func TestTLS_SlowHandshakeTimesOut(t *testing.T) {
 	}
 }
 
+// Health checks and port scanners connect and disconnect without sending anything. That must not be
+// logged as a failed handshake.
 func TestTLS_ProbeIsNotLogged(t *testing.T) {
 	node := startNode(t, newBook(), 1, withTLS(load(t, newAuthority(t).issue(t, t.TempDir(), bothUsages...))))
 	handshakes := func() int {

@@ -147,7 +147,7 @@ type Transport struct {
 	peers  map[ring.NodeID]*peer // guarded by mu
 	conns  map[*conn]struct{}    // guarded by mu; all open connections
 
-	// waiting holds the incoming connections whose handshake is in progress, oldest first. It is
+	// handshakes holds the incoming connections whose handshake is in progress, oldest first. It is
 	// guarded by mu.
 	waiting []*conn
 
@@ -276,6 +276,7 @@ func (t *Transport) start(node ring.NodeID) *peer {
 		return nil
 	}
 	if p.queue.start(t.limits.OfflineBytes) {
+		// The previous sender may still be exiting. Wait for it, since a queue allows only one.
 		before := p.ended
 		ended := make(chan struct{})
 		p.ended = ended

@@ -10,8 +10,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// shortUnusedTimeout makes a node close its connections to a peer after 5 ms without a frame.
 func soonUnused(l *Limits) { l.Keepalive, l.Unused = time.Millisecond, 5*time.Millisecond }
 
+// A node closes its main and urgent connections to a peer that it is not using, and reconnects for
+// the next frame. This must not count as an error or lose a frame.
 func TestUnused_ConnectionsCloseAndTheNextFrameArrives(t *testing.T) {
 	b := newBook()
 	var lost atomic.Int32

@@ -9,6 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// Urgent frames, such as Raft heartbeats, use a separate connection. They must arrive even while
+// the main connection is blocked.
 func TestUrgentFrames_DoNotWaitBehindOthers(t *testing.T) {
 	b := newBook()
 	a := startNode(t, b, 1)

@@ -8,6 +8,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
+// This file encodes and decodes the two-phase commit messages (Prepare, Finish and Fence) and their
+// replies. The package comment describes the format.
+
 // The first byte of an encoded message identifies its kind.
 const (
 	kindPrepare = 1
@@ -95,6 +98,8 @@ func DecodeReply(b []byte) (Reply, error) {
 	return a, nil
 }
 
+// appendPartitions appends a count followed by the partition numbers. readPartitions decodes the
+// result.
 func appendPartitions(dst []byte, partitions []int) []byte {
 	dst = varint.Append(dst, uint64(len(partitions)))
 	for _, p := range partitions {

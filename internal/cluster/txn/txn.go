@@ -5,6 +5,11 @@ import (
 	"fmt"
 )
 
+// This file defines the messages of two-phase commit. A coordinator sends a Prepare for a batch of
+// transactions to every partition that the batch touches, and collects their votes. It then sends a
+// Finish, which commits the batch if every vote was Yes and aborts it otherwise. A new coordinator
+// takes over with a higher epoch, and starts by sending a Fence.
+
 // ID identifies a batch of transactions. Epoch is the epoch of the batch's coordinator, and Counter
 // increases from 1 within that epoch. The zero ID does not identify any batch.
 type ID struct{ Epoch, Counter uint64 }
@@ -82,7 +87,8 @@ const (
 	Occupied                    // another batch is pending
 	Moved                       // a split has moved some of the batch's slots to another partition
 	Conflict                    // one of the checks failed, or AfterIndex does not match
-	Repeated                    // a session's write is a duplicate, or its predecessor is missing
+	Repeated                    // a client's write is a duplicate, or a write that must precede it is missing
+	// verdicts is one more than the highest valid Verdict.
 	verdicts
 )
 

@@ -5,6 +5,8 @@ import (
 	"testing"
 )
 
+// messages holds a sample of each message type. The first Prepare sets every field, and the second
+// sets only its ID.
 var messages = []Message{
 	&Prepare{ID: ID{3, 1 << 40}, Participants: []int{0, 7, 300}, LastSlot: 16383, AllKeys: true, AfterIndex: 9, Body: []byte("body")},
 	&Prepare{ID: ID{1, 1}},
@@ -44,6 +46,8 @@ func TestDecode_RejectsTruncatedInput(t *testing.T) {
 	}
 }
 
+// FuzzDecode checks that the decoders never panic, and that anything they accept survives a round
+// trip.
 func FuzzDecode(f *testing.F) {
 	for _, m := range messages {
 		f.Add(m.Append(nil))

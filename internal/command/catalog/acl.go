@@ -2,8 +2,8 @@ package catalog
 
 import "github.com/prakashpandey/vegadb/internal/command"
 
-// aclCommands returns the ACL command, whose subcommands inspect and manage users and their
-// permissions.
+// aclCommands returns the definition of the ACL command, whose subcommands inspect and manage users
+// and their permissions. See command.Spec for the meaning of the fields.
 func aclCommands() []*command.Spec {
 	const admin = command.FlagAdmin
 	const perUser = "O(N), where N is the number of users"

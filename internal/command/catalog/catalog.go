@@ -6,7 +6,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// Combinations of flags that many commands share.
+// These are combinations of flags that many commands share. forAdmins is for administrative
+// commands, which scripts may not call. The other two are for commands that are served even while
+// data is loading or stale: notInScripts if scripts may not call them, and immediate if they are
+// fast.
 const (
 	forAdmins    = command.FlagAdmin | command.FlagNoScript
 	notInScripts = command.AlwaysServed | command.FlagNoScript

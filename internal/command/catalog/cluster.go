@@ -45,6 +45,7 @@ func clusterCommands() []*command.Spec {
 	return command.InGroup("cluster", specs)
 }
 
+// clusterSubcommands returns the subcommands of CLUSTER.
 func clusterSubcommands() []*command.Spec {
 	return []*command.Spec{
 		{

@@ -33,6 +33,8 @@ var commandHandlers = map[string]func(t *command.Table, w *resp.Writer, args [][
 	"list":            writeList,
 }
 
+// writeInfoOf executes COMMAND INFO for the named commands, or for all commands if names is empty.
+// An unknown name yields a null.
 func writeInfoOf(t *command.Table, w *resp.Writer, names [][]byte) {
 	if len(names) == 0 {
 		writeInfoOfAll(t, w)
@@ -54,6 +56,8 @@ func writeInfoOfAll(t *command.Table, w *resp.Writer) {
 	}
 }
 
+// writeDocsOf executes COMMAND DOCS for the named commands, or for all commands if names is empty.
+// Unknown names are omitted.
 func writeDocsOf(t *command.Table, w *resp.Writer, names [][]byte) {
 	var specs []*command.Spec
 	for _, name := range names {
@@ -77,8 +81,8 @@ func writeDocsOfAll(w *resp.Writer, specs []*command.Spec) {
 	}
 }
 
-// writeKeysOf executes COMMAND GETKEYS, or COMMAND GETKEYSANDFLAGS if flags is true. request is the
-// command whose keys are to be returned.
+// writeKeysOf executes COMMAND GETKEYS, or COMMAND GETKEYSANDFLAGS if withFlags is true. request is
+// the command whose keys are to be returned.
 func writeKeysOf(t *command.Table, w *resp.Writer, request [][]byte, flags bool) {
 	s := t.Lookup(request[0])
 	if s != nil && len(s.Subs) > 0 && len(request) > 1 {
@@ -124,7 +128,8 @@ func numKeysMatches(s *command.Spec, request [][]byte) bool {
 	return true
 }
 
-// writeList executes COMMAND LIST. filter is either empty or has the form FILTERBY kind value.
+// writeList executes COMMAND LIST. filter is either empty or has the form "FILTERBY kind value". A
+// MODULE filter matches nothing, because all commands are built in.
 func writeList(t *command.Table, w *resp.Writer, filter [][]byte) {
 	keep := func(*command.Spec) bool { return true }
 	if len(filter) > 0 {

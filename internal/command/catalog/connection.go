@@ -79,7 +79,8 @@ func connectionCommands() []*command.Spec {
 	return command.InGroup("connection", specs)
 }
 
-// clientFilters returns the syntax of the filters that CLIENT LIST and CLIENT KILL accept.
+// clientFilters returns the syntax of the filters that CLIENT LIST and CLIENT KILL accept. Most
+// filters also have a negated form, with the prefix "NOT-".
 func clientFilters() (syntax string) {
 	for _, not := range []string{"", "NOT-"} {
 		for _, filter := range []string{

@@ -9,6 +9,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
+// This file writes the descriptions of a command that COMMAND INFO, COMMAND DOCS and the HELP
+// subcommands return, in the same formats as Redis.
+
+// flagWords returns the flags that COMMAND INFO lists for s, including the derived flag
+// "movablekeys".
 func flagWords(s *command.Spec) []string {
 	if slices.ContainsFunc(s.KeySpecs, movable) {
 		return append(s.Flags.Names(), "movablekeys")
@@ -46,6 +51,7 @@ func WriteInfo(w *resp.Writer, s *command.Spec) {
 	}
 }
 
+// writeWords writes words as a set of simple strings, adding prefix to each.
 func writeWords(w *resp.Writer, prefix string, words []string) {
 	w.Set(len(words))
 	for _, word := range words {
@@ -74,6 +80,7 @@ func writeArgs(w *resp.Writer, args []syntax.Arg) {
 	}
 }
 
+// writeArg writes the COMMAND DOCS description of one argument, including any nested arguments.
 func writeArg(w *resp.Writer, a syntax.Arg) {
 	fields := []any{"name", a.Name, "type", string(a.Type)}
 	if a.Type != syntax.Token && a.Type != syntax.OneOf && a.Type != syntax.Block {
@@ -135,8 +142,8 @@ func keyRange(s *command.Spec) [3]int {
 	return [3]int{k.Index, k.Index + k.Last, k.Step}
 }
 
-// writeKeySpec writes a key specification in the format of Redis: begin_search describes where the
-// keys start, and find_keys describes how to find them from there.
+// writeKeySpec writes a key specification in Redis's format, in which "begin_search" describes
+// where the keys start, and "find_keys" describes how to find them from there.
 func writeKeySpec(w *resp.Writer, k command.KeySpec) {
 	search := func(kind string, properties ...any) func() {
 		return func() { w.Pairs("type", kind, "spec", func() { w.Pairs(properties...) }) }

@@ -6,6 +6,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
+// memoryCommands returns the MEMORY command. MEMORY USAGE reads a key, so it is implemented in this
+// file; the server executes the other subcommands.
 func memoryCommands() []*command.Spec {
 	return []*command.Spec{{
 		Name: "memory", Group: "server", Since: "4.0.0",
@@ -77,7 +79,7 @@ func doMemoryUsage(c *command.Call) {
 		c.W.Int(size + e.StoredBytes())
 		return
 	}
-	// storedShare is the ratio of stored to uncompressed size, which is 1 without compression.
+	// storedRatio is the ratio of stored to uncompressed size, which is 1 without compression.
 	storedShare := float64(max(e.StoredBytes(), 1)) / float64(max(e.Bytes(), 1))
 	all := c.Open(key, typ.Kind)
 	elements := sampledBytes(c, all, typ, large, samples)

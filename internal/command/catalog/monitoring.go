@@ -165,6 +165,8 @@ func latencySubcommands() []*command.Spec {
 	}
 }
 
+// waitCommands returns WAIT and WAITAOF, which block until the connection's writes have been
+// replicated or persisted.
 func waitCommands() []*command.Spec {
 
 	return []*command.Spec{

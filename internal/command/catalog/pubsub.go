@@ -107,4 +107,5 @@ func pubsubCommands() []*command.Spec {
 	return command.InGroup("pubsub", specs)
 }
 
+// firstArgument is the Spec.FindChannels function of the commands that publish to a single channel.
 func firstArgument(args [][]byte) [][]byte { return args[1:2] }

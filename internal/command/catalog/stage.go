@@ -11,8 +11,9 @@ import (
 var errNotStaged = resp.NewError("TRYAGAIN",
 	"the staged value has expired, is invalid, or was removed by a flush or another client")
 
-// doStage executes VEGA STAGE key checksum chunk. A large value is uploaded in chunks to a hidden
-// staging key, where it remains invisible until VEGA INSTALL.
+// doStage executes "VEGA STAGE key checksum chunk". A large value is uploaded in chunks to a hidden
+// staging key, where it remains invisible until VEGA INSTALL. checksum covers the preceding chunks,
+// and is 0 for the first one; see command.Stage.
 func doStage(c *command.Call) {
 	sum, ok := resp.ParseInt(c.Args[3])
 	switch {
@@ -25,9 +26,9 @@ func doStage(c *command.Call) {
 	}
 }
 
-// doInstall executes VEGA INSTALL key checksum expiry NX|REPLACE, which atomically makes the staged
-// value the value of key. It replies with 1 on success. If the checksum is 0, or NX is given and
-// the key exists, it discards the staged value and replies with 0.
+// doInstall executes "VEGA INSTALL key checksum expiry NX|REPLACE", which atomically sets key to
+// the staged value. It replies with 1 on success. If the checksum is 0, or NX is given and the key
+// exists, it discards the staged value and replies with 0.
 func doInstall(c *command.Call) {
 	key := c.Args[2]
 	replace := resp.EqualFold(c.Args[5], "replace")

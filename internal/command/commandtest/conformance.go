@@ -56,6 +56,7 @@ func Conformance(t *testing.T, table *command.Table) {
 				long.plain.Advance(by)
 				long.compressing.Advance(by)
 				conns[0].Advance(by)
+				// Advancing a real server means sleeping, which must happen only once.
 				if _, real := conns[1].(*redisConn); !real {
 					conns[1].Advance(by)
 				}
@@ -87,7 +88,8 @@ type longValues struct{ plain, compressing *Executor }
 
 // compare executes line with and without compression, and fails the test if the replies differ. If
 // the last argument may be a value, compare also executes a variant of the line in which that
-// argument is longer.
+// argument is 150 to 1200 bytes longer. MEMORY USAGE is exempt, because its reply depends on
+// compression.
 func (l longValues) compare(t *testing.T, line string) {
 	lines := []string{line}
 	if strings.Count(line, " ") >= 2 {
@@ -108,6 +110,9 @@ type redisConn struct {
 	r *bufio.Reader
 }
 
+// dialRedis connects to the server given by -redis, using RESP version proto, and flushes its
+// database. The RESP2 and RESP3 connections get separate databases, or separate servers if two are
+// given.
 func dialRedis(t testing.TB, proto int) *redisConn {
 	addr, other, two := strings.Cut(*redisAddr, ",")
 	if two && proto == 3 {

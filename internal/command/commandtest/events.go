@@ -17,6 +17,8 @@ type eventLog struct {
 	fields []string
 }
 
+// KeyChanged implements store.Observer. A change with class 0 triggers no keyspace notification, so
+// its name is not recorded.
 func (l *eventLog) KeyChanged(c *store.Change) {
 	if c.Class != 0 {
 		l.names = append(l.names, c.Event)
@@ -38,6 +40,7 @@ func (*eventLog) Swapped() {}
 func (x *Executor) Events(f func()) string {
 	x.events.names = nil
 	x.events.fields = nil
+	// The table reports changes only while an observer has registered interest.
 	x.events.Interest(1)
 	defer x.events.Interest(-1)
 	f()

@@ -63,9 +63,9 @@ func Parse(syntax string) ([]Arg, error) {
 	return args, err
 }
 
-// Count returns the minimum number of words that a request needs in order to match args, and
-// reports whether it may have more. For a choice, the minimum is taken from the first alternative,
-// and more is true if it is true for any alternative.
+// Count returns the minimum number of words that a request needs in order to match args. variadic
+// reports whether the request may have more. For a choice, the minimum is taken from the first
+// alternative, and variadic is true if it is true for any alternative.
 func Count(args []Arg) (least int, more bool) {
 	for _, a := range args {
 		words := 1
@@ -93,13 +93,14 @@ type syntaxParser struct{ rest string }
 
 func (p *syntaxParser) skipSpace() { p.rest = strings.TrimLeft(p.rest, " ") }
 
-// take consumes s if the input starts with it, and reports whether it did.
+// consume consumes s if the input starts with it, and reports whether it did.
 func (p *syntaxParser) take(s string) bool {
 	rest, ok := strings.CutPrefix(p.rest, s)
 	p.rest = rest
 	return ok
 }
 
+// word consumes and returns the input up to the next space or punctuation character.
 func (p *syntaxParser) word() string {
 	n := strings.IndexAny(p.rest+" ", " []()|:.")
 	word := p.rest[:n]
@@ -224,6 +225,7 @@ func Print(args []Arg) string {
 	return strings.Join(words, " ")
 }
 
+// format formats one argument for Print.
 func (a *Arg) plain() string {
 	var text string
 	switch a.Type {

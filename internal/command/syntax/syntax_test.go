@@ -6,6 +6,8 @@ import (
 	"testing"
 )
 
+// Each case gives a string in the notation of Parse, the tree that it must parse to, and the help
+// text that Print must produce from that tree.
 func TestSyntax_ParsesAndPrintsArguments(t *testing.T) {
 	token := func(word string) Arg {
 		return Arg{Name: strings.ToLower(word), Type: Token, Token: word}

@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// Tokens matches the words of a request against args, and returns the tokens that the request uses
-// as options. Keys and values that merely look like tokens are not included. For example, the only
-// token in "SET nx xx GET" is GET.
+// Tokens matches the words of a request against args, and returns the tokens (literal words such as
+// NX) that the request uses as options. Keys and values that merely look like tokens are not
+// included. For example, the only token in "SET nx xx GET" is GET.
 //
 // Like the commands' own parsers, Tokens reads from left to right, accepts adjacent options in any
 // order, and stops at the first word that does not match the syntax.
@@ -28,6 +28,8 @@ type scanner struct {
 	count int
 }
 
+// sequence consumes the words for args in order, except that a run of adjacent options may match in
+// any order and any number of times.
 func (s *scanner) sequence(args []Arg) {
 	for len(args) > 0 && len(s.words) > 0 {
 		n := 0
@@ -82,6 +84,8 @@ func (s *scanner) read(a *Arg, following []Arg) {
 	}
 }
 
+// readValue consumes one occurrence of a, not including its token. If a is a count such as numkeys,
+// readValue stores it in s.count.
 func (s *scanner) readValue(a *Arg) {
 	switch a.Type {
 	case Block:

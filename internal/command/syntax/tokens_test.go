@@ -6,6 +6,9 @@ import (
 	"testing"
 )
 
+// The syntaxes are modeled on real commands, and the requests omit the command name. Many requests
+// use an option's name as a key or value. In "nx xx", for example, the two words are the key and
+// value of SET, so no token is found.
 func TestTokens_FindsOptionsButNotValuesThatLookLikeThem(t *testing.T) {
 	const (
 		set   = "key value [NX | XX | IFEQ old] [GET] [EX seconds | KEEPTTL]"

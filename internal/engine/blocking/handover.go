@@ -28,17 +28,17 @@ func (all *Waiters) NewHandover(client request.Client) Handover {
 	return Handover{waiters: all, client: client}
 }
 
-// errAwaitedBundle tells a proxy to send the commands of a bundle individually. It is shared and
-// must not be modified.
+// errAwaitedBundle tells a proxy to split a bundle (several commands that it has combined into one
+// request) and send the commands individually. It is shared and must not be modified.
 var errAwaitedBundle = wire.NewError(wire.TooLarge, "a blocked client must be served between the commands")
 
 // Active reports whether Check needs to be called. It is kept small so that the compiler inlines
 // it.
 func (h *Handover) Active() bool { return h.waiting || !h.waiters.queues.Empty() }
 
-// Check returns an error if r must not be executed yet, in which case the caller should retry it
-// later. pending indicates that earlier requests on the connection have not received their replies
-// yet.
+// Check returns an error if r must be delayed, in which case the caller should retry it later.
+// Otherwise, Check records r's pushes for the connection's later requests. The pending argument
+// reports whether earlier requests on the connection are still waiting for their replies.
 func (h *Handover) Check(r *request.Request, pending bool) error {
 	if r.AwaitsHandover {
 		return h.waiters.checkForwarded(r)

@@ -5,13 +5,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// RecordAttempt must be called as soon as a write's position in the log order is fixed. It
-// preserves the first-come, first-served order of remote clients that block on the same key: if r
-// is a blocking command such as BLPOP from a native client, RecordAttempt wakes the key's next
-// remote waiter, whose command is then certain to follow r in the log.
+// RecordAttempt keeps remote clients that block on the same key in first-come, first-served order.
+// A remote client waits until it is told that an element is available, and then sends its blocking
+// command, such as BLPOP. If r is such a command, RecordAttempt wakes the key's next remote waiter,
+// whose command is then certain to follow r in the log. It must therefore be called as soon as r's
+// position in the log is fixed.
 //
-// It returns the waiter that reserved an element for r, or nil. The caller must call Leave for that
-// waiter once r has been executed; see keyqueue.Queues.Arrived.
+// RecordAttempt returns the waiter that reserved an element for r, or nil if there is none. The
+// caller must call Leave for that waiter once r has been executed; see keyqueue.Queues.Arrived.
 func RecordAttempt(queues *keyqueue.Queues, r *request.Request) *keyqueue.Waiter {
 	if !r.Native || r.Form != request.Single || r.Commands[0].Spec.Wait == nil || r.QueuedHere || queues.Empty() {
 		return nil

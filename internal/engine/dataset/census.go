@@ -43,7 +43,8 @@ func (d *Dataset) visitAll(p *partition.Partition, now int64, visit func(*store.
 }
 
 // KeySizes returns histograms of the value sizes in all replicas on this node. There is one
-// histogram for each database and data type, sorted in that order.
+// histogram for each database and data type, sorted in that order. The buckets are powers of two,
+// and count bytes for strings and elements for collections.
 func (d *Dataset) KeySizes() ([]request.KeySizes, error) {
 	var all []request.KeySizes
 	var collection store.Collection
@@ -85,6 +86,7 @@ func (d *Dataset) SlotStats(w *resp.Writer, args [][]byte, caller *request.Calle
 		}
 	}
 	var slots []int
+	// Each partition owns a contiguous range of slots, so handle one partition per iteration.
 	for slot := int(stats.First); slot <= int(stats.Last); {
 		p := d.Partitions[table.OfSlot(uint16(slot))]
 		_, last := table.Range(p.Number)

@@ -7,8 +7,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// A Submission holds the log entries of one request, or of one batch of jobs. It is atomic: either
-// all of its parts take effect or none does.
+// A Submission holds the log entries of one request, or of a batch of jobs (requests such as
+// scripts) that commit together. It is atomic: either all of its parts take effect or none does.
 type Submission struct {
 	Now int64 // in Unix milliseconds
 	// Parts holds one log entry per partition, sorted by partition number. In a cluster, it has

@@ -41,7 +41,8 @@ func (d *Dataset) NewListing(fromReplicas, strict bool) *Listing {
 	return &Listing{data: d, fromReplicas: fromReplicas, strict: strict}
 }
 
-// Includes reports whether the listing covers the keys of p.
+// Includes reports whether the listing covers the keys of p. If the listing is strict and p has no
+// known leader, Includes also records a gap, which Failure later reports.
 func (l *Listing) Includes(p *partition.Partition) bool {
 	leadership := l.data.Leadership
 	switch {
@@ -57,7 +58,8 @@ func (l *Listing) Includes(p *partition.Partition) bool {
 // HasGap reports whether Includes has skipped a partition that has no known leader.
 func (l *Listing) HasGap() bool { return l.gap }
 
-// Walk implements request.KeySource.
+// Walk implements request.KeySource. It visits about limit entries, starting at cursor, and returns
+// the next cursor. The caller must check Failure afterward.
 func (l *Listing) Walk(only *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) (next uint64) {
 	if !l.Redirects {
 		return l.data.Scan(only, cursor, limit, l.Includes, visit)
@@ -110,9 +112,10 @@ func (d *Dataset) NewLister(from request.KeySource, caller request.Caller, accou
 	}
 }
 
-// PageLimits returns the command.Call.PageLimits for a request that has already produced replied
-// bytes of output. Each byte of the page is expected to need expansion bytes of memory. A small
-// page is allowed even if no buffer memory is free, so that a full node can still be drained.
+// PageLimits returns the size limits for one page of a scan (see command.Call.PageLimits). The
+// replied argument is the number of bytes that the request has already output, and expansion is the
+// number of bytes of memory that each byte of the page is expected to need. A small page is allowed
+// even if no buffer memory is free, so that a full node can still be drained.
 //
 // PageLimits ignores request.Options.ReplyLimit, because a proxy retries any read that exceeds that
 // limit.

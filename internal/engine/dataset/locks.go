@@ -10,8 +10,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
+// This file maps keys to the locks that guard them. A key hashes to a slot, each slot belongs to a
+// partition, and each partition's table is divided into stripes that have their own mutexes.
+
 // A Route describes where the keys of a request are stored. The engine computes it once, when it
-// admits the request.
+// validates the request.
 type Route struct {
 	// Partition is the partition that owns all of the request's keys in a cluster. It is nil on a
 	// standalone node, for a request without keys, for native ops, and for a job that spans

@@ -36,7 +36,8 @@ func (p *polls) hash(key, group, consumer []byte) uint64 {
 // cluster may contain older nodes, whose XINFO shows only logged polls.
 func (p *polls) allLogged() bool { return p.data.ClusterVersion.Current() < clusterversion.V4 }
 
-// Record implements command.Polls.
+// Record implements command.Polls. It records a poll at time now, and reports whether it did. If it
+// returns false, the poll must be written to the log instead.
 func (p *polls) Record(key, group, consumer []byte, now int64) bool {
 	if p.allLogged() {
 		return false
@@ -55,7 +56,8 @@ func (p *polls) Record(key, group, consumer []byte, now int64) bool {
 	return true
 }
 
-// Latest implements command.Polls.
+// Latest implements command.Polls. It returns the time of the consumer's last recorded poll, or 0
+// if there is none.
 func (p *polls) Latest(key, group, consumer []byte) int64 {
 	hash := p.hash(key, group, consumer)
 	p.mu.Lock()
@@ -63,7 +65,8 @@ func (p *polls) Latest(key, group, consumer []byte) int64 {
 	return max(p.newer[hash], p.older[hash])
 }
 
-// CompleteSince implements command.Polls.
+// CompleteSince implements command.Polls. It returns the time after which every poll of key is
+// known. Earlier polls may have been discarded, or handled by a previous leader.
 func (p *polls) CompleteSince(key []byte, now int64) (since int64) {
 	if p.allLogged() {
 		return 0

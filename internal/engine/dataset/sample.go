@@ -7,7 +7,11 @@ import (
 )
 
 // A Sample selects some of one goroutine's requests and reports their keys to the statistics that
-// drive automatic partition splits. The zero value is ready to use.
+// drive automatic partition splits. These statistics show which keys are used together, so that a
+// split can avoid separating them.
+//
+// For each request, call Begin, then Use for each key that it accesses, and then End. The zero
+// value is ready to use.
 type Sample struct {
 	sampler crosspartition.Sampler
 	chosen  bool                // the current request is being sampled
@@ -15,7 +19,7 @@ type Sample struct {
 }
 
 // Begin starts a request and reports whether it was chosen for the sample. A request is never
-// chosen if counts is false.
+// chosen if eligible is false.
 func (s *Sample) Begin(counts bool) bool {
 	s.chosen = counts && s.sampler.Due()
 	return s.chosen
@@ -34,8 +38,8 @@ func (s *Sample) End(d *Dataset, r *request.Request) {
 	if !s.chosen {
 		return
 	}
-	// The keys of a MultiOp or a bundle are unrelated, so a split is free to separate them. Report
-	// only the first key.
+	// A MultiOp or a bundle groups independent operations in one request, so a split is free to
+	// separate their keys. Report only the first key.
 	bundled := r.IsBundle()
 	keys := 0
 	for key := range r.Keys() {

@@ -50,6 +50,7 @@ func (d *Dataset) ScanPartition(only *store.Filter, cursor uint64, limit int, vi
 		from = cursor & offsetMask
 	}
 	at := table.ScanOnly(only, from<<tagBits, max(limit, 1), own)
+	// Continue to a position whose low bits are 0, because the cursor has no space for them.
 	unit := uint64(1) << tagBits
 	if !only.Precise {
 		unit <<= request.CursorSpare(number)

@@ -30,8 +30,10 @@ func twinTables(t *testing.T, n int) (a, b *store.Table) {
 	return tables[0], tables[1]
 }
 
-// A scan starts on one replica and continues with the same cursor on another. It must return every
-// key, and may return twice only the keys that it had already seen on the first replica.
+// A scan starts on one replica and continues with the same cursor on another. The two tables
+// iterate in different orders, so the scan must notice from the cursor's tag that the table has
+// changed, and start over. It must return every key, and the only duplicates may be keys that it
+// had already seen on the first replica.
 func TestScan_MissesNoKeysWhenSwitchingReplicas(t *testing.T) {
 	const n = 2000
 	a, b := twinTables(t, n)

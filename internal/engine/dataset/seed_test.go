@@ -8,8 +8,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// Seeds must not be used before cluster version 4, because an older node would halt on an op that
-// contains one.
+// A command that makes random choices, such as SPOP, is logged with an 8-byte seed so that all
+// replicas choose the same way. Seeds must not be used before cluster version 4, because an older
+// node would halt on an op that contains one.
 func TestAddSeed_WaitsForVersion4(t *testing.T) {
 	for version, want := range map[clusterversion.Version]int{clusterversion.V3: 0, clusterversion.V4: 8} {
 		entry := command.AppendCall(command.Begin(nil), resp.Args("spop", "s"))

@@ -62,6 +62,7 @@ func (d *Dataset) VisitKeys(locks *StripeLocks, n int, keyAt func(i int) []byte,
 	}
 }
 
+// takeChanged returns the indexes of the keys modified since the previous call.
 func (v *visit) takeChanged() map[int]bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -5,7 +5,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 )
 
-// Writes collects the ops of a commit, grouped by partition. Partitions without ops are omitted.
+// Writes collects the ops (the individual operations of a log entry) that will be committed
+// together, grouped by partition. Partitions without ops are omitted.
 type Writes []PartitionWrites
 
 // PartitionWrites holds the encoded ops for one partition, without an entry header.
@@ -26,8 +27,9 @@ func (w Writes) Of(p *partition.Partition) *PartitionWrites {
 	return nil
 }
 
-// AddAt appends an op for p that must execute at the time now, in Unix milliseconds. If every call
-// passes 0, the ops execute at the time of their commit.
+// AddAt appends an op for p that must execute at the time now, in Unix milliseconds. Whenever now
+// differs from the time of the previous op, AddAt first inserts an op that sets the time. If every
+// call passes 0, the ops execute at the time of their commit.
 func (w *Writes) AddAt(p *partition.Partition, op []byte, now int64) {
 	to := w.Of(p)
 	if to == nil {

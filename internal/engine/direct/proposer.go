@@ -35,6 +35,7 @@ func (s *Proposer) Write(r *request.Request, at *dataset.Route, out *request.Rep
 	}
 	w.waiter = dataset.RecordAttempt(w.queues, r)
 	s.unflushed = true
+	// Drop the extra count that propose added to w.outstanding.
 	w.partDone()
 	return true
 }
@@ -46,6 +47,7 @@ func (w *write) propose(now int64) error {
 	parts := w.parts
 	w.deferReply()
 	w.concurrent = len(parts) > 1
+	// The extra count keeps the reply from completing until Write has finished with w.
 	w.outstanding.Store(int32(len(parts)) + 1)
 	for i := range parts {
 		_, err := w.data.Commit(&dataset.Submission{Now: now, Parts: parts[i : i+1]})

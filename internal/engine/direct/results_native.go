@@ -9,6 +9,8 @@ import (
 )
 
 // This file encodes the results of native writes, such as PUT and WRITEBATCH, as reply bodies.
+// Statuses up to wire.VersionMismatch are normal outcomes, such as success or a failed condition.
+// Higher statuses are errors, whose body is a message.
 
 // recordOpResult handles the result of a native op. The reply to a single op is written directly to
 // the output, whereas the results of a WRITEBATCH are buffered until writeBatch.
@@ -66,7 +68,9 @@ func (it *item) appendBody(dst []byte, r *command.Result) []byte {
 	return dst
 }
 
-// writeBatch writes the reply to a WRITEBATCH, with the results in request order.
+// writeBatch writes the reply to a WRITEBATCH, with the results in request order. If the old values
+// that the client requested do not fit in one frame, the reply is an error instead, even though the
+// writes have been applied.
 func (w *write) writeBatch() {
 	const perItem = 16
 	out := w.out

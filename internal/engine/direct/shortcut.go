@@ -23,14 +23,15 @@ type shortcut struct {
 	maxValue int64
 }
 
-// WriteOneKey is like Write, but handles only a RESP command with a single key and no Tracker. It
-// never defers the reply.
+// WriteOneKey is like Write, but handles only a RESP command with a single key, from a client that
+// does not use client-side caching. It never defers the reply.
 func (writer *Writer) WriteOneKey(r *request.Request, at *dataset.Route, out *request.Reply) {
 	cmd := &r.Commands[0]
 	data := writer.data
 	s := &writer.shortcut
 	spec := cmd.Spec
 	part := &s.part[0]
+	// Rebuild the cached header on first use, and whenever the setting has changed.
 	if maxValue := data.MaxValueBytes(); maxValue != s.maxValue {
 		command.SetValueLimit(command.Begin(s.header[:0]), maxValue)
 		s.maxValue = maxValue
@@ -51,6 +52,7 @@ func (writer *Writer) WriteOneKey(r *request.Request, at *dataset.Route, out *re
 			entry = command.AppendLimits(entry, data.WriteLimits())
 		}
 	}
+	// Commit applies the entry before it returns, and the sink writes the reply directly to out.
 	s.sink.only = spec
 	s.sink.out = out.W
 

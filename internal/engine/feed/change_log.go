@@ -17,14 +17,17 @@ import (
 )
 
 // This file implements the native HISTORY request, which reads a partition's committed changes
-// after a given index from the change log. Any node that has recorded the changes can serve them.
-// However, only the leader can be sure that no later changes exist, so only the leader waits for
-// new ones.
+// after a given index from the change log, the on-disk history of its writes. Any node that has
+// recorded the changes can serve them. However, only the leader can be sure that no later changes
+// exist, so only the leader waits for new ones.
 //
-// The changes are returned as a page of records. A page that is too large for one reply is sent in
-// several pieces, which the client requests by offset.
+// The changes are returned as a page of records, each of which holds the operations (ops) of one
+// log entry. A page that is too large for one reply is sent in several pieces, which the client
+// requests by offset. The call chain follows these layers: reply calls piece, which calls content
+// to encode a page, which calls page to read the records.
 
-// errAhead is shared and must not be modified.
+// errAhead is returned if the client's position is past the end of the log. It is shared and must
+// not be modified.
 var errAhead = wire.NewError(wire.Compacted,
 	"the position is ahead of the partition's log; either it is from another cluster, or writes were lost")
 
@@ -124,6 +127,7 @@ func (h *changeLogReader) piece() (piece wire.HistoryPiece, err error) {
 	return piece, nil
 }
 
+// pieceOf returns the piece of page that starts at the requested offset.
 func (h *changeLogReader) pieceOf(page *encodedPage) ([]byte, error) {
 	if page.segments != nil {
 		return h.commandsAt(page, h.Offset)
@@ -135,17 +139,20 @@ func (h *changeLogReader) pieceOf(page *encodedPage) ([]byte, error) {
 	return data, nil
 }
 
+// pageKey returns the cache key of the requested page.
 func (h *changeLogReader) pageKey() pageKey {
 	form := h.flags &^ (wire.HistoryConfirm | wire.HistoryHere)
 	return pageKey{partition: h.Partition, after: h.After, form: form, search: h.Search}
 }
 
+// gap returns the error that means that this node does not have the requested records.
 func (h *changeLogReader) gap() error {
 	return &changelog.GapError{Partition: h.partition.Number, After: h.After}
 }
 
-// content encodes what the request's flags select: the inventory, the end position of the change
-// log, or a page of records. A page exceeds maxBytes only if it consists of a single record.
+// content encodes what the request's flags select: the inventory of this node's change log files,
+// the end position of the change log, or a page of records. A page exceeds maxBytes only if it
+// consists of a single record.
 func (h *changeLogReader) content(maxBytes uint64) (*encodedPage, error) {
 	if h.flags&wire.HistoryInventory != 0 {
 		inventory, err := h.inventory()
@@ -172,6 +179,7 @@ func (h *changeLogReader) content(maxBytes uint64) (*encodedPage, error) {
 	if err != nil {
 		return nil, err
 	}
+	// A record that was too large to read into memory needs a page of its own.
 	if at := slices.IndexFunc(page.Records, func(r changelog.Record) bool { return r.Unread != nil }); at >= 0 {
 		truncate(&page, max(at, 1))
 		if at == 0 {
@@ -179,6 +187,8 @@ func (h *changeLogReader) content(maxBytes uint64) (*encodedPage, error) {
 		}
 	}
 	encoded := page.Append(nil)
+	// Halve the page until it fits. A nonzero offset continues a page that had a single record, so
+	// shrink the page to that record again.
 	for n := len(page.Records); n > 0 && (uint64(len(encoded)) > maxBytes || h.Offset > 0); {
 		n = max(n/2, 1)
 		truncate(&page, n)
@@ -254,8 +264,8 @@ func (h *changeLogReader) page() (changelog.Page, error) {
 	return page, err
 }
 
-// await blocks until the news channel signals a new record. It gives up when the request's wait
-// time has elapsed or this node stops leading the partition.
+// await blocks until changed signals a new record. It also returns nil when the request's wait time
+// has elapsed or this node stops leading the partition.
 func (h *changeLogReader) await(news <-chan struct{}) error {
 	end := time.After(min(time.Duration(h.WaitMs)*time.Millisecond, feedMaxWait))
 	leaderCheck := time.Tick(feedLeaderCheck)

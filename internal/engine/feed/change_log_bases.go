@@ -9,9 +9,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// This file implements the variants of HISTORY that a restore needs in addition to plain records:
-// listing the inventory, reading base snapshots, and searching for flushes, swaps or a particular
-// key.
+// This file implements the variants of the HISTORY request that a restore or an undo needs in
+// addition to plain change log records: listing the files that this node has (its inventory),
+// reading a base snapshot (the state to which later records are applied), and searching for
+// flushes, swaps or a particular key.
 
 const (
 	// A search request reads at most maxSearchPages pages, and stops early once it has found
@@ -20,11 +21,13 @@ const (
 	maxFoundBytes  = 256 << 10
 )
 
-// errNoBase is shared and must not be modified.
+// errNoBase is returned for a base snapshot that does not exist on this node. It is shared and must
+// not be modified.
 var errNoBase = wire.NewError(wire.Compacted, "this node does not have the requested base snapshot")
 
 // inventory returns this node's changelog.Inventory as JSON. For an undo request, it first begins
-// or ends the retention hold that the request describes.
+// or ends a retention hold, which keeps the history that the undo needs from being deleted. Such a
+// request reuses the After, WaitMs and Offset fields to describe the hold.
 func (h *changeLogReader) inventory() ([]byte, error) {
 	if h.flags&wire.HistoryUndo != 0 {
 		hold := changelog.RetentionHold{Time: int64(h.After), ReadOnly: h.WaitMs&wire.HoldReadOnly != 0, Tag: h.Offset}
@@ -37,7 +40,8 @@ func (h *changeLogReader) inventory() ([]byte, error) {
 	return json.Marshal(all)
 }
 
-// basePiece returns the piece of a base snapshot that starts at the requested offset.
+// basePiece returns the piece of a base snapshot that starts at the requested offset. The request
+// identifies the snapshot by its index in After and its holder in WaitMs.
 func (h *changeLogReader) basePiece() (wire.HistoryPiece, error) {
 	at := changelog.Cursor{Partition: h.partition.Number, Index: h.After}
 	base := changelog.BaseSnapshot{Cursor: at, Holder: h.WaitMs}

@@ -6,6 +6,10 @@ import (
 	"time"
 )
 
+// The response to a HISTORY request is a page of change log records. A page that is too large for
+// one reply is sent in pieces, which the client requests one at a time by offset. This file cuts a
+// page into pieces and caches it between those requests.
+
 const (
 	// changeLogPieceBytes is the maximum size of a reply to HISTORY. Only a page that consists of
 	// one large record can be bigger, and it is sent in several pieces.
@@ -13,20 +17,21 @@ const (
 	// filePieceBytes is the size of a piece that is read from a file, such as a base snapshot or a
 	// large record.
 	filePieceBytes = 1 << 20
-	// pageCacheBytes limits the memory used by largePages. A single page is allowed to exceed it.
+	// pageCacheBytes limits the memory used by a pageCache. A single page is allowed to exceed it.
 	pageCacheBytes = 256 << 20
 	pageCacheTTL   = 10 * time.Second // how long a page stays cached after its last use
 )
 
-// An encodedPage is the complete content of a reply to HISTORY. It consists of start, which is in
-// memory, followed by rest, if there is any.
+// An encodedPage is the complete content of a response to HISTORY. It consists of head, which is in
+// memory, followed by an optional tail, which is on disk.
 type encodedPage struct {
 	start    []byte
 	rest     *io.SectionReader // ops of a large record, still on disk; may be nil
-	segments []segment         // segments of rest, if it is sent as commands
-	release  func()            // frees the memory charge for start on eviction; may be nil
+	segments []segment         // segments of tail, if it is sent as commands
+	release  func()            // frees the memory charge for head on eviction; may be nil
 }
 
+// size returns the total number of bytes that the client will receive.
 func (p *encodedPage) size() uint64 {
 	if n := len(p.segments); n > 0 {
 		return uint64(len(p.start)) + p.segments[n-1].end
@@ -52,14 +57,15 @@ func (p *encodedPage) pieceAt(offset uint64, buffer func() []byte) ([]byte, erro
 	return piece, err
 }
 
-// largePages caches the encoded pages that clients are reading piece by piece, so that each page is
-// built only once.
+// A pageCache holds the encoded pages that clients are reading piece by piece, so that each page is
+// built only once. It is safe for concurrent use.
 type largePages struct {
 	mu    sync.Mutex
 	pages map[pageKey]*cachedPage // guarded by mu
 	bytes int                     // guarded by mu
 }
 
+// A pageKey identifies a cached page by the request that produced it.
 type pageKey struct {
 	partition uint32
 	after     uint64
@@ -115,6 +121,7 @@ func (l *largePages) hasCharges() bool {
 	return false
 }
 
+// remove evicts the page for key, if any, and releases its memory charge.
 func (l *largePages) remove(key pageKey) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -11,10 +11,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// This file converts the ops of a large record into commands. A node that is full does not have
-// enough memory to hold all of those commands, so the record is divided into segments, and the node
-// converts only one segment at a time across all clients. Each segment is converted twice: once to
-// compute the size of the reply, and again to send the commands.
+// A HISTORY request can ask for changes as Redis commands rather than as ops, the change log's
+// internal operations. This file performs that conversion for a record that is too large to load.
+//
+// A node that is full does not have enough memory to hold all of the commands, so the record is
+// divided into segments, and the node converts only one segment at a time across all clients. Each
+// segment is converted twice: once to compute the size of the reply, and again to send the
+// commands.
 
 const (
 	segmentBytes = 256 << 10 // bytes of ops per segment; a single op may exceed it
@@ -122,6 +125,7 @@ func (h *changeLogReader) convert(ops *io.SectionReader, at opsCursor) (commands
 	length := 0
 	needed := len(window)
 	var e command.Effect
+	// Find where the segment ends, and estimate the memory needed to convert it.
 	for length < min(len(window), segmentBytes) {
 		rest, err := e.Decode(window[length:])
 		if err != nil {
@@ -165,7 +169,7 @@ func (h *changeLogReader) readWindow(ops *io.SectionReader, offset int64, memory
 	}
 }
 
-// A charge is an amount of memory that has been charged to the account of a reader's client.
+// A memoryCharge is an amount of memory that has been charged to the account of a reader's client.
 type charge struct {
 	reader *changeLogReader
 	bytes  int

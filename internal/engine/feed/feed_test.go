@@ -19,12 +19,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest"
 )
 
+// A fixture is the Feeds of a test node, together with one client. The tests run in synctest
+// bubbles, so they can check exactly how long a request waits.
 type fixture struct {
 	*Feeds
 	client *enginetest.Client
 	drain  context.CancelFunc
 }
 
+// inBothModes runs test on a standalone node and on a node that uses Raft. It then checks that all
+// memory charged to the client has been released.
 func inBothModes(t *testing.T, test func(*testing.T, fixture)) {
 	for name, open := range map[string]func(testing.TB) *dataset.Dataset{
 		"standalone": enginetest.Standalone, "replicated": enginetest.Replicated,
@@ -42,6 +46,7 @@ func inBothModes(t *testing.T, test func(*testing.T, fixture)) {
 	}
 }
 
+// watchQuery returns a WATCH request for key that waits for up to five seconds.
 func watchOf(key string) *request.Query {
 	return &request.Query{Code: wire.OpWatch, Watch: wire.WatchBody{Key: []byte(key), WaitMs: 5000}}
 }
@@ -83,6 +88,7 @@ func (f fixture) next(q *request.Query) (values []string, err error) {
 	return values, err
 }
 
+// expect checks that executing q returns the values in want after the given delay.
 func (f fixture) expect(t *testing.T, q *request.Query, after time.Duration, want ...string) {
 	t.Helper()
 	began := time.Now()
@@ -113,6 +119,8 @@ func TestWatch_WaitsForChangeOrShutdown(t *testing.T) {
 	})
 }
 
+// A partition retains changes only from the time that a watch begins, so a request for an earlier
+// position must fail.
 func TestWatch_RejectsCompactedPosition(t *testing.T) {
 	inBothModes(t, func(t *testing.T, f fixture) {
 		enginetest.Write(t, f.data, "SET k 1")
@@ -127,6 +135,8 @@ func TestWatch_RejectsCompactedPosition(t *testing.T) {
 	})
 }
 
+// An out-of-range partition number is invalid on a standalone node. In a cluster, it may come from
+// a split that this node has not seen yet.
 func TestWatch_DistinguishesAnUnknownPartitionFromARecentSplit(t *testing.T) {
 	inBothModes(t, func(t *testing.T, f fixture) {
 		q := watchOf("")

@@ -17,6 +17,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/script"
 )
 
+// This file implements the subcommands of FUNCTION, with the same syntax and error texts as Redis.
+// A subcommand that modifies the libraries passes an edit function to change, which stores the
+// edited list for the whole cluster and retries if another client has changed it first.
+
 // A functionCommand executes one subcommand of FUNCTION. The first element of args is FUNCTION
 // itself.
 type functionCommand func(ctx context.Context, f access, w *resp.Writer, args [][]byte) error
@@ -56,6 +60,7 @@ func (f *Libraries) Restore(ctx context.Context, sources [][]byte) error {
 	return access{Libraries: f, imports: true}.restore(ctx, sources, "replace")
 }
 
+// functionLoad executes FUNCTION LOAD [REPLACE] code.
 func functionLoad(ctx context.Context, f access, w *resp.Writer, args [][]byte) error {
 	replace := false
 	for _, option := range args[2 : len(args)-1] {
@@ -94,6 +99,7 @@ func (f access) isDuplicate(present, added library) bool {
 	return f.ToEachNode && bytes.Equal(present.source.Code, added.source.Code)
 }
 
+// functionDelete executes FUNCTION DELETE library-name.
 func functionDelete(ctx context.Context, f access, w *resp.Writer, args [][]byte) error {
 	err := f.change(ctx, func(all []library) ([]library, error) {
 		left := slices.DeleteFunc(all, func(l library) bool { return l.Name == string(args[2]) })
@@ -108,6 +114,7 @@ func functionDelete(ctx context.Context, f access, w *resp.Writer, args [][]byte
 	return err
 }
 
+// functionFlush executes FUNCTION FLUSH [ASYNC | SYNC]. The option has no effect.
 func functionFlush(ctx context.Context, f access, w *resp.Writer, args [][]byte) error {
 	switch {
 	case len(args) > 3:
@@ -126,6 +133,7 @@ func wrongArgumentsError(args [][]byte) error {
 	return resp.Errf("unknown subcommand or wrong number of arguments for '%s'. Try FUNCTION HELP.", args[1])
 }
 
+// functionDump executes FUNCTION DUMP.
 func functionDump(ctx context.Context, f access, w *resp.Writer, _ [][]byte) error {
 	set, err := f.load(ctx)
 	if err != nil {
@@ -139,6 +147,7 @@ func functionDump(ctx context.Context, f access, w *resp.Writer, _ [][]byte) err
 	return nil
 }
 
+// functionRestore executes FUNCTION RESTORE payload [policy].
 func functionRestore(ctx context.Context, f access, w *resp.Writer, args [][]byte) error {
 	policy := "append"
 	if len(args) > 3 {
@@ -198,6 +207,7 @@ func (f access) restore(ctx context.Context, sources [][]byte, policy string) er
 	})
 }
 
+// functionList executes FUNCTION LIST [LIBRARYNAME pattern] [WITHCODE].
 func functionList(ctx context.Context, f access, w *resp.Writer, args [][]byte) error {
 	withCode := false
 	var pattern *glob.Pattern
@@ -233,6 +243,7 @@ func functionList(ctx context.Context, f access, w *resp.Writer, args [][]byte) 
 	return nil
 }
 
+// describe writes l's element of the reply to FUNCTION LIST.
 func (l library) describe(w *resp.Writer, withCode bool) {
 	pairs := []any{"library_name", l.Name, "engine", "LUA", "functions", func() {
 		w.Array(len(l.Functions))
@@ -260,6 +271,7 @@ func describeFunction(w *resp.Writer, f *script.Function) {
 	})
 }
 
+// functionStats executes FUNCTION STATS.
 func functionStats(ctx context.Context, f access, w *resp.Writer, _ [][]byte) error {
 	set, err := f.load(ctx)
 	if err != nil {

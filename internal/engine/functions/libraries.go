@@ -147,7 +147,8 @@ func (f *Libraries) Find(ctx context.Context, name []byte) (*script.Script, erro
 	return nil, errNoFunction
 }
 
-// An access combines the libraries with the state of one request that reads or modifies them.
+// A libraryRequest combines the libraries with the state of one request that reads or modifies
+// them.
 type access struct {
 	*Libraries
 	Call

@@ -9,7 +9,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// keepBytes is the maximum capacity of a buffer that is retained for the next request.
+// This file completes a Transaction. By the time of the commit, the writes have already been made
+// to the tables, and their effects have been collected in one log entry per partition. Commit
+// appends these entries to the log and publishes the buffered keyspace events. Rollback restores
+// the tables from the undo log instead.
+
+// maxRetainedBytes is the maximum capacity of a buffer that is retained for the next request.
 const keepBytes = 8 << 10
 
 // Log appends the single op in entry to the log entry for key's partition. The op must describe an
@@ -143,7 +148,7 @@ func (h *bufferedEvents) KeyChanged(c *store.Change) {
 	h.changes = append(h.changes, held)
 }
 
-// release delivers the buffered changes to the observer. The stripes are still locked, as
+// deliver passes the buffered changes to the observer. The stripes are still locked, as
 // store.Observer requires.
 func (h *bufferedEvents) release() {
 	if len(h.changes) == 0 {

@@ -28,7 +28,10 @@ type Keys interface {
 // more than once, for example after a conflict.
 type Step func(run func(Keys) error) error
 
-// A Migration is a MIGRATE command in progress.
+// A Migration is a MIGRATE command in progress. It moves the keys in batches: it fetches a batch,
+// restores it on the target, and then removes the confirmed keys from this server. No locks are
+// held in between, so a key that another client modifies in the meantime is sent again instead of
+// being removed.
 type Migration struct {
 	step     Step
 	keys     []migrant
@@ -38,7 +41,7 @@ type Migration struct {
 	replyErr error // first error reply from the target
 }
 
-// A migrant is a key that is being moved.
+// A migratingKey is a key that is being moved.
 type migrant struct {
 	key      []byte // the key in its stored form
 	version  uint64
@@ -84,6 +87,8 @@ func (m *Migration) Run(ctx context.Context, w *resp.Writer) error {
 	return nil
 }
 
+// parse parses the arguments of MIGRATE host port key db timeout [options]. The keys themselves are
+// extracted by New.
 func (m *Migration) parse(args [][]byte) error {
 	t := &m.target
 	for i := 6; i < len(args); i++ {

@@ -41,6 +41,7 @@ func (t *target) Read(p []byte) (int, error) {
 	return t.conn.Read(p)
 }
 
+// write sends p in chunks, each of which has its own timeout.
 func (t *target) write(p []byte) error {
 	const piece = 64 << 10
 	for part := range slices.Chunk(p, piece) {
@@ -72,6 +73,7 @@ func (t *target) connect(ctx context.Context) (rejected, err error) {
 		}
 		return nil, errMigrateWrite
 	}
+	// Interrupt any blocked read or write if ctx is canceled.
 	t.unhook = context.AfterFunc(ctx, func() { t.conn.Close() })
 	t.in = resp.NewReplyReader(t)
 	var w resp.Writer
@@ -107,8 +109,9 @@ func (t *target) readReply() (replyErr, err error) {
 	return nil, nil
 }
 
-// restore sends keys to the target and sets the restored field of each key that the target
-// confirms.
+// restore sends keys to the target in one pipeline and sets the restored field of each key that the
+// target confirms. If the target rejects a key, restore continues with the others and records the
+// first such error in m.replyErr.
 func (t *target) restore(ctx context.Context, keys []migrant, m *Migration) error {
 	var w resp.Writer
 	var sent []*migrant

@@ -16,10 +16,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// This file contains the main loop of the optimistic strategy. A batch of jobs runs on private
-// copies of the keys. Its writes are then committed together with a version check for every key
-// that it used. If a check fails because another client changed the key (a conflict), the jobs run
-// again. After repeated conflicts, they first reserve their keys to keep other writers away.
+// This file contains the main loop of the optimistic strategy. A job is a request, such as a
+// script, whose writes are known only after it has run. Jobs that are likely to share keys wait in
+// the same queue, called a lane, and are taken from it in batches.
+//
+// A batch of jobs runs on private copies of the keys. Its writes are then committed together with a
+// version check for every key that it used. If a check fails because another client changed the key
+// (a conflict), the jobs run again. After repeated conflicts, they first reserve their keys to keep
+// other writers away.
 
 const (
 	// A batch stops accepting jobs once it has run for batchTime, uses batchBytes of memory, or
@@ -99,7 +103,7 @@ type batchState struct {
 	// leftLane is set if the first job turned out to be slow. The batch then runs only that job,
 	// while another goroutine serves the lane.
 	leftLane bool
-	isBulk   bool // the batch is counted in Runner.bulkJobs
+	isBulk   bool // a bulk job (batch_bulk.go), counted in Runner.bulkJobs
 
 	running  int       // index in taken of the running job
 	jobBegan time.Time // when the running job started

@@ -9,17 +9,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// This file gives extra time and memory to bulk jobs. A bulk job is one that processes a lot of
-// stored data, such as a script that requeues 200,000 failed tasks of a work queue. Often no other
-// request can shrink that data, so a fixed time limit would block the queue forever. See
-// docs/decisions/0128.
+// This file gives extra time and memory to bulk jobs. A job is a script or transaction that runs on
+// private copies of its keys, and a bulk job is one that processes a lot of stored data, such as a
+// script that requeues 200,000 failed tasks of a work queue. Often no other request can shrink that
+// data, so a fixed time limit would block the queue forever. Instead, a job's time allowance grows
+// with the amount of data that it processes. See docs/decisions/0128.
 //
-// A bulk job reserves its keys after its first conflict. Unlike other jobs, it never escalates to
-// reserving whole partitions, because it could not finish within reserve.Brief.
+// A bulk job reserves its keys, which delays other writes to them, after its first conflict. Unlike
+// other jobs, it never escalates to reserving whole partitions, because it could not finish within
+// reserve.Brief.
+//
+// The second half of the file reserves memory for the large log entries that such jobs produce.
 
 const (
-	// A job earns timePerByte of extra time for each byte of data that it processes, or about one
-	// second per MiB. It becomes a bulk job once it has earned minBulkTime.
+	// A job is allowed timePerByte of extra time for each byte of data that it processes, or about
+	// one second per MiB. It becomes a bulk job once its allowance reaches minBulkTime.
 	timePerByte = time.Microsecond
 	minBulkTime = time.Second
 	// maxBulkJobs is the maximum number of concurrent bulk jobs. It is less than
@@ -43,9 +47,9 @@ const (
 // extraTime returns how much longer than usual the first job may run and keep its keys reserved. As
 // a side effect, it marks the batch as a bulk job once the job qualifies.
 //
-// A job earns time only by processing more stored data, so an endless loop is still aborted. It
-// earns no time if its user has read-only access, or if it blocks writes to other keys by listing
-// keys.
+// The allowance grows only when the job processes more stored data, so an endless loop is still
+// aborted. A job receives no extra time if its user has read-only access, or if it blocks writes to
+// other keys by listing keys.
 func (b *jobBatch) extraTime() time.Duration {
 	j := b.taken[0]
 	if !b.leftLane || b.listed || j.listsKeys || !j.request.Permissions().MayWrite() {
@@ -53,6 +57,7 @@ func (b *jobBatch) extraTime() time.Duration {
 	}
 	m := &b.ws.memory
 	if b.ws.job == j {
+		// Measure the work by the memory that the job uses, but cap it at a multiple of its input.
 		input := b.copied + int64(j.request.Size())
 		work := min(int64(m.bytes)+min(int64(m.received), input), luaExpansion*input)
 		j.earned = max(j.earned, time.Duration(work)*timePerByte)
@@ -100,6 +105,7 @@ func (b *jobBatch) hasNewerVersion(k usedKey) bool {
 	return dataset.LiveVersion(k.KeyLocation, []byte(k.key), &e, b.ws.now) > k.version
 }
 
+// endBulk stops counting the batch as a bulk job, and records the time for waiveDeadline.
 func (b *jobBatch) endBulk() {
 	b.budget.refreshes = 0
 	if b.isBulk {

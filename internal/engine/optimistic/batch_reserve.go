@@ -10,11 +10,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// This file manages the reservations of a batch. A reservation delays other writes to a set of
+// This file manages the reservations of a batch of jobs. A job conflicts, and must run again, if
+// another client changes its keys before it commits. A reservation delays other writes to a set of
 // keys, or to whole partitions, so that a job that keeps conflicting can finish (see package
-// reserve). A batch does not block its lane while it waits for a key reservation. Instead, it hands
-// the pending reservation to its first job and returns the job to the lane, and a later batch
-// adopts the reservation once it has been granted.
+// reserve).
+//
+// A batch does not block its lane (the queue from which it takes its jobs) while it waits for a key
+// reservation. Instead, it hands the pending reservation to its first job and returns the job to
+// the lane. A later batch adopts the reservation once it has been granted.
 
 // reserveUsedKeys reserves the keys that the last attempt used. The keys belong to partition p,
 // which is nil on a standalone node and for cross-partition jobs. If another job has already

@@ -11,13 +11,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/script"
 )
 
-// This file implements the supervisor interface for jobBatch. A batch lets a job run for as long as
-// it needs, but once the job has run for slowAfter, it must stop holding up the other jobs in its
+// This file implements the supervisor interface for jobBatch. The supervisor decides how long a
+// running job, such as a script, may continue.
+//
+// Jobs wait in queues called lanes, and each lane runs one job at a time. A job may run for as long
+// as it needs, but once it has run for slowAfter, it counts as slow and must stop holding up its
 // lane. The slow job then keeps the current goroutine and batch to itself, and another goroutine
 // takes over the lane.
 
-// MayContinue implements supervisor. The steps argument is the amount of work that the job is about
-// to do.
+// MayContinue implements supervisor. It reports whether the running job may continue, and moves the
+// job out of its lane if it is slow or about to become slow. The steps argument is the amount of
+// work that the job is about to do.
 func (b *jobBatch) MayContinue(steps int) bool {
 	if steps < slowSteps && !b.runsLong() {
 		return true
@@ -115,7 +119,8 @@ func (b *jobBatch) endCommand(reply []byte) {
 // beforeSideEffect implements supervisor. A job holds no locks, so every side effect is allowed.
 func (b *jobBatch) beforeSideEffect() error { return nil }
 
-// abort implements supervisor.
+// abort implements supervisor. It stops the running script, or the job itself if no script is
+// running, and returns err.
 func (b *jobBatch) abort(err error) error {
 	if control := b.ws.memory.control; control != nil {
 		control.Stop(err)
@@ -159,6 +164,7 @@ func (b *jobBatch) runLua(w *resp.Writer, s *script.Script, in script.Input, cal
 	err := e.Scripts.Run(w, s, in)
 	e.Running.end(run)
 
+	// Determine whether the script was stopped, and if so, which error ends the job.
 	stop, stopped := err.(*script.StopError)
 	switch {
 	case errors.Is(err, request.ErrShutdown), request.IsBufferShortage(err), endsAttempt(err):

@@ -10,7 +10,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// This file contains the commit logic that is shared by standaloneCommitter and partitionCommitter.
+// This file contains the commit logic that is shared by standaloneCommitter and partitionCommitter,
+// the two cases in which all keys are stored on this node.
+//
+// A batch of jobs runs on private copies of its keys. It then either submits a log entry (submit)
+// or, if it has nothing to write, only verifies that the copies are still current
+// (confirmWithoutEntry). If a key has changed, the jobs run again. After repeated conflicts, they
+// first reserve their keys, which delays other writers (reserveAfter).
 
 // takeSnapshotForReader keeps a job that cannot write from blocking other writers with its
 // reservation. Before the job runs, it copies all reserved keys, confirms that the copies form a

@@ -13,8 +13,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// A partitionCommitter commits jobs that use a single partition of a cluster. It proposes one entry
-// per batch to that partition's Raft group.
+// A partitionCommitter commits jobs that use a single partition of a cluster. The jobs run on
+// private copies of their keys, and each batch of jobs is proposed to the partition's Raft group as
+// one entry.
+//
+// A batch is "in flight" while Raft has not committed its entry yet. Where possible, the next batch
+// is pipelined: it runs on top of the in-flight writes instead of waiting for them.
 type partitionCommitter struct{ partitionSource }
 
 // execute implements jobBatch.execute for single-partition jobs. It first waits for the in-flight
@@ -56,7 +60,7 @@ func (c *partitionCommitter) beginJob(j *job) error {
 	return nil
 }
 
-// endJob implements committer.
+// endJob implements committer. It fails the job if its partition was split in the meantime.
 func (c *partitionCommitter) endJob(j *job, err error) error {
 	if err == nil && j.hasEffects && j.session != nil && c.partition == nil {
 		// This job published a message without using any key. Some partition must record that it

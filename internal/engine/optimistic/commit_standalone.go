@@ -5,8 +5,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 )
 
-// A standaloneCommitter commits jobs on a standalone node. It writes one log entry for each
-// partition that the jobs used, and the node applies these entries immediately and atomically.
+// A standaloneCommitter commits jobs (scripts and transactions that have run on private copies of
+// their keys) on a standalone node. It writes one log entry for each partition that the jobs used,
+// and the node applies these entries immediately and atomically. If another client has changed one
+// of the keys, the commit fails with a conflict and the jobs run again.
 type standaloneCommitter struct{ standaloneSource }
 
 // hasFixedPartition implements committer. On a standalone node, all jobs without declared keys
@@ -21,7 +23,8 @@ func (c *standaloneCommitter) beginJob(j *job) error {
 // endJob implements committer.
 func (c *standaloneCommitter) endJob(_ *job, err error) error { return err }
 
-// commit implements committer.
+// commit implements committer. It writes log entries only if the jobs have changed something or
+// their replies must be stored for retries. If again is set, it only requests another attempt.
 func (c *standaloneCommitter) commit(again bool) error {
 	if again || c.rejectOverReplyBudget() {
 		return errRunAgain

@@ -7,13 +7,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 )
 
-// This file reserves heavily contended keys before a batch's first attempt, instead of waiting for
-// conflicts.
+// This file reserves heavily contended keys in advance. A reservation delays other writes to a key.
+// Normally, a batch of jobs requests one only after it has repeatedly had to rerun because its keys
+// changed.
 //
-// A cross-partition pop, such as a BLMOVE without hash tags, runs on the coordinator and cannot be
-// piggybacked on a lane. Busy workers that use such pops keep their keys reserved or locked almost
-// all of the time, so every script on those keys would fail until it obtained a reservation of its
-// own. The lane therefore reserves these keys in advance, just as the coordinator does.
+// That is too late for keys used by cross-partition pops, such as a BLMOVE without hash tags. These
+// pops run on the transaction coordinator, so they cannot be queued in the same lane as the scripts
+// on their keys. Busy workers keep the keys reserved or locked almost all of the time, and every
+// script on those keys would fail until it obtained a reservation of its own. A batch therefore
+// reserves these keys before its first attempt, just as the coordinator does.
 
 // recordLocked is called when the running job finds a key locked by a cross-partition transaction.
 // The key is marked as contended if the job has already had to rerun, and stays contended for as

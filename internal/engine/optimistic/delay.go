@@ -9,9 +9,17 @@ import (
 )
 
 // This file keeps blocked cross-partition jobs from holding up the others. All cross-partition
-// writes share one lane, so a batch must not wait for a job that needs an unresponsive partition,
-// or whose keys are reserved by a slow job. Such a job is given a remote.Delay instead, and waits
-// in the lane while the other jobs run.
+// writes wait in one queue (a lane) and are committed in batches, so a batch must not wait for any
+// single job. A job can be blocked for two reasons: it needs a stalled partition, whose leader is
+// not responding, or another job has reserved its keys.
+//
+// A blocked job goes through the following cycle:
+//   - Before each attempt, delayBlockedJobs takes the job out of the batch and gives it a
+//     remote.Delay.
+//   - The job waits in the lane for as long as isDelayed is true, while other jobs run. Meanwhile,
+//     a stalled partition is probed.
+//   - When a later batch takes the job, failStalledJobs fails it if the partition still has not
+//     responded. Otherwise the job is attempted again.
 
 const (
 	// maxTimeouts is the number of timeouts after which a job fails even though its partitions keep
@@ -41,9 +49,9 @@ type crossPartitionState struct {
 	deadlineIsNear bool // see isDelayed
 }
 
-// isDelayed reports whether j is waiting for a delay to elapse. A job does not wait for an
-// unresponsive partition if its client would time out first. It fails immediately instead, so that
-// the client learns that nothing was written.
+// isDelayed reports whether j is waiting for a delay to elapse. A job does not wait for a stalled
+// partition if its client would time out first. It fails immediately instead, so that the client
+// learns that nothing was written.
 func (j *job) isDelayed() bool {
 	if j.delay == nil || j.delay.Ended() {
 		return false
@@ -51,7 +59,9 @@ func (j *job) isDelayed() bool {
 	return j.delay.Failure == nil || !j.deadlineIsNear
 }
 
-// delayAll postpones all jobs of the current attempt by retryDelay.
+// delayAll delays all jobs of the current attempt by retryDelay and returns errPostponed. It is
+// used while this node has not yet learned of a partition split. If a job has been delayed too
+// often, it returns errConcurrentSplit instead.
 func (c *clusterCommitter) delayAll() error {
 	delay := c.runner.remote.NewDelay(retryDelay)
 	for _, j := range c.jobs {
@@ -80,8 +90,8 @@ func (b *jobBatch) moveToFront(n int, chosen func(*job) bool) (count int) {
 	return count
 }
 
-// failUnreachable fails the jobs whose partition did not respond during their delay. It moves them
-// to the front of c.taken and returns their number.
+// failStalledJobs clears the delays of all jobs, and fails the jobs whose partition did not respond
+// during their delay. It moves the failed jobs to the front of c.taken and returns their number.
 func (c *clusterCommitter) failUnreachable() (ended int) {
 	return c.moveToFront(len(c.taken), func(j *job) bool {
 		delay := j.delay
@@ -90,8 +100,8 @@ func (c *clusterCommitter) failUnreachable() (ended int) {
 			return false
 		}
 		responded := delay.Ended() && !delay.Failed()
-		// Be more patient with a bulk job, because a retry by its client would have to discover all
-		// of its keys again.
+		// Keep retrying a bulk job (see batch_bulk.go), because a retry by its client would have to
+		// discover all of its keys again.
 		costly := j.earned >= minBulkTime
 		if (responded || costly) && j.timeouts <= maxTimeouts {
 			return false
@@ -104,8 +114,9 @@ func (c *clusterCommitter) failUnreachable() (ended int) {
 	})
 }
 
-// deferBlockedJobs removes the jobs that cannot run now from the next attempt, and gives each of
-// them a delay. It also removes the jobs that must run after one of them.
+// delayBlockedJobs removes the jobs that cannot run now from the next attempt, and gives each of
+// them a delay. It also removes the jobs that must run after one of them. The rejected argument
+// lists the keys and partitions that could not be reserved.
 func (c *clusterCommitter) deferBlockedJobs(rejected *remote.Rejection) {
 	if c.Slots == nil || (!c.HasStalls() && rejected.Empty()) {
 		return
@@ -147,7 +158,7 @@ func (j *job) expectedKeys(yield func(key []byte) bool) {
 	}
 }
 
-// stall returns the delay of an unresponsive partition that j is likely to need, or nil if there is
+// stallDelay returns the delay of a stalled partition that j is likely to need, or nil if there is
 // no such partition.
 func (j *job) stall(view *remote.View) *remote.Delay {
 	if !view.HasStalls() {
@@ -163,7 +174,8 @@ func (j *job) stall(view *remote.View) *remote.Delay {
 	if j.key.After != 0 {
 		needed = append(needed, int(j.request.PredecessorPartition))
 	}
-	// No batch can begin until partition 0 has received the coordinator's FENCE.
+	// No batch can begin until partition 0 has received the coordinator's FENCE message, which
+	// shuts out earlier coordinators.
 	if j.scope == Coordinated {
 		needed = append(needed, 0)
 	}
@@ -175,8 +187,8 @@ func (j *job) stall(view *remote.View) *remote.Delay {
 	return nil
 }
 
-// delayIfStalled reports whether j needs an unresponsive partition. If so, it assigns that
-// partition's delay to j.
+// delayIfStalled reports whether j needs a stalled partition. If so, it assigns that partition's
+// delay to j and counts a timeout.
 func (j *job) delayIfStalled(view *remote.View) bool {
 	delay := j.stall(view)
 	if delay == nil {

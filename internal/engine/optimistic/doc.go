@@ -76,7 +76,7 @@
 //	two_step.go        cross-partition reads that run on any node
 //	in_place.go        short jobs that run directly on a standalone node's tables
 //	pipeline.go        pipelined commits in a cluster
-//	piggyback.go          piggybacked commands: workers' pops run in the lane of their queue's scripts
+//	piggyback.go       piggybacked commands: workers' pops run in the lane of their queue's scripts
 //
 // # Invariants
 //

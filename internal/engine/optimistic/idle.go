@@ -9,13 +9,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// This file tracks idle times (OBJECT IDLETIME) for jobs. A copy has no idle time of its own, and
-// copying a key does not reset the original's idle time. Instead, just before it commits, a batch
-// touches the originals of the keys that its commands accessed.
+// This file tracks idle times (OBJECT IDLETIME) for jobs, which are scripts and transactions that
+// run on private copies of their keys. A copy has no idle time of its own, and copying a key does
+// not reset the original's idle time. Instead, just before it commits, a batch of jobs touches
+// (resets the idle time of) the originals of the keys that its commands accessed.
 //
-// A key whose nonzero idle time a job has observed is touched only after the commit. For example, a
-// script may detect a dead worker by the idle time of its list, and then read and delete the list.
-// If that commit fails with a conflict, the next attempt must still find the list idle.
+// There is one exception: if a job has observed a key's nonzero idle time, the key is touched only
+// after the commit. For example, a script may detect a dead worker by the idle time of its list,
+// and then read and delete the list. If that commit fails with a conflict, the next attempt must
+// still find the list idle.
 
 // maxIdleConflicts limits how often a job is rerun because another client read a key that the job
 // had found idle and then written. Reservations cannot block readers, so after that many reruns the
@@ -31,7 +33,8 @@ func (f *finder) IdleSeconds(key []byte) (seconds int64, disabled *resp.Error) {
 	return seconds, runner.IdleTimeError()
 }
 
-// idleSeconds implements source.
+// idleSeconds implements source. It returns the idle time of the original key, or 0 if the batch
+// has already accessed the key, and records the result for commitAndTouch.
 func (c *copySet) idleSeconds(key []byte) (int64, error) {
 	j := c.ws.job
 	k := &c.used[c.usedAt[string(key)]]

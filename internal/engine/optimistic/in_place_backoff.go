@@ -6,6 +6,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/script"
 )
 
+// A standalone node first tries to run a script in place, directly on the tables. If the script
+// turns out to be unsuitable, for example because it runs too long, that attempt is rolled back and
+// the script runs again on the general path, as a job. This file avoids the wasted attempt for
+// scripts that keep being rolled back.
+
 // backoffs tracks the scripts whose in-place attempts were rolled back, so that their next runs can
 // skip the attempt and start as jobs. It is a fixed-size hash table in which colliding scripts
 // overwrite each other. It is safe for concurrent use. A race or a collision costs only time,
@@ -21,6 +26,7 @@ type backoff struct {
 	skips    atomic.Int32  // number of runs left to skip
 }
 
+// maxDoublings limits the number of skipped runs to 1<<maxDoublings.
 const maxDoublings = 6
 
 // scriptID returns an ID made from the last bytes of a script's digest or a function's name. A

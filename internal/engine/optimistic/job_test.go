@@ -9,10 +9,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// Each case applies a sequence of events to a job. The test then checks the job's outcome and
-// whether its reply is definitive, which means that the reply is valid for every attempt that the
-// client has made.
+// A job is a script or transaction in progress. Its reply is definitive if it is valid for every
+// attempt that the client has made, so that a retry cannot produce a different result. Each case
+// applies a sequence of events to a job, and then checks the job's outcome and whether its reply is
+// definitive.
 func TestOutcome_ReportsWhetherTheReplyIsDefinitive(t *testing.T) {
+	// These are the possible events. commit ends the job's commit with the given outcome, and fail
+	// aborts the job. failToStore aborts it with an error that should be stored for retries. retry
+	// completes it with the stored reply of an earlier attempt.
 	commit := func(result outcome) func(*job) { return func(j *job) { setOutcomes([]*job{j}, result) } }
 	fail := func(err error) func(*job) { return func(j *job) { j.fail(err) } }
 	failToStore := func(j *job) {

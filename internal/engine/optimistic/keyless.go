@@ -12,10 +12,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// This file makes it safe to retry a job that declares no keys. In a cluster, such a job belongs to
-// the partition of the first key that it uses, and only that partition records whether the job was
-// executed. Every retry must therefore arrive at the same first key:
-//
+// This file makes it safe for a client to retry a job that declares no keys, such as EVAL with a
+// key count of 0. A retry is recognized by its idempotency key, under which a partition has stored
+// the reply. In a cluster, a job without declared keys belongs to the partition of the first key
+// that it uses, and only that partition records whether the job was executed. Every retry must
+// therefore arrive at the same first key:
 //   - math.random returns the same numbers in every attempt, because it is seeded from the
 //     idempotency key.
 //   - TIME, RANDOMKEY, PUBLISH, os.clock and similar calls can return different results. If a job

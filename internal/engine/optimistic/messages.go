@@ -11,11 +11,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// This file handles PUBLISH inside a job. A job's messages must be delivered only if the job
-// commits, and in the same order as the writes. A standalone node delivers them while the commit
-// still holds its locks. In a cluster, they are included in the commit's log entries, and package
-// server/bus delivers them when those entries are applied. The job's reply waits for the delivery,
-// but the lane does not.
+// This file handles PUBLISH inside a job, that is, a script or transaction that may run several
+// times before it commits. A job's messages must be delivered only if the job commits, and in the
+// same order as the writes.
+//
+// A standalone node delivers the messages while the commit still holds its locks. In a cluster,
+// they are included in the commit's log entries, and package server/bus delivers them when those
+// entries are applied. The job's reply waits for the delivery, but the jobs queued behind it do
+// not.
 
 // messageState tracks the Pub/Sub messages of a job.
 type messageState struct {
@@ -60,6 +63,8 @@ func (b *jobBatch) appendMessages(ops []byte, part, parts int) []byte {
 	return command.AppendAnnounce(ops, a.Append(nil))
 }
 
+// assignToken picks a random token that identifies the commit's messages, and gives it to each job
+// that published one, so that the job can wait for their delivery.
 func (b *jobBatch) assignToken() {
 	// The bus reserves 0 and adds small numbers to the token, so avoid both 0 and overflow.
 	b.token = rand.Uint64()>>1 + 1

@@ -9,6 +9,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
+// This file connects package migrate to the engine. MIGRATE alternates between network I/O and
+// short atomic steps that read or delete keys. Each step runs as a job: it works on private copies
+// of the keys, and is repeated if they change before it commits.
+
 // Migrate validates the arguments of MIGRATE and returns a function that executes it. The function
 // blocks, because it runs each step of the migration as a job and waits for it.
 func (c *Conn) Migrate(r *request.Request, at Target) (run func(*request.Reply) error, err error) {
@@ -32,6 +36,7 @@ func (c *Conn) Migrate(r *request.Request, at Target) (run func(*request.Reply) 
 			request.WriteError(out.W, dataset.ClientError(err, template.slot))
 		}
 		out.Position = position
+		// The reply is not stored for retries, and the client must be told so.
 		if repeatable {
 			out.MarkUnrecorded()
 		}
@@ -71,7 +76,7 @@ func (e *Runner) runStep(j *job, step func(migrate.Keys) error) error {
 	return cmp.Or(failure, j.err, migrate.ErrorOf(j.w.Buf))
 }
 
-// migratingKeys implements migrate.Keys.
+// stepKeys implements migrate.Keys on the copies of the job that runs a step.
 type migratingKeys struct{ *copySet }
 
 func (k migratingKeys) Version(key []byte) (uint64, error) { return k.versionOf(key) }

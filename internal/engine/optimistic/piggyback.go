@@ -13,16 +13,19 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// SHORTCUT: This file lets ordinary write commands piggyback on a lane, so that they do not
-// conflict with the lane's scripts.
+// SHORTCUT: This file keeps ordinary write commands from conflicting with scripts that use the same
+// keys.
 //
-// In a typical work queue, scripts push to a key while blocked workers pop from it. A pop is
-// normally a direct write (package direct), which goes straight to the log. Each pop would then
-// change the key's version and make the lane's next batches fail their checks. To avoid that, a
-// blocking command on a key that scripts have recently used runs as a job in the scripts' lane. The
-// same applies to the commands with which a worker then acknowledges its element, such as XACK or
-// LREM. Queues that do not use scripts keep using direct writes, which never conflict with each
-// other.
+// Scripts run as jobs: they wait their turn in a queue called a lane, run on private copies of
+// their keys, and commit only if no other write has changed those keys. An ordinary command is
+// normally a direct write (package direct), which bypasses the lanes and goes straight to the log.
+//
+// In a typical work queue, scripts push to a key while blocked workers pop from it. Every direct
+// pop would change the key's version and force the scripts to run again. To avoid that, a blocking
+// command on a key that scripts have recently used piggybacks on their lane, which means that it
+// runs there as a job too. The same applies to the commands with which a worker then acknowledges
+// its element, such as XACK or LREM. Work queues that do not use scripts keep using direct writes,
+// which never conflict with each other.
 //
 // The leader makes this choice separately for each attempt of a request, so a retry may use the
 // other strategy. That is safe because both strategies store the same result for a command that has
@@ -61,11 +64,14 @@ type piggyback struct {
 	hashes []uint64 // hashes of the command's keys
 	blocks bool
 	queues *keyqueue.Queues
-	waiter *keyqueue.Waiter // the waiter that reserved an element for the command, or nil
+	waiter *keyqueue.Waiter // the waiter that claimed an element for the command, or nil
 }
 
+// isRecent reports whether event is within recentMs of now, in either direction.
 func isRecent(event, now int64) bool { return max(now-event, event-now) < recentMs }
 
+// history returns the table entry for a key hash. Keys share entries, so the entry may describe
+// another key; compare its hash field to find out.
 func (all *piggybackTracker) history(hash uint64) *keyHistory {
 	return &all.keys[hash%uint64(len(all.keys))]
 }
@@ -160,8 +166,9 @@ func newPiggyback(r *request.Request, p *partition.Partition) *piggyback {
 	return g
 }
 
-// admit reports whether a command should run in the lane. If it admits a blocking command, it
-// records that in the history of the command's keys.
+// admit reports whether a command should run in the lane. A blocking command should if a script has
+// recently used one of its keys. Other commands also require a recent piggybacked pop on that key.
+// If admit accepts a blocking command, it records the pop in the history of the command's keys.
 func (all *piggybackTracker) admit(g *piggyback, now int64) bool {
 	var scripted int64
 	for _, hash := range g.hashes {

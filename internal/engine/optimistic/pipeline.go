@@ -11,11 +11,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// SHORTCUT: This file pipelines the commits of a lane. On the general path, a lane waits for each
-// commit before it runs its next batch of jobs, and in a cluster that wait is a full round of Raft.
-// With pipelining, the lane proposes the batch's entry and immediately runs the next batch. A batch
-// whose entry has been proposed but not yet applied is called in flight. Pipelining saves 20 to 30%
-// of CPU time, and more in latency on slow disks. The results are the same as on the general path.
+// SHORTCUT: This file pipelines the commits of a lane. A lane is a queue of jobs, such as scripts,
+// which it runs in batches on private copies of their keys. Each batch is committed as a log entry
+// that first checks that those keys have not changed.
+//
+// On the general path, a lane waits for each commit before it runs its next batch, and in a cluster
+// that wait is a full round of Raft. With pipelining, the lane proposes the batch's entry and
+// immediately runs the next batch. A batch whose entry has been proposed but not yet applied is
+// called in flight. Pipelining saves 20 to 30% of CPU time, and more in latency on slow disks. The
+// results are the same as on the general path.
 //
 // Two things must be guaranteed: a batch must see the writes of the batches in flight, and it must
 // not take effect unless they do.
@@ -27,15 +31,15 @@ import (
 // that last changed it, so the versions that a batch will produce are known as soon as Raft has
 // assigned an index to its entry. The next batch starts at that point, and its entry checks a key
 // that the previous batch wrote, called the guard key. It does so even if its own jobs do not use
-// that key. In this example, the guard key is n:
+// that key. In this example, the guard key is "n":
 //
 //	index 7  [check n: 3]                  [INCR n] [DEL lock]
 //	index 9  [check n: 7] [check lock: 0]  [SET lock me]
 //
-// If entry 7 fails for any reason, n never reaches version 7, and entry 9 fails too. Checking only
-// that lock is absent would not be enough, because another client could have deleted it. Entry 9 is
-// also accepted only in the same Raft term as entry 7, because in a later term index 7 could belong
-// to another leader's entry.
+// If entry 7 fails for any reason, "n" never reaches version 7, and entry 9 fails too. Checking
+// only that the key "lock" is absent would not be enough, because another client could have deleted
+// it. Entry 9 is also accepted only in the same Raft term as entry 7, because in a later term index
+// 7 could belong to another leader's entry.
 //
 // There are two special cases:
 //
@@ -64,7 +68,7 @@ type commitPipeline struct {
 	runner    *Runner
 	partition *partition.Partition // partition of all in-flight batches
 
-	// Batches are numbered consecutively from 0. The batches from ended to proposed-1 are in
+	// Batches are numbered consecutively from 0. Those in the range [finished, proposed) are in
 	// flight, and are stored in the ring buffer inFlight.
 	ended, proposed uint64
 	inFlight        [maxInFlight]inFlightBatch
@@ -80,7 +84,7 @@ type commitPipeline struct {
 	// batch that modified it. It may also contain stale keys from batches that have finished.
 	changed map[string]uint64
 
-	// failed is set when a batch fails, and is cleared by takeFailedJobs. returned holds the jobs
+	// failed is set when a batch fails, and is cleared by takeFailedJobs. failedJobs holds the jobs
 	// that must run again.
 	failed   bool
 	returned []*job
@@ -99,6 +103,7 @@ type inFlightBatch struct {
 	position uint64
 	bytes    int
 	guardKey usedKey // version is unset; Partition is nil if there is no guard key
+	// onlyTerm is the only Raft term in which the entry may be accepted, or 0 for any term.
 	onlyTerm uint64
 
 	// The following fields are written by the node's goroutines. Each update writes one of the
@@ -199,8 +204,8 @@ func (p *commitPipeline) collect() {
 	}
 }
 
-// end delivers the replies of a finished batch. If the batch definitely did not take effect, end
-// saves its jobs for another attempt instead.
+// finish delivers the replies of a batch whose outcome has arrived. If the batch definitely did not
+// take effect, finish saves its jobs for another attempt instead.
 func (p *commitPipeline) end(f *inFlightBatch) {
 	e := p.runner
 	first := !p.failed

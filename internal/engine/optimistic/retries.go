@@ -5,10 +5,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 )
 
-// This file ensures that a job takes effect only once, even if its client retries it. A client that
-// has lost a reply resends the request with the same idempotency key. A job's commit stores the
-// reply under that key, and fails if the partition already has a reply for the key. The functions
-// in this file then complete the job with the stored reply.
+// This file ensures that a job, such as a script or a transaction, takes effect only once, even if
+// its client retries it. A client that has lost a reply resends the request with the same
+// idempotency key (a command.Session). A job's commit stores the reply under that key, and fails if
+// the partition already has a reply for the key. The functions in this file then complete the job
+// with the stored reply.
+//
+// A request may also name a predecessor, an earlier request that must take effect first. A proxy
+// uses this to keep the requests that it forwards for one client, called a stream, in order.
 
 // replyToRetries completes the jobs that have already been executed, using their stored replies. It
 // reports whether there were any.
@@ -22,8 +26,8 @@ func (e *Runner) replyToRetries(jobs []*job) (found bool) {
 }
 
 // replyFrom completes j with the reply that p has stored for it, if p has already executed the
-// request. It also rejects j if its predecessor has not been executed and is not among the earlier
-// jobs of the batch. It returns true in either case.
+// request. It also rejects j if its predecessor has not been executed and is not in earlier, the
+// jobs that precede j in its batch. It reports whether it completed or rejected j.
 func (e *Runner) replyFrom(p *partition.Partition, j *job, earlier []*job) (found bool) {
 	r, isNew := e.Set.Writer.Outcome(p, j.sessionBehind(earlier))
 	if isNew {
@@ -46,8 +50,9 @@ func (e *Runner) awaitSession(p *partition.Partition, id command.Session) error 
 }
 
 // mayStoreError reports whether j's error can be stored as the result of all attempts of its
-// request. A bundle's error is never stored, so that its stream stays stopped until the proxy has
-// resent the commands individually.
+// request. That is never the case for a bundle, a group of independent commands that a proxy sends
+// as one transaction. Its stream must stay stopped until the proxy has resent the commands
+// individually.
 func (b *jobBatch) mayStoreError(j *job) bool {
 	return j.session != nil && !j.readOnly && !j.request.IsBundle() && b.committer.hasFixedPartition(j)
 }

@@ -17,6 +17,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// These tests run scripts as jobs. A job works on private copies of its keys, and runs again if
+// another write changes one of them before it commits. After repeated conflicts it reserves its
+// keys, which holds off other writers. Jobs whose keys have the same hash tag wait in the same
+// queue, called a lane. The tests use a fake clock, and compare replies in RESP, where ":10" is the
+// integer 10.
+
 // fixture is a Runner with a single client. It also acts as the request.Host, so that a PING inside
 // a script calls onPing. Tests use this hook to intervene in the middle of an attempt.
 type fixture struct {
@@ -33,6 +39,7 @@ func (f *fixture) RunCommand(w *resp.Writer, _ *request.Caller, _ request.Comman
 	return true
 }
 
+// inBothModes runs test with a new fixture, once on a standalone node and once on a replicated one.
 func inBothModes(t *testing.T, test func(*testing.T, *fixture)) {
 	for name, open := range map[string]func(testing.TB) *dataset.Dataset{
 		"standalone": enginetest.Standalone, "replicated": enginetest.Replicated,
@@ -59,6 +66,7 @@ func (f *fixture) eval(source, key string) *request.Request {
 	return r
 }
 
+// start submits r as a job without waiting for its reply.
 func (f *fixture) start(t *testing.T, r *request.Request) {
 	t.Helper()
 	at := Target{Route: *f.client.Route(r)}
@@ -158,6 +166,8 @@ func TestJob_ChangesNothingIfItIsKilled(t *testing.T) {
 	})
 }
 
+// A request that repeats a sequence number is a retry. It must return the original reply rather
+// than increment the counter again, so each reply equals the request's sequence number.
 func TestJob_TakesEffectOnceWhenRetried(t *testing.T) {
 	inBothModes(t, func(t *testing.T, f *fixture) {
 		r := f.eval(`return redis.call('INCR', KEYS[1])`, "k")
@@ -174,6 +184,9 @@ func TestJob_TakesEffectOnceWhenRetried(t *testing.T) {
 	})
 }
 
+// Each job increments a shared counter and stores the result in its own key, which reveals the
+// order of execution. A key's version is the index of the log entry that wrote it, so equal
+// versions show that the jobs shared an entry.
 func TestLane_CommitsItsWaitingJobsInOrderAsOneEntry(t *testing.T) {
 	inBothModes(t, func(t *testing.T, f *fixture) {
 		release := make(chan struct{})

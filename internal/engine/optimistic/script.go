@@ -13,6 +13,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/script"
 )
 
+// This file implements EVAL, EVALSHA and FCALL up to the point where Lua takes over. It finds or
+// compiles the script, validates the keys and flags, and sets up the workspace in which the
+// script's commands run. The script's calls are handled in workspace_commands.go, and
+// script_control.go decides when to abort it.
+
 var (
 	errManyScriptKeys   = resp.Err("Number of keys can't be greater than number of args")
 	errNegativeKeys     = resp.Err("Number of keys can't be negative")
@@ -21,15 +26,16 @@ var (
 	errNoClusterFlag    = resp.Err("Can not run script on cluster, 'no-cluster' flag is set.")
 )
 
-// These constants estimate the work that precedes a script's execution, in the steps of
-// command.Limits.
+// These constants estimate the work that precedes a script's execution. They are measured in steps,
+// the unit of work that command.Limits uses.
 const (
 	compileSteps  = 4 // per byte of source code
 	argumentSteps = 4 // per key or argument passed to Lua
 )
 
 // runScript executes "EVAL script numkeys [key...] [arg...]" or a related command, such as EVALSHA
-// or FCALL. The script starts out in the database that contains its keys.
+// or FCALL. The keys in cmd are in their stored form, which includes a database prefix. The script
+// starts out in that database, and sees the keys without the prefix.
 func (ws *workspace) runScript(w *resp.Writer, cmd request.Command) error {
 	if err := ws.source.admit(cmd); err != nil {
 		return err
@@ -143,8 +149,8 @@ func countScriptKeys(args [][]byte) (db, keys int, err error) {
 	return db, int(n), nil
 }
 
-// checkScriptFlags returns an error if the flags that are declared in the script's first line do
-// not allow this call.
+// checkScriptFlags returns an error if the flags in the script's "#!lua" line do not allow this
+// call. readOnly is set for the _RO variants of the commands.
 func (ws *workspace) checkScriptFlags(flags script.Flags, readOnly bool) error {
 	switch {
 	case !flags.Declared:

@@ -14,6 +14,11 @@ import (
 // This file decides when to abort a long-running script. A script may run for as long as its own
 // client is willing to wait, provided that no other client has to wait for it. Aborting a script is
 // always safe, because none of its writes take effect until it has finished.
+//
+// Each script runs as a job in a lane, which is a queue of jobs that are likely to use the same
+// keys. A script that turns out to be slow is first moved out of its lane, so that unrelated jobs
+// can proceed. It is aborted if its client disconnects, if its deadline passes, or if it exceeds
+// scriptTimeout while another client's job is waiting for it.
 
 const (
 	// scriptTimeout is how long a script may keep other requests waiting. It is also how long a
@@ -24,7 +29,7 @@ const (
 	// waiting, and stays in effect for twice scriptTimeout. Otherwise ten endless scripts in one
 	// lane would block it for ten full timeouts.
 	shortScriptTimeout = 100 * time.Millisecond
-	// timeForReply is how long before its sender's deadline a script is aborted, so that the sender
+	// replyMargin is how long before its sender's deadline a script is aborted, so that the sender
 	// learns in time that nothing was written. If the deadline passed first, the sender would have
 	// to report an unknown outcome.
 	timeForReply = 200 * time.Millisecond
@@ -48,9 +53,10 @@ func (e *Runner) SetTimeouts(script, reservation time.Duration) {
 	e.coordinatorKeys.SetLongest(cmp.Or(reservation, reserve.Longest))
 }
 
-// checkStop returns an error if b's running job must be aborted now. The since argument is the
-// start time of the job's script or transaction. The job's own goroutine calls checkStop
-// periodically.
+// checkStop returns an error if b's running job must be aborted now, or errPostponed if the job
+// must return to its lane and start over. It also moves a slow job out of its lane. The since
+// argument is the start time of the job's script or transaction. The job's own goroutine calls
+// checkStop periodically.
 func (s *Scripts) checkStop(b *jobBatch, since time.Time) error {
 	j := b.ws.job
 	now := time.Now()
@@ -73,6 +79,8 @@ func (s *Scripts) checkStop(b *jobBatch, since time.Time) error {
 			return err
 		}
 	}
+	// > In strict mode, which begins when a script is aborted for being too slow,
+	// shortScriptTimeout applies instead of the normal timeout.
 	strict := took > shortScriptTimeout && now.UnixNano() < s.strictUntil.Load()
 	switch {
 	case took > timeout && client.HungUp.Load():
@@ -86,9 +94,9 @@ func (s *Scripts) checkStop(b *jobBatch, since time.Time) error {
 	return errTooSlow
 }
 
-// othersWait reports whether another client's job is waiting for the slow job j, or for the batch
-// that j occupies. A native connection can carry the requests of many clients, so other jobs from
-// j's connection count too, unless they belong to the same proxy stream.
+// othersWait reports whether another client's job is waiting for the slow job j, or for the
+// jobBatch that j occupies. A native connection can carry the requests of many clients, so other
+// jobs from j's connection count too, unless a proxy has forwarded them for the same client as j.
 func (s *Scripts) othersWait(j *job) bool {
 	lanes := s.runner.lanes
 	// If the server has stopped reading from the client, it cannot notice a disconnect. Treat that
@@ -101,7 +109,7 @@ func (s *Scripts) othersWait(j *job) bool {
 	l := lanes.of(j)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	last := j // the last job seen so far in j's own stream
+	last := j // the latest job seen so far from j's own client
 	for _, other := range l.waiting {
 		if other.hasPredecessor(last) {
 			last = other
@@ -112,7 +120,7 @@ func (s *Scripts) othersWait(j *job) bool {
 	return false
 }
 
-// elapsed returns the time since the engine started. It implements os.clock.
+// elapsed returns the time since the engine started. It implements Lua's os.clock.
 func (s *Scripts) elapsed() time.Duration { return s.runner.Clock().Sub(s.started) }
 
 // log implements redis.log by writing text to the server's log.

@@ -45,6 +45,8 @@ func newScripts(e *Runner) *Scripts {
 // setting.
 func (s *Scripts) Overdue() bool { return s.overdue.Load() > 0 }
 
+// countOverdue adjusts the number of overdue scripts, and reports the change to the other nodes
+// through gossip.
 func (s *Scripts) countOverdue(delta int32) {
 	s.overdue.Add(delta)
 	s.runner.Node.Gossip().CountOverdueScripts(delta)
@@ -57,12 +59,12 @@ func (s *Scripts) Len() int {
 	return len(s.running)
 }
 
-// A scriptRun describes the script or function that a batch is running. The batch reuses it for
-// every script. Other goroutines may access it only while they hold Scripts.mu and it is in
+// A scriptRun describes the script or function that a jobBatch is running. The jobBatch reuses it
+// for every script. Other goroutines may access it only while they hold Scripts.mu and it is in
 // Scripts.running.
 type scriptRun struct {
 	Control  script.Control
-	number   uint64 // changes with each run, so that a late Kill cannot hit the next run
+	number   uint64 // changes with each run, so that a late Kill cannot hit the next
 	Since    time.Time
 	Function string          // function name, or "" for a script
 	Account  *budget.Account // charged for the script's memory
@@ -100,6 +102,7 @@ func (s *Scripts) begin(run *scriptRun) {
 func (s *Scripts) end(run *scriptRun) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	// If the alarm has already fired, the script was counted as overdue.
 	if run.armed && !run.alarm.Stop() {
 		s.countOverdue(-1)
 	}
@@ -148,6 +151,7 @@ func (s *Scripts) Kill(function bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	run := s.oldest(function)
+	// Give the script until killAfter to finish. If it does, it was not the one to kill.
 	if run != nil && s.runner.Clustered {
 		number := run.number
 		wait := killAfter - time.Since(run.Since)
@@ -173,9 +177,10 @@ func (s *Scripts) Kill(function bool) error {
 	return nil
 }
 
-// Largest finds the running script that holds the most memory. It returns a function that aborts
-// the script, and the number of bytes that the script holds. The aborting result is the total
-// memory of the scripts that are already being aborted.
+// Largest finds the running script that holds the most memory. It returns evict, a function that
+// aborts the script, and largest, the number of bytes that the script holds. If there is no such
+// script, evict is nil. Scripts that are already being aborted are skipped, and their total memory
+// is returned as aborting.
 func (s *Scripts) Largest() (evict func(), largest, aborting int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -192,7 +197,7 @@ func (s *Scripts) Largest() (evict func(), largest, aborting int64) {
 	return evict, largest, aborting
 }
 
-// evict aborts the run with the given number, unless it has already finished.
+// evict aborts the given generation of run, unless it has already finished.
 func (s *Scripts) evict(run *scriptRun, number uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -5,17 +5,21 @@ import (
 	"sync"
 )
 
-// spareBatches is the number of batches that remain available when slow jobs are using their full
-// share.
+// spareBatches is the number of jobBatch values that remain for short jobs when both slowSemaphores
+// are exhausted.
 const spareBatches = 4
 
-// A slowSemaphore limits the number of slow jobs that run concurrently, so that some batches remain
-// available for short jobs on other keys. A job that cannot acquire the semaphore waits in its lane
-// without occupying a goroutine, and restarts once it has been granted the semaphore. A
-// slowSemaphore is safe for concurrent use.
+// A slowSemaphore limits the number of slow jobs that run concurrently.
+//
+// A job, such as a script, runs in a jobBatch taken from a fixed pool. A job that turns out to be
+// slow leaves its lane (the queue in which it waited) and keeps the jobBatch until it has finished.
+// Without a limit, slow jobs could exhaust the pool and block short jobs on unrelated keys.
+//
+// A job that cannot acquire the semaphore waits in its lane without occupying a goroutine, and
+// restarts once it has been granted the semaphore. A slowSemaphore is safe for concurrent use.
 type slowSemaphore struct {
 	mu      sync.Mutex
-	free    int    // guarded by mu
+	free    int    // number of unused permits; guarded by mu
 	waiting []*job // in arrival order; guarded by mu
 }
 
@@ -71,6 +75,8 @@ func (t *slowSemaphore) hasWaiters() bool {
 	return len(t.waiting) > 0
 }
 
+// semaphoreOf returns the semaphore that limits j. Scripts have their own, because a script may run
+// forever and other slow jobs must not wait behind it.
 func (ls *lanes) semaphoreOf(j *job) *slowSemaphore {
 	if j.hasScript {
 		return &ls.slowScripts

@@ -9,6 +9,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
+// This file defines the interfaces between a workspace and its environment. A workspace executes
+// the commands of a job, such as a script or a transaction, whose writes take effect only when the
+// job commits. It obtains keys from a source, and a supervisor decides how long it may run.
+
 // A source provides a workspace with the keys that its commands use, and collects their writes. The
 // workspace runs the same code on all four implementations:
 //
@@ -44,15 +48,16 @@ type source interface {
 	// entry for the commit, unless the write spans partitions, in which case the workspace calls
 	// Log for each modified key.
 	apply(op writeOp) (applied bool, err error)
-	// Log saves an entry that contains one op, to be committed to key's partition.
+	// Log saves a log entry that contains one op (an encoded write), to be committed to key's
+	// partition.
 	Log(key, entry []byte)
-	// valueEntry returns an entry that recreates the current state of key, by either storing its
+	// valueEntry returns a log entry that recreates the current state of key, by either storing its
 	// value or deleting it. It returns nil if the last write did not modify the key.
 	valueEntry(key []byte) ([]byte, error)
 
 	// executeUndeclared executes a command that accesses keys other than its arguments: KEYS, SCAN,
-	// DBSIZE, RANDOMKEY, a flush, or a write with key patterns such as SORT ids BY price_* STORE
-	// sorted.
+	// DBSIZE, RANDOMKEY, a flush, or a write with key patterns such as "SORT ids BY price_* STORE
+	// sorted".
 	executeUndeclared(w *resp.Writer, cmd request.Command) error
 }
 
@@ -80,9 +85,9 @@ type writeOp struct {
 	limits command.Limits
 }
 
-// A supervisor decides how long the request in a workspace may run, and aborts it when necessary. A
-// jobBatch lets a slow job continue outside its lane. An inPlaceAttempt holds locks, so it gives up
-// after about a millisecond.
+// A supervisor decides how long the request in a workspace may run, and aborts it when necessary.
+// There are two implementations. A jobBatch lets a slow job continue on its own goroutine. An
+// inPlaceAttempt holds locks, so it gives up after about a millisecond.
 type supervisor interface {
 	// Checkpoint is consulted periodically during long commands. If it returns false, the request
 	// is aborted without writing anything.

@@ -12,19 +12,24 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// A clusterSource copies keys from any partition of a cluster. It reads from this node's replica if
-// that is recent enough, and from the partition's leader otherwise. A large value is not
-// transferred. It is represented by a placeholder, and commands that use it are executed by its
-// leader. Package remote implements the requests to other nodes.
+// A clusterSource supplies the keys for a job (a script or transaction) that spans the partitions
+// of a cluster. It copies each key from this node's replica if that is recent enough, and from the
+// partition's leader otherwise. A large value is not transferred. It is represented by a
+// placeholder, and commands that use it are executed by its leader. The embedded remote.View sends
+// the requests to other nodes.
 //
-// clusterSource implements remote.Workspace.
+// If a partition stalls or a key changes while the job is running, the job is postponed: its
+// attempt is discarded, and it is queued to run again.
+//
+// clusterSource implements copySource and remote.Workspace.
 type clusterSource struct {
 	*jobBatch
 	*remote.View
 }
 
 // overMemoryLimit implements source. It cannot tell whether a partition without a local replica is
-// full. In that case, the partition's leader rejects the PREPARE instead.
+// full. In that case, the partition's leader rejects the write later, in the prepare phase of
+// two-phase commit.
 func (s *clusterSource) overMemoryLimit(keys command.KeyList) bool {
 	runner := s.runner
 	j := s.ws.job
@@ -32,13 +37,16 @@ func (s *clusterSource) overMemoryLimit(keys command.KeyList) bool {
 		return runner.Set.Writer.OverMemoryLimitIn(nil)
 	}
 	p := runner.Partition(keys.At(0))
-	// The key counts as the job's first key even if the command is rejected.
+	// A job's first key determines which partition stores its reply, even if the command is
+	// rejected.
 	j.sessionPartition = cmp.Or(j.sessionPartition, p)
 	return (runner.Leadership.Leads(p) && runner.Set.Writer.OverMemoryLimitIn(p)) ||
 		(runner.Leadership.HasReplica(p) && runner.Limiter.ShouldReject())
 }
 
-// endAttempt is like workspace.endAttempt, but first translates errors from the remote.View.
+// endAttempt is like workspace.endAttempt, but first translates errors from the remote.View. A
+// stalled partition or a changed key postpones the job. After too many conflicts, a read-only
+// TwoStep job moves to the coordinator, and any other job fails.
 func (s *clusterSource) endAttempt(err error) error {
 	switch j := s.ws.job; {
 	case errors.Is(err, remote.ErrStalled):
@@ -115,7 +123,8 @@ func (s *clusterSource) Table() *store.Table { return s.table }
 // BeginSlowStep implements remote.Workspace.
 func (s *clusterSource) BeginSlowStep() error { return s.handleSlowJob() }
 
-// Replace implements remote.Workspace.
+// Replace implements remote.Workspace. It discards the copy of key and calls load to store a new
+// value of about the given size. On failure, the key is left without a copy.
 func (s *clusterSource) Replace(key string, bytes int, load func() error) error {
 	ws := s.ws
 	ws.memory.allowForValue(bytes)

@@ -9,8 +9,12 @@ import (
 )
 
 // localSource implements the methods that standaloneSource and partitionSource have in common. Both
-// copy keys from this node's tables, and their committers write to this node's log
-// (commit_local.go).
+// supply a job (a script or transaction) with copies of keys from this node's tables, and their
+// committers write to this node's log (commit_local.go).
+//
+// Most of these methods serve commands that list keys, such as KEYS, SCAN and DBSIZE. Version
+// checks cannot detect that a key was added to such a list, so the job reserves whole partitions
+// instead, which delays other writes to them for a limited time.
 type localSource struct{ *jobBatch }
 
 // executeUndeclared implements source. RANDOMKEY normally needs no reservation, because it may
@@ -35,10 +39,11 @@ func (s *localSource) beginListing(only *partition.Partition) error {
 	return nil
 }
 
-// listingExpired implements keyScanner.
+// listingExpired implements keyScanner. It reports whether the reservation has timed out.
 func (s *localSource) listingExpired() bool { return s.partitions.Expired() }
 
-// mayDelayWrites implements keyScanner.
+// mayDelayWrites implements keyScanner. It reports whether anyone is waiting for the reserved
+// partitions.
 func (s *localSource) mayDelayWrites() bool { return s.partitions.Wanted() }
 
 // KeyCounts implements keyScanner.

@@ -12,9 +12,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// A partitionSource copies keys from a single partition of a cluster, which this node must lead. A
-// job that needs a second partition fails with request.ErrNeedsCoordinator, and its sender retries
-// it on the coordinator, where it uses a clusterSource.
+// A partitionSource supplies a job (a script or transaction) with copies of keys from a single
+// partition of a cluster, which this node must lead. A job that needs a second partition fails with
+// request.ErrNeedsCoordinator. Its sender then retries it on the coordinator, the node that runs
+// cross-partition jobs, where it uses a clusterSource.
+//
+// Jobs wait in a queue called a lane and commit in batches. A batch is in flight from when it is
+// proposed until it is applied, and later jobs must already see its writes (see pipeline.go).
 type partitionSource struct {
 	localSource
 	// partition is the partition that owns all keys of the attempt. For a job without declared
@@ -52,8 +56,8 @@ func (s *partitionSource) overMemoryLimit(keys command.KeyList) bool {
 	return over
 }
 
-// choose makes p the attempt's partition, and therefore the partition that stores the running job's
-// reply.
+// setPartition makes p the attempt's partition, and therefore the partition that stores the running
+// job's reply.
 func (s *partitionSource) choose(p *partition.Partition) {
 	s.partition = p
 	s.ws.job.sessionPartition = p

@@ -7,8 +7,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// A standaloneSource copies keys from the tables of a standalone node. Its jobs can use all
-// partitions.
+// A standaloneSource supplies a job (a script or transaction) with private copies of keys from the
+// tables of a standalone node. Unlike in a cluster, the job can use keys from all partitions. Most
+// of the source interface is implemented by localSource. This file adds the handling of large
+// collections that a command such as RENAME or SUNIONSTORE writes across partitions.
 type standaloneSource struct{ localSource }
 
 // overMemoryLimit implements source.
@@ -29,8 +31,9 @@ const (
 	resultElements, resultBytes = 32 << 10, 1 << 20
 )
 
-// newValueEntry implements copySource. It keeps a large collection out of the log by storing it in
-// a file; see package sideload.
+// newValueEntry implements copySource. It returns a log entry that sets key to e. A large
+// collection is sideloaded: it is stored in a separate file, and the log entry contains only the
+// file's number. See package sideload.
 func (s *standaloneSource) newValueEntry(key []byte, e *store.Entry) ([]byte, error) {
 	if !e.Exceeds(copyElements, copyBytes) {
 		return s.copySet.newValueEntry(key, e)
@@ -47,9 +50,10 @@ func (s *standaloneSource) newValueEntry(key []byte, e *store.Entry) ([]byte, er
 	return command.AppendTake(command.Begin(nil), key, e.Kind, load.Number, e.ExpireAt), nil
 }
 
-// originalOf returns the used key of which the large collection e is an unmodified copy, or nil if
-// there is none. It also returns any large key that another client has changed, because the commit
-// is then going to fail and should not write a file first.
+// originalOf returns the key from which the large collection e was copied without modification, or
+// nil if there is none. It considers only the keys that the job has used. If another client has
+// changed one of those large keys, originalOf returns that key instead, because the commit is going
+// to fail and should not write a file first.
 func (s *standaloneSource) originalOf(e *store.Entry) *usedKey {
 	var original store.Entry
 	for i := range s.used {

@@ -9,17 +9,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// SHORTCUT: This file is a fast path for read-only jobs that span partitions. Such a job could run
-// in the coordinator's lane like any other cross-partition job, with the same result. With the
-// TwoStep scope, it runs on the node that received it instead, so it puts no load on the
-// coordinator, does not wait for the coordinator's commits, and does not block writers. In the
-// first step, the job runs on copies of the keys. In the second step, it confirms that the copies
-// formed a consistent snapshot. Package remote explains both steps.
+// SHORTCUT: This file is a fast path for read-only jobs (scripts and transactions) that span
+// partitions. Cross-partition jobs normally queue on a single node, the coordinator, and a
+// read-only job could do so too, with the same result. With the TwoStep scope, it runs on the node
+// that received it instead, so it puts no load on the coordinator, does not wait for the
+// coordinator's commits, and does not block writers. In the first step, the job runs on copies of
+// the keys. In the second step, it confirms that the copies formed a consistent snapshot. Package
+// remote explains both steps.
 //
 // If keys in several partitions keep changing, the job fails with request.ErrNeedsCoordinator. The
 // coordinator first tries the two steps again, because it usually leads the partitions involved and
 // can avoid the round trip during which the keys could change. Only if that also fails does the job
-// take the general path, which can reserve its keys.
+// take the general path, which can reserve its keys to hold off writers.
 
 const (
 	// maxReadAttempts is the usual limit on the number of attempts that a TwoStep job makes on one
@@ -61,6 +62,7 @@ func (c *clusterCommitter) confirmEach() (ended int) {
 	confirmation, err := c.Confirm(c.reads(), false, level)
 	quick := time.Since(c.attemptBegan) < batchTime
 	return c.moveToFront(len(c.jobs), func(j *job) bool {
+		// Every case finishes the job, except the one that returns false to run it again.
 		switch {
 		case j.outcome != outcomeOpen, j.level == wire.Local:
 		case err != nil:
@@ -76,7 +78,8 @@ func (c *clusterCommitter) confirmEach() (ended int) {
 }
 
 // prepareRetry records a failed attempt of a TwoStep job, and reports whether the job should be
-// retried on this node.
+// retried on this node. If only one partition changed, it saves the failed confirmation, with which
+// the next attempt can succeed even if that partition keeps changing.
 func (j *job) prepareRetry(failed *remote.Confirmation, quick bool) bool {
 	j.conflicts++
 	j.confirmation = nil
@@ -88,7 +91,8 @@ func (j *job) prepareRetry(failed *remote.Confirmation, quick bool) bool {
 }
 
 // promote converts a TwoStep job that needs the coordinator into a Coordinated job, provided that
-// this node is the coordinator. If it returns true, the caller must add the job to its new lane.
+// this node is the coordinator. If it returns true, the caller must queue the job again, in the
+// coordinator's lane.
 func (j *job) promote() bool {
 	if j.scope != TwoStep || !j.request.Native || !errors.Is(j.err, request.ErrNeedsCoordinator) {
 		return false

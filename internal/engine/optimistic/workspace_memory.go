@@ -12,6 +12,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/script"
 )
 
+// This file accounts for the memory that a job (a script or transaction) holds until it commits:
+// the copies of its keys, its pending writes and messages, and its reply. Memory is charged before
+// it is allocated, and counts toward the node's buffer-limit setting. If a charge fails, the job is
+// aborted without writing anything. Users with read-only access are subject to tighter limits.
+
 const (
 	// valueCopies is the number of copies of a value that exist while a script reads or writes it.
 	// A script's memory limit is raised by this multiple of its largest value, so that scripts can
@@ -39,7 +44,7 @@ type jobMemory struct {
 	script.Budget // the budget to which the memory is charged
 	runner        *Runner
 	bytes         int  // total for copies, keys, writes, messages and replies
-	inFlight      int  // memory of the in-flight batches
+	inFlight      int  // held by batches of jobs that are still committing
 	charged       int  // amount that Budget has granted for bytes and inFlight
 	copies        int  // peak size of the table of copies; included in bytes
 	grown         int  // the part of copies that was added by writes
@@ -53,7 +58,7 @@ type jobMemory struct {
 	received int             // total size of its arguments and its commands' replies
 }
 
-// A bufferBudget is the script.Budget of a batch. It charges memory to buffer-limit.
+// A bufferBudget is the script.Budget of a jobBatch. It charges memory to buffer-limit.
 type bufferBudget struct {
 	runner  *Runner
 	account budget.Account
@@ -71,7 +76,8 @@ func (b *bufferBudget) Take(n int) error {
 	return b.runner.Host.TakeBuffers(&b.account, n)
 }
 
-// TakeSpare implements script.Budget.
+// TakeSpare implements script.Budget. It succeeds only while less than a quarter of the buffer
+// memory is in use.
 func (b *bufferBudget) TakeSpare(n int) bool {
 	buffers := b.runner.Buffers
 	return buffers.Used()+int64(n) < buffers.Base()/4 && b.account.Take(n)
@@ -100,8 +106,8 @@ func (a jobAccount) Take(n int) bool {
 
 func (a jobAccount) Give(n int) { a.ws.memory.Give(n) }
 
-// reset returns the memory of all jobs to the budget, except for the inFlight bytes that the
-// in-flight batches still use.
+// reset returns the memory of all jobs to the budget, except for inFlight bytes, which belong to
+// batches that are still committing.
 func (m *jobMemory) reset(inFlight int) {
 	if excess := m.charged - inFlight/chargeStep*chargeStep; excess > 0 {
 		m.Give(excess)

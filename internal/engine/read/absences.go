@@ -35,7 +35,7 @@ const (
 type Absences struct {
 	observation *store.Observation
 	seed        maphash.Seed
-	active      atomic.Bool // written only while mu is held
+	active      atomic.Bool // whether writes are being observed; written only while mu is held
 	shards      [absenceShards]absenceShard
 
 	mu     sync.Mutex // acquired before any shard's mutex
@@ -43,7 +43,7 @@ type Absences struct {
 }
 
 // absenceShard tracks the tokens for a subset of the keys. Tokens are issued in increasing order. A
-// token in the range (forgotten, last] has been revoked if it is no longer in valid, and a token
+// token in the range (discarded, last] has been revoked if it is no longer in valid, and a token
 // outside that range is unknown.
 type absenceShard struct {
 	mu        sync.Mutex
@@ -52,6 +52,8 @@ type absenceShard struct {
 	last      uint64
 }
 
+// init prepares a for use. Each shard starts at a random token, so that tokens issued by another
+// node are almost certain to fall outside its range.
 func (a *Absences) init(o *store.Observation) {
 	a.observation = o
 	a.seed = maphash.MakeSeed()
@@ -69,6 +71,7 @@ func (a *Absences) lock(key []byte) (s *absenceShard, hash uint64) {
 	return s, hash
 }
 
+// discardAll discards the shard's tokens, which become unknown rather than revoked.
 func (s *absenceShard) forget() {
 	s.valid = nil
 	s.forgotten = s.last

@@ -8,8 +8,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// A write must revoke the tokens issued before it, but not tokens issued later. The test also
-// checks that the shards stay bounded and that an evicted token resolves to version 0.
+// WATCH on a missing key receives an absence token. Resolve converts the token to version 0, which
+// lets EXEC proceed, unless a write to the key has revoked it. A write must revoke the tokens
+// issued before it, but not tokens issued later. The test also checks that the shards stay bounded
+// and that an evicted token resolves to version 0.
 func TestAbsences_RevokeOnlyTokensIssuedBeforeAChange(t *testing.T) {
 	var a Absences
 	a.init(&store.Observation{})
@@ -32,6 +34,7 @@ func TestAbsences_RevokeOnlyTokensIssuedBeforeAChange(t *testing.T) {
 	expect("token issued after the change", late, true)
 	expect("a real version", 7, false)
 
+	// Overflow every shard, which evicts the tokens above.
 	for i := range 2 * absenceShards * absencesPerShard {
 		a.issue(fmt.Append(nil, i))
 	}

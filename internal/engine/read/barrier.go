@@ -33,7 +33,7 @@ import (
 // partition.ReadWaiter.
 type readBarrier struct {
 	barrierState
-	// arrived is set once the barrier has succeeded or failed. From then on, the connection's
+	// done is set once the barrier has succeeded or failed. From then on, the connection's
 	// goroutine owns err and waiters and may access them without holding mu.
 	arrived atomic.Bool
 	mu      sync.Mutex
@@ -55,7 +55,7 @@ type barrierState struct {
 	used    bool // whether a read has completed with this barrier
 }
 
-// barrierKey determines which reads may share a barrier: their keys must be equal.
+// barrierKey identifies a barrier. Reads with equal barrierKeys may share one.
 type barrierKey struct {
 	partition *partition.Partition
 	input     uint64
@@ -83,13 +83,13 @@ func (p *readBarrier) Failed(err error) {
 // barrierWait completes a deferred reply once every barrier in a set has succeeded or failed.
 type barrierWait struct {
 	later *request.Reply
-	// missing is the number of barriers that are still outstanding, plus one while await is
+	// remaining is the number of barriers that are still outstanding, plus one while await is
 	// running.
 	missing atomic.Int32
 }
 
-// await arranges for later to be completed when all the barriers have a result. It does not block,
-// and it ignores nil elements.
+// await arranges for the deferred reply to be completed when all the barriers have a result. It
+// does not block, and it ignores nil elements.
 func (w *barrierWait) await(barriers []*readBarrier, later *request.Reply) {
 	w.later = later
 	w.missing.Store(1)
@@ -107,6 +107,7 @@ func (w *barrierWait) await(barriers []*readBarrier, later *request.Reply) {
 	w.arrived()
 }
 
+// countDown records that one barrier has a result, and completes the reply after the last one.
 func (w *barrierWait) arrived() {
 	if w.missing.Add(-1) == 0 {
 		w.later.Done()
@@ -133,8 +134,8 @@ func (p *readBarrier) renew() error {
 }
 
 // readTime returns the time, in Unix milliseconds, that a read using this barrier compares with
-// expiry times. It is the leader's time if the read is served by a follower, and otherwise now, the
-// local time.
+// expiry times. It returns the leader's time if the read is served by a follower, and the given
+// local time otherwise.
 func (p *readBarrier) readTime(now int64) int64 {
 	if p.grant.AtFollower {
 		return p.partition.LeaderTime()

@@ -14,8 +14,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// executor runs reads against the tables, one at a time. It implements command.Data and
-// command.Checkpoint.
+// executor runs reads against the tables, one at a time. For each request, it locks the stripes
+// (the independently locked sections of a table) that contain the keys, runs the commands, and
+// unlocks the stripes.
+//
+// The locks must be held only briefly. If a read does too much work or builds too large a reply,
+// the executor discards the partial reply and sets stopped. The caller then restarts the request as
+// a long read, which runs without locks (see long.go).
+//
+// executor implements command.Data and command.Checkpoint.
 type executor struct {
 	service *Service
 	account request.Client
@@ -27,8 +34,8 @@ type executor struct {
 	now     int64
 	slots   *ring.Table
 	pending *pendingRead // nil unless the read uses a barrier or was deferred
-	// only is the location of the key in a single-key request. For other requests, locks holds the
-	// stripes of all the keys.
+	// single is the location of the key in a single-key request. For other requests, locks holds
+	// the stripes of all the keys.
 	only     dataset.KeyLocation
 	locks    dataset.StripeLocks
 	keyCount int // number of keys in locks
@@ -43,8 +50,8 @@ type executor struct {
 	counts bool
 	// touches is true if lookups reset the idle time of their keys.
 	touches bool
-	// missed collects the keys that need a keymiss event. The events are sent only when the read
-	// has finished, because the read may be restarted.
+	// missed collects the keys that need a "keymiss" keyspace event. The events are sent only when
+	// the read has finished, because the read may be restarted.
 	missed     [][]byte
 	replyStart int // offset of the reply in the buffer of out
 	// shortReply is true if the reply is limited to shortReplyBytes rather than output-limit.
@@ -208,7 +215,8 @@ func (x *executor) runCommand(r *request.Request, cmd *request.Command) {
 	}
 }
 
-// probe executes a blocking write as a read, in the expectation that it will find nothing. See
+// probe executes a blocking write, such as BLPOP, as a read, in the expectation that it will find
+// no element. If it does find one, it fails with request.ErrElementArrived. See
 // request.Request.MayProbe.
 func (x *executor) probe(cmd *request.Command) {
 	x.counts = false
@@ -258,7 +266,7 @@ func (x *executor) runTransaction(r *request.Request) {
 	}
 }
 
-// reportMisses sends the keymiss events for a read that has finished.
+// reportMisses sends the "keymiss" events for a read that has finished.
 func (x *executor) reportMisses() {
 	for _, key := range x.missed {
 		x.service.Host.KeyMissed(key)
@@ -339,8 +347,8 @@ func (x *executor) IdleSeconds(key []byte) (int64, *resp.Error) {
 
 func queriesIdleTime(c request.Command) bool { return c.Spec.Tag == command.TagIdleTime }
 
-// count records the result of a lookup, including the key's version and the hit or miss. It returns
-// found.
+// recordLookup records the result of a lookup, including the key's version and the hit or miss. It
+// returns found.
 func (x *executor) count(key []byte, e *store.Entry, found bool) bool {
 	x.version = 0
 	if found {

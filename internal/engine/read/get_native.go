@@ -10,12 +10,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
+// This file implements GET and GETBATCH for the native protocol, VegaDB's binary alternative to
+// RESP. These requests can read only string values, and they return each key's version along with
+// its value.
+
 // errWrongType is returned for a value that the native protocol cannot represent. It is shared and
 // must not be modified.
 var errWrongType = wire.NewError(wire.WrongType,
 	"the value is not a byte string: use the Redis commands of its type")
 
-// get executes a native GET and returns the key's partition.
+// get executes a native GET and returns the key's partition. It returns nil if the read failed, in
+// which case it sets x.out.Err, or if the read must wait for a cross-partition transaction.
 func (x *executor) get(r *request.Request) *partition.Partition {
 	op := &r.Ops[0]
 	out := x.out
@@ -81,8 +86,8 @@ func (x *executor) getBatch(r *request.Request) *partition.Partition {
 	failed := x.failedPartitions()
 	x.touches = true
 
-	// The loop is pipelined: it starts prefetching a key's memory two store.Prefetcher steps before
-	// it looks up the key.
+	// The loop is pipelined to hide cache misses. Iteration i starts prefetching the memory for key
+	// i, and looks up key i-distance, whose location it kept in a ring buffer.
 	const distance = 2 * store.StepLookups
 	prefetch := data.PrefetchesReads()
 	var loads store.Prefetcher
@@ -144,8 +149,8 @@ func (x *executor) failedPartitions() (failed map[*partition.Partition]wire.Stat
 	return failed
 }
 
-// appendItem appends the result for one key of a GETBATCH to dst. It returns nil if dst would grow
-// beyond end bytes.
+// appendItem appends the result for one key of a GETBATCH to dst. An error that affects only this
+// key is appended as the item's status. It returns nil if dst would grow beyond end bytes.
 func (x *executor) appendItem(dst []byte, r *request.Request, key []byte, at dataset.KeyLocation,
 	failed map[*partition.Partition]wire.Status, end int,
 ) []byte {

@@ -6,14 +6,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// A cross-partition transaction is acknowledged to its client before the partitions have applied
-// its writes. Until then, each partition holds it as a prepared transaction, which locks its keys
-// (see package txn). To avoid returning a stale value, a read of a key that the transaction writes
-// must wait for the transaction to finish. This applies at every consistency level except local.
+// This file makes reads wait for cross-partition transactions. Such a transaction is acknowledged
+// to its client before the partitions have applied its writes. Until then, each partition holds it
+// as a prepared transaction, which locks its keys (see package txn). To avoid returning a stale
+// value, a read of a key that the transaction writes must wait for the transaction to finish. This
+// applies at every consistency level except wire.Local.
 //
-// A multi-key read checks for these locks while it holds its stripe locks. Otherwise, between the
-// check and the read, a transaction could write key a and a later request could write key b. The
-// read would then return the old value of a together with the new value of b.
+// A multi-key read checks for transaction locks while it holds its stripe locks, the mutexes that
+// protect its keys in the table. Otherwise, between the check and the read, a transaction could
+// write key A and a later request could write key B. The read would then return the old value of A
+// together with the new value of B.
 
 // isLocked reports whether r must wait for a prepared transaction in the barrier's partition. In
 // the common case that there is no such transaction, the check costs one atomic load.
@@ -23,6 +25,8 @@ func (p *readBarrier) isLocked(r *request.Request) bool {
 	return l != nil && obeysLocks && p.err == nil && readsWrittenKey(r, l)
 }
 
+// readsWrittenKey reports whether r reads a key that a transaction in l writes. A native SCAN may
+// read any key.
 func readsWrittenKey(r *request.Request, l *partition.Locks) bool {
 	if r.Form == request.NativeQuery {
 		return l.WritesAny()

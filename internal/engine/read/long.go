@@ -16,18 +16,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// A lock stripe covers many keys, and a writer that is waiting for a stripe holds up all other
-// writers in its partition. A read may therefore hold its stripe locks only until it has done
-// command.CheckpointSteps of work or produced shortReplyBytes of reply. At that point it is stopped
-// and restarted as a long read. A request with more than command.CheckpointSteps keys is treated as
-// a long read from the start.
+// This file implements long reads, which let an expensive command, such as LRANGE on a huge list,
+// run without holding any locks.
 //
-// A long read has two steps:
+// An ordinary read locks the stripes of the table that contain its keys. A stripe covers many keys,
+// and a writer that is waiting for one holds up all other writers in its partition. A read may
+// therefore hold its stripe locks only until it has done command.CheckpointSteps of work or
+// produced shortReplyBytes of reply. At that point it is stopped and restarted as a long read. A
+// request with more than command.CheckpointSteps keys is treated as a long read from the start.
+//
+// A long read has two phases:
 //
 //   - Once the connection's earlier requests have completed, the read locks its stripes again, pins
-//     the entries of its keys, and unlocks the stripes. The reply reflects the data at that point.
-//     If there are many keys, writers are allowed to proceed during the pinning (see
-//     Dataset.VisitKeys).
+//     the entries of its keys, and unlocks the stripes. A pinned entry keeps its value even if the
+//     key is later changed, so the reply reflects the data at that point. If there are many keys,
+//     writers are allowed to proceed during the pinning (see Dataset.VisitKeys).
 //   - A separate goroutine runs the commands on the pinned entries. This work cannot be done on the
 //     connection's goroutine, because a native connection carries requests from many clients.
 //
@@ -76,7 +79,7 @@ type longRead struct {
 	bundled    bool // see request.MaxBundleTime
 }
 
-// pin performs the first step of a long read by pinning the entries of the request's keys. Like
+// pin performs the first phase of a long read by pinning the entries of the request's keys. Like
 // executor.run, it also returns the keys' partition. The caller must then call either start or
 // release.
 func (x *executor) pin(r *request.Request, partition *partition.Partition) (*longRead, *partition.Partition) {
@@ -116,6 +119,7 @@ func (x *executor) pin(r *request.Request, partition *partition.Partition) (*lon
 	return l, cmp.Or(x.locks.Only(), partition)
 }
 
+// find copies the pinned entry for key into e, and reports whether the key exists.
 func (l *longRead) find(key []byte, e *store.Entry) (found bool) {
 	pinned := l.entries[string(key)]
 	if pinned == nil {
@@ -128,7 +132,7 @@ func (l *longRead) find(key []byte, e *store.Entry) (found bool) {
 	return true
 }
 
-// start performs the second step of a long read by running the commands on a new goroutine. The
+// start performs the second phase of a long read by running the commands on a new goroutine. The
 // reply is written to w, because only the connection's goroutine may use the connection's output
 // buffer.
 func (l *longRead) start(r *request.Request, w *resp.Writer, info dataset.Receipt) {
@@ -238,6 +242,7 @@ func (l *longRead) releaseSemaphore() {
 	}
 }
 
+// release frees the read's semaphore slot, pinned entries and charged memory.
 func (l *longRead) release() {
 	l.releaseSemaphore()
 	for _, pinned := range l.pins {

@@ -57,12 +57,15 @@ func (m *replyMemory) end() (mustWait bool) {
 }
 
 // waitingHelps reports whether the given number of bytes could become available once other reads
-// have finished or clients have consumed their replies.
+// have finished or clients have consumed their replies. If not, the read should fail rather than
+// wait.
 func (m *replyMemory) waitingHelps(bytes int) bool {
 	return m.client.ReplyMustWait(bytes) || m.service.Buffers.Shortfall(bytes) <= m.service.replies.charged.Load()
 }
 
-// Take implements resp.Account.
+// Take implements resp.Account. It reports whether the reply may use n more bytes. During a
+// shortage, the first call for a growing reply also reserves the size that the reply is expected to
+// reach.
 func (m *replyMemory) Take(n int) bool {
 	stats := &m.service.replies
 	needed := m.used + n

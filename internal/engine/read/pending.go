@@ -11,10 +11,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// A deferred read saves a copy of its request and accesses its keys later, when its read barriers
-// have completed, the connection's earlier replies have been written to the output buffer, and that
-// buffer has space for the reply. Because the values are not read until then, a waiting read does
-// not use memory for them.
+// This file implements deferred reads. A read is deferred if it cannot run right away, usually
+// because it must wait for a read barrier to confirm that the replica is up to date (barrier.go).
+// It may also have to wait for a cross-partition transaction (locked.go), or be too expensive to
+// run under locks (long.go).
+//
+// A deferred read saves a copy of its request. The connection calls Resume when the barriers have
+// completed, its earlier replies have been written to the output buffer, and that buffer has space
+// for the reply. Because the values are not read until then, a waiting read does not use memory for
+// them.
 
 // pendingRead holds the state of a read that may have to be deferred: any read in a cluster, or a
 // long read that has not started yet. It implements request.Step.
@@ -23,8 +28,8 @@ type pendingRead struct {
 	route    dataset.Route
 	barriers []*readBarrier
 	barrierWait
-	// ownW is the reply's private buffer, which a long read uses instead of the connection's output
-	// buffer.
+	// ownBuffer is the reply's private buffer, which a long read uses instead of the connection's
+	// output buffer.
 	ownW    *resp.Writer
 	request request.Copy
 	began   time.Time // zero unless the client requested timing
@@ -51,7 +56,8 @@ func (reader *Reader) newPendingRead(r *request.Request, at *dataset.Route) *pen
 	return rd
 }
 
-// postpone defers the reply. Resume will be called once all the barriers have completed.
+// deferReply saves r and defers its reply. Resume will be called once all the barriers have
+// completed.
 func (rd *pendingRead) postpone(r *request.Request) {
 	reader := rd.reader
 	rd.request.Set(r)
@@ -74,6 +80,7 @@ func (rd *pendingRead) Resume(out *request.Reply, now int64) (complete bool) {
 	}
 	r := &rd.request.Request
 	r.Now = now
+	// Try an ordinary read first. If it takes too long, it sets isLong and is rerun below.
 	if !rd.isLong {
 		rd.run(r, out)
 	}
@@ -179,6 +186,7 @@ func (rd *pendingRead) checkReadable(r *request.Request) error {
 	return nil
 }
 
+// recycle releases rd's barriers and returns rd to the pool, unless it holds a large request.
 func (rd *pendingRead) recycle() {
 	for _, p := range rd.barriers {
 		p.holders--

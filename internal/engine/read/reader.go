@@ -35,8 +35,12 @@ func New(data *dataset.Dataset) *Service {
 	return s
 }
 
-// Reader executes one client's reads directly on the tables, without a read barrier. This is
-// sufficient on a standalone node, whose tables always contain every acknowledged write.
+// Reader executes one client's reads directly on the tables, without first confirming that they are
+// up to date. This is sufficient on a standalone node, whose tables always contain every
+// acknowledged write. A cluster uses ReplicaReader instead.
+//
+// Most reads complete immediately. A read that is too expensive to run while holding locks is
+// deferred, and runs in the background as a long read (see long.go).
 type Reader struct {
 	executor
 	finished dataset.Finished
@@ -53,7 +57,9 @@ func (s *Service) NewReader(client request.Client, finished dataset.Finished) Re
 	return Reader{executor: executor{service: s, account: client}, finished: finished}
 }
 
-// Read executes a read-only request. It follows the contract of request.Backend.Execute.
+// Read executes a read-only request and writes the reply to out. If it returns true, the read has
+// been deferred instead, and the client receives the reply later. See request.Backend.Execute for
+// the full contract.
 func (reader *Reader) Read(r *request.Request, at *dataset.Route, out *request.Reply) (pending bool) {
 	began := dataset.TimingStart(r)
 	reader.begin(r, at.Slots, nil, out)

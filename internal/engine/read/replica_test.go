@@ -12,8 +12,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/enginetest"
 )
 
-// replica is a test fixture for a ReplicaReader. It implements dataset.Leadership, so that the test
-// controls when read barriers complete.
+// replica is a test fixture for a ReplicaReader, with the key "k" set to "old". Before it reads, a
+// ReplicaReader requests a read barrier to confirm that its replica is up to date. The fixture
+// implements dataset.Leadership, so that the test can complete or fail each barrier through
+// waiters.
 type replica struct {
 	dataset.Leadership
 	data   *dataset.Dataset
@@ -35,6 +37,7 @@ func newReplica(t *testing.T) *replica {
 	return f
 }
 
+// BeginRead makes a linearizable read wait for the test, and grants any other read immediately.
 func (f *replica) BeginRead(
 	_ *partition.Partition, level wire.Consistency, arg uint64, w partition.ReadWaiter,
 ) (partition.ReadGrant, error) {
@@ -80,6 +83,8 @@ func TestReplicaReader_ReadsKeysOnlyAfterTheBarrier(t *testing.T) {
 	})
 }
 
+// An input is the group of requests that a connection received together. The first two reads belong
+// to one input, so they share a barrier and fail together. The third needs a barrier of its own.
 func TestReplicaReader_SharesABarrierOnlyWithinOneInput(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f := newReplica(t)
@@ -103,6 +108,8 @@ func TestReplicaReader_SharesABarrierOnlyWithinOneInput(t *testing.T) {
 	})
 }
 
+// A RESP command is not deferred. It fails with ErrReadBarrierPending, stays in the connection's
+// input buffer, and is retried with the same barrier once that has completed.
 func TestReplicaReader_LetsARESPCommandWaitInItsInput(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f := newReplica(t)
@@ -123,6 +130,8 @@ func TestReplicaReader_LetsARESPCommandWaitInItsInput(t *testing.T) {
 	})
 }
 
+// An error from EndRead means that the replica's data was replaced during the read, so the value
+// must not reach the client.
 func TestReplicaReader_DiscardsValuesFromAReplacedReplica(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f := newReplica(t)

@@ -12,16 +12,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// check describes the second step of a cross-partition read for one partition: it verifies that the
-// keys read in the first step have not changed. Any replica can run a check after passing a read
-// barrier.
+// check describes the second step of a cross-partition read for one partition. In the first step, a
+// script or transaction reads keys from replicas that may be stale. The check then verifies that
+// those keys have not changed (see View.Confirm). Any replica can run a check after passing a read
+// barrier, which ensures that it has applied every acknowledged write.
 type check struct {
-	idle      bool   // wait for a prepared transaction, whatever its keys
-	unchanged bool   // require that no entry was applied after index
+	idle      bool   // wait for any prepared transaction, whatever its keys
+	unchanged bool   // fail if any entry was applied after index
 	index     uint64 // the absent keys were read at this index or later
 	// lastSlot is the partition's last slot according to the sender. It is compared only if
-	// unchanged is set, to detect a sender that is unaware of a split and has therefore not listed
-	// the keys of the new partition.
+	// wholePartition is set, to detect a sender that is unaware of a split and has therefore not
+	// listed the keys of the new partition.
 	lastSlot int
 	keys     []command.KeyVersion
 }
@@ -42,8 +43,10 @@ func (c *check) encode(out exchange.Writer) exchange.Writer {
 type checkResult struct {
 	// index is a log index at which the replica had applied every write to the keys that took
 	// effect before the barrier.
-	index      uint64
-	clock      int64 // leader's time at the check in Unix ms, or 0 if unknown
+	index uint64
+	clock int64 // leader's time at the check in Unix ms, or 0 if unknown
+	// allChanged fails the whole check, either because a split has moved a key or because
+	// wholePartition was set and the partition has changed.
 	allChanged bool
 	changed    []int // indexes into check.keys
 }
@@ -173,9 +176,10 @@ func (c *check) run(ctx context.Context, b *barrier) (result checkResult, err er
 	return result, nil
 }
 
-// isCurrent reports whether a key is unchanged since it was read from a replica that had applied at
-// least the log index since. An absent key is considered changed if any key in its lock stripe has
-// been removed after that index, because the key may have been created and deleted again.
+// isCurrent reports whether a key is unchanged since it was read. The replica from which it was
+// read had applied at least the log index given by since. An absent key is considered changed if
+// any key in its lock stripe (its section of the table) has been removed after that index, because
+// the key may have been created and deleted again.
 func isCurrent(p *partition.Partition, check command.KeyVersion, since uint64, now int64, e *store.Entry) bool {
 	stripe, h := p.Table.LockKey(check.Key)
 	if _, known := stripe.HighestRemoved(); !known && check.Version == 0 {

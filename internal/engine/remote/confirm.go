@@ -11,6 +11,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file validates a read-only job (a script or transaction) that spans partitions. In the first
+// step of such a read, an attempt copies its keys from replicas that may be stale. In the second
+// step, Confirm passes a read barrier for each partition and checks that the keys still have the
+// versions that were read. If some do not, IsConsistent can often show that the values formed a
+// valid snapshot anyway. See "Two-step reads" in the package comment.
+
 // Read records the state in which an attempt found a key.
 type Read struct {
 	Key       string
@@ -106,7 +112,7 @@ func (v *View) checksOf(reads []Read, listed bool) map[int]*check {
 }
 
 // beginBarriers requests a barrier for each check that a local replica can run. It returns the
-// barriers and the remaining checks.
+// barriers and the remaining checks, which must be sent to the leaders.
 func (v *View) beginBarriers(checks map[int]*check, level wire.Consistency) (_ []*barrier, others map[int]*check) {
 	var barriers []*barrier
 	others = map[int]*check{}
@@ -162,9 +168,9 @@ func (v *View) checkAtLeaders(checks map[int]*check, level wire.Consistency, res
 	})
 }
 
-// HasOneBusyPartition reports whether the stale keys among keys all belong to exactly one
-// partition. If so, the next attempt to read them can succeed even if that partition keeps
-// changing. See IsConsistent.
+// HasOneBusyPartition reports whether the stale keys in keys all belong to exactly one partition,
+// which is then called busy. If so, the next attempt to read the keys can succeed even if that
+// partition keeps changing. See IsConsistent.
 func (c *Confirmation) HasOneBusyPartition(keys []string) bool {
 	busy := map[int]bool{}
 	for _, key := range keys {
@@ -208,6 +214,8 @@ func (c *Confirmation) IsConsistent(keys []string, earlier *Confirmation) bool {
 		}
 	}
 
+	// The busy keys must all be in one partition, and must have been read after the first attempt's
+	// barrier.
 	number := busy[0].Partition
 	first := earlier.partitions[number]
 	second := c.partitions[number]

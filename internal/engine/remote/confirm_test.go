@@ -51,8 +51,12 @@ func TestConfirm_RejectsAListingFromBeforeASplit(t *testing.T) {
 	}
 }
 
-// This test covers the rule described under "Busy keys" in the package comment. Keys a and b are in
-// partition 0, and key x is in partition 1.
+// A job that reads several partitions must confirm afterward that its keys have not changed. Keys
+// that keep changing are called busy. A second attempt may succeed despite them, provided that they
+// are all in one partition and were read at a single log index after the first attempt's check. See
+// "Busy keys" in the package comment.
+//
+// Keys "a" and "b" are in partition 0, and key "x" is in partition 1.
 func TestConfirmation_AcceptsBusyKeysOnlyIfConsistent(t *testing.T) {
 	const clock = 1000
 	slots := ring.Even(2)
@@ -68,6 +72,7 @@ func TestConfirmation_AcceptsBusyKeysOnlyIfConsistent(t *testing.T) {
 		}
 		return c
 	}
+	// These functions return the Read of a key at a version, where 0 means that the key was absent.
 	a := func(version uint64, expireAt int64) Read { return Read{"a", 0, version, expireAt} }
 	b := func(version uint64) Read { return Read{"b", 0, version, 0} }
 	x := func(version uint64) Read { return Read{"x", 1, version, 0} }

@@ -9,18 +9,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// A job works on private copies of its keys, but copying a large value from another node would be
-// expensive. If this node has no replica of such a value, the job's table of copies holds an empty
-// string as a placeholder, and commands that use the key are sent to its leader (execute.go).
+// A job (a script or transaction) works on private copies of its keys, but copying a large value
+// from another node would be expensive. If this node has no replica of such a value, the job's
+// table of copies holds an empty string as a placeholder, and commands that use the key are sent to
+// its leader (execute.go).
 //
-// The value is fetched after all once these round trips have cost as much as the transfer would. It
-// is also fetched if the leader cannot execute a command, which is the case if the command uses key
-// patterns, uses large values from two partitions, or creates a large new value.
+// Once these round trips have cost as much as a transfer would, the value is fetched and replaces
+// the placeholder. It is also fetched if the leader cannot execute a command, which is the case if
+// the command uses key patterns, uses large values from two partitions, or creates a large new
+// value.
 
 // roundTripBytes is the amount of data that costs about as much to transfer as one round trip.
 const roundTripBytes = 16 << 10
 
-// slowBytes is the value size above which fetching the value makes a job slow.
+// slowBytes is the value size above which a fetch is too slow for other jobs to wait behind it. See
+// Workspace.BeginSlowStep.
 const slowBytes = 2 << 20
 
 // Workspace owns the private copies of keys that an attempt works on. It is used only by the View's
@@ -44,12 +47,14 @@ type remoteKey struct {
 	partition int
 	kind      uint8
 	bytes     int // size of the value
-	trips     int
+	// trips is the cost so far of leaving the value on its leader, measured in round trips.
+	trips int
 }
 
 // Copy fetches a key from its leader and adds it to the workspace. It is used for partitions for
-// which Open returned false. The results are the fields for the key's Read, where version is 0 if
-// the key is absent or has expired as of now. The copy itself is stored with version 0.
+// which Open returned false. It returns the version and expiry time to record in the key's Read.
+// The version is 0 if the key is absent or has expired as of now. The copy itself is stored with
+// version 0.
 func (v *View) Copy(partition int, key string, now int64) (version uint64, expireAt int64, err error) {
 	value, err := v.fetchSmall(partition, key)
 	if err != nil {
@@ -167,6 +172,8 @@ func (v *View) routeOf(keys [][]byte) (*route, error) {
 		}
 		seen[string(key)] = true
 	}
+	// Besides the round trip itself, the request must carry the other values and the earlier
+	// writes.
 	largest.trips += 1 + otherBytes/roundTripBytes + len(largest.writes)/256
 	if largest.trips*roundTripBytes > largest.bytes && largest.bytes <= maxValueBytes {
 		return nil, v.FetchValues(keys...)
@@ -197,6 +204,7 @@ func (v *View) Execute(c *Command, keys [][]byte, version uint64) (*Outcome, err
 		}
 	}
 
+	// Record the write for each placeholder, because the leader retains no state between commands.
 	if oneKey {
 		r.remoteKeys[0].writes = append(r.remoteKeys[0].writes, bytes.Clone(c.Entry))
 	}

@@ -15,13 +15,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// SHORTCUT: This file is an optimization for large values. The general path fetches a value from
-// its leader and runs the command locally, with the same result.
+// SHORTCUT: This file lets a job (a script or transaction) use a large value on another node
+// without transferring it. The general path fetches the value from its leader and runs the command
+// locally, with the same result.
 //
 // Here, the value stays on its leader and the commands are sent to it, so that an RPUSH to a list
 // of a million elements costs only one round trip. The leader executes each command on temporary
-// copies that share their memory with the originals. It retains no state between commands, so every
-// request includes the attempt's earlier writes, which the leader replays first.
+// copies that share their memory with the originals, because the job's writes must not take effect
+// before it commits. It retains no state between commands, so every request includes the job's
+// earlier writes, which the leader replays first.
+//
+// View.send is the sending side, and Service.execute runs on the leader.
 
 // Command is a command to be executed on a leader by View.Execute.
 type Command struct {
@@ -35,9 +39,9 @@ type Command struct {
 	Now      int64
 	Limits   command.Limits
 
-	// slowID is nonzero once the job has left its lane and no longer delays other jobs. The command
-	// may then run for as long as it needs, and the leader uses the ID to recognize retries of the
-	// request.
+	// slowID is nonzero once the job has been marked as slow and no other jobs wait behind it. The
+	// command may then run for as long as it needs, and the leader uses the ID to recognize retries
+	// of the request.
 	slowID uint64
 }
 
@@ -143,7 +147,7 @@ func readList(in *exchange.Reader) (list [][]byte) {
 	return list
 }
 
-// append encodes all fields except changed.
+// append encodes all fields except changed, which execution.write adds afterward.
 func (o *Outcome) append(out *exchange.Writer) {
 	r := &o.Result
 	for _, n := range []int64{o.Used.Reply, o.Used.Growth, o.Used.Work, r.Int, r.ExpireAt} {
@@ -164,6 +168,7 @@ func (o *Outcome) append(out *exchange.Writer) {
 	}
 }
 
+// read decodes the reply to an Execute request into o.
 func (o *Outcome) read(in *exchange.Reader) {
 	r := &o.Result
 	for _, n := range []*int64{&o.Used.Reply, &o.Used.Growth, &o.Used.Work, &r.Int, &r.ExpireAt} {

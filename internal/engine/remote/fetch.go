@@ -10,13 +10,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// This file fetches keys from a partition's leader, which is necessary when this node has no usable
-// replica of the partition.
+// This file fetches keys from a partition's leader, which is necessary when a script or transaction
+// needs a key of which this node has no usable replica. The View sends the request, and the
+// leader's Service handles it. A reply normally includes only small values. For a large value it
+// contains just the metadata, and fetchLarge transfers the value later if that turns out to be
+// necessary.
 
 const (
 	// smallBytes limits the total size of the values in a reply to Prefetch or Copy.
 	smallBytes = 256 << 10
-	// maxValueBytes is the maximum in-memory size of a value that is sent to the coordinator or
+	// maxValueBytes is the maximum in-memory size of a value that is fetched from another node or
 	// moved to another partition.
 	maxValueBytes = 128 << 20
 )
@@ -123,6 +126,7 @@ func (v *View) fetch(keys map[int][]string, maxBytes, expectedBytes int) error {
 	})
 }
 
+// readValue decodes a key's state and value, as encoded by appendKey.
 func readValue(in *exchange.Reader) *fetchedValue {
 	value := new(fetchedValue)
 	state := in.Number()
@@ -203,6 +207,8 @@ func appendValue(out *exchange.Writer, t *store.Table, key []byte, maxBytes *int
 	return nil
 }
 
+// appendParts encodes all parts of a large collection and closes it. Each part is preceded by true,
+// and the list ends with false.
 func appendParts(out *exchange.Writer, large *store.DetachedValue) {
 	defer large.Close()
 	view := large.NewView()

@@ -7,7 +7,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 )
 
-// KeyAccess holds the arguments and the result of a call to partition.IdleTimes.Access.
+// This file lets a script or transaction query and reset the idle times of keys in other
+// partitions. A key's idle time is the time since its last access, as reported by OBJECT IDLETIME.
+// It is tracked by the partition's leader, so every access is sent there.
+
+// KeyAccess is a query for the idle time of one key. If Touch is set, the access also resets the
+// idle time. Seconds receives the result. See partition.IdleTimes.Access.
 type KeyAccess struct {
 	Partition *partition.Partition
 	Key       string
@@ -24,6 +29,8 @@ func (v *View) AccessKeys(accesses []KeyAccess) error {
 		number := a.Partition.Number
 		out := requests[number]
 		if out == nil {
+			// In the attempt's first request to a partition, ask the node to confirm with a read
+			// barrier that it is still the leader.
 			out.Bool(!v.stateOf(number).leaderConfirmed)
 		}
 		out.String(a.Key)

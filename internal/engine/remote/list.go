@@ -10,8 +10,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Scan is like dataset.Dataset.Scan, but covers every partition in the cluster. Entries that come
-// from other nodes do not include their values. If an error occurs, next is 0.
+// This file lists and counts the keys of the whole cluster, for commands such as KEYS, SCAN and
+// DBSIZE inside a script or transaction. Each View method sends requests to the partitions'
+// leaders, and is followed by the Service method that handles them there.
+
+// Scan calls visit for about limit keys, starting at cursor, and returns the cursor at which to
+// continue. It is like dataset.Dataset.Scan, but covers every partition in the cluster, using local
+// replicas where possible. Entries that come from other nodes do not include their values. If an
+// error occurs, next is 0.
 func (v *View) Scan(only *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) (next uint64, err error) {
 	data := v.client.data
 	next = data.ScanEach(only, cursor, limit, visit, func(cursor uint64, limit int, visit func(*store.Entry)) uint64 {

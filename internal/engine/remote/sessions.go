@@ -12,6 +12,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
+// This file implements two queries that a job (a script or transaction) sends to other partitions.
+// LookUp checks whether the job has already been executed, using the idempotency key
+// (command.Session) that its client sends with every attempt. ResolveAbsenceTokens checks whether a
+// watched key that did not exist has been written since the WATCH.
+
 // Lookup is a query to a partition about a job's idempotency key, used to detect that the job is a
 // retry of a request that has already been executed.
 type Lookup struct {
@@ -19,8 +24,9 @@ type Lookup struct {
 	Session    command.Session
 	ReplyBytes int
 
-	// The remaining fields hold the result. If New is false, Result is the stored outcome, as
-	// returned by node.Set.Writer.Outcome.
+	// The remaining fields hold the result. New is true if the request has not been executed yet.
+	// Otherwise Result is its stored outcome, as returned by node.Set.Writer.Outcome. ReplyFits is
+	// false if the partition cannot store a new reply of size ReplyBytes.
 	New, ReplyFits bool
 	Result         command.Result
 }
@@ -32,9 +38,9 @@ func (l *Lookup) execute(data *dataset.Dataset) {
 
 func (l *Lookup) isLocked(locks *partition.Locks) bool { return locks.HasSession(l.Session) }
 
-// LookUp fills in the results of lookups, using local replicas where possible. New may already be
-// out of date when LookUp returns, so the partition checks the key again when it votes on the
-// commit.
+// LookUp fills in the results of lookups, using local replicas where possible. Lookup.New may
+// already be out of date when LookUp returns, so the partition checks the key again when it votes
+// on the commit.
 func (v *View) LookUp(lookups []Lookup) error {
 	requests := map[int]exchange.Writer{}
 	sent := map[int][]*Lookup{}
@@ -95,8 +101,8 @@ func (s *Service) lookUpSessions(
 }
 
 // ResolveAbsenceTokens asks the leaders to resolve the absence tokens that they issued for WATCH
-// (see request.FirstAbsenceToken). If it returns an error, some checks may still contain their
-// tokens.
+// (see request.FirstAbsenceToken). A token becomes version 0 if its key has not been written since.
+// If an error is returned, some checks may still contain their tokens.
 func (v *View) ResolveAbsenceTokens(checks []*request.Check) error {
 	requests := map[int]exchange.Writer{}
 	sent := map[int][]*request.Check{}

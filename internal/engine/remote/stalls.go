@@ -10,6 +10,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file keeps one unresponsive partition from holding up unrelated jobs (scripts and
+// transactions). A partition that does not reply in time is marked as stalled. The jobs that need
+// it are set aside with a Delay, and no more requests are sent to it, except for a single
+// background probe. When the probe gets a reply or times out, the Delay ends and the jobs either
+// run again or fail.
+
 // MaxDelay is how long jobs wait for a stalled partition. After that they fail, and their clients
 // retry.
 const MaxDelay = time.Second
@@ -40,6 +46,7 @@ func (c *Client) NewDelay(d time.Duration) *Delay {
 	return p
 }
 
+// stallOf returns the partition's Delay, or nil if it is not stalled.
 func (c *Client) stallOf(partition int) *Delay {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -53,7 +60,8 @@ func (c *Client) hasStalls() bool {
 }
 
 // timeout returns how long a View waits for a reply. The timeout adapts to the network: it doubles
-// whenever a stalled partition turns out to have been merely slow, and it halves every few seconds.
+// whenever a stalled partition turns out to have been merely slow, and it halves every halfLife
+// until it is back at minTimeout.
 func (c *Client) timeout() time.Duration {
 	const minTimeout, halfLife = 50 * time.Millisecond, 3 * time.Second
 	c.mu.Lock()

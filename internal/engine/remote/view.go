@@ -27,13 +27,15 @@ type Client struct {
 
 	mu     sync.Mutex
 	stalls map[int]*Delay // by partition; guarded by mu
-	// needed is the timeout that was most recently required by a slow partition, and neededAt is
+	// slowTimeout is the timeout that a slow partition most recently required, and slowTimeoutAt is
 	// when it was recorded. Guarded by mu.
 	needed   time.Duration
 	neededAt time.Time
 }
 
-// replica tracks whether this node's replica of a partition is recent enough to be read.
+// replica tracks whether this node's replica of a partition is recent enough to be read. Its low
+// watermark is raised whenever a reply shows that the leader has reached a later log index, so that
+// the next attempt does not read data that is known to be stale.
 type replica struct {
 	lowWatermark atomic.Uint64 // index that the replica must apply before it is read
 	// laggingUntil is set when the replica has failed to catch up. Until this time, in Unix
@@ -62,8 +64,15 @@ func (c *Client) exchange() *exchange.Exchange { return c.data.Node.Transactions
 // out which partition is stalled.
 var ErrStalled = errors.New("a partition is not responding")
 
-// View provides access to the cluster's partitions for one attempt to run a batch of jobs. It is
-// reused for later attempts, and it is not safe for concurrent use.
+// A View gives jobs (scripts and transactions) access to all partitions of the cluster, for one
+// attempt to run and commit them. It reads from local replicas where it can and contacts the
+// leaders otherwise. What it reads may be stale, so the attempt must end with Commit or Confirm,
+// which validate every key.
+//
+// A partition that does not reply within a short timeout is marked as stalled, and further requests
+// to it fail immediately with ErrStalled (see stalls.go).
+//
+// A View is reused for later attempts. It is not safe for concurrent use.
 type View struct {
 	// Slots is the slot table that was current when Begin was called.
 	Slots *ring.Table
@@ -98,6 +107,8 @@ type partitionState struct {
 	reserved   bool
 	reservedAt uint64 // log index in the reply to Reserve
 
+	// opened is set once Open has decided where to read the partition, and local holds that
+	// decision.
 	opened, local bool
 	grant         partition.ReadGrant // for the local replica
 	// since is the lowest log index at which the attempt has read the partition. It is valid only
@@ -140,6 +151,7 @@ func (v *View) Begin() {
 // lagging local replicas, because the alternative is a round trip for every key.
 func (v *View) Extend(extraTime time.Duration) {
 	extra := min(extraTime/16, MaxDelay)
+	// Make Open reconsider the partitions whose local replicas it has skipped.
 	if v.extra == 0 && extra > 0 {
 		for _, s := range v.partitions {
 			s.opened = s.local
@@ -178,6 +190,7 @@ func (v *View) DelayOf(partition int) *Delay { return v.stateOf(partition).delay
 // HasStalls reports whether DelayOf may return a non-nil Delay for any partition.
 func (v *View) HasStalls() bool { return v.hasStalls || v.client.hasStalls() }
 
+// stall marks a partition as stalled and returns ErrStalled.
 func (v *View) stall(partition int) error {
 	v.hasStalls = true
 	v.stateOf(partition).delay = v.client.stall(partition, v.timeout)
@@ -288,6 +301,8 @@ func (v *View) AwaitUnlocked(p *partition.Partition, key []byte) error {
 	return v.awaitFinish(p, func(l *partition.Locks) bool { return l.Writes(key) })
 }
 
+// awaitFinish waits for p's prepared transaction if mustWait returns true for its locks. If the
+// wait times out, it marks p as stalled.
 func (v *View) awaitFinish(p *partition.Partition, locks func(*partition.Locks) bool) error {
 	if l := p.Locks(); l == nil || !locks(l) {
 		return nil

@@ -7,8 +7,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 )
 
-// A replica that is behind the reservation's log index may be missing keys. Version checks cannot
-// detect a key that is missing from a listing, so the View must not read such a replica.
+// A job that lists keys first reserves the partition on its leader, which reports its current log
+// index. A local replica that is behind that index may be missing keys. Version checks cannot
+// detect a key that is missing from a listing, so catchUp must reject such a replica, even if the
+// shared low watermark has been lowered in the meantime.
 func TestView_DoesNotReadAReplicaThatIsBehindItsReservation(t *testing.T) {
 	client := &Client{replicas: make([]replica, 1)}
 	client.replicas[0].laggingUntil.Store(math.MaxInt64) // do not wait for the replica

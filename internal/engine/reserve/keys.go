@@ -28,7 +28,11 @@ var ErrTooLong = resp.Errf(
 		"read-only); work on large amounts of data is allowed up to bulk-timeout longer",
 	Longest, Brief)
 
-// Table holds the reservations on one node. It is safe for concurrent use.
+// Table holds the reservations on one node. A job (a script or transaction) runs without locks, and
+// must start over if another write changes its keys before it commits. A job that keeps failing in
+// this way reserves its keys, and writers then wait until the reservation is released or expires.
+//
+// A Table is safe for concurrent use.
 type Table struct {
 	data    *dataset.Dataset
 	wake    func()
@@ -68,7 +72,7 @@ type Keys struct {
 	ready chan struct{}
 
 	granted atomic.Bool
-	wanted  atomic.Bool // whether a write has had to wait
+	wanted  atomic.Bool // whether a write had to wait
 	ended   atomic.Bool
 	expired atomic.Bool
 }
@@ -114,7 +118,8 @@ func (t *Table) HasAny(keys iter.Seq[[]byte]) bool {
 }
 
 // OwnerOf returns the reservation that a write to key must wait for, or nil if there is none. It
-// ignores own, the caller's reservation, which may be nil.
+// ignores own, the caller's reservation, which may be nil. As a side effect, it records that the
+// returned reservation has blocked a write (see gapAfter).
 func (t *Table) OwnerOf(key []byte, own *Keys) *Keys {
 	if !t.Active() {
 		return nil
@@ -153,8 +158,8 @@ func (t *Table) HasExtraTime() bool {
 	return slices.ContainsFunc(t.keys, func(k *Keys) bool { return k.Extra > 0 })
 }
 
-// Ahead returns the keys that own is waiting for because earlier reservations include them. age is
-// how long the oldest of these reservations has been held.
+// Ahead returns the keys that own is waiting for because earlier reservations include them. It also
+// returns how long the oldest of those reservations has been held.
 func (t *Table) Ahead(own *Keys) (keys map[string]bool, age time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -6,12 +6,14 @@ import (
 	"time"
 )
 
+// newTable returns a Table whose reservations do not expire during a test.
 func newTable() *Table {
 	t := New(nil, func() {})
 	t.SetLongest(time.Hour)
 	return t
 }
 
+// reserve queues a reservation for keys and returns it without waiting for it to be granted.
 func reserve(r *Table, keys ...string) *Keys {
 	k := &Keys{Names: map[string]bool{}}
 	for _, key := range keys {
@@ -21,6 +23,8 @@ func reserve(r *Table, keys ...string) *Keys {
 	return k
 }
 
+// A reservation must wait for every earlier one that shares a key with it, even if that one is
+// itself still waiting. Here, late must not overtake both, although "b" is free.
 func TestKeys_AreGrantedInOrderOfArrival(t *testing.T) {
 	r := newTable()
 	first := reserve(r, "a")
@@ -45,11 +49,14 @@ func TestKeys_AreGrantedInOrderOfArrival(t *testing.T) {
 	}
 }
 
+// If a reservation has blocked a write, the next one for the same key is granted only after a gap
+// of a quarter of the time for which the first was held, so that the write can proceed.
 func TestKeys_LeaveAGapForBlockedWrites(t *testing.T) {
 	const held = 200 * time.Millisecond
 	r := newTable()
 	first := reserve(r, "a")
 	second := reserve(r, "a")
+	// Backdate the grant instead of sleeping. The call to OwnerOf then acts as a blocked write.
 	first.since = first.since.Add(-held)
 	if r.OwnerOf([]byte("a"), nil) != first {
 		t.Fatal("OwnerOf(a) did not return the first reservation")

@@ -12,7 +12,9 @@ import (
 )
 
 // Partitions is a reservation that blocks all other writes to one partition in a cluster, or to all
-// partitions on a standalone node.
+// partitions on a standalone node. A job (a script or transaction) needs one to list keys, or if it
+// keeps conflicting even with its keys reserved. Because it delays unrelated writes, it expires
+// within Brief once a write is waiting, and after Longest in any case.
 type Partitions struct {
 	*partition.WriteLock
 	Partition *partition.Partition // nil on a standalone node
@@ -20,7 +22,7 @@ type Partitions struct {
 	deadline time.Time
 	timer    atomic.Pointer[time.Timer]
 	expired  atomic.Bool
-	end      func() // idempotent
+	end      func() // releases the lock and semaphore; idempotent
 }
 
 // ErrReserved is returned by AddPartitions if it gave up waiting for another job's reservation.
@@ -48,7 +50,7 @@ func (t *Table) AwaitFree(ctx context.Context, partition *partition.Partition) {
 	}
 }
 
-// AddPartitions reserves the partition only, or all partitions if only is nil. It returns once all
+// AddPartitions reserves the given partition, or all partitions if it is nil. It returns once all
 // earlier writes have been applied to the tables. If giveUp is closed while another job holds the
 // reservation, it returns ErrReserved.
 func (t *Table) AddPartitions(

@@ -7,10 +7,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
-// addedText determines whether any document contains one of the TEXT fields that were added by
-// FT.ALTER. If none does, the old index can still return complete results for query terms that do
-// not name a field, while the new index is being built. Checking for the fields is much faster than
-// indexing them.
+// addedText tracks whether any document contains one of the TEXT fields that were added by
+// FT.ALTER.
+//
+// After FT.ALTER, a new index is built while the old one continues to serve searches. A query term
+// that does not name a field matches all TEXT fields, so the old index can return complete results
+// for it only if no document has the new ones. Checking for the fields is much faster than indexing
+// them.
 type addedText struct {
 	schema     *schema.Schema // the new schema, or nil if no search has needed it
 	fields     []schema.Field
@@ -19,6 +22,7 @@ type addedText struct {
 	isFound    bool
 }
 
+// check sets isFound if d contains any of the added fields.
 func (a *addedText) check(d index.Document) {
 	for i := range a.fields {
 		d.Values(a.fields[i].Path, func(index.Value) { a.isFound = true })
@@ -30,12 +34,14 @@ func (a *addedText) isAbsent(s *schema.Schema) bool {
 	return a.schema == s && !a.isScanning && !a.isFound
 }
 
+// needsAddedTextScan reports whether a scan is in progress, or must start because the schema has
+// been altered.
 func (x *localIndex) seeksAddedText() bool {
 	return x.added.isScanning || x.added.schema != x.altered.Load()
 }
 
-// seekAddedText checks the next few indexed documents for the added fields. Documents that change
-// during this scan are checked by refresh.
+// scanAddedText checks the next few indexed documents for the added fields, starting a new scan if
+// the schema has been altered. Documents that change during this scan are checked by refresh.
 func (x *localIndex) seekAddedText() {
 	if s := x.altered.Load(); s != x.added.schema {
 		fields := slices.Clone(s.Fields[len(x.schema.Fields):])

@@ -8,6 +8,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file makes a search linearizable. Before a node searches its index, it passes a read barrier
+// on each replica involved, which waits until the replica has applied every acknowledged write. It
+// then waits for any cross-partition transaction that is still pending there.
+
 // position identifies a committed log index in a partition.
 type position struct {
 	partition int
@@ -21,14 +25,14 @@ type barrier struct {
 	// times maps each covered partition to the time, in Unix milliseconds, that the search uses for
 	// expiry.
 	times map[int]int64
-	// keysOnly is true if the search only lists keys, and therefore does not have to wait for
-	// postponed documents.
+	// keysOnly is true if the search only lists keys. It then does not have to wait for documents
+	// whose indexing was postponed because memory is short.
 	keysOnly bool
 	// awaitsBuild is true if the search should wait for an unfinished index instead of being
 	// declined.
 	awaitsBuild bool
-	// mayOvertake is true if the search may use an outdated index together with a delta (see
-	// overtake.go).
+	// mayOvertake is true if the search may use an outdated index together with a small index of
+	// the changed documents, instead of waiting for a slow query (see overtake.go).
 	mayOvertake bool
 }
 

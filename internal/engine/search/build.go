@@ -17,6 +17,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/index"
 )
 
+// This file manages the build of a search index, during which the index is filled by scanning the
+// node's replicas. It decides two things: whether a search should wait for the build or be declined
+// so that it can try another node, and how much memory the index may use.
+//
+// A new index must fit below the memory limit. If it does not, it is freed, and staysFailed starts
+// another build once conditions have improved. An index that has been complete is called
+// established. It may exceed the limit, up to a ceiling, and is never freed for lack of memory.
+
 // build holds the fields of a localIndex that determine whether the index can serve searches and
 // how much memory it may use.
 type build struct {
@@ -30,8 +38,9 @@ type build struct {
 	isEstablished bool
 	probationEnd  time.Time // earliest time at which the index can be established
 
-	obstacle error    // why the last step made no progress
+	obstacle error    // why the last step of indexing made no progress
 	failure  *failure // non-nil if the index was freed because it did not fit
+	// failures counts the builds that have failed for lack of memory.
 	failures int
 
 	bytesPerKey     int64 // largest growth caused by a recent document
@@ -44,6 +53,7 @@ type build struct {
 // failure records the conditions under which an index did not fit in memory, so that the build can
 // be retried when they improve.
 type failure struct {
+	// spare is the memory that was available to the index, and tableBytes the size of the tables.
 	spare, tableBytes int64
 	eviction          string
 	retryAt           time.Time // if zero, retry only when conditions improve
@@ -66,8 +76,8 @@ const (
 	// stallTimeout is how long a scan may go without progress before the build is reported as
 	// stalled, so that nothing keeps waiting for it.
 	stallTimeout = 30 * time.Second
-	// firstRetry is the initial delay before retrying a build that failed because the container was
-	// short of memory.
+	// firstRetryDelay is the initial delay before retrying a build that failed because the
+	// container was short of memory.
 	firstRetry = 5 * time.Second
 	// probation is how long after startup an index that has never fit in memory is still treated as
 	// new. During that time it may only appear to be complete, because a node that is ready can
@@ -114,7 +124,7 @@ func (s *indexStatus) state() string {
 	return wire.IndexComplete
 }
 
-// declines reports whether a search should be turned away instead of waiting for the build, because
+// declines reports whether a search should be declined instead of waiting for the build, because
 // another node's index may be able to serve it sooner.
 func (x *localIndex) declines(ctx context.Context, b *barrier) bool {
 	status := x.status.Load()
@@ -122,7 +132,7 @@ func (x *localIndex) declines(ctx context.Context, b *barrier) bool {
 		return false
 	}
 	if status.canSearch(b) {
-		// Searches that overtake a slow query could delay the scan indefinitely.
+		// Searches that bypass a slow query (see overtake.go) could delay the scan indefinitely.
 		return x.hasSlowReader()
 	}
 	deadline, hasDeadline := ctx.Deadline()
@@ -163,14 +173,16 @@ func (x *localIndex) mustQueue() bool {
 // mayHaveFitted reports whether the index may have been complete before the node restarted.
 func (x *localIndex) mayHaveFitted() bool { return x.isRestored && x.failures < 2 }
 
-// wasAdmitted reports whether the node accepted the documents while the index already existed, so
-// that the index's memory has been accounted for. Such an index may exceed the memory limit.
+// mayExceedLimit reports whether the index may grow beyond the memory limit. It may if the node
+// accepted the documents while the index already existed, so that its memory has been accounted
+// for. That is assumed if it is established, predates a restart, or owes over a quarter of its size
+// to writes.
 func (x *localIndex) wasAdmitted() bool {
 	followsImport := x.bytesFromWrites > x.bytes()/4 && !x.wasUnproven
 	return x.isEstablished || x.mayHaveFitted() || followsImport
 }
 
-// deservesEviction reports whether a node that is used as a cache should evict keys to free memory
+// justifiesEviction reports whether a node that is used as a cache should evict keys to free memory
 // for a new index. It extrapolates the final size of the index from the progress of the scans, so
 // that keys are not evicted for an index that will fail anyway.
 func (x *localIndex) deservesEviction() bool {
@@ -248,6 +260,7 @@ func (x *localIndex) handleNoMemory() {
 	x.giveUp()
 }
 
+// conditions returns the current memory conditions, for comparison with those of a failed build.
 func (x *localIndex) conditions() failure {
 	usage := x.data.Memory
 	others := usage.Data() - x.status.Load().Bytes

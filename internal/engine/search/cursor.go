@@ -21,6 +21,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
+// This file implements FT.CURSOR and the first page of FT.AGGREGATE WITHCURSOR. The node that ran
+// the aggregation saves the remaining rows (cursor_table.go), but any node can read the next page.
+// It fetches the saved rows from that node, loads their documents in a round (one attempt to query
+// all partitions), and only then advances the cursor. A failed round therefore skips no rows.
+
 // cursorTimeout is how long FT.CURSOR waits for the node that holds the cursor.
 const cursorTimeout = 2 * time.Second
 
@@ -68,7 +73,9 @@ func (r *round) localRequest() *rows.Request {
 }
 
 // writeFirstPage writes the reply to an FT.AGGREGATE with WITHCURSOR, and opens a cursor for the
-// remaining rows. As in Redis, a cursor ends only with a page that is not full.
+// remaining rows. As in Redis, a cursor ends only with a page that is not full. If the page needs
+// documents that have not been loaded, writeFirstPage returns errOtherPage to request another
+// round.
 func (c *search) writeFirstPage(r *round) error {
 	page, saved, preload := r.request.FirstPage(r.results, &r.Scope)
 	if err := r.Flush(); err != nil {
@@ -131,6 +138,8 @@ func (c *search) executeCursor() error {
 	return err
 }
 
+// parseCursor parses the arguments of FT.CURSOR into c.read, and reports whether the subcommand is
+// DEL.
 func (c *search) parseCursor() (deletes bool, err error) {
 	a := schema.Arguments{Unread: resp.Words(c.command.Commands[0].Args[1:])}
 	deletes = a.Accept("DEL")
@@ -220,14 +229,16 @@ func (c *search) writeNextPage(r *round) error {
 	return c.restartRead()
 }
 
-// restartRead prepares another round after a concurrent read has consumed the rows.
+// restartRead fetches the page again after a concurrent read has consumed its rows. If that
+// succeeds, it returns errOtherPage, which starts another round.
 func (c *search) restartRead() error {
 	c.read.skip = 0
 	return cmp.Or(c.fetchPage(), errOtherPage)
 }
 
-// callCursor sends a request to the node that holds the cursor, which may be this node, and returns
-// the reply.
+// callCursor sends a request to the node that holds the cursor and returns the reply. It tries this
+// node first, and then each member whose hash matches the one in the cursor ID. An empty reply
+// means that a node does not have the cursor.
 func (s *Service) callCursor(operation int, r *cursorRequest) (*exchange.Reader, error) {
 	body := r.encode(operation)
 	if reply, err := s.cursors.serve(exchange.NewReader(body)); len(reply) > 0 {

@@ -15,7 +15,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/rows"
 )
 
-// cursorTable holds the cursors that were opened on this node. It is safe for concurrent use.
+// cursorTable holds the FT.AGGREGATE cursors that were opened on this node. Any node may execute
+// FT.CURSOR, so a read arrives here as two requests. cursorFetch returns the next rows without
+// consuming them, and cursorAdvance consumes them once the sender has built its reply (see
+// cursor.go).
+//
+// A cursorTable is safe for concurrent use.
 type cursorTable struct {
 	buffers *budget.Budget
 
@@ -130,6 +135,7 @@ func (t *cursorTable) serve(in *exchange.Reader) ([]byte, error) {
 	}
 	c.usedAt = time.Now()
 	start := c.next
+	// A retry of the last read starts at the same position, so that it returns the same rows.
 	if r.key == c.lastRead {
 		start = c.previous
 	}

@@ -8,15 +8,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
+// This file manages a query's access to the index. A query reads a cut, which is a snapshot of the
+// index and its documents. The query read-locks the index, while trackers (store.Tracker) preserve
+// the old value of each document that is written in the meantime.
+//
+// The lock prevents the next cut. A slow query therefore copies what it still needs, forks the
+// trackers and releases the index early (see yield).
+
 // slowWork is the amount of work, equivalent to a few milliseconds, after which a query releases
 // the index if another goroutine is waiting for it.
 const slowWork = 4 << 10
 
-// hold is the state that a round has while it is reading a cut, that is, during atCut. A cut is the
-// snapshot of the index and its documents that a query sees.
+// cutState is the state of a round (one attempt at a search) while it is reading a cut, that is,
+// during atCut.
 type hold struct {
 	tables     *tables
-	delta      *delta // nil if the index itself is at the round's cut
+	delta      *delta // nil unless the index is older than the round's cut; see overtake.go
 	holdsIndex bool
 	slowAt     time.Time
 	isSlow     bool // whether it is counted in localIndex.slowReaders
@@ -43,7 +50,7 @@ func (r *round) atCut(ctx context.Context, run func() error) error {
 	return err
 }
 
-// beginCut read-locks the index and initializes r.hold. If it succeeds, the caller must call
+// beginCut read-locks the index and initializes r.cutState. If it succeeds, the caller must call
 // endCut.
 func (r *round) beginCut(ctx context.Context) error {
 	isOutdated, err := r.index.beginRead(ctx, r.barrier)
@@ -77,7 +84,7 @@ func (r *round) beginFallbackCut(ctx context.Context, declineErr error) error {
 	if old.altered.Swap(altered) != altered {
 		timeutil.Signal(old.wake)
 	}
-	r.barrier.mayOvertake = false // a delta does not check for added text
+	r.barrier.mayOvertake = false // an overtaking search cannot check for added TEXT fields
 	if err := r.beginCut(ctx); err != nil || old.added.isAbsent(altered) {
 		return err
 	}
@@ -95,8 +102,11 @@ func (r *round) fieldsNeeded(noTextMissing bool) int {
 	return r.request.FieldsNeeded(noTextMissing)
 }
 
+// hasOwnTrackers reports whether the round reads documents through private trackers rather than the
+// index's.
 func (r *round) hasOwnTrackers() bool { return r.tables != &r.index.tables }
 
+// endCut releases the index, if it is still locked, and stops the round's private trackers.
 func (r *round) endCut() {
 	if r.holdsIndex {
 		r.releaseIndex()

@@ -10,7 +10,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/json"
 )
 
-// document implements index.Document for a pinned hash or JSON value.
+// document implements index.Document, through which the search index reads the fields of a hash or
+// a JSON value. The value is pinned, so it does not change while it is being read and no lock is
+// needed. Expired hash fields are hidden.
 type document struct {
 	elements store.Collection
 	json     json.Reader
@@ -18,7 +20,7 @@ type document struct {
 	reading
 }
 
-// reading is the result of reading a document.
+// readResult is the result of reading a document.
 type reading struct {
 	found bool
 	// deadline is the earliest expiry time of the key and the fields that were read. At that time,
@@ -31,8 +33,9 @@ type reading struct {
 // documents pools document structs so that their buffers can be reused.
 var documents = sync.Pool{New: func() any { return new(document) }}
 
-// readDocument calls use with the document for a stored key. It does not call use if the key is
-// absent or has expired as of now.
+// readDocument calls use with the document for a stored key (a key with its database prefix). The
+// document is valid only during the call. It does not call use if the key is absent or has expired
+// as of now.
 func (x *tables) readDocument(r *replica, key []byte, now int64, use func(index.Document)) reading {
 	if r.tracker == nil {
 		return reading{}

@@ -19,9 +19,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// localIndex is this node's index for one definition. It covers all of the node's replicas, and
-// follows their tables through trackers that record the keys of changed documents. See the package
-// comment for an explanation of cuts and builds.
+// localIndex is this node's search index for one FT.CREATE definition. It covers all of the node's
+// replicas.
+//
+// Writes do not update the index. Instead, a tracker on each table records the keys of changed
+// documents. A cut moves those keys to the backlog, and from then on preserves the documents'
+// current values. Once every key in the backlog has been refreshed (reindexed), the index and the
+// preserved values form a snapshot that queries can read.
+//
+// The work is done in small steps, either by the background goroutine (maintain) or by a search
+// that needs a newer cut (advance). A document that does not fit in memory is postponed and retried
+// later. See the package comment for details.
 type localIndex struct {
 	name   string
 	args   []string // the definition's arguments
@@ -39,7 +47,7 @@ type localIndex struct {
 	cuts     atomic.Uint64 // number of cuts started
 	status   atomic.Pointer[indexStatus]
 	isQueued atomic.Bool // an older index is building and has priority for memory
-	isWanted atomic.Bool // mu is contended, so slow queries should release it
+	isWanted atomic.Bool // asks slow queries to release mu
 
 	slowReaders atomic.Int32 // queries that hold mu and may be overtaken
 	// altered is the newer schema, if any, for which a search needs to know whether documents
@@ -82,6 +90,7 @@ const (
 	maxDocumentBytes = 1 << 30
 )
 
+// takeTurn acquires x.turn. It returns false if ctx is done first.
 func (x *localIndex) takeTurn(ctx context.Context) bool {
 	select {
 	case x.turn <- struct{}{}:
@@ -93,7 +102,8 @@ func (x *localIndex) takeTurn(ctx context.Context) bool {
 
 func (x *localIndex) endTurn() { <-x.turn }
 
-// tryLock tries to lock mu. If it fails, it sets isWanted to ask slow queries to release the index.
+// tryLock tries to lock mu. If it fails, it sets isContended to ask slow queries to release the
+// index.
 func (x *localIndex) tryLock() bool {
 	isLocked := x.mu.TryLock()
 	x.isWanted.Store(!isLocked)
@@ -101,7 +111,7 @@ func (x *localIndex) tryLock() bool {
 }
 
 // lock waits for the running queries to finish and locks mu. It returns false if ctx is done or
-// givesUp returns true first. The caller must hold x.turn, which prevents new queries from
+// shouldGiveUp returns true first. The caller must hold x.turn, which prevents new queries from
 // starting.
 func (x *localIndex) lock(ctx context.Context, givesUp func() bool) bool {
 	for !x.tryLock() {
@@ -183,8 +193,8 @@ func (x *localIndex) maintain(ctx context.Context) (more bool) {
 	return x.index.Maintain(vectorsPerStep) || x.seeksAddedText()
 }
 
-// hasOwnWork reports whether maintain has work that searches do not perform themselves. A steady
-// stream of searches must not be allowed to starve this work.
+// hasBackgroundWork reports whether maintain has work that searches do not perform themselves. A
+// steady stream of searches must not be allowed to starve this work.
 func (x *localIndex) hasOwnWork() bool {
 	return x.index.Unlinked() > 0 || x.seeksAddedText() || x.isPartial
 }
@@ -403,7 +413,7 @@ func (x *tables) followsAll(b *barrier) bool {
 	return true
 }
 
-// matches reports whether a search can use the latest cut. That is the case if the cut started
+// canUseCut reports whether a search can use the latest cut. That is the case if the cut started
 // after the search's barrier, or if no document has changed since the cut. earlierCuts is the value
 // of x.cuts just after the barrier.
 func (x *localIndex) matches(b *barrier, earlierCuts uint64) bool {
@@ -471,7 +481,7 @@ func (x *localIndex) expire(r *replica, now int64) {
 	}
 }
 
-// lateError returns the error for a search that timed out while it was waiting for the index.
+// timeoutError returns the error for a search that timed out while it was waiting for the index.
 func (x *localIndex) lateError() error {
 	status := x.status.Load()
 	if status.Progress == 1 && status.Backlog == 0 {

@@ -25,6 +25,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file tests how queries on a node's local index interact with concurrent writes. Indexing is
+// asynchronous. A query first makes a cut, which brings the index up to date and then serves as the
+// query's snapshot. A round is one attempt at a search. See the package comment for details.
+
 // fixture is a Service with one open index, which covers the numeric field n of the keys that start
 // with "doc:".
 type fixture struct {
@@ -33,6 +37,8 @@ type fixture struct {
 	index   *localIndex
 }
 
+// inBothModes runs test on a standalone node and on a replicated one, each with a new fixture and a
+// fake clock. Afterward, it checks that the service has released all index memory.
 func inBothModes(t *testing.T, test func(fixture)) {
 	for name, open := range map[string]func(testing.TB) *dataset.Dataset{
 		"standalone": enginetest.Standalone, "replicated": enginetest.Replicated,
@@ -62,6 +68,7 @@ func inBothModes(t *testing.T, test func(fixture)) {
 	}
 }
 
+// write formats a write command and executes it.
 func (f fixture) write(format string, values ...any) {
 	enginetest.Write(f, f.service.data, fmt.Sprintf(format, values...))
 }
@@ -81,6 +88,7 @@ func (f fixture) startRound() *round {
 	return r
 }
 
+// unlimitedAccount is a memory account that grants every request.
 type unlimitedAccount struct{ resp.Account }
 
 func (unlimitedAccount) Take(int) bool { return true }
@@ -105,6 +113,8 @@ func (f fixture) query(ctx context.Context, run func(documents func() string)) e
 	})
 }
 
+// expect runs a query and checks that it sees the documents in want, which lists them in sorted
+// order as key=n.
 func (f fixture) expect(want string) {
 	f.Helper()
 	var got string
@@ -113,7 +123,8 @@ func (f fixture) expect(want string) {
 	}
 }
 
-// The writes are made from inside the query, so the test would deadlock if they waited for it.
+// A query must not see the writes that happen after its cut. The writes are made from inside the
+// query, so the test would deadlock if they waited for it.
 func TestQuery_DoesNotBlockWritesAndKeepsItsCut(t *testing.T) {
 	inBothModes(t, func(f fixture) {
 		f.write("HSET doc:changed n 1")
@@ -147,6 +158,8 @@ func TestQuery_SharesACutWhileNoDocumentChanges(t *testing.T) {
 	})
 }
 
+// The inner query needs a new cut to see the write, but cannot make one while the outer query holds
+// the index.
 func TestQuery_TimesOutBehindASlowQuery(t *testing.T) {
 	inBothModes(t, func(f fixture) {
 		err := f.query(f.Context(), func(func() string) {
@@ -226,6 +239,7 @@ func TestQuery_YieldsTheIndexAndKeepsItsCut(t *testing.T) {
 			_, err := r.runAtCut()
 			return cmp.Or(err, r.request.Reply(&w, r.results, &r.Scope, 0))
 		})
+		// The old values add up to 1+2+4 and 10+20+40.
 		words := strings.Fields(string(w.Buf))
 		if err != nil || loads != 3 || !slices.Contains(words, "7") || !slices.Contains(words, "70") {
 			f.Errorf("aggregation returned %q after %d loads (error: %v), want the sums 7 and 70 after 3 loads",
@@ -248,6 +262,8 @@ func TestQuery_IsDiscardedIfItsTableIsReplaced(t *testing.T) {
 	})
 }
 
+// A query whose context is canceled cannot wait for the build, so it must fail with an INDEXING
+// error. Once the build can proceed, a query must see every document.
 func TestQuery_FailsWithIndexingUntilTheIndexIsComplete(t *testing.T) {
 	inBothModes(t, func(f fixture) {
 		const documents = 4 * keysPerStep
@@ -324,8 +340,9 @@ func TestIndex_ServesQueriesDuringASparseRebuild(t *testing.T) {
 	})
 }
 
-// run executes a request and returns its reply, and whether it overtook a slow query. In args, "·"
-// represents a space within an argument.
+// run executes a request and returns its reply, or the error text if it fails. overtook reports
+// whether the request overtook a slow query, by indexing the changed documents separately (in a
+// delta) instead of waiting for the index. In args, "·" represents a space within an argument.
 func (f fixture) run(kind rows.Command, args string) (reply string, overtook bool) {
 	r := f.startRound()
 	r.action = actionRows
@@ -465,6 +482,8 @@ func TestBuild_OfANewReplicaFinishesDespiteSlowQueries(t *testing.T) {
 	})
 }
 
+// While the index scans a replica that has just arrived, only the searches that include that
+// partition may fail.
 func TestBuild_OfANewReplicaLeavesTheOthersSearchable(t *testing.T) {
 	inBothModes(t, func(f fixture) {
 		x := f.index

@@ -9,9 +9,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// meter enforces the timeout, work-limit and buffer-limit for one round of a search on one node. It
-// also aborts the search if its client has disconnected. The round's index.Meter calls spend and
-// charge.
+// meter enforces the timeout and the work-limit and buffer-limit settings for one attempt at a
+// search (a round) on one node. It also aborts the search if its client has disconnected. As the
+// query runs, it reports its work and memory through an index.Meter, which calls spend and charge.
 type meter struct {
 	ctx     context.Context
 	limits  command.Limits
@@ -30,6 +30,8 @@ const (
 	freeBytes = 64 << 10
 )
 
+// spend records work and returns an error if the search must stop. Once per checkInterval, it also
+// yields the CPU and checks for a timeout or a disconnected client.
 func (m *meter) spend(work int) error {
 	m.work += int64(work)
 	if m.work > m.limits.Work {
@@ -47,6 +49,7 @@ func (m *meter) spend(work int) error {
 	return nil
 }
 
+// charge takes bytes from the account, or returns an error if that would exceed buffer-limit.
 func (m *meter) charge(bytes int) error {
 	if !m.account.Take(bytes) {
 		return command.ErrBufferLimit

@@ -11,16 +11,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// The index cannot be updated while a slow query is finding and scoring its matches. Instead of
-// waiting, another search can overtake that query: it makes a private cut and puts the documents
-// that have changed into a small, separate index, called a delta. The results from the two indexes
-// are then merged in the same way as results from two nodes.
+// A query reads a snapshot of the index and its documents, called a cut. The index cannot advance
+// to a newer cut while a slow query is finding and scoring its matches. Instead of waiting, another
+// search (a round) can overtake that query: it makes a private cut and puts the documents that have
+// changed into a small, separate index, called a delta. It then searches both, ignoring the changed
+// documents in the main index, and merges the results in the same way as results from two nodes.
 
 const (
-	// slowRead is how long a query may hold the index before other searches may overtake it.
+	// slowQueryTime is how long a query may hold the index before other searches may overtake it.
 	slowRead = 20 * time.Millisecond
-	// verySlowRead is used instead of slowRead when a steady stream of slow queries could otherwise
-	// starve index maintenance.
+	// verySlowQueryTime is used instead of slowQueryTime when a steady stream of slow queries could
+	// otherwise starve index maintenance.
 	verySlowRead = 500 * time.Millisecond
 	// Every overtaking search builds its own delta. If the delta would exceed these limits, the
 	// search waits for the index instead.
@@ -67,6 +68,7 @@ func (r *round) overtake() bool {
 	x := r.index
 	r.useOwnTrackers((*store.Tracker).Sibling)
 	r.tables.cutTrackers()
+	// Collect the documents that have been written or have expired since the index's cut.
 	var changed []string
 	for number, now := range r.barrier.times {
 		shared := x.replicas[number]
@@ -119,7 +121,8 @@ func (r *round) localStatistics() *index.Statistics {
 	return sum
 }
 
-// inDelta calls use with the delta's index, if the round has a delta.
+// inDelta calls use with the delta's index, if the round has a delta. It clears r.Outdated for the
+// call, because that list would hide the delta's own documents.
 func (r *round) inDelta(use func(*index.Index)) {
 	if r.delta != nil {
 		r.Outdated = nil

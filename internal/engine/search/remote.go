@@ -19,8 +19,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/rows"
 )
 
-// This file implements the messages that nodes exchange during a search. For exchange.Cursor, see
-// cursor_table.go.
+// This file implements the messages that nodes exchange during a search. In each attempt (a round),
+// the client's node sends a subquery to every node that is to search some of the partitions, and
+// merges the replies. Each reply also reports a position, or committed log index, for those
+// partitions, which the next round uses to detect a partly applied transaction. For
+// exchange.Cursor, see cursor_table.go.
 //
 //	exchange.Definitions   request   empty
 //	                       reply     the encoded index definitions of each database
@@ -39,7 +42,7 @@ const (
 // leaseFlag is set in the encoded action if subquery.useLease is true. It requires cluster version 4.
 const leaseFlag = 1 << 6
 
-// send sends the subquery for a share of the partitions to another node.
+// send sends the subquery to another node, for the partitions that have been assigned to it.
 func (r *round) send(to share) *exchange.Call {
 	deadline, _ := r.ctx.Deadline()
 	timeout := max(time.Until(deadline)*9/10, 0) // leave time for an error to come back
@@ -68,6 +71,7 @@ func (r *round) send(to share) *exchange.Call {
 	return r.data.Node.Transactions().Exchange.Start(request)
 }
 
+// decodeSubquery decodes a subquery that was encoded by round.send.
 func decodeSubquery(in *exchange.Reader) subquery {
 	code := in.Number()
 	if code&^leaseFlag > uint64(actionPage) {
@@ -190,6 +194,8 @@ func (s *Service) serve(r exchange.Request, reply exchange.ReplyFunc) {
 	}
 }
 
+// serveSearch handles an exchange.Search request. A failed search is reported as an outcome in the
+// reply, so an error is returned only for a malformed request.
 func (s *Service) serveSearch(in *exchange.Reader) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(s.data.Ctx, time.Duration(in.Number()))
 	defer cancel()
@@ -270,7 +276,7 @@ func (r *round) runForPeer() (body []byte, err error) {
 }
 
 // fetchDefinitions fetches the encoded index definitions of all databases from the leader of the
-// partition that stores them. If isHere is true, the local replica has the definitions, and
+// partition that stores them. If isLocal is true, the local replica has the definitions, and
 // fetchDefinitions returns nil.
 func (s *Service) fetchDefinitions(ctx context.Context, isHere bool) (values [][]byte, err error) {
 	if isHere {
@@ -290,6 +296,8 @@ func (s *Service) fetchDefinitions(ctx context.Context, isHere bool) (values [][
 	return values, in.Err()
 }
 
+// serveDefinitions handles an exchange.Definitions request. It passes a read barrier first, so that
+// the reply includes every acknowledged change.
 func (s *Service) serveDefinitions(*exchange.Reader) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(s.data.Ctx, defaultTimeout)
 	defer cancel()

@@ -16,6 +16,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
+// This file connects a search index to the partitions' tables. The index follows a partition by
+// attaching a tracker (store.Tracker), which records the key of every document that changes, and
+// then scanning the table for the documents that already exist. Recorded keys wait in the index's
+// backlog until they are refreshed (reindexed). If the tracker overflows or the table is replaced,
+// the index attaches again and repeats the scan.
+
 // tables is the source from which documents are read. Each index has one, and a query that uses its
 // own trackers has a private copy.
 type tables struct {
@@ -37,7 +43,8 @@ type replica struct {
 	absent  bool                // not on this node, so refresh removes its documents
 
 	// mark is the latest log index at which a cross-partition transaction may have modified a
-	// document.
+	// document. markAtCut is its value when the index last took a snapshot (a cut). A search uses
+	// it to detect a transaction that only some partitions have applied.
 	mark      atomic.Uint64
 	markAtCut uint64
 
@@ -129,6 +136,8 @@ func (x *localIndex) attach(old *replica) {
 	x.startBuild(x.isEstablished && len(known) == 0)
 }
 
+// trackOptions returns the options for r's tracker. Its Wanted callback runs during each matching
+// write, and also updates r.mark if the write belongs to a cross-partition transaction.
 func (x *localIndex) trackOptions(r *replica) store.TrackOptions {
 	o := store.TrackOptions{
 		Database: x.database,

@@ -27,7 +27,7 @@ const (
 	// retryDelay is the delay before retrying a failed round, for example during an election.
 	retryDelay = 10 * time.Millisecond
 	// conflictsBeforePause is the number of conflicts after which a search pauses the transaction
-	// coordinator.
+	// coordinator. See errConflict.
 	conflictsBeforePause = 2
 )
 
@@ -43,7 +43,12 @@ var (
 var errTimeout = resp.Err("Timeout limit was reached: narrow the query, or raise TIMEOUT")
 
 // search holds the state of one search command on the node that is serving its client. The command
-// is executed as a series of attempts, called rounds, each of which queries every partition once.
+// is executed as a series of attempts, called rounds. Each round assigns the partitions to nodes,
+// sends each node a subquery, and merges the results.
+//
+// A round is repeated if a partition is unavailable, if a node's index is still being built, or if
+// there is a conflict, which means that the results might include only part of a cross-partition
+// transaction.
 type search struct {
 	*Service
 	subquery // excludes the fields that are set per round
@@ -154,7 +159,7 @@ func (c *search) pausedRound(ctx context.Context) error {
 		return errRetry
 	}
 	// Wait for the replicas to apply the most recent transactions first. Otherwise the round would
-	// record positions that are below the marks.
+	// see those transactions as newer than its start, and report a conflict.
 	if err := c.round(ctx, actionBarrier, 0); err != nil {
 		return err
 	}
@@ -162,7 +167,8 @@ func (c *search) pausedRound(ctx context.Context) error {
 }
 
 // round sends the subquery to every partition once. If all the results are valid, it completes the
-// search.
+// search. pause identifies the owner of the coordinator's pause, or is 0 if the coordinator is not
+// paused.
 func (c *search) round(ctx context.Context, action action, pause uint64) error {
 	r := c.newRound(ctx, c.subquery, c.client)
 	defer func() { r.account.Give(r.charged) }()

@@ -7,8 +7,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 )
 
-// routes records what the earlier rounds of a search have learned about the nodes, so that later
-// rounds can choose better ones.
+// routes helps choose the node that searches each partition. A search runs as a series of attempts,
+// called rounds, and any replica with a complete index can serve a partition. A node whose index is
+// still being built or is out of memory declines the search. routes records these outcomes, so that
+// later rounds can choose other nodes.
 type routes struct {
 	retries int // number of rounds that failed with errRetry
 	// declined maps each node whose index is incomplete to the partitions that it can still search.
@@ -18,16 +20,16 @@ type routes struct {
 	declineErr error
 }
 
-// share is the set of partitions that a round assigns to another node.
+// assignment is the set of partitions that a round assigns to another node.
 type share struct {
 	node     ring.NodeID
 	isLeader bool // whether node leads the first partition
 	assigned []position
 }
 
-// check inspects the error that a node returned. If the node declined because its index is
-// incomplete, check returns errDeclined, and later rounds use that node only for the partitions in
-// searchable. Any other error is returned unchanged.
+// recordDecline inspects the error that a node returned. If the node declined because its index is
+// incomplete, recordDecline returns errDeclined, and later rounds use that node only for the
+// partitions in searchable. Any other error is returned unchanged.
 func (t *routes) check(node ring.NodeID, err error, searchable []int) error {
 	if !isDeclined(err) {
 		return err

@@ -6,9 +6,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// A partition split moves documents but does not modify them. The index therefore does not have to
-// scan the new (child) partition, provided that it has followed the parent up to the split and
-// follows the child from then on.
+// This file lets a search index survive a partition split without a rebuild. The index follows each
+// partition through a tracker, which records the keys of changed documents. A split moves documents
+// but does not modify them, so the index does not have to scan the new (child) partition, provided
+// that it has followed the parent up to the split and follows the child from then on.
+//
+// The handover has two steps. trackChild starts the child's tracker during the split, and inherit
+// later adds the child to the index.
 
 // trackChild starts tracking a new partition before its first write. It runs on the Raft loop and
 // does not hold the index's locks.
@@ -25,8 +29,9 @@ func (x *localIndex) trackChild(parent *replica, number int) {
 }
 
 // inherit returns the state for a partition that is new to the index. If trackChild has been
-// following the partition, inherit takes over that tracker and the parent's deadlines for the moved
-// keys. Otherwise the result has no tracker, and the partition must be scanned.
+// following the partition, inherit takes over that tracker and the expiry deadlines that the parent
+// recorded for the moved keys. Otherwise the result has no tracker, and the partition must be
+// scanned.
 func (x *localIndex) inherit(p *partition.Partition) *replica {
 	for _, parent := range x.replicas {
 		child := parent.child.Load()

@@ -15,12 +15,20 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/rows"
 )
 
+// This file runs one node's part of a search. The node passes a read barrier for its assigned
+// partitions (start), brings its index up to a snapshot called a cut, and executes the subquery on
+// that cut (runLocal).
+//
+// Each partition has a mark, the log index of the latest cross-partition transaction that changed a
+// document. If a mark at the cut is higher than the subquery allows, other partitions may not have
+// applied that transaction yet, and the attempt fails with errConflict.
+
 // action specifies what a node should do with its index. The numeric values are part of the peer
 // protocol.
 type action int
 
 const (
-	actionBarrier    action = iota // only pass the barrier
+	actionBarrier    action = iota // only pass the read barrier
 	actionStatistics               // return index.Statistics
 	actionRows                     // return a rows.Result
 	actionSummary                  // return the build progress and an index.Summary
@@ -147,6 +155,8 @@ func (r *round) runLocal() (body []byte, err error) {
 	return body, nil
 }
 
+// runAtCut executes the subquery once the cut has been made. If the transaction coordinator was
+// paused for this search, runAtCut first reports that this node no longer needs the pause.
 func (r *round) runAtCut() ([]byte, error) {
 	// Statistics are used only to weight terms, so they do not have to be consistent across
 	// partitions.
@@ -172,8 +182,8 @@ func (r *round) runAtCut() ([]byte, error) {
 }
 
 // listKeys returns the stored keys of all documents. As in Redis, documents that do not conform to
-// the schema are omitted. Postponed documents have not been checked against the schema, so they are
-// all included.
+// the schema are omitted. Documents whose indexing was postponed for lack of memory have not been
+// checked against the schema, so they are all included.
 func (r *round) listKeys() (keys exchange.Writer) {
 	x := r.index
 	for _, key := range x.index.Keys(r.Slots) {

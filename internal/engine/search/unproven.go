@@ -7,14 +7,18 @@ import (
 	"time"
 )
 
-// unproven is the set of indexes that have never been complete on this node, keyed by the digests
-// of their definitions. The node persists it so that these indexes are still treated as new after a
-// restart, and are therefore not allowed to exceed the memory limit.
+// unproven is the set of search indexes that have never been complete on this node, keyed by the
+// digests of their definitions.
+//
+// Indexes are rebuilt at startup, and one that existed before the restart is normally assumed to
+// fit in memory, so it may exceed the memory limit. The node persists this set so that an index
+// that has never fit is still treated as new, and must stay below the limit.
 //
 // For an index created by FT.ALTER, the value is the number of arguments in the definition of the
-// old index that serves as its fallback. Otherwise the value is 0.
+// old index, which serves searches until the new one is complete. Otherwise the value is 0.
 type unproven map[string]int
 
+// digestOf returns the key in an unproven set for an encoded database and definition.
 func digestOf(id []byte) string {
 	sum := sha256.Sum256(id)
 	return hex.EncodeToString(sum[:8])
@@ -39,6 +43,8 @@ func (s *Service) recordUnproven() {
 	}
 }
 
+// listUnproven returns the set to persist. It omits indexes that have only just started building,
+// and rebuilds that merely reclaim memory.
 func (s *Service) listUnproven() unproven {
 	s.mu.Lock()
 	defer s.mu.Unlock()

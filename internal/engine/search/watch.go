@@ -22,10 +22,11 @@ const (
 // watch creates and frees indexes to match the definitions. It runs until the service shuts down.
 func (s *Service) watch() {
 	changed := make(chan struct{}, 1)
-	// FT.CREATE is often followed immediately by a bulk import. Use a backlog to delay writes, so
-	// that the import cannot fill the memory before the index exists.
+	// FT.CREATE is often followed immediately by a bulk import. Use a memory.Backlog to delay
+	// writes, so that the import cannot fill the memory before the index exists.
 	growth := s.data.Limiter.NewBacklog()
 	defer growth.Set(0)
+	// The tracker is used only as a notification, so Wanted never asks it to record a key.
 	options := store.TrackOptions{Database: database.All, Wake: changed, Wanted: func(key []byte) bool {
 		if database.IsIndexKey(key) {
 			growth.Outdate()
@@ -101,6 +102,8 @@ func (s *Service) reconcile(p *partition.Partition) error {
 	defer s.mu.Unlock()
 	defined := map[*localIndex]bool{}
 	isFallback := map[*localIndex]bool{}
+	// Indexes that existed before a restart are rebuilt oldest first, and have priority for memory
+	// over new ones. See localIndex.mustQueue.
 	olderIsBuilding := false
 	for _, x := range all {
 		defined[x] = true
@@ -128,13 +131,15 @@ func (s *Service) reconcile(p *partition.Partition) error {
 	return nil
 }
 
+// isBeingRestored reports whether x existed before the node restarted and is still being rebuilt.
 func (x *localIndex) isBeingRestored() bool {
 	status := x.status.Load()
 	return x.isRestored && !status.isEstablished && status.state() == wire.IndexBuilding
 }
 
 // retireSparse sets aside each index whose memory is mostly unused after deletions, so that the
-// next call to open builds a replacement. The retired index serves as the fallback in the meantime.
+// next call to open builds a replacement. The retired index continues to serve searches in the
+// meantime.
 func (s *Service) retireSparse() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -172,6 +177,8 @@ func (s *Service) openAll(p *partition.Partition) (all []*localIndex, err error)
 				continue // searches will report the error
 			}
 			all = append(all, x)
+			// If an FT.ALTER had not finished before the restart, also rebuild the old index as a
+			// fallback.
 			if oldArgs := s.unprovenAtStart[x.digest]; oldArgs > 0 && !s.hasStarted.Load() {
 				_, _ = s.open(db, &definitions.Index{Name: set[i].Name, Args: x.args[:oldArgs]})
 			}

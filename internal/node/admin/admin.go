@@ -18,11 +18,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Executor executes administrative requests. It is safe for concurrent use.
+// Executor executes administrative requests, such as draining a node or changing a cluster setting.
+// It translates most of them into a command for the meta group, the Raft group that stores the
+// cluster's configuration, and replies once that command is committed. An Executor is safe for
+// concurrent use.
 type Executor struct {
 	Meta     *metagroup.Replica
 	Versions *catalog.Versions
-	// Confirm reports which replicas have the writes to the given slots. It is
+	// Confirm reports which replicas have received the writes to the given slots. It is normally
 	// partition.Set.Confirm.
 	Confirm func(ctx context.Context, slots ring.SlotSet, sync bool) []wire.Confirmation
 
@@ -31,9 +34,11 @@ type Executor struct {
 
 	// Status collects the cluster status from all nodes.
 	Status func(context.Context) *wire.ClusterStatus
-	// Halted reports whether this node's replica of a group has halted. It is datadir.Dir.IsHalted.
+	// Halted reports whether this node's replica of a Raft group has halted. Group 0 is the meta
+	// group. It is normally datadir.Dir.IsHalted.
 	Halted func(group uint32) bool
-	// Transfer moves a partition's leadership to another node. It is replicas.Mover.Transfer.
+	// Transfer moves a partition's leadership to another node. It is normally
+	// replicas.Mover.Transfer.
 	Transfer func(ctx context.Context, partition int, to ring.NodeID) (changed bool, err error)
 	// Standby executes wire.AdminStandby requests.
 	Standby func(context.Context, *wire.AdminRequest) ([]byte, error)
@@ -72,6 +77,7 @@ func (a *Executor) Execute(ctx context.Context, request []byte) ([]byte, error) 
 	return a.execute(ctx, &r)
 }
 
+// execute handles the requests that require a cluster. The time limit covers the whole request.
 func (a *Executor) execute(ctx context.Context, r *wire.AdminRequest) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*peers.CallTimeout)
 	defer cancel()
@@ -104,6 +110,7 @@ func (a *Executor) execute(ctx context.Context, r *wire.AdminRequest) ([]byte, e
 		return a.change(ctx, &meta.Resume{}, "")
 	case wire.AdminTransfer:
 		changed, err := a.Transfer(ctx, *r.Partition, node)
+		// Replace the node IDs in the error with names that the operator recognizes.
 		if rejection, ok := errors.AsType[*wire.Error](err); ok {
 			err = wire.NewError(rejection.Status, a.Meta.WithNames(rejection.Text))
 		}
@@ -128,8 +135,9 @@ func (a *Executor) execute(ctx context.Context, r *wire.AdminRequest) ([]byte, e
 	return nil, wire.ErrAdminOp
 }
 
-// change commits op in the meta group and returns a wire.AdminReply. The reply contains the meta
-// group's own message if there is one, and message otherwise.
+// commit commits op in the meta group and returns a JSON-encoded wire.AdminReply. If the meta group
+// returns no message of its own, the reply contains defaultMessage. The reply reports a change if
+// the epoch of the cluster state advanced during the call.
 func (a *Executor) change(ctx context.Context, op meta.Op, message string) ([]byte, error) {
 	before := a.Meta.View().Epoch
 	text, err := a.Meta.Commit(ctx, op)
@@ -222,7 +230,8 @@ var errOnlyPartition = wire.NewError(wire.InvalidArgument,
 	"the cluster has only one partition. A split permanently slows down transactions and scripts on keys "+
 		"without a common {tag}. To split it anyway, use --force")
 
-// split proposes splitting a partition at the middle of its slot range.
+// split proposes splitting a partition at the middle of its slot range. Splitting a cluster's only
+// partition requires force (see errOnlyPartition).
 func (a *Executor) split(ctx context.Context, partition int, force bool) ([]byte, error) {
 	view := a.Meta.View()
 	slots := view.Slots()

@@ -21,10 +21,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
+// fakeArchive is an Archive whose Claim method always returns err.
 type archive struct{ err error }
 
 func (a archive) Claim(context.Context, string) error { return a.err }
 
+// TestExecute_RequestsBecomeMetaGroupCommands sends a sequence of requests to a cluster with one
+// node and one partition. Each case gives a substring that the reply or the error must contain. The
+// cases share state, so the second "pause" changes nothing.
 func TestExecute_RequestsBecomeMetaGroupCommands(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		loop := raftgroup.NewLoop(raftgroup.Options{})

@@ -20,7 +20,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// start runs a single-member meta group and returns that member's replica and network.
+// startMetaGroup runs a single-member meta group and returns that member's replica and network.
 func start(t *testing.T) (*metagroup.Replica, *peers.Network) {
 	loop := raftgroup.NewLoop(raftgroup.Options{})
 	self := ring.NodeID{1}
@@ -30,6 +30,8 @@ func start(t *testing.T) (*metagroup.Replica, *peers.Network) {
 	return r, peers.NewNetwork(meta.Describe{ID: self}, r, nil, nil, nil)
 }
 
+// TestLibraries_SetNeedsTheCurrentRevisionAndRecordsItsWrite runs with and without a meta group.
+// Every Set passes nil as the revision that it has seen, which is current only for the first call.
 func TestLibraries_SetNeedsTheCurrentRevisionAndRecordsItsWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, network := start(t)
@@ -68,6 +70,8 @@ type publishedUsers struct {
 
 func (p *publishedUsers) Changed(document string, _ uint64) { p.document = document }
 
+// TestUsers_SwapNeedsTheCurrentRevisionAndPublishesTheResult swaps the users twice against the same
+// revision. The first swap makes that revision stale, so the second must have no effect.
 func TestUsers_SwapNeedsTheCurrentRevisionAndPublishesTheResult(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, network := start(t)

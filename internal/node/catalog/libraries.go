@@ -23,8 +23,12 @@ import (
 var ErrLibrariesChanged = errors.New("the function libraries were changed concurrently")
 
 // Libraries stores the function libraries that clients load with FUNCTION LOAD. They are part of
-// the meta group's state, so they are replicated to every node. Libraries is safe for concurrent
-// use.
+// the state of the meta group, the Raft group that holds the cluster's configuration, so they are
+// replicated to every node.
+//
+// Updates are optimistic: the caller reads the libraries with Get, computes a new list and passes
+// both to Set, which fails if the libraries have changed in between. Libraries is safe for
+// concurrent use.
 type Libraries struct {
 	Meta *metagroup.Replica
 	// Network is nil if the node has no meta group. The libraries are then stored only in memory.
@@ -65,8 +69,9 @@ func (l *Libraries) CheckFormed() error {
 // still current. Otherwise it returns ErrLibrariesChanged. Set returns once all reachable nodes
 // have the new libraries, which are as durable as the member list.
 //
-// by identifies the write within a client session, so that a retry takes effect only once. It is
-// nil if the client will not retry. replayed has the same meaning as partition.Part.Replayed.
+// session identifies the write within a client session, so that a retry takes effect only once. It
+// is nil if the client will not retry. replayed is true if the write is being copied from a primary
+// cluster to this standby cluster (see partition.Part.Replayed).
 func (l *Libraries) Set(
 	ctx context.Context, by *command.Session, seen *meta.Libraries, all []meta.Library, replayed bool,
 ) error {
@@ -118,8 +123,8 @@ func (l *Libraries) isLatest(ctx context.Context, seen *meta.Libraries) bool {
 	return synced && latest != nil && latest.Revision == seen.Revision
 }
 
-// SetBy reports whether this node has already applied a Set for the session write by. If so, it
-// also waits for the other nodes, as Set does.
+// SetBy reports whether this node has already applied a Set for the write that session identifies.
+// If so, it also waits for the other nodes, as Set does.
 func (l *Libraries) SetBy(ctx context.Context, by *command.Session) (done bool) {
 	if l.Network == nil {
 		l.mu.Lock()
@@ -134,7 +139,7 @@ func (l *Libraries) SetBy(ctx context.Context, by *command.Session) (done bool) 
 	return done
 }
 
-// attemptOf looks up a session's write among the meta group's recent requests. If an attempt has
+// findAttempt looks up a session's write among the meta group's recent requests. If an attempt has
 // succeeded, it returns that attempt's request ID and true. Otherwise it returns the ID to use for
 // the next attempt.
 //
@@ -151,6 +156,7 @@ func attemptOf(s *meta.State, by *command.Session) (id meta.RequestID, done bool
 	}
 }
 
+// libraryError converts the result of a meta.SetLibraries command to the error that Set returns.
 func libraryError(r meta.Result) error {
 	switch r.Code {
 	case meta.OK:

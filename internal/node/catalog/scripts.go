@@ -9,8 +9,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Scripts stores the scripts that clients load with SCRIPT LOAD in the meta group. It implements
-// nodeapi.Scripts; see that interface for the contract of each method.
+// Scripts stores the scripts that clients load with SCRIPT LOAD. It keeps them in the meta group,
+// the Raft group that holds the cluster's configuration, so that EVALSHA finds them on every node.
+// It implements nodeapi.Scripts; see that interface for the contract of each method.
 type Scripts struct {
 	Meta *metagroup.Replica
 	// Network is nil if the node has no meta group. No scripts are stored in that case.
@@ -46,9 +47,11 @@ func (s *Scripts) Sync(ctx context.Context) error {
 	return nil
 }
 
-// Store adds a script to the meta group and reports whether it is stored there. It does not write a
-// log entry for a script that is already stored, because many applications load their scripts on
-// every connection.
+// Store adds a script to the meta group and reports whether it is stored there. It returns false
+// without an error if the script exceeds meta.MaxScriptBytes or the node has no meta group.
+//
+// Store does not write a log entry for a script that is already stored, because many applications
+// load their scripts on every connection.
 func (s *Scripts) Store(ctx context.Context, digest string, source []byte) (stored bool, err error) {
 	if len(source) > meta.MaxScriptBytes {
 		return false, nil

@@ -20,9 +20,9 @@ type Catalog struct {
 	Versions  *Versions
 }
 
-// Users stores the cluster's users in the meta group. It implements auth.Store; see that interface
-// for the contract of each method. This package treats the users as an opaque text document with a
-// revision number.
+// Users stores the cluster's users in the meta group, the Raft group that holds the cluster's
+// configuration. It implements auth.Store; see that interface for the contract of each method. This
+// package treats the users as an opaque text document with a revision number.
 type Users struct {
 	peers.Local
 	Rand io.Reader
@@ -82,8 +82,9 @@ func (u *Users) Run(ctx context.Context) {
 	}
 }
 
-// SwapUsers replaces the users with document if their revision is still seen. On success, it waits
-// until the other reachable nodes have the new users in their logs.
+// SwapUsers replaces the users with document, provided that their current revision equals seen.
+// Otherwise it returns false and no error. On success, it waits until the other reachable nodes
+// have the new users in their logs.
 func (u *Users) SwapUsers(ctx context.Context, seen uint64, document string) (swapped bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*peers.CallTimeout)
 	defer cancel()
@@ -108,8 +109,8 @@ func (u *Users) LoadUsersRecord() (string, error) { return u.Dir.UsersRecord() }
 
 // SaveUsersRecord writes the USERS file. It first writes a snapshot of the meta group, because the
 // file must not be ahead of the users that are durable on disk. The snapshot also keeps an old
-// password from becoming valid again if the tail of the log is lost, either in a power failure
-// under the fsync policy never or in a repair.
+// password from becoming valid again if the tail of the log is lost, either in a power failure with
+// the fsync policy "never" or in a repair.
 func (u *Users) SaveUsersRecord(ctx context.Context, lines string) error {
 	// Revision 1 is already in the first snapshot.
 	if view := u.Meta.View(); view != nil && view.UsersRevision > 1 {

@@ -25,6 +25,11 @@ func Check(fs vfs.FS, dir string) (Report, error) {
 
 // An inspection holds the state of one check. It reads the directory through a readOnly file
 // system, collects its findings in report, and builds the plan that Repair executes.
+//
+// The check follows the order of a node's startup. It reads the manifest, then the FLOORS file,
+// which holds the index that each group (a partition or the meta group) is known to have reached,
+// then the snapshots and the log. Finally it verifies that each group's snapshot and log fit
+// together.
 type inspection struct {
 	fs         vfs.FS
 	dir        string
@@ -98,8 +103,8 @@ func (in *inspection) file(elem ...string) string {
 	return filepath.Join(append([]string{in.dir}, elem...)...)
 }
 
-// identity reads the manifest and reports whether it is valid. Nothing else can be checked without
-// it.
+// checkManifest reads the manifest, which holds the node's identity, and reports whether it is
+// valid. Nothing else can be checked without it.
 func (in *inspection) identity() (known bool, err error) {
 	const restore = "restore " + manifestFile + " from a copy of this directory"
 	path := in.file(manifestFile)
@@ -130,6 +135,7 @@ func (in *inspection) identity() (known bool, err error) {
 	return true, nil
 }
 
+// readWatermarks reads the FLOORS file. A corrupt file can be repaired without losing data.
 func (in *inspection) readWatermarks() (err error) {
 	path := in.file(watermarksFile)
 	in.watermarks, in.inUse, err = readWatermarks(in.fs, path)
@@ -147,7 +153,7 @@ func (in *inspection) readWatermarks() (err error) {
 	return nil
 }
 
-// snapshots verifies every snapshot file and finds the newest valid snapshot of each group.
+// checkSnapshots verifies every snapshot file and finds the newest valid snapshot of each group.
 func (in *inspection) snapshots() error {
 	dir := in.file(snapshotsDir)
 	// Splits may have added partitions beyond the directory's initial count.
@@ -199,6 +205,7 @@ func (in *inspection) checkOwner(info snapshot.Info) error {
 		Reason: fmt.Sprintf("it belongs to cluster %x with %d partitions", info.Cluster, info.Partitions)}
 }
 
+// recordSnapshot adds a snapshot file to the report. info and err are the result of verifying it.
 func (in *inspection) recordSnapshot(file, info snapshot.Info, err error) {
 	s := SnapshotState{File: file.Path, Group: file.Group, Index: file.Index}
 	if err != nil {
@@ -211,8 +218,8 @@ func (in *inspection) recordSnapshot(file, info snapshot.Info, err error) {
 	in.report.Snapshots = append(in.report.Snapshots, s)
 }
 
-// unknownFiles reports files that VegaDB does not recognize, unfinished files, and files that were
-// moved aside earlier.
+// checkOtherFiles reports files that VegaDB does not recognize, unfinished files, files that were
+// moved aside earlier, and a corrupt USERS file. None of them prevents a startup.
 func (in *inspection) unknownFiles() error {
 	names, err := in.fs.List(in.dir)
 	if err != nil {

@@ -13,6 +13,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
+// This file checks the write-ahead log for Check and Repair. All groups (the partitions and the
+// meta group) share one log. The check replays it without applying anything, and collects in a
+// groupCheck how far each group could be recovered.
+//
+// Whether a problem can be repaired depends on whether the node ever had peers. A single node may
+// give up the corrupt part of its log. A cluster member must not, because other nodes rely on the
+// votes and acknowledgments in it.
+
 // metaGroup is the number of the meta group, which all nodes of a cluster share.
 const metaGroup = 0
 
@@ -50,7 +58,8 @@ func (in *inspection) group(id uint32) *groupCheck {
 	return in.groups[id]
 }
 
-// log checks the write-ahead log, and passes each record before the first corruption to its group.
+// checkLog checks the write-ahead log, and passes each record before the first corruption to its
+// group.
 func (in *inspection) log() error {
 	dir := in.file(logDir)
 	exists, err := wal.Exists(in.fs, dir)
@@ -85,16 +94,16 @@ func (in *inspection) log() error {
 	return in.reportCorruptLog(dir, rep.Corruption)
 }
 
-// startEmpty is the advice for a cluster member that has lost acknowledged writes or votes. If it
+// rejoinAdvice is the advice for a cluster member that has lost acknowledged writes or votes. If it
 // continued under its old identity, it could vote or acknowledge twice.
 const startEmpty = "start the node with a new, empty --data-dir and --join, so that it gets a new identity " +
 	"and copies its data from the other nodes; then remove the old node from the cluster"
 
-// letOthersReplace is the advice for a replica whose only problem is corrupt snapshots.
+// replaceReplicaAdvice is the advice for a replica whose only problem is corrupt snapshots.
 const letOthersReplace = "start the node together with its peers, which replace this replica if a majority " +
 	"of its group is healthy; none of its data is deleted until then"
 
-// noLog handles a log that has no segments, which is normal only in a new directory.
+// reportMissingLog handles a log that has no segments, which is normal only in a new directory.
 func (in *inspection) noLog(dir string) {
 	f := Finding{
 		Severity: SevDamaged,
@@ -156,9 +165,9 @@ func (in *inspection) reportCorruptLog(dir string, corrupt *wal.CorruptError) er
 	return nil
 }
 
-// hadPeers reports whether the node is or was in a cluster with other nodes. FLOORS normally
-// records this. Without FLOORS, any partition that uses Raft must be assumed to have had peers. The
-// meta group is not evidence of peers, because a standalone node has one too.
+// hadPeers reports whether the node is or was in a cluster with other nodes. The FLOORS file
+// normally records this. Without that file, any partition that uses Raft must be assumed to have
+// had peers. The meta group is not evidence of peers, because a standalone node has one too.
 func (in *inspection) hadPeers() bool {
 	if in.watermarks.clustered || !in.manifest.Joined.IsZero() {
 		return true
@@ -227,9 +236,10 @@ func (in *inspection) replay(dir string) error {
 	return err
 }
 
-// checkSideloads returns an error if a record refers to a sideloaded value that is unavailable. A
-// value is available if it has a valid file, or if an earlier entry lent it, that is, supplied it
-// from an existing key. checkSideloads adds the values that r lends to lent.
+// checkSideloads returns an error if a record refers to a sideloaded value, a large collection that
+// is stored outside the log, and that value is unavailable. A value is available if it has a valid
+// file, or if an earlier entry lent it, that is, supplied it from an existing key. checkSideloads
+// adds the values that r lends to lent.
 func (in *inspection) checkSideloads(r *wal.Record, lent map[uint64]bool) error {
 	for _, op := range statemachine.Sideloads(r) {
 		if op.Lend || lent[op.Number] {

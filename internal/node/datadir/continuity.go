@@ -11,9 +11,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
-// checkContinuity checks that each group's snapshot and log together form a complete history,
-// without gaps and up to the highest index that the group is known to have reached. It reports the
-// groups that fall short, and plans their repair where that is safe.
+// checkContinuity checks that the snapshot and the log of each group (a partition or the meta
+// group) together form a complete history. The history must have no gaps, and must extend to the
+// highest index that the group is known to have reached, for example from its low watermark in the
+// FLOORS file. checkContinuity reports the groups that fall short, and plans their repair where
+// that is safe.
 func (in *inspection) checkContinuity() error {
 	lowered := false
 	for _, g := range in.groups {
@@ -46,8 +48,8 @@ func (in *inspection) checkContinuity() error {
 	return nil
 }
 
-// state returns the group's entry for the report, or nil if the directory contains no data for the
-// group.
+// groupState returns the group's entry for the report as a slice of one element, or nil if the
+// directory contains no data for the group.
 func (in *inspection) state(g *groupCheck) []GroupState {
 	r := g.recovery
 	s := GroupState{
@@ -86,7 +88,7 @@ func (in *inspection) reportLost(g *groupCheck, err error) {
 	in.add(f)
 }
 
-// badSnapshots reports the group's invalid snapshots, and plans to move the corrupt ones to
+// reportBadSnapshots reports the group's invalid snapshots, and plans to move the corrupt ones to
 // damaged/. complete indicates that the group can be recovered without them, in which case no data
 // is lost.
 func (in *inspection) badSnapshots(g *groupCheck, complete bool) error {
@@ -106,6 +108,7 @@ func (in *inspection) badSnapshots(g *groupCheck, complete bool) error {
 		}
 		if complete {
 			f.Severity = SevRepairable
+			// File names sort by index, so the corrupt snapshot is newer than the one in use.
 			if p.Path > g.Path {
 				f.What += "; the previous snapshot and the log replace it"
 			}

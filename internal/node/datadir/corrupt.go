@@ -8,6 +8,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
+// This file manages damaged/, the subdirectory to which a server or a repair moves corrupt files
+// instead of deleting them.
+
 // MaxDamaged is the maximum number of files that a server keeps in damaged/. If more files than
 // that are corrupt, an operator must check the disk.
 const MaxDamaged = 1000

@@ -20,12 +20,13 @@ type powerFailures struct {
 	disk *vfs.Mem
 
 	mu sync.Mutex
-	// promised is the highest index that each group has acknowledged as durable. It is guarded by
-	// mu.
+	// acked is the highest index that each group has acknowledged as durable. It is guarded by mu.
 	promised map[uint32]uint64
 	cuts     []powerFailure // guarded by mu
 }
 
+// A powerFailure is one simulated power failure: the disk operation that it preceded, the disk
+// image that survived, and the indexes that had been acknowledged.
 type powerFailure struct {
 	at       string
 	left     *vfs.Mem
@@ -38,6 +39,8 @@ func (p *powerFailures) promise(group uint32, index uint64) {
 	p.promised[group] = index
 }
 
+// hook is a vfs.Inject hook that records a power failure before each change. Every second failure
+// retains a random part of the unsynced data.
 func (p *powerFailures) hook(op vfs.Op) error {
 	if !op.Kind.Changes() {
 		return nil
@@ -149,6 +152,8 @@ func (c *powerFailure) verify(t *testing.T, i int) {
 	}
 }
 
+// checkRecovery recovers from fs and checks that each group reaches its acknowledged index. i and
+// variant identify the case in failure messages.
 func (c *powerFailure) reaches(t *testing.T, i int, how string, fs vfs.FS) {
 	reached, err := start(fs, 3)
 	if err != nil {

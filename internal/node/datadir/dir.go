@@ -67,7 +67,12 @@ type Want struct {
 	Now        func() time.Time // time.Now, except in tests
 }
 
-// Dir is an open, locked data directory.
+// Dir is an open, locked data directory, which holds a node's identity (the manifest), its
+// write-ahead log and its snapshots.
+//
+// Dir also maintains the FLOORS file. That file stores the low watermark of each group (a partition
+// or the meta group), which is the index up to which the group's log may be truncated. It lets the
+// next startup tell a truncated log from a lost one.
 type Dir struct {
 	Manifest
 	Created bool // whether Open created the directory
@@ -228,6 +233,8 @@ func mkdirDurably(fs vfs.FS, path string) error {
 	return vfs.MkdirAllSync(fs, path)
 }
 
+// acquireLock locks the directory's LOCK file. It returns ErrInUse if another server holds the
+// lock.
 func takeLock(fs vfs.FS, path string) (io.Closer, error) {
 	lock, err := fs.Lock(filepath.Join(path, lockFile))
 	if errors.Is(err, vfs.ErrLocked) {
@@ -239,6 +246,7 @@ func takeLock(fs vfs.FS, path string) (io.Closer, error) {
 	return lock, nil
 }
 
+// openLocked completes Open once the directory is locked.
 func (d *Dir) openLocked(want Want) error {
 	exists, err := d.validate(want)
 	if err != nil {
@@ -405,7 +413,7 @@ func (d *Dir) changeWatermarks(change func(next *watermarks)) error {
 	return d.write(next)
 }
 
-// write durably replaces the contents of FLOORS with next. The caller must hold d.mu.
+// writeWatermarks durably replaces the contents of FLOORS with next. The caller must hold d.mu.
 func (d *Dir) write(next watermarks) error {
 	if err := vfs.ReplaceFile(d.fs, d.file(watermarksFile), next.encode()); err != nil {
 		return inDir(d.path, err)

@@ -144,6 +144,8 @@ func TestDirectory_FileInPlaceOfTheDirectoryIsRejected(t *testing.T) {
 	}
 }
 
+// TestDirectory_NewerFormatIsRejectedWithADistinctError replaces a text file with one that has a
+// valid checksum and the unknown format version 4.
 func TestDirectory_NewerFormatIsRejectedWithADistinctError(t *testing.T) {
 	for _, file := range []string{manifestFile, watermarksFile} {
 		fs := newMem(t)
@@ -288,6 +290,7 @@ func TestLowWatermark_IsRemovedWithItsReplica(t *testing.T) {
 	beginLog(t, fs, d)
 	check(t, d.SetLowWatermarks(map[uint32]uint64{1: 10, 7: 3}))
 	check(t, d.MarkHadPeers())
+	// Removing a watermark twice, or removing one that never existed, is harmless.
 	for _, group := range []uint32{7, 7, 5} {
 		check(t, d.DropLowWatermark(group))
 	}
@@ -402,6 +405,7 @@ func TestDirectory_FailingDiskDuringCreationLeavesNoPartialIdentity(t *testing.T
 func TestDirectory_FailingRandomSourceCreatesNoManifest(t *testing.T) {
 	fs := newMem(t)
 	w := want(0, 1)
+	// 20 bytes are enough for the 16-byte node ID, but not for the cluster ID as well.
 	w.Rand = bytes.NewReader(make([]byte, 20))
 	if _, err := Open(fs, testDir, w); err == nil {
 		t.Error("Open succeeded although the random source failed, want an error")
@@ -411,6 +415,8 @@ func TestDirectory_FailingRandomSourceCreatesNoManifest(t *testing.T) {
 	}
 }
 
+// FuzzManifest checks that every manifest that decodes survives a round trip. Each input is also
+// tried with a valid checksum, so that the fuzzer reaches the parser.
 func FuzzManifest(f *testing.F) {
 	m, err := newManifest(64, ID{}, rand.New(rand.NewSource(1)), time.Unix(1e9, 0))
 	check(f, err)
@@ -436,6 +442,7 @@ func FuzzManifest(f *testing.F) {
 	})
 }
 
+// FuzzFloors is like FuzzManifest, but for the FLOORS file, which holds the low watermarks.
 func FuzzFloors(f *testing.F) {
 	for _, clustered := range []bool{false, true} {
 		some := watermarks{map[uint32]uint64{0: 3, 1: 5, 9: 1 << 60}, clustered}

@@ -31,6 +31,7 @@ func check(t testing.TB, err error) {
 	}
 }
 
+// newMem returns an in-memory file system in which the parent of testDir durably exists.
 func newMem(t testing.TB) *vfs.Mem {
 	t.Helper()
 	m := vfs.NewMem()
@@ -39,7 +40,7 @@ func newMem(t testing.TB) *vfs.Mem {
 	return m
 }
 
-// want returns options for Open with a seeded random source and a fixed clock, so that IDs and
+// testWant returns options for Open with a seeded random source and a fixed clock, so that IDs and
 // timestamps are deterministic.
 func want(partitions int, seed int64) Want {
 	return Want{
@@ -83,8 +84,8 @@ func writeAll(t testing.TB, fs vfs.FS, path string, b []byte) {
 	check(t, fs.SyncDir(filepath.Dir(path)))
 }
 
-// tree returns the contents of all files under path, keyed by their paths. Directories are included
-// with a trailing slash.
+// readTree returns the contents of all files under path, keyed by their paths. Directories are
+// included with a trailing slash.
 func tree(t testing.TB, fs vfs.FS, path string) map[string]string {
 	t.Helper()
 	out := map[string]string{}
@@ -107,6 +108,8 @@ func tree(t testing.TB, fs vfs.FS, path string) map[string]string {
 	return out
 }
 
+// assertUnchanged reports every difference between the files under path and before, an earlier
+// result of readTree.
 func assertUnchanged(t testing.TB, fs vfs.FS, path string, before map[string]string) {
 	t.Helper()
 	after := tree(t, fs, path)
@@ -156,7 +159,7 @@ const (
 	segmentBytes = 16 << 10
 )
 
-// world is an open data directory and its log. Tests use it to create the files that a node would
+// fixture is an open data directory and its log. Tests use it to create the files that a node would
 // leave behind.
 type world struct {
 	t   testing.TB
@@ -218,8 +221,8 @@ func (w *world) close() {
 	check(w.t, w.dir.Close())
 }
 
-// start runs the same recovery as a starting node, and returns the index up to which each group's
-// entries can be applied.
+// recoverIndexes runs the same recovery as a starting node, and returns the index up to which each
+// group's entries can be applied. It omits groups that have no entries.
 func start(fs vfs.FS, partitions int) (map[uint32]uint64, error) {
 	groups, err := restart(fs, partitions)
 	reached := map[uint32]uint64{}
@@ -231,7 +234,8 @@ func start(fs vfs.FS, partitions int) (map[uint32]uint64, error) {
 	return reached, err
 }
 
-// restart runs the same recovery as a starting node, and returns the recovered state of each group.
+// recoverGroups runs the same recovery as a starting node, and returns the recovered state of each
+// group. Group 0 is the meta group, and the partitions follow.
 func restart(fs vfs.FS, partitions int) ([]*raftgroup.Recovery, error) {
 	d, err := Open(fs, testDir, want(partitions, 99))
 	if err != nil {
@@ -283,7 +287,7 @@ func restart(fs vfs.FS, partitions int) ([]*raftgroup.Recovery, error) {
 
 func lines(r *Report) string { return strings.Join(r.Lines(), "\n") }
 
-// flip corrupts a file by inverting one bit in the middle.
+// flipBit corrupts a file by inverting one bit in the middle.
 func flip(t testing.TB, fs vfs.FS, path string) {
 	t.Helper()
 	b := readAll(t, fs, path)

@@ -9,6 +9,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
+// This file makes an import of a backup or a Redis snapshot safe against crashes. A marker file
+// exists from BeginImport until EndImport. If Open finds the marker, it either fails or, when asked
+// for another import, discards the partial data.
+
 // importFile exists while a node is importing data into a new directory. As long as it exists, the
 // directory may contain only part of the data, and no write has been acknowledged.
 const importFile = "IMPORT"
@@ -40,9 +44,9 @@ var (
 	ErrNotNew = errors.New("an import needs a new data directory")
 )
 
-// checkImport reports whether an earlier import was interrupted. It returns ErrImport if so and
-// want does not request a new import. It returns ErrNotNew if want requests an import into a
-// directory that has been used.
+// checkImport reports whether an earlier import was interrupted. If one was, it returns ErrImport
+// unless want.Import is set. It returns ErrNotNew if want.Import is set and the directory has
+// already been used.
 func (d *Dir) checkImport(want Want) (interrupted bool, err error) {
 	_, err = d.fs.Stat(d.file(importFile))
 	switch {

@@ -66,6 +66,8 @@ func TestJoin_DirectoryOfAnotherClusterIsRejectedWithBothIDs(t *testing.T) {
 	assertUnchanged(t, fs, "/srv", before)
 }
 
+// TestJoin_ClusteredMarkerIsPermanent interleaves MarkHadPeers and SetLowWatermarks. Both rewrite
+// the FLOORS file, and neither may erase what the other wrote.
 func TestJoin_ClusteredMarkerIsPermanent(t *testing.T) {
 	fs := newMem(t)
 	d := open(t, fs, want(16, 1))
@@ -88,6 +90,9 @@ func TestJoin_ClusteredMarkerIsPermanent(t *testing.T) {
 	}
 }
 
+// TestJoin_DirectoryThatLostItsLogIsRejectedAndLeftUnchanged deletes the log of a directory. Each
+// case but the last first calls a method that creates the FLOORS file, the marker from which Open
+// learns that a log once existed.
 func TestJoin_DirectoryThatLostItsLogIsRejectedAndLeftUnchanged(t *testing.T) {
 	for name, c := range map[string]struct {
 		use     func(*Dir) error

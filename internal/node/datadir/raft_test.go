@@ -47,6 +47,7 @@ func entries(group uint32, term, first, last uint64) (out []wal.Record) {
 	return out
 }
 
+// hardState returns a log record with the Raft hard state of the group's replica id.
 func hard(group uint32, id, term, vote, commit uint64) wal.Record {
 	return raftgroup.StateRecord(group, raftgroup.HardState{Replica: id, Term: term, Vote: vote, Commit: commit})
 }
@@ -95,6 +96,8 @@ func buildRaft(t testing.TB, fs vfs.FS) {
 	w.close()
 }
 
+// raftStates returns the group states that Check must report for the directory that buildRaft
+// creates.
 func raftStates() []GroupState {
 	return []GroupState{
 		{Group: 0, Kind: Raft, Replica: 1, Term: 1, Commit: 5, Applied: 5, Last: 6, Snapshot: 1, Reached: 5, MustReach: 1},

@@ -24,8 +24,8 @@ type raftWorkload struct {
 	raft  bool // whether the group has peers
 	now   raftPoint
 	terms map[uint64]uint64 // term of the latest entry written at each index
-	// past holds the state after every step so far. After a power failure, recovery must find the
-	// last state that was promised to be durable, or a later one.
+	// history holds the state after every step so far. After a power failure, recovery must find
+	// the last state that was acknowledged as durable, or a later one.
 	past []raftPoint
 	// filler is the last index of another group, whose entries serve to fill log segments.
 	filler uint64
@@ -38,9 +38,11 @@ type raftPoint struct {
 	last    uint64
 }
 
+// endStep appends the current state to the history.
 func (l *raftWorkload) done() { l.past = append(l.past, l.now) }
 
-// promise marks all steps so far as durable.
+// ack marks all steps so far as durable. It records the position in history in place of a log
+// index.
 func (l *raftWorkload) promise() { l.cuts.promise(l.group, uint64(len(l.past)-1)) }
 
 func (l *raftWorkload) sync() {
@@ -127,7 +129,7 @@ func (l *raftWorkload) step() {
 	}
 }
 
-// shorten simulates a round of snapshots followed by log truncation. The round includes this group
+// compact simulates a round of snapshots followed by log truncation. The round includes this group
 // only if snap is true. The group's hard state is written again before the segment that contains it
 // is deleted.
 func (l *raftWorkload) shorten(snap bool) {
@@ -241,6 +243,8 @@ func TestCrash_PowerFailureNeverLosesSyncedRaftState(t *testing.T) {
 	}
 }
 
+// verify checks that the disk image of c passes Check, and that recovery finds the last
+// acknowledged state or a later one. at identifies the case in failure messages.
 func (l *raftWorkload) verify(t *testing.T, at string, c powerFailure) {
 	if _, err := c.left.Stat(testDir); err != nil {
 		return

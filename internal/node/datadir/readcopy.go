@@ -7,10 +7,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// OpenCopy opens a data directory for reading only, and keeps any server from starting on it until
-// Close is called. The returned file system ignores renames, and rejects all other modifications
-// with an error for which IsReadOnly returns true. Running the log's recovery on it stops with that
-// error after the last record.
+// OpenCopy opens a data directory as a read-only source of data, and prevents any server from
+// starting on it until Close is called.
+//
+// It also returns a file system through which the caller can run the normal recovery code without
+// changing the directory. That file system ignores renames, and rejects all other modifications
+// with an error for which IsReadOnly returns true. The log's recovery stops with that error after
+// it has read the last record.
 func OpenCopy(fs vfs.FS, path string) (*Dir, vfs.FS, error) {
 	lock, err := lockIfExists(fs, path)
 	if err != nil {

@@ -6,8 +6,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// GroupRecovery replays one group's log records on top of its snapshot. Both node startup and Check
-// use it, so they reach the same conclusions. The caller must set Apply and Reset.
+// GroupRecovery replays the log records of one group (a partition or the meta group) on top of its
+// snapshot. Both node startup and Check use it, so they reach the same conclusions. The caller must
+// set Apply and Reset, pass each of the group's records to Add in order, and then call Finish.
 type GroupRecovery struct {
 	*raftgroup.Recovery
 	// MustReach is the highest index that the group is known to have reached.
@@ -29,6 +30,7 @@ func RecoverGroup(l *snapshot.Loaded, lowWatermark uint64, alone bool) *GroupRec
 	g := &GroupRecovery{MustReach: reach, Recovery: raftgroup.NewRecovery(l.Group, raftgroup.BaseSnapshot{
 		Index: l.Meta.Index, Term: l.Meta.Term, Source: l.Path, Raft: l.Meta.Raft, Alone: alone, MustReach: reach,
 	})}
+	// l.Bad is the index of the newest corrupt snapshot. Group 0, the meta group, is not checked.
 	if l.Bad > l.Meta.Index && l.Group > 0 {
 		g.Corruption = raftgroup.NewCorruptionCheck(l.Group, l.Bad, reach)
 	}
@@ -49,6 +51,9 @@ func (g *GroupRecovery) AddWith(rec *wal.Record, fetch func() error) error {
 	if g.Invalidates(rec) {
 		g.Reset()
 	}
+	// A single node's entry is committed as soon as it is in the log, and can be applied now. Raft
+	// entries are buffered until a later record shows that they are committed, and Next then
+	// returns them.
 	now, err := g.Recovery.Add(rec)
 	if err != nil {
 		return err

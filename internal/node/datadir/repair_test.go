@@ -12,9 +12,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
-// build creates the intact directory that the cases below start from. Two of its four groups
-// contain data. Group 1 has snapshots at indexes 20 and 40, and its log starts before index 20.
-// Group 2 has a snapshot at index 30, and its log ends at index 33.
+// buildIntact creates the intact directory from which the corruption cases start. Two of its four
+// groups contain data. Group 1 has snapshots at indexes 20 and 40, and its log starts before index
+// 20 and ends at index 45. Group 2 has a snapshot at index 30, and its log ends at index 33.
 func build(t testing.TB, fs vfs.FS) {
 	w := newWorld(t, fs, 4)
 	w.append(1, 1, 20)
@@ -63,6 +63,7 @@ func flipRecord(t testing.TB, fs vfs.FS, index uint64) {
 	t.Fatalf("no log segment contains record %d", index)
 }
 
+// remove durably deletes the given snapshot files and log segments.
 func remove(t testing.TB, fs vfs.FS, paths ...string) {
 	t.Helper()
 	for _, p := range paths {
@@ -72,7 +73,7 @@ func remove(t testing.TB, fs vfs.FS, paths ...string) {
 	check(t, fs.SyncDir(testDir+"/log"))
 }
 
-// join rewrites the manifest as if the node had been created to join a cluster.
+// markJoined rewrites the manifest as if the node had been created to join a cluster.
 func join(t testing.TB, fs vfs.FS) {
 	t.Helper()
 	m, err := readManifest(fs, testDir+"/VEGA")
@@ -81,8 +82,9 @@ func join(t testing.TB, fs vfs.FS) {
 	writeAll(t, fs, testDir+"/VEGA", []byte(m.encode()))
 }
 
-// cases returns various ways to corrupt the directory, along with the expected report and the
-// expected result of a repair.
+// corruptionCases returns various ways to corrupt the directory that buildIntact creates. Each case
+// gives the expected verdict, the result of a repair, and substrings that the report must contain.
+// FLOORS is the file of low watermarks, and VEGA is the manifest.
 func cases(t testing.TB) map[string]struct {
 	damage  func(vfs.FS)
 	verdict Verdict

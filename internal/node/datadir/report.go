@@ -59,7 +59,8 @@ type LogState struct {
 	TornBytes int64  `json:"tornBytes"` // size of a last write that a crash interrupted
 }
 
-// GroupKind describes what kind of replica the node has for a group.
+// GroupKind describes what kind of replica the node has for a group, that is, for a partition or
+// the meta group.
 type GroupKind string
 
 const (
@@ -96,7 +97,8 @@ func (g *GroupState) line() string {
 		g.Group, g.Replica, g.Term, g.Commit, g.Applied, g.Last)
 }
 
-// Report is the result of Check and Repair.
+// Report is the result of Check and Repair. Verdict describes the directory as it was found.
+// Startable reports whether a server could start on it once the repairs in Findings are applied.
 type Report struct {
 	Dir        string          `json:"dir"`
 	Verdict    Verdict         `json:"verdict"`
@@ -165,6 +167,7 @@ func (r *Report) Lines() []string {
 	return out
 }
 
+// summary returns the verdict together with the operator's next step.
 func (r *Report) summary() string {
 	switch {
 	case r.Applied && r.Startable:

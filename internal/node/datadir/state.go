@@ -6,11 +6,14 @@ import (
 	"strings"
 )
 
+// This file stores small pieces of node state in the data directory. Each piece has its own
+// checksummed text file, which contains a single line of JSON.
+
 const (
 	// StartsFile is the name of the file in which peers.Starts stores the startup history.
 	StartsFile = "STARTS"
-	// JoiningFile contains true from a joining node's first startup until it has received its
-	// replicas.
+	// JoiningFile contains the value "true" from a joining node's first startup until it has
+	// received its replicas.
 	JoiningFile = "JOINING"
 	// IndexesFile lists the search indexes that have never been fully built on this node.
 	IndexesFile = "INDEXES"
@@ -48,8 +51,8 @@ func (d *Dir) readHalted() error {
 	return err
 }
 
-// Halted returns the groups whose replicas have halted. The caller must not modify the returned
-// slice.
+// Halted returns the Raft groups whose replicas on this node have halted, meaning that they have
+// permanently stopped applying entries. The caller must not modify the returned slice.
 func (d *Dir) Halted() []uint32 {
 	groups, _ := d.halted.Load().([]uint32)
 	return groups
@@ -67,5 +70,6 @@ func (d *Dir) MarkHalted(group uint32) error {
 	return d.Store(haltedFile, groups)
 }
 
-// CacheID returns the vfs.FS.CacheID of this directory.
+// CacheID identifies the operating system's page cache that holds this directory's unsynced data
+// (see vfs.FS.CacheID).
 func (d *Dir) CacheID() string { return d.fs.CacheID(d.file(lockFile)) }

@@ -11,6 +11,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
+// This file implements the format of the small text files in a data directory. A file begins with a
+// "name version" header, continues with "key value" lines, and ends with a "crc32c" line that holds
+// the checksum of everything before it.
+
 // textVersion is the format version of the text files, such as VEGA and FLOORS.
 const textVersion = 1
 
@@ -41,7 +45,7 @@ func corruptAt(path string, offset int, format string, args ...any) error {
 	return fmt.Errorf("%s: %w at offset %d: %s", path, ErrCorrupt, offset, fmt.Sprintf(format, args...))
 }
 
-// textFile returns the contents of a text file: the header line "name version", the given lines,
+// encodeText returns the contents of a text file: the header line "name version", the given lines,
 // and the checksum line.
 func textFile(name, lines string) string { return sealText(fmt.Sprintln(name, textVersion) + lines) }
 
@@ -50,8 +54,9 @@ func sealText(body string) string {
 	return fmt.Sprintf("%scrc32c %08x\n", body, crc32.Checksum([]byte(body), castagnoli))
 }
 
-// openText verifies the checksum and the "name version" header of a text file, and returns the
-// lines between them.
+// decodeText verifies the checksum and the "name version" header of a text file, and returns the
+// lines between them. It verifies the checksum first, so that a flipped bit in the version is
+// reported as corruption rather than as a newer format. path is used only in error messages.
 func openText(path, text, name string) (lines []textLine, err error) {
 	body, hasEnd := strings.CutSuffix(text, "\n")
 	at := strings.LastIndexByte(body, '\n') + 1

@@ -17,6 +17,7 @@ const (
 )
 
 // UsersRecord returns the lines that SetUsersRecord last wrote, or "" if it was never called.
+// Package auth uses them to identify the users file as of the last startup or reload.
 func (d *Dir) UsersRecord() (string, error) { return d.readRecord(usersFile, usersFormat) }
 
 // readRecord returns the lines that writeRecord wrote to the named file, or "" if the file does not
@@ -38,16 +39,18 @@ func (d *Dir) readRecord(name, format string) (string, error) {
 	return record.String(), err
 }
 
-// SetUsersRecord durably replaces the USERS file. Each line must contain at least two words.
+// SetUsersRecord durably replaces the USERS file. Each line must have the form "key value".
 func (d *Dir) SetUsersRecord(lines string) error { return d.writeRecord(usersFile, usersFormat, lines) }
 
+// writeRecord durably replaces the named file with a checksummed text file. format is the name in
+// its header line.
 func (d *Dir) writeRecord(name, format, lines string) error {
 	return vfs.ReplaceFile(d.fs, d.file(name), textFile(format, lines))
 }
 
-// NewOperatorPassword writes a new random password to the OPERATOR file and returns it. If the
-// write fails, for example on a full disk, it returns the error along with the old password that is
-// still in the file.
+// NewOperatorPassword generates a random password for the user "node-operator", writes it to the
+// OPERATOR file and returns it. If the write fails, for example on a full disk, it returns the
+// error along with the old password that is still in the file.
 func (d *Dir) NewOperatorPassword(random io.Reader) (string, error) {
 	var secret [32]byte
 	if _, err := io.ReadFull(random, secret[:]); err != nil {

@@ -14,7 +14,10 @@ import (
 
 const watermarksName = "vegadb-floors"
 
-// watermarks is the decoded contents of the FLOORS file.
+// watermarks is the decoded contents of the FLOORS file, which stores the low watermark of each
+// group (a partition or the meta group). A low watermark is made durable before the log is
+// truncated up to it. If a group's snapshot and log do not reach it at the next startup, writes
+// must have been lost.
 type watermarks struct {
 	byGroup   map[uint32]uint64 // index up to which each group's log may be truncated
 	clustered bool              // whether the node has ever had peers
@@ -31,6 +34,8 @@ func (f *watermarks) encode() string {
 	return textFile(watermarksName, lines.String())
 }
 
+// decodeWatermarks parses the contents of a FLOORS file: a line "group ID INDEX" for each group,
+// and at most one line "clustered yes". path is used only in error messages.
 func decodeWatermarks(path, text string) (watermarks, error) {
 	f := watermarks{byGroup: make(map[uint32]uint64)}
 	lines, err := openText(path, text, watermarksName)

@@ -13,8 +13,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// This file contains the member's side of joining: it handles requests from new nodes that want to
-// enter the cluster.
+// This file contains the existing member's side of joining (join.go has the new node's side). A new
+// node first asks for the cluster's identity (handleInfo), and then asks to join (handleJoin). The
+// member admits it by proposing the request to the meta group, the Raft group that stores the list
+// of members.
 
 // handleInfo returns this cluster's identity to another node. A new node makes this call first, so
 // a node that runs too old a version is rejected before it can ask to join.
@@ -112,7 +114,7 @@ func (m *Member) markHadPeers(ctx context.Context) error {
 	return m.Dir.MarkHadPeers()
 }
 
-// checkAppended returns an error wrapping wal.ErrNoSpace if any group has records that are waiting
+// checkLogSpace returns an error wrapping wal.ErrNoSpace if any group has records that are waiting
 // for space in the log.
 func (m *Member) checkAppended() error {
 	waits := false
@@ -129,9 +131,10 @@ func (m *Member) checkAppended() error {
 	return nil
 }
 
-// recordPeersJoined raises the meta group's low watermark to an index at which the cluster had
-// other members. Without this record, a log that lost its tail could look like the log of a
-// founding node that never had peers. It returns true once there is nothing left to record.
+// recordPeersJoined raises the meta group's low watermark, the index that its log must reach at the
+// next startup, to an index at which the cluster had other members. Without this record, a log that
+// lost its tail could look like the log of a founding node that never had peers. It returns true
+// once there is nothing left to record.
 func (m *Member) recordPeersJoined(ctx context.Context) bool {
 	view := m.Meta.View()
 	if !m.Dir.Joined.IsZero() {

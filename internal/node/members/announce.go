@@ -11,6 +11,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 )
 
+// This file keeps a member's addresses up to date in the meta state, the cluster configuration that
+// the meta group replicates. Whenever a node's description differs from the stored one, for example
+// after a restart, the node announces itself until the cluster has recorded the change. The
+// description includes Boot, a number that identifies one run of the node's process.
+
 // verdict is the outcome of a meta group command that was proposed on behalf of another node.
 type verdict struct {
 	OK       bool   `json:"ok"`
@@ -50,10 +55,10 @@ const removedRetryRounds = 300
 // previous process, which the cluster may still consider up.
 const conflictGraceMs = 5 * peers.SilentMs
 
-// announce sends this node's current addresses to the cluster. After an address change, the node
-// may not know who the leader is, so successive attempts alternate between proposing locally and
-// calling each of the other members in turn. It returns true if there is no point in retrying soon,
-// for example because this node is no longer a member.
+// announce sends this node's current description d to the cluster. After an address change, the
+// node may not know who the leader is, so successive attempts, numbered by round, alternate between
+// proposing locally and calling each of the other members in turn. It returns true if there is no
+// point in retrying soon, for example because this node is no longer a member.
 func (m *Member) announce(ctx context.Context, d meta.Describe, round int) (pause bool) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()

@@ -22,7 +22,8 @@ import (
 )
 
 // This file implements the search that a node with a new data directory performs when it is started
-// with --join. The node either finds an existing cluster or creates one.
+// with --join. The node queries the addresses in that option, called seeds, and either finds an
+// existing cluster or creates one.
 //
 // All nodes may be given the same list of seeds, including their own addresses. In that case the
 // node with the first address creates the cluster, but only after every other seed has confirmed
@@ -33,10 +34,11 @@ const (
 	joinTimeout = time.Minute
 	// seedTimeout limits the check of the seeds by a node that already belongs to a cluster.
 	seedTimeout = time.Second
-	// helloTimeout limits the handshake, because a seed address may not belong to a VegaDB node.
+	// handshakeTimeout limits the handshake, because a seed address may not belong to a VegaDB
+	// node.
 	helloTimeout = 2 * time.Second
 	joinPause    = 200 * time.Millisecond
-	// seedsLogEvery is the minimum interval between log messages about unresponsive seeds.
+	// seedsLogInterval is the minimum interval between log messages about unresponsive seeds.
 	seedsLogEvery = time.Minute
 )
 
@@ -107,6 +109,7 @@ func (o Search) Find(exists bool, want *datadir.Want) (common clusterversion.Ver
 	return s.common, nil
 }
 
+// call sends one request to the node at addr, and waits up to peers.CallTimeout for the reply.
 func call(ctx context.Context, t *transport.Transport, addr string, kind uint8, body []byte) ([]byte, error) {
 	calling, cancel := context.WithTimeout(ctx, peers.CallTimeout)
 	defer cancel()
@@ -129,8 +132,8 @@ type seedSearch struct {
 	transport *transport.Transport
 	id        ring.NodeID // temporary node ID, used only for the search
 	own       int         // this node's index in Seeds, or -1
-	// failed has one element per seed. It is nil if the seed is a new node with the same list, and
-	// otherwise holds the error from querying the seed.
+	// seedErrs has one element per seed. An element is nil if the seed is a new node with the same
+	// list, and otherwise holds the error from querying the seed.
 	failed []error
 
 	version clusterversion.Version // newest version that this node supports
@@ -252,6 +255,7 @@ func (s *seedSearch) querySeeds(ctx context.Context) (*clusterInfo, error) {
 			return nil, fmt.Errorf("cannot join a cluster: %w", err)
 		}
 	}
+	// Give up if none of the addresses belongs to a VegaDB peer port.
 	mayBePeer := func(err error) bool { return !errors.As(err, new(*transport.NotAPeerError)) }
 	if !slices.ContainsFunc(s.failed, mayBePeer) {
 		return nil, fmt.Errorf("cannot join a cluster: %s", oneLine(errors.Join(s.failed...)))

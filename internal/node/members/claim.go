@@ -28,8 +28,9 @@ type claim struct {
 	at            int64       // from Peers.NowMs
 }
 
-// WrongCluster implements transport.Options.WrongCluster. It is called when a member of the cluster
-// other connects and expects to find the node expected at this address.
+// WrongCluster implements transport.Options.WrongCluster. It is called when a member of another
+// cluster connects, looking for its peer expectedNode at this address. It records the claim, and
+// the node starts rejecting writes.
 func (m *Member) WrongCluster(other, expected ring.NodeID) {
 	if m.Dir.HadPeers() || other == m.Dir.Former {
 		// Ignore the claim if this node has peers of its own, or was recovered from the last

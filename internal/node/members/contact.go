@@ -11,6 +11,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file determines whether the node is still in contact with its cluster, and explains to the
+// operator why not. It relies on rejections from peers and on probes, the periodic requests with
+// which a node checks that it can reach a working leader.
+
 // rejections tracks the peers that have recently rejected connections from this node. It is used to
 // limit repeated log messages and to explain why the node is isolated.
 type rejections struct {
@@ -124,8 +128,9 @@ func (m *Member) LastContact() (at int64) {
 func (m *Member) Removed() bool { return m.removed.Load() }
 
 // StepBack yields leadership to other nodes. It is called after a peer has rejected this node
-// because its data directory was rolled back to an old copy. With other nodes leading, the peer can
-// compare its replicas with their logs. StepBack must be called on the Raft loop.
+// because this node's data directory was rolled back to an old copy (transport.SetBack). Once other
+// nodes lead, this node's replicas can be compared with the leaders' logs. StepBack must be called
+// on the Raft loop.
 func (m *Member) StepBack() {
 	m.Gossip.SetFlag(peers.SetBack, true)
 	m.Loop.Host().SetAbstaining(m.Network.Starts.Abstains())

@@ -51,6 +51,8 @@ func startSearch(t *testing.T, addr string, seeds []string) *seedSearch {
 	return s
 }
 
+// newSearch returns the Search of a node with the peer address addr that was started with the given
+// seeds in --join.
 func newSearch(t *testing.T, addr string, seeds []string) Search {
 	return Search{
 		Seeds: seeds, Addr: addr, Rand: rand.Reader,
@@ -89,7 +91,7 @@ func listen(t *testing.T, addr string, cluster ring.NodeID, seeds ...string) *Me
 	return m
 }
 
-// found makes m the only member of a new cluster.
+// foundCluster makes m the only member of a new cluster, and returns m.
 func found(t *testing.T, m *Member) *Member {
 	self := meta.Member{Describe: m.Network.Describe()}
 	runAlone(t, m.Loop, m.Meta, meta.Bootstrap(m.Dir.Cluster, self, 1, 3))

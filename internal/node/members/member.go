@@ -19,8 +19,8 @@ type Config struct {
 }
 
 // Member represents this node in its cluster. It joins the cluster and keeps the node's addresses
-// up to date in the meta state. It also handles requests from other nodes that want to join or have
-// changed their addresses.
+// up to date in the meta state, the replicated configuration of the cluster. It also handles
+// requests from other nodes that want to join or have changed their addresses.
 type Member struct {
 	Config
 	startedMs int64 // from Peers.NowMs
@@ -51,6 +51,7 @@ func New(c Config) *Member {
 func (m *Member) Run(ctx context.Context, eachSecond func()) {
 	removed := 0 // iterations to skip before announcing this node again
 	recorded := false
+	// An iteration runs every 200 ms, so 5 iterations take a second and 25 take five seconds.
 	for round := 0; ; round++ {
 		select {
 		case <-ctx.Done():

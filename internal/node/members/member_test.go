@@ -12,8 +12,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
 )
 
-// This test puts the second of two seeds through several states, and checks that the first seed
-// would create a cluster only when the second is a new node with the same list.
+// This test puts the second of two seeds (the addresses in --join) through several states, and
+// checks that the first seed would create a cluster only when the second is a new node with the
+// same list.
 func TestBootstrap_ConditionsThatPreventCreatingACluster(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		addrs := freeAddrs(t, 2)
@@ -81,6 +82,9 @@ func TestBootstrap_NodeJoinsAlthoughItsFirstSeedIsStillNew(t *testing.T) {
 	})
 }
 
+// TestBootstrap_NodeRestartedWhileJoiningRetries sends join requests from a new process of a node
+// whose previous process still appears to be alive. From another address the request is rejected
+// outright. From the same address it may be retried maxConflicts times.
 func TestBootstrap_NodeRestartedWhileJoiningRetries(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		founder, joiner := startPair(t)
@@ -103,6 +107,9 @@ func TestBootstrap_NodeRestartedWhileJoiningRetries(t *testing.T) {
 	})
 }
 
+// TestBootstrap_NodeKeepsAnnouncingAfterRejectionByAnUnrelatedNode replaces a member with a new
+// node at the same address. That node's rejection must not make the founder conclude that it was
+// removed from the cluster.
 func TestBootstrap_NodeKeepsAnnouncingAfterRejectionByAnUnrelatedNode(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		founder, joiner := startPair(t)
@@ -115,6 +122,9 @@ func TestBootstrap_NodeKeepsAnnouncingAfterRejectionByAnUnrelatedNode(t *testing
 	})
 }
 
+// TestClaim_NodeRejectsWritesUntilTheClaimExpires simulates a claim, a connection from another
+// cluster that expects its own member at this address. The claim must last for exactly
+// claimDuration.
 func TestClaim_NodeRejectsWritesUntilTheClaimExpires(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		m := listen(t, freeAddrs(t, 1)[0], ring.NodeID{})

@@ -12,8 +12,8 @@ import (
 // While the node is out of contact with its cluster, it queries that address to learn which peer is
 // there.
 
-// rediscoverEvery is how often a node queries its seeds while it is out of contact with its
-// cluster.
+// rediscoverInterval is how often a node queries its seeds, the addresses given with --join, while
+// it is out of contact with its cluster.
 const rediscoverEvery = 5 * time.Second
 
 // rediscoverPeers asks the seeds for their node IDs if this node is out of contact with its

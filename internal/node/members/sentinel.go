@@ -23,15 +23,18 @@ const (
 	// sentinelTimeout limits each wait for the meta group, so that a node can shut down even
 	// without a quorum.
 	sentinelTimeout = 2 * time.Second
-	// listenFirst is how long a new meta group leader waits before it chooses a master, so that it
-	// can hear from all running nodes first.
+	// newLeaderDelay is how long a new meta group leader waits before it chooses a master, so that
+	// it can hear from all running nodes first.
 	listenFirst = time.Second
 )
 
 // Sentinel implements nodeapi.Sentinel by choosing the node that Redis Sentinel clients treat as
 // their master. Some clients retry their writes whenever the master changes, so the choice needs to
-// be stable. It is stored in the meta group, and is kept for as long as that node is serving. See
-// docs/decisions/0136.
+// be stable. It is stored in the meta group, the Raft group that holds the cluster's configuration,
+// and is kept for as long as that node is serving. See docs/decisions/0136.
+//
+// The master changes in three ways: Run replaces a master that has stopped serving, Failover
+// switches on request, and Resign hands over before a graceful shutdown.
 type Sentinel struct {
 	SentinelConfig
 	changed chan struct{}
@@ -57,7 +60,8 @@ func NewSentinel(c SentinelConfig) *Sentinel {
 // Changed implements nodeapi.Sentinel.
 func (s *Sentinel) Changed() <-chan struct{} { return s.changed }
 
-// View implements nodeapi.Sentinel.
+// View implements nodeapi.Sentinel. It returns nil on a node that has never had peers, and an empty
+// view until the node's meta state has caught up.
 func (s *Sentinel) View() *nodeapi.SentinelView {
 	if s.Topology.Partitions.Ready() && !s.Dir.HadPeers() {
 		return nil
@@ -96,6 +100,8 @@ func (s *Sentinel) master(view *meta.State) ring.NodeID {
 	return id
 }
 
+// hasResigned reports whether m's current process has called Resign. The setting stores the
+// process's boot number, so a resignation does not outlast a restart.
 func hasResigned(view *meta.State, m *meta.Member) bool {
 	return view.Setting(metagroup.SettingSentinelResigned) == strconv.FormatUint(m.Boot, 10)
 }
@@ -139,6 +145,7 @@ func (s *Sentinel) successors(view *meta.State) []ring.NodeID {
 	return slices.Concat(best, healthy, others)
 }
 
+// store commits a cluster setting in the meta group.
 func (s *Sentinel) store(ctx context.Context, key, value string) error {
 	ctx, cancel := context.WithTimeout(ctx, sentinelTimeout)
 	defer cancel()
@@ -219,8 +226,10 @@ func (s *Sentinel) Failover(ctx context.Context) (switched bool, err error) {
 	return false, partition.WithStatus(err)
 }
 
-// Resign implements nodeapi.Sentinel. If any step fails, the other nodes still replace this master
-// once it stops responding.
+// Resign implements nodeapi.Sentinel. If this node is the master and has a successor, Resign
+// announces that it is stepping down and returns a function that installs the successor. Otherwise
+// it returns nil. If any step fails, the other nodes still replace this master once it stops
+// responding.
 func (s *Sentinel) Resign(ctx context.Context) (nameSuccessor func()) {
 	successor := func() string {
 		view := s.Meta.View()

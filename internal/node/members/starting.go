@@ -12,11 +12,12 @@ import (
 )
 
 // This file keeps a slowly starting node from being replaced. A node is silent while it loads its
-// data, which can take longer than the replace-after setting. The meta group's leader therefore
-// polls the members that are down for their startup progress, and does not replace a member whose
-// progress keeps changing. In every other respect, such a member still counts as down.
+// data, which can take longer than the "replace-after" setting, the time after which a silent
+// node's replicas are rebuilt elsewhere. The meta group's leader therefore polls the members that
+// are down for their startup progress, and does not replace a member whose progress keeps changing.
+// In every other respect, such a member still counts as down.
 
-// pollStartersEvery is the polling interval. It is well below the minimum value of replace-after.
+// starterPollInterval is the polling interval. It is well below the minimum value of replace-after.
 const pollStartersEvery = 2 * controlEvery
 
 // maxStepMs is how long a member's progress may remain unchanged before the replace-after period

@@ -30,6 +30,8 @@ type TopologyCache struct {
 	latest atomic.Pointer[numberedTopology]
 }
 
+// numberedTopology is a cached topology with the number that Topology returns for it. It is stale
+// once Invalidate has been called again.
 type numberedTopology struct {
 	topology *wire.Topology
 	number   uint64
@@ -75,6 +77,7 @@ func (c *TopologyCache) KeyspaceEvents() string {
 	return ""
 }
 
+// build computes the topology from the meta state and the known leaders.
 func (c *TopologyCache) build() *wire.Topology {
 	view := c.Meta.View()
 	slots := c.Partitions.Slots().Load()

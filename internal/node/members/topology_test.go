@@ -25,6 +25,9 @@ func newPartitions(t *testing.T) *partition.Set {
 	return set
 }
 
+// TestTopologyCache_ShowsMembersAndLeadersAfterEachInvalidation caches the topology of a single
+// node, then gives the node a peer and a new leader in term 7. The changes must appear only after
+// Invalidate.
 func TestTopologyCache_ShowsMembersAndLeadersAfterEachInvalidation(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		founder, joiner := startPair(t)
@@ -53,6 +56,7 @@ func TestTopologyCache_ShowsMembersAndLeadersAfterEachInvalidation(t *testing.T)
 	})
 }
 
+// noUsage is a Usage that never has measurements.
 type noUsage struct{}
 
 func (noUsage) Take(*meta.State) map[int]*meta.Usage { return nil }

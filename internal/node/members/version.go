@@ -7,12 +7,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 )
 
-// RaiseVersion returns the command that raises the cluster version, or nil if the version cannot be
-// raised now.
+// RaiseVersion returns the meta group command that raises the cluster version, or nil if the
+// version cannot be raised now. The cluster version determines which formats and features the nodes
+// may use, and can be raised only once every member supports the new one.
 //
 // When several nodes create a cluster together, some of them may run an older release and would be
 // unable to join once the version is raised. For a short time after startup, the version is
-// therefore left unchanged if the cluster has fewer members than there are seeds.
+// therefore left unchanged if the cluster has fewer members than --join lists addresses.
 func (m *Member) RaiseVersion() meta.Op {
 	if !m.Meta.Current() {
 		// An entry that is not applied yet may admit a member with an older version.

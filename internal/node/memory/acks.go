@@ -10,10 +10,12 @@ import (
 // maxAcks is the maximum number of sessions that are recorded between two calls to TakeAcks.
 const maxAcks = 4096
 
-// recentAcks collects the latest acknowledgement (command.Session.Acked) from each session that has
-// written recently. An acknowledgement means that the client has received the replies up to that
-// sequence number, so the replicas may discard them. See TakeAcks.
+// recentAcks collects the latest acknowledgement (command.Session.Acked) from each client session
+// that has written recently. Replicas store the reply to each write in case the client retries it.
+// An acknowledgement means that the client has received the replies up to that sequence number, so
+// the replicas may discard them. See TakeAcks.
 type recentAcks struct {
+	// enabled is set while memory for stored replies is scarce. Nothing is recorded otherwise.
 	wanted atomic.Bool
 	mu     sync.Mutex
 	byID   map[[16]byte]uint64 // guarded by mu

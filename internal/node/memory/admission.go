@@ -70,8 +70,8 @@ func (a *Admission) NeedsEstimate(first []byte, entries int) bool {
 	return entries > 1 || a.limiter.UnderPressure() || int64(len(first)) > Slack(limit) || !a.estimator.Plain(first)
 }
 
-// Estimate estimates how much entry would add to a standalone partition's table, and accumulates
-// the result in sum.
+// Estimate estimates how much entry would add to the table of a standalone partition, one that does
+// not use Raft, and accumulates the result in sum.
 func (a *Admission) Estimate(sum *command.Growth, table *store.Table, entry []byte) {
 	g := a.estimate(table, entry, 0)
 	sum.Overdraft = max(sum.Overdraft, g.Overdraft)
@@ -122,8 +122,8 @@ func (a *Admission) AdmitProposal(table *store.Table, entry []byte) (r Reservati
 		return r, err
 	}
 	if !g.Adds {
-		// The write does not add data, but it may still have a computed bound. For example, RENAME
-		// has one for the edits that follow it.
+		// The write does not add data, but later writes may still have to allow for its result. For
+		// example, RENAME has a computed bound for the edits that follow it.
 		return Reservation{active: true, computed: g.Computed}, nil
 	}
 	// The upper bound for a computed result is often far too high, so these bounds delay only other
@@ -181,7 +181,7 @@ func (a *Admission) account(r *Reservation, sign int64) {
 // may be called without the lock.
 func (a *Admission) HasReservations() bool { return a.count.Load() != 0 }
 
-// releaseWhile releases reservations, oldest first, for as long as ended returns true.
+// releaseWhile releases reservations, oldest first, for as long as shouldRelease returns true.
 func (a *Admission) releaseWhile(ended func(r *Reservation) bool) {
 	for ; a.first < len(a.queue) && ended(&a.queue[a.first]); a.first++ {
 		a.account(&a.queue[a.first], -1)
@@ -207,13 +207,13 @@ func (a *Admission) Applied(entry []byte) {
 	}
 }
 
-// reservedForMs is how long a reservation lasts if its entry is not applied. After that, we assume
-// that the proposal was lost.
+// reservationTimeoutMs is how long a reservation lasts if its entry is not applied. After that, we
+// assume that the proposal was lost.
 const reservedForMs = 10_000
 
 // Expire releases the reservations whose entries will probably never be applied. These are the
-// reservations older than reservedForMs, or all reservations if this node no longer leads the
-// partition.
+// reservations older than reservationTimeoutMs, or all reservations if this node no longer leads
+// the partition.
 func (a *Admission) Expire(now int64, leads bool) {
 	a.releaseWhile(func(r *Reservation) bool { return !leads || r.at < now-reservedForMs || r.at > now })
 }

@@ -13,6 +13,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// These tests cover the process budget, the bound on the memory of the whole process, as opposed to
+// the memory limit for the data. They simulate a shortage by charging bytes to the budget with
+// AddTables, and end it by passing a negative amount.
+
 // This test makes the process budget run short while the data is below its limit. Writes must wait
 // at first. The limit is then lowered, so that the node either evicts keys or becomes full, and it
 // is restored once the shortage is over.
@@ -73,9 +77,9 @@ func TestIntake_RejectsNewWritesIfTheDataHasExhaustedTheBudget(t *testing.T) {
 	}
 }
 
-// This test shrinks a full node's budget past each overdraft threshold in turn. Every command must
-// be stopped at the expected threshold, both on the node itself and on a leader that has received
-// its flags.
+// This test covers the writes that may exceed the memory limit (see overdraft.go). It shrinks a
+// full node's budget past each overdraft threshold in turn. Every command must be stopped at the
+// expected threshold, both on the node itself and on a leader that has received its flags.
 func TestAdmission_BudgetLimitsTheWritesThatIgnoreTheMemoryLimit(t *testing.T) {
 	// Each value is the number of thresholds that must be crossed before the command is stopped. 3
 	// means never.

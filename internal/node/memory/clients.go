@@ -11,8 +11,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 )
 
-// limitDivisors determines the limit for each kind of client memory, which is budget.Budget.Base
-// divided by the kind's divisor. For example, large replies may use a quarter of it.
+// limitDivisors determines the limit for each kind of client memory, which is the buffer limit
+// (budget.Budget.Base) divided by the kind's divisor. The kinds are large replies, small replies,
+// sessions, and changes to watched keys. For example, large replies may use a quarter of the buffer
+// limit.
 var limitDivisors = statemachine.Kept{
 	statemachine.KeptLarge: 4, statemachine.KeptSmall: 32, statemachine.KeptSessions: 32, statemachine.KeptChanges: 16,
 }
@@ -149,13 +151,15 @@ func (a *ClientAccount) aboveShare(kind int, bufferLimit int64) bool {
 	return a.node.bytes[kind].Load() >= limit || (a.node.partial.Load() && extrapolated >= 2*limit)
 }
 
-// Budget returns the limits for the partition's next entry. id identifies the write's session, and
-// is zero if there is none. The session's acknowledgement is recorded for TakeAcks.
+// Budget returns the limits for the partition's next entry. session identifies the write's session,
+// and is zero if there is none. The session's acknowledgement is recorded for TakeAcks.
 func (a *ClientAccount) Budget(id command.Session) command.ReplyBudget {
 	a.node.acks.record(id)
 	return a.budget(id)
 }
 
+// budget is like Budget, but does not record the acknowledgement. A limit of command.NoReplyBudget
+// means that the replica must not accumulate more replies of that size.
 func (a *ClientAccount) budget(id command.Session) (r command.ReplyBudget) {
 	b := a.node.buffers.Load()
 	if b == nil {

@@ -17,7 +17,7 @@ type evictionRequest struct {
 }
 
 // evictionTimeout is how long a node waits if eviction is not reducing the shortfall, for example
-// because the policy is volatile and none of the keys has an expiry time.
+// because the policy evicts only keys with an expiry time and there are none.
 const evictionTimeout = 10 * time.Second
 
 // pendingEviction holds the current evictionRequest, or nil if there is none.
@@ -25,6 +25,7 @@ type pendingEviction struct {
 	request atomic.Pointer[evictionRequest]
 }
 
+// active reports whether the node is still waiting for evictions.
 func (w *pendingEviction) active() bool {
 	r := w.request.Load()
 	return r != nil && inFuture(&r.giveUpAt) && inFuture(&r.expiresAt)
@@ -47,6 +48,7 @@ func (l *Limiter) EvictsFor(bytes int64) bool {
 	}
 	now := time.Now()
 	next := evictionRequest{missing, now.Add(evictionTimeout), now.Add(pauseAfterRejection)}
+	// If the shortfall has not decreased, keep the old deadline for giving up.
 	if last := l.forReplica.request.Load(); last != nil && now.Before(last.expiresAt) && missing >= last.missing {
 		next.missing = last.missing
 		next.giveUpAt = last.giveUpAt

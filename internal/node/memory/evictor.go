@@ -82,8 +82,9 @@ type Evictor struct {
 	sample  sample                     // reused across rounds to avoid allocations
 	targets map[ring.NodeID]peerTarget // one for each peer that is above its limit
 	// surplus is the number of bytes that were evicted for peers in excess of their targets, which
-	// happens because keys can only be evicted whole. It is deducted from the next step. Otherwise,
-	// a node that leads very little data would evict as many keys as the other leaders.
+	// happens because keys can only be evicted whole. It is deducted from the next step (see
+	// peerShortage). Otherwise, a node that leads very little data would evict as many keys as the
+	// other leaders.
 	surplus int64
 	idle    int // consecutive rounds that left eviction to other leaders
 }
@@ -91,7 +92,7 @@ type Evictor struct {
 // evictionPolicy is the parsed form of the eviction setting.
 type evictionPolicy struct {
 	volatile bool   // evict only keys that have an expiry time
-	order    string // lru, lfu, ttl or random
+	order    string // "lru", "lfu", "ttl" or "random"
 }
 
 const (
@@ -100,16 +101,18 @@ const (
 	// maxRoundsPerWrite is the maximum number of rounds that a single write runs on the evictor's
 	// behalf.
 	maxRoundsPerWrite = 64
-	// lfuNewAge is the initial age, in generations, of a new key under LFU. Starting old makes keys
-	// that were used only once be evicted before keys that were used again. The value corresponds
-	// to roughly one turnover of the cache.
+	// lfuNewAge is the initial age of a new key under LFU, in generations (the unit in which the
+	// store tracks the time since a key's last use). Because new keys start out old, keys that were
+	// used only once are evicted before keys that were used again. The value corresponds to roughly
+	// one turnover of the cache.
 	lfuNewAge = 12
-	// giveUpAfter is the number of idle rounds after which writes are rejected instead of delayed.
+	// maxIdleRounds is the number of idle rounds after which writes are rejected instead of
+	// delayed.
 	giveUpAfter = 300
 )
 
 // SetEviction sets the policy that determines which keys are evicted at the memory limit. It
-// accepts Redis's policy names, such as allkeys-lru.
+// accepts Redis's policy names, such as "allkeys-lru".
 func (e *Evictor) SetEviction(name string) {
 	var policy *evictionPolicy
 	keys, order, ok := strings.Cut(name, "-")
@@ -141,8 +144,9 @@ func (e *Evictor) enabled() bool { return e.policy.Load() != nil && !e.partition
 func (e *Evictor) CanEvict() bool { return e.enabled() && !e.exhausted.Load() }
 
 // tryEvict wakes the evictor and reports whether eviction can be expected to free memory, in which
-// case a write may proceed at the memory limit. On a single node, if Run has fallen behind by more
-// than the slack, tryEvict also runs eviction rounds on the calling goroutine.
+// case a write may proceed at the memory limit. On a single node, if the data exceeds the limit by
+// more than Slack because Run has fallen behind, tryEvict also runs eviction rounds on the calling
+// goroutine.
 func (e *Evictor) tryEvict() bool {
 	if !e.enabled() {
 		return false

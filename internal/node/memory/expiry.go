@@ -38,8 +38,8 @@ func inFuture(at *time.Time) bool { return at != nil && time.Now().Before(*at) }
 // pending reports whether the data exceeds the limit and expired keys may be the cause.
 func (x *Expiry) pending() bool { return x.usage.Over() && x.due() }
 
-// due reports whether a sweep might free memory, and if so wakes the sweeper. It returns false
-// above the ceiling, where writes no longer wait for the sweeper.
+// due reports whether a sweep might free memory, and if so wakes the sweeper. It returns false if
+// the data exceeds Ceiling, because writes then no longer wait for the sweeper.
 func (x *Expiry) due() bool {
 	limit := x.usage.Limit()
 	// Flushed keys stop counting as data immediately, but the hash table's segments do not shrink
@@ -69,8 +69,8 @@ func (x *Expiry) peerFlagsMayBeStale() bool {
 }
 
 // recordFlushes gives the followers time to report their memory state after a large flush. Small
-// flushes are ignored, because a steady series of them would postpone eviction on behalf of
-// followers forever.
+// flushes are ignored, because a steady series of them would delay eviction on behalf of followers
+// forever.
 func (x *Expiry) recordFlushes() {
 	if x.usage.TakeFlushedBytes() > Slack(x.usage.Limit()) {
 		x.convergesAt.Store(new(time.Now().Add(flagsDelay)))
@@ -79,7 +79,7 @@ func (x *Expiry) recordFlushes() {
 
 // Reclaim calls sweep if expired keys may be holding the data above the limit. sweep reports
 // whether it brought the data below the limit. If it did not, further sweeps are suspended for
-// three times as long as this one took.
+// three times as long as this one took, and for at least minExpiryPause.
 func (x *Expiry) Reclaim(sweep func() (enough bool)) {
 	if !x.pending() {
 		return

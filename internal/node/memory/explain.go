@@ -6,6 +6,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 )
 
+// This file describes the state of a node's memory for status reports and error messages.
+
 // Exhausted reports whether this node is at its limit and neither eviction nor expiry can help.
 // Unlike Full, it never evicts keys.
 func (l *Limiter) Exhausted() bool {

@@ -15,9 +15,9 @@ import (
 //
 // Normally it has nothing to do, because leaders reject writes on behalf of their followers. But
 // they ignore a follower that is down or stuck, so by the time that node returns, the cluster may
-// have more data than it can hold. The node then catches up only as far as the [Ceiling], and
-// pauses. Its leaders keep offering the next entry and a fresh snapshot, so it resumes as soon as
-// either one fits.
+// have more data than it can hold. The node then catches up only as far as the [Ceiling], which is
+// somewhat above its memory limit, and pauses. Its leaders keep offering the next entry and a fresh
+// snapshot, so it resumes as soon as either one fits.
 type FollowerAdmission struct {
 	usage *store.Memory
 	// reserved is the number of bytes set aside for entries and snapshots that have been accepted
@@ -25,7 +25,7 @@ type FollowerAdmission struct {
 	reserved    atomic.Int64
 	splits      atomic.Int32 // see BeginSplit
 	pausedUntil atomic.Pointer[time.Time]
-	// outdatedAt is the size of the data at the time when the node became outdated (see
+	// outdatedBytes is the size of the data at the time when the node became outdated (see
 	// SetOutdated). It is at least 1 while the node is outdated, and zero otherwise.
 	outdatedAt atomic.Int64
 }
@@ -51,6 +51,7 @@ func (in *FollowerAdmission) Limited() bool { return in.usage.Limit() >= MinLimi
 // Paused reports whether the node has recently rejected an entry or snapshot.
 func (in *FollowerAdmission) Paused() bool { return inFuture(in.pausedUntil.Load()) }
 
+// reject starts or extends the pause and returns ErrDoesNotFit.
 func (in *FollowerAdmission) reject() error {
 	in.pausedUntil.Store(new(time.Now().Add(pauseAfterRejection)))
 	return ErrDoesNotFit
@@ -75,7 +76,8 @@ func (in *FollowerAdmission) AdmitCommitted(growth int64) error {
 
 // BeginSplit records that a split is removing the moved keys from the parent partition. The caller
 // must call end when the removal is complete. These keys do not count against the memory limit, but
-// they do use the process budget, so incoming data may have to wait for them to be freed.
+// they do use the process budget (the memory of the container or machine), so incoming data may
+// have to wait for them to be freed.
 func (in *FollowerAdmission) BeginSplit() (end func()) {
 	in.splits.Add(1)
 	return func() { in.splits.Add(-1) }

@@ -47,8 +47,13 @@ func farOver(usage *store.Memory) bool {
 }
 
 // Limiter decides whether a node has enough memory for more data. Each node has one Limiter, which
-// also holds the other components of this package. See the package documentation for the thresholds
-// and the order of the checks.
+// also holds the other components of this package.
+//
+// It enforces two bounds. The memory limit applies to the data, and is soft: the data may exceed it
+// by Slack while eviction catches up, and a single large write may reach the Ceiling. The process
+// budget is the memory that the container or machine allows the whole process. A write that adds
+// data first passes ShouldReject and then Admit (or Admission.AdmitProposal), which may also make
+// it wait. See the package documentation for details.
 type Limiter struct {
 	Usage    *store.Memory // the limit and the current size of the data
 	Expiry   *Expiry
@@ -82,7 +87,7 @@ type Limiter struct {
 }
 
 // New returns a Limiter for the given data. Eviction is disabled until Evictor.SetEviction is
-// called. others provides the flags that the other nodes have reported, and view returns the meta
+// called. states provides the flags that the other nodes have reported, and view returns the meta
 // group's state, or nil if it is not known.
 func New(usage *store.Memory, parts Partitions, others *peers.States, view func() *meta.State) *Limiter {
 	expiry := &Expiry{Wanted: make(chan struct{}, 1), usage: usage, partitions: parts}
@@ -103,8 +108,9 @@ func (l *Limiter) over() bool { return l.Usage.Over() || l.TableFull() || l.belo
 // address space. Eviction does not help in that case.
 func (l *Limiter) TableFull() bool { return l.TableOccupancy.Load() >= store.FullOccupancy }
 
-// freeAddresses estimates how many bytes a single write may add to the fullest table. It allows a
-// margin beyond store.FullOccupancy, so that a script that has already started to write can finish.
+// freeAddressSpace estimates how many bytes a single write may add to the fullest table. It allows
+// a margin beyond store.FullOccupancy, so that a script that has already started to write can
+// finish.
 func (l *Limiter) freeAddresses() int64 {
 	const marginPercent = 2
 	return (store.FullOccupancy + marginPercent - l.TableOccupancy.Load()) * (store.Capacity / 100)
@@ -120,6 +126,7 @@ func (l *Limiter) belowMinimum() bool {
 // Full reports whether the node has reached its limit and neither expiry nor eviction can help. It
 // may evict keys on the calling goroutine, so the caller must not hold any lock.
 func (l *Limiter) Full() bool {
+	// LRU and LFU measure the age of keys in generations. Start the next one if it is overdue.
 	if l.Usage.GenerationLate() && l.tables.Ready() {
 		l.Usage.NextGeneration(l.tables.Tables())
 	}
@@ -210,9 +217,9 @@ func (l *Limiter) awaitsPurge(bytes int64) bool {
 }
 
 // fits reports whether the data may grow by the given number of bytes, and counts a rejection if it
-// may not. A small amount fits unless a table is out of addresses. A larger amount must fit in the
-// process budget, and must either stay below the ceiling or be offset by eviction. In the latter
-// case, it must leave a quarter of the limit for other keys.
+// may not. A small amount fits unless a table has run out of address space. A larger amount must
+// fit in the process budget, and must either stay below the ceiling or be offset by eviction. In
+// the latter case, it must leave a quarter of the limit for other keys.
 func (l *Limiter) fits(bytes int64) bool {
 	limit := l.Usage.Limit()
 	switch {

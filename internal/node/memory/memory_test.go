@@ -25,7 +25,7 @@ const testLimit = 4 << 20
 var follower = raftgroup.Replica{ID: 2, Node: ring.NodeID{2}, Role: raftgroup.Voter}
 
 // fakeNode is a node that leads a single partition with a real table and one follower. It
-// implements Partitions and Group.
+// implements Partitions and Group. Keys with the prefix "locked" are protected from eviction.
 type fakeNode struct {
 	*Limiter
 	table   *store.Table
@@ -161,6 +161,9 @@ func TestEvictor_EvictsOldKeysFirstAndSkipsProtectedKeys(t *testing.T) {
 	}
 }
 
+// TestEvictor_EvictsOneStepForAFullFollowerAndNothingForADeadOne has a follower request the largest
+// eviction step, a quarter of the data. The leader must ignore the request while the follower is
+// silent, and must afterward evict that step only once.
 func TestEvictor_EvictsOneStepForAFullFollowerAndNothingForADeadOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newFakeNode(t, 0)
@@ -180,6 +183,9 @@ func TestEvictor_EvictsOneStepForAFullFollowerAndNothingForADeadOne(t *testing.T
 	})
 }
 
+// TestEvictor_EvictsAnotherStepOnlyAfterTheFollowerCatchesUp has a follower repeatedly request the
+// eviction of a quarter of the data. One step leaves 75%. The second, which leaves 56%, must wait
+// until the follower no longer lags.
 func TestEvictor_EvictsAnotherStepOnlyAfterTheFollowerCatchesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newFakeNode(t, 0)
@@ -242,6 +248,9 @@ func TestIntake_AcceptsInFlightWritesEvenWhilePaused(t *testing.T) {
 	}
 }
 
+// TestLimiter_EvictsForANewReplicaOnlyWhileThatHelps offers a replica to a nearly full node once
+// per second. The node must keep requesting evictions while the shortfall decreases, and give up
+// evictionTimeout after it stops decreasing.
 func TestLimiter_EvictsForANewReplicaOnlyWhileThatHelps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newFakeNode(t, testLimit)
@@ -266,6 +275,9 @@ func TestLimiter_EvictsForANewReplicaOnlyWhileThatHelps(t *testing.T) {
 	})
 }
 
+// TestAdmission_DelaysWritesWhileProposedOnesWouldExceedTheLimit proposes writes of a third of the
+// limit each without applying them. After four, the reservations exceed the limit and its slack, so
+// the fifth must wait.
 func TestAdmission_DelaysWritesWhileProposedOnesWouldExceedTheLimit(t *testing.T) {
 	n := newFakeNode(t, testLimit)
 	a := n.NewAdmission(n, types.Table())
@@ -336,8 +348,9 @@ func TestClientBudget_AdmitsNoLargeReplyIfAnyReplicaIsFull(t *testing.T) {
 	})
 }
 
-// As a table's occupancy rises, each step must reject one more kind of write, in the order of
-// growths. Deletions must never be rejected.
+// A table has a fixed address space, and its occupancy is the percentage in use. As the occupancy
+// rises, each step must reject one more kind of write, in the order of the growths slice. Deletions
+// must never be rejected.
 func TestLimiter_RejectsEveryKindOfGrowthBeforeATableRunsOutOfAddresses(t *testing.T) {
 	n := newFakeNode(t, 1<<40)
 	growths := []command.Growth{

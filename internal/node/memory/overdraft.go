@@ -8,9 +8,10 @@ import (
 )
 
 // As in Redis, some writes may add data even when the node is above its memory limit. We call this
-// an overdraft. Such writes are bounded by the process budget instead. Each kind is stopped at a
-// different threshold, expressed as the part of the budget's headroom (see
-// footprint.Budget.Headroom) that is still free:
+// an overdraft. Such writes are bounded instead by the process budget, the memory that the
+// container or machine allows the whole process. The budget keeps a reserve called headroom (see
+// footprint.Budget.Headroom), and each kind of write is stopped when only a certain part of it is
+// still free:
 //
 //	free headroom   writes that are stopped
 //	1/4             scripts that have already written something or have the allow-oom flag
@@ -51,6 +52,7 @@ func (l *Limiter) overdrawn(group Group) (thresholds int) {
 	if group == nil || !l.peers.AnyHasFlag(peers.OverMemory) {
 		return thresholds
 	}
+	// Peers report their own result as a step above largestStep (see Limiter.Flags).
 	for _, other := range group.Replicas() {
 		step := l.peers.Flags(other.Node) & peers.MemoryStep >> peers.StepShift
 		thresholds = max(thresholds, int(step)-largestStep)

@@ -9,9 +9,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
+// Leaders enforce the memory limit on behalf of their followers, so each node broadcasts the state
+// of its memory as a set of flags (see Limiter.Flags).
+//
 // A node that is above its limit asks its leaders to evict a certain amount, called a step. It
-// encodes the size of the step as an exponent n in bits 4 to 7 of its flags. The step is 2^n /
-// stepsPerData of the data that the node shares with the leader.
+// encodes the size of the step as an exponent n in bits 4 to 7 of its flags. The step is the
+// fraction 2^n/stepsPerData of the data that the node shares with the leader.
 const (
 	stepsPerData = 128
 	largestStep  = 5 // the n that requests a quarter of the data
@@ -28,8 +31,8 @@ func stepOf(flags uint16) byte { return min(byte(flags)>>peers.StepShift, larges
 
 // Flags returns the memory state that this node broadcasts to its peers. Leaders react to
 // peers.Pressure by delaying writes, to peers.OverMemory by evicting keys or rejecting writes, and
-// to peers.RepliesFull by not storing more large replies. An outdated node does not report
-// anything.
+// to peers.RepliesFull by not storing more large replies. A node whose replicas have fallen behind
+// (see FollowerAdmission.SetOutdated) does not report anything.
 func (l *Limiter) Flags() (flags uint16) {
 	if l.Follower.Outdated() {
 		return 0

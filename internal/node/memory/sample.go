@@ -34,8 +34,8 @@ type Victim struct {
 
 	bytes int64
 	rank  float64 // lower ranks are evicted first
-	// own reports whether this node can evict the key. It is false, and Key is nil, if another node
-	// leads the partition or there was no space left to store the key.
+	// evictable reports whether this node can evict the key. It is false, and Key is nil, if
+	// another node leads the partition or there was no space left to store the key.
 	own bool
 }
 
@@ -45,7 +45,8 @@ const (
 	perVictim         = 8       // candidates sampled for each victim
 	maxSampleKeyBytes = 4 << 20 // total size of the candidates' keys
 	// These are the numbers of rounds that a leader skips when other leaders have better
-	// candidates. See choose.
+	// candidates: yieldLargeRounds if its own candidate is large, and yieldNewRounds if its
+	// candidates are all in the worse half. See choose.
 	yieldLargeRounds = 3
 	yieldNewRounds   = 30
 )
@@ -80,7 +81,7 @@ func (s *sample) refill(policy *evictionPolicy, from []Source, need, now int64) 
 			switch {
 			case p.Protects(c.Key):
 				return
-			case database.IsStaging(c.Key): // a client is still writing it, or it expires soon
+			case database.IsStaging(c.Key): // a temporary key that is in use or expires soon
 				return
 			case !p.Leads:
 			case len(s.keys)+len(c.Key) <= maxSampleKeyBytes:
@@ -127,8 +128,9 @@ func (p *evictionPolicy) rank(c *store.Candidate, index uint64, now int64) float
 	return written - float64(c.Age)
 }
 
-// choose returns the lowest-ranked candidates in the partitions that this node leads. The other
-// leaders see the same shortage, so it selects only this node's share of the need bytes.
+// choose returns the lowest-ranked candidates in the partitions that this node leads. need is the
+// shortage in bytes, and limit is the memory limit. The other leaders see the same shortage, so
+// choose covers only this node's share of it.
 //
 // choose may return nothing in order to let leaders with better candidates go first. idle is the
 // number of consecutive rounds in which it has done so without the shortage being resolved. Once

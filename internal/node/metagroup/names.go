@@ -44,7 +44,7 @@ func (r *Replica) publish() {
 // in any other position may be part of a file path.
 var nodeInText = regexp.MustCompile(`node [0-9a-f]{32}`)
 
-// WithNames returns text with each "node ID" replaced by "node NAME".
+// WithNames returns text with each occurrence of "node <ID>" replaced by "node <name>".
 func (r *Replica) WithNames(text string) string {
 	return nodeInText.ReplaceAllStringFunc(text, func(match string) string {
 		id, _ := ring.ParseNodeID(match[len("node "):]) // cannot fail, because the pattern matched
@@ -56,6 +56,8 @@ func (r *Replica) WithNames(text string) string {
 // attributes whose values are strings, errors or ring.NodeIDs.
 func (r *Replica) Logger(l *slog.Logger) *slog.Logger { return slog.New(namingHandler{l.Handler(), r}) }
 
+// namingHandler is the slog.Handler behind Replica.Logger. It rewrites only the attributes of each
+// record, not those added with WithAttrs.
 type namingHandler struct {
 	slog.Handler
 	replica *Replica

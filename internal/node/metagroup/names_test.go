@@ -11,12 +11,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
+// TestLogger_NamesANodeEvenAfterItsRemoval logs the same line before a node joins, while it is a
+// member, and after its removal. The node's ID must appear as its first eight digits at first, and
+// as the name "db2" from then on. An ID that is part of a file name must be left alone.
 func TestLogger_NamesANodeEvenAfterItsRemoval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, _ := start(t)
 		id := ring.NodeID{2}
 		var out strings.Builder
 		logger := r.Logger(slog.New(slog.NewTextHandler(&out, nil))).With("part", "test")
+		// checkName commits ops, logs the line, and checks that it refers to the node as name.
 		logs := func(name string, after ...meta.Op) {
 			t.Helper()
 			for _, op := range after {

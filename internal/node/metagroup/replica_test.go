@@ -18,11 +18,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
+// initialState returns the state of a new cluster with a single member.
 func firstState() *meta.State {
 	return meta.Bootstrap(ring.NodeID{9},
 		meta.Member{Describe: meta.Describe{ID: ring.NodeID{1}, Addr: "a:1", PeerAddr: "a:2", Capacity: 1}}, 1, 3)
 }
 
+// startReplica runs a meta group with a single replica until the test finishes or stop is called.
 func start(t *testing.T) (r *Replica, stop func()) {
 	loop := raftgroup.NewLoop(raftgroup.Options{})
 	r = New(loop, rand.Reader, nowMs)
@@ -120,6 +122,9 @@ func TestSetting_HasItsDefaultUntilAValidValueIsSet(t *testing.T) {
 	})
 }
 
+// TestLeadersTogether_IsTheDefaultWhileEveryNodeStoresEveryPartition uses three replicas per
+// partition, so every node stores every partition only if there are three nodes. The default also
+// requires cluster version 4, and an explicit "leaders" setting overrides it.
 func TestLeadersTogether_IsTheDefaultWhileEveryNodeStoresEveryPartition(t *testing.T) {
 	for _, c := range []struct {
 		nodes            int

@@ -8,6 +8,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 )
 
+// TestDefinitions_EachSettingAddedAfterRelease030HasAVersion guards rolling upgrades. An older node
+// would ignore a setting that it does not know, so every new setting must be listed in
+// newerSettings with the cluster version that introduced it.
 func TestDefinitions_EachSettingAddedAfterRelease030HasAVersion(t *testing.T) {
 	// These are the settings that release 0.3.0 supports.
 	first := strings.Fields(`replicas move-rate max-moves replace-after auto-split split-bytes split-rate

@@ -42,9 +42,9 @@ import (
 // prevents CloseTables from closing a table during an admitted write.
 
 // admitWriter checks who is allowed to write, which is the same for standalone and Raft partitions.
-// A node that is starting or shutting down rejects all writes, a standby accepts only the writes
-// from its source, and a partition with a WriteLock accepts only those from the lock's owner.
-// writes contains the part's ops.
+// A node that is starting or shutting down rejects all writes, a standby cluster accepts only the
+// writes that it replays from its primary, and a partition with a WriteLock accepts only those from
+// the lock's owner. writes contains the part's encoded operations.
 func (s *Set) admitWriter(part *Part, writes []byte) error {
 	if !s.Ready() {
 		return wal.ErrClosed
@@ -142,7 +142,7 @@ func (w raftWriter) admit(part *Part) (err error) {
 	return p.limitMemoryWait(err)
 }
 
-// SetMinReplicas updates the number of voters that a write requires from a new meta group state. It
+// SetMinReplicas reads the number of voters that a write requires from a new meta group state. It
 // returns the previous value of meta.State.MinReplicas, or 0 on the first call.
 func (s *Set) SetMinReplicas(view *meta.State) (previous int) {
 	s.forming.Store(view.Forming() > 0)
@@ -176,7 +176,8 @@ func (w raftWriter) queueSpaceFor(p *Partition) error {
 
 // isClientWrite reports whether an entry modifies keys on behalf of a client. Three kinds of
 // entries do not:
-//   - The node's own entries, which have no sink and modify only expired data.
+//   - The node's own entries, which have no result callback (sink is nil) and modify only expired
+//     data.
 //   - Two-phase commit messages without writes, such as the empty transaction (the barrier) that
 //     marks the point in time of a backup.
 //   - An entry that starts a watch.
@@ -186,9 +187,9 @@ func isClientWrite(writes []byte, sink Waiter) bool {
 }
 
 // tooLarge reports whether an entry exceeds MaxRecordBytes. A stored reply may add up to the same
-// amount again, because a script can both write and return a value of the maximum size. A job's
-// commit is limited only by the log's format, because its memory has been reserved on all replicas
-// (see transactions.Manager.ReserveMemory).
+// amount again, because a script can both write and return a value of the maximum size. The commit
+// of a job (a script or transaction) is limited only by the log's format, because its memory has
+// been reserved on all replicas (see transactions.Manager.ReserveMemory).
 func (w raftWriter) tooLarge(entry []byte) bool {
 	size := int64(len(entry))
 	limit := w.MaxRecordBytes

@@ -23,7 +23,8 @@ type machine struct {
 }
 
 // Apply applies a committed entry to the partition. If w is a command.Sink, it receives the
-// results.
+// results. An error for which statemachine.IsRejected is true only fails this write, and the entry
+// still counts as applied. Any other error means that the replica cannot continue.
 func (m *machine) Apply(index, term uint64, entry []byte, w raftgroup.Waiter) error {
 	p := m.p
 	sink, _ := w.(command.Sink)
@@ -33,6 +34,8 @@ func (m *machine) Apply(index, term uint64, entry []byte, w raftgroup.Waiter) er
 		p.raft.Lap() // start timing the first command
 	}
 	f, err := p.apply(index, term, entry, sink)
+	// At a checksum marker, every replica takes a view of its data, so that the replicas can be
+	// compared.
 	if err == nil && command.IsVerify(entry) {
 		p.set.AtMarker(p.backupView())
 	}
@@ -94,6 +97,7 @@ func (m *machine) ClientError(err error) error {
 func (p *Partition) apply(index, term uint64, entry []byte, sink command.Sink) (f *fork.Fork, err error) {
 	err = p.applyAndRecord(index, term, entry, sink)
 	f = p.Splits.AfterApply(p.group, p.Table, p.set.Memory, entry)
+	// Pass the entry's side effects on to the rest of the node.
 	if announcement := p.group.TakeAnnouncement(); announcement != nil && p.set.announcer != nil {
 		err = cmp.Or(err, p.set.announcer.Applied(p.Number, index, announcement))
 	}
@@ -103,6 +107,8 @@ func (p *Partition) apply(index, term uint64, entry []byte, sink command.Sink) (
 	if f != nil && p.set.NewSpill != nil {
 		f.View.SpillTo(p.set.NewSpill(p.position()))
 	}
+	// If the entry finished a backup's barrier transaction, the leader takes the view for that
+	// backup.
 	if _, ok := command.TransactionOf(entry); ok {
 		if id := p.group.Barrier(); !id.IsZero() && p.raft.Leads() && !p.replacing {
 			p.set.AtBarrier(id, p.backupView())

@@ -8,6 +8,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file connects a partition to its change log, the history of its changes that serves the
+// change feed, undo and restores. A position in that history consists of a log index and a
+// timeline. A new timeline begins whenever log indexes might be reused for different writes, for
+// example after a standalone node restarts.
+
 // ErrNoChangeLog is returned by a node that does not record a change log. Callers must not modify
 // it.
 var ErrNoChangeLog = wire.NewError(wire.Unsupported,
@@ -96,6 +101,8 @@ func (p *Partition) ReadChangeLog(
 	g := p.group
 	applied := g.State().Index
 	if err != nil {
+		// The files cannot supply the records. That is harmless if none of the entries in question
+		// changed anything, so return an empty page in that case.
 		if g.Changed() > after || applied <= after {
 			return page, false, err
 		}
@@ -105,6 +112,7 @@ func (p *Partition) ReadChangeLog(
 	if page.Last >= applied && len(page.Records) == 0 {
 		page.Passed = changelog.BatchID(g.Passed())
 	}
+	// The replica's state retains the records of its splits. Supply them if their files are gone.
 	for _, split := range g.SplitRecords() {
 		inPage := after < split.Index && split.Index <= page.Last
 		fileGone := len(page.Records) == 0 || split.Index < page.Records[0].Index

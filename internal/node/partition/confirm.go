@@ -9,12 +9,13 @@ import (
 )
 
 // Confirm implements wire.AdminConfirm, which WAIT and WAITAOF use to find out where earlier writes
-// are stored.
+// are stored. It returns one confirmation, with its slot range, for each partition that this node
+// can vouch for.
 //
 // Each local replica that serves any of the given slots passes a read barrier (ReadIndex). At that
 // point it has applied every write that was acknowledged before the call. Since a replica applies
 // only entries that are in its own log, the log contains those writes too. If sync is true, Confirm
-// then syncs the log, regardless of the fsync policy.
+// then syncs the log, regardless of the fsync policy, and returns nil if it cannot.
 func (s *Set) Confirm(ctx context.Context, slots ring.SlotSet, sync bool) (confirmed []wire.Confirmation) {
 	ctx, cancel := context.WithTimeout(ctx, wire.ConfirmTimeout)
 	defer cancel()

@@ -72,7 +72,7 @@ var ErrLocked = errors.New(
 	"a transaction across partitions has locked the key and is waiting for a partition that has no leader; try again")
 
 // LockedError returns an error that matches ErrLocked and names the participants of the transaction
-// that holds l. l may be nil.
+// that holds the locks l. If l is nil, it returns ErrLocked itself.
 func LockedError(l *Locks) error {
 	if l == nil {
 		return ErrLocked
@@ -82,12 +82,15 @@ func LockedError(l *Locks) error {
 	return &detailedError{ErrLocked, fmt.Sprintf(format, l.Participants)}
 }
 
-// ErrClockBehind is returned for a txn.Prepare whose timestamp is far ahead of this node's clock.
-// Rejecting it keeps a wrong clock from affecting other partitions.
+// ErrClockBehind is returned for a txn.Prepare, the first phase of a cross-partition transaction,
+// if its timestamp is far ahead of this node's clock. Rejecting it keeps a wrong clock from
+// affecting other partitions.
 var ErrClockBehind = errors.New("the clock of a partition's leader is more than 10 s behind the " +
 	"transaction's timestamp")
 
-// ErrAddressClaimed is returned for writes while peers.Own.AddressClaimed is set.
+// ErrAddressClaimed is returned for writes while another cluster expects one of its members at this
+// node's address (see peers.Own.AddressClaimed). This usually means that the node lost its disk and
+// was restarted without --join.
 var ErrAddressClaimed = errors.New("this node is rejecting writes because members of another cluster " +
 	"expect one of their nodes at its peer address; see its log or /readyz")
 

@@ -10,10 +10,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
+// This file implements memory.Partitions, the interface through which the evictor samples and
+// deletes keys. Evictions are ordinary writes, so all replicas delete the same keys.
+
 // IsStandby reports whether the cluster is a standby, which rejects writes from clients.
 func (s *Set) IsStandby() bool { return s.Standby.On() }
 
-// EvictionSources implements memory.Partitions.
+// EvictionSources implements memory.Partitions. It omits the partitions that are stalled by a
+// long-running entry, and reports whether there were any.
 func (s *Set) EvictionSources() (sources []memory.Source, stalled bool) {
 	for _, p := range s.Present() {
 		if p.Stalled() {
@@ -38,7 +42,7 @@ func (s *Set) EvictionSources() (sources []memory.Source, stalled bool) {
 
 // Evict implements memory.Partitions. It groups the victims into entries by partition, and deletes
 // each key only if its version is unchanged. In a cluster, it waits until the deletions are
-// committed.
+// committed. It returns the number of keys that were deleted, and whether any entry was applied.
 func (s *Set) Evict(victims []memory.Victim) (deleted int64, applied bool) {
 	flags := command.IfVersion | command.Evicted
 	maxEntryBytes := 256 << 10 // not counting the entry's last key
@@ -110,7 +114,7 @@ func (o *evictOutcome) Result(_ int, r *command.Result) {
 func (o *evictOutcome) Done()        { close(o.done) }
 func (o *evictOutcome) Failed(error) { close(o.done) }
 
-// Tables implements memory.Partitions.
+// Tables implements memory.Partitions. It omits the tables of stalled partitions.
 func (s *Set) Tables() (tables []*store.Table) {
 	for _, p := range s.Present() {
 		if !p.Stalled() {

@@ -22,9 +22,10 @@ const (
 	followerPauseMs = 500
 )
 
-// Follows reports whether it is worth calling BeginRead with wire.AtFollower. It returns false
-// under an LRU or LFU eviction policy, because the leader chooses the keys to evict and must
-// therefore see every read. The same is true when idle times are tracked.
+// Follows reports whether this node should try to serve a read of p as a follower, by calling
+// BeginRead with wire.AtFollower. It returns false under an LRU or LFU eviction policy, because the
+// leader chooses the keys to evict and must therefore see every read. The same is true when idle
+// times are tracked, and for a while after a follower read has failed.
 func (r *Reader) Follows(p *Partition) bool {
 	if !r.HasReplica(p) || p.Leads() || r.set.Memory.CountsUses() || r.set.Idle.ReadsAtLeader() {
 		return false
@@ -42,7 +43,7 @@ func (r *Reader) Follows(p *Partition) bool {
 func (p *Partition) LeaderTime() int64 {
 	now := p.raft.shared.LeaderTime.Load()
 	logTime := p.raft.LogTime()
-	if logTime.Ahead(now) { // the log time came from a wrong clock
+	if logTime.Ahead(now) { // the last entry's timestamp came from a wrong clock
 		return now
 	}
 	return max(now, int64(logTime))
@@ -68,7 +69,7 @@ func (r *Reader) readAtFollower(p *Partition, w ReadWaiter) {
 	r.set.raftLoop.Read(raftgroup.Read{Group: group, AtFollower: true, Waiter: timed})
 }
 
-// Done implements ReadWaiter.
+// Done implements ReadWaiter. If the timer has already fired, the read counts as failed.
 func (f *followerWaiter) Done() {
 	if f.timer.Stop() {
 		f.p.reads.atFollower.Add(1)

@@ -13,9 +13,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// The Raft loop does not run during the read, as if it were blocked on the disk. The follower read
-// must still time out, and the node must stop serving reads at the follower until the loop has
-// caught up and a pause has passed.
+// A follower read is a linearizable read that a follower serves from its own replica once it has
+// caught up with the leader. It depends on the Raft loop, which this test does not run at first, as
+// if the loop were blocked on the disk. The read must still time out. After that, Reader.Follows,
+// which reports whether the node serves follower reads, must return false until the loop has caught
+// up and followerPauseMs has passed.
 func TestFollowerRead_TimesOutWhenLoopIsBlocked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
@@ -39,6 +41,8 @@ func TestFollowerRead_TimesOutWhenLoopIsBlocked(t *testing.T) {
 		if r.Follows(p) {
 			t.Error("Follows() = true while the loop is blocked, want false so that reads do not pile up")
 		}
+		// Unblock the loop. Because the stop channel is already closed, Run completes the queued
+		// read and returns.
 		stopped := make(chan struct{})
 		close(stopped)
 		log, err := wal.Open(wal.Options{FS: vfs.NewMem(), Dir: "log"}, nil)
@@ -46,7 +50,7 @@ func TestFollowerRead_TimesOutWhenLoopIsBlocked(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer log.Close()
-		s.raftLoop.Run(stopped, raftgroup.Environment{Log: log}) // finally completes the read
+		s.raftLoop.Run(stopped, raftgroup.Environment{Log: log})
 		if len(answer) > 0 || r.Follows(p) {
 			t.Errorf("after the late completion: %d extra results, Follows() = %v; want 0, false",
 				len(answer), r.Follows(p))
@@ -58,6 +62,9 @@ func TestFollowerRead_TimesOutWhenLoopIsBlocked(t *testing.T) {
 	})
 }
 
+// LeaderTime normally returns the time last reported by the leader. If the last applied entry has a
+// later timestamp (its log time), LeaderTime returns that instead, unless it is ahead by more than
+// monoclock.Tolerance.
 func TestFollowerRead_UsesLaterLogTimeWithinTolerance(t *testing.T) {
 	const leader = 1_000_000
 	for logTime, want := range map[statemachine.LogTime]int64{

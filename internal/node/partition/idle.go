@@ -9,11 +9,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// IdleTimes determines how far the idle times in the tables can be trusted.
+// IdleTimes provides the idle time of a key, the time since its last access, for OBJECT IDLETIME.
 //
-// Applications delete keys based on OBJECT IDLETIME, so the result must never be too high. However,
-// reads are not replicated, and a replica may have missed some of them. It therefore counts only
-// the period during which it is certain to have seen every read: while it has been the leader in a
+// Applications delete keys based on this value, so it must never be too high. However, reads are
+// not replicated, and a replica may have missed some of them. A replica therefore counts only the
+// period during which it is certain to have seen every read: while it has been the leader in a
 // single term, in a cluster that is not a standby and whose followers do not serve reads. See
 // decision 0140.
 type IdleTimes struct {
@@ -29,14 +29,15 @@ type idleStart struct {
 	at   store.AccessTime
 }
 
-// ReadsAtLeader reports whether the idle-time setting is on. If it is, followers may serve reads
-// only at the local consistency level.
+// ReadsAtLeader reports whether the cluster setting "idle-time" is on. If it is, followers may
+// serve reads only at the "local" consistency level.
 func (t *IdleTimes) ReadsAtLeader() bool {
 	view := t.view()
 	return view != nil && view.Setting(meta.SettingIdleTime) == "on"
 }
 
-// Enabled reports whether idle times are tracked.
+// Enabled reports whether idle times are tracked. A single node always tracks them, because it sees
+// every read.
 func (t *IdleTimes) Enabled() bool { return t.isAlone() || t.ReadsAtLeader() }
 
 func (t *IdleTimes) isAlone() bool {
@@ -73,7 +74,7 @@ func (t *IdleTimes) Tick(elapsed func() time.Duration) {
 	}
 }
 
-// allKnowSetting reports whether all other members have confirmed that the idle-time setting is on.
+// allConfirmed reports whether all other members have confirmed that the "idle-time" setting is on.
 // It returns false while any member is silent, because that member may be isolated and still
 // serving reads.
 func (t *IdleTimes) allKnowSetting() bool {
@@ -83,8 +84,9 @@ func (t *IdleTimes) allKnowSetting() bool {
 	})
 }
 
-// SecondsLocked returns a lower bound on the idle time of a key in p. The caller must hold the
-// key's lock stripe, and must confirm with a read barrier that this node leads p.
+// SecondsLocked returns a lower bound, in seconds, on the idle time of a key in p. h is the key's
+// hash. The caller must hold the key's lock stripe, and must confirm with a read barrier that this
+// node leads p.
 func (t *IdleTimes) SecondsLocked(p *Partition, h uint64, key []byte) int64 {
 	start := p.idleStart.Load()
 	if start == nil || !p.Leads() || start.term != p.raft.Term() || !t.Enabled() {

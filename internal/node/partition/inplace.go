@@ -4,9 +4,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// This file lets a standalone node modify its tables first and log the change afterward. The caller
-// keeps the partitions and lock stripes locked in between, so that nobody else can observe the
-// change, and undoes it if the log rejects it:
+// This file lets a standalone node, one that does not use Raft, modify its tables first and log the
+// change afterward. This reverses the usual order of Submit. The caller keeps the partitions and
+// the tables' lock stripes locked in between, so that nobody else can observe the change, and
+// undoes it if the log rejects it:
 //
 //	index, ok := w.LockStandalone(p, now, true)
 //	…                                  // lock the stripes and modify keys, using index as their version
@@ -44,9 +45,9 @@ func (p *Partition) UnlockStandalone() { p.mu.Unlock() }
 func (p *Partition) Watches(key []byte) bool { return p.group.Watches(key) }
 
 // MayStoreReply reports whether the session's write is new, rather than a retry, and the partition
-// can store a reply of the given size for it. It combines Outcome and CanStoreReply. now must be
-// the timestamp that the entry will have, because recovery checks the session again as of that
-// time. The caller must have called LockStandalone.
+// can store a reply of the given size, which it would return for a retry. It combines Outcome and
+// CanStoreReply. now must be the timestamp that the entry will have, because recovery checks the
+// session again as of that time. The caller must have called LockStandalone.
 func (p *Partition) MayStoreReply(id command.Session, bytes int, now int64) bool {
 	budget := p.Clients.Budget(id)
 	_, isNew := p.group.OutcomeAt(id, now)
@@ -71,6 +72,7 @@ func (w *Writer) SubmitApplied(now int64, parts []Part) (pos uint64, err error) 
 	pos, err = standaloneWriter{w.set}.appendAll(parts)
 	for i := 0; i < len(parts) && err == nil; i++ {
 		p := parts[i].Partition
+		// Advance the state machine past the entry without executing its operations again.
 		p.group.SetApplied(true)
 		err = p.applyPrepared(parts[i].Entry, nil)
 		p.group.SetApplied(false)

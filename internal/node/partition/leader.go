@@ -2,6 +2,9 @@ package partition
 
 import "cmp"
 
+// This file tells requests where to go: it determines whether this node leads a partition or has a
+// replica of it, and builds the error that redirects a client otherwise.
+
 // Leads returns p.Leads(). It exists so that callers' tests can substitute a fake Reader.
 func (r *Reader) Leads(p *Partition) bool { return p.Leads() }
 
@@ -34,7 +37,8 @@ func (r *Reader) Leader(p *Partition) error {
 }
 
 // RoutingError implements raftgroup.Supervisor. It returns the error for a request that the given
-// group could not execute on this node.
+// Raft group could not execute on this node, and never returns nil. Group 0 is the meta group,
+// whose requests are not redirected.
 func (r *Reader) RoutingError(group uint32) error {
 	if group == 0 {
 		return ErrNoLeader

@@ -24,13 +24,15 @@ type Log struct {
 func (l *Log) Attach(log *wal.Log) { l.wal = log }
 
 // FlushLog starts making the log safe up to pos, which is a position returned by Submit or by a
-// read (see Partition.Found). A session calls it once for a batch of requests, before it replies.
+// read (see Partition.Found). A client session calls it once for a batch of requests, before it
+// replies.
 //
-// With fsync always, FlushLog only wakes the log's goroutine. The caller then checks Safe, or waits
-// with NotifyDurable. With the other policies, FlushLog itself writes the log's buffer to the
-// operating system, so that acknowledged writes survive if the process is killed.
+// With the fsync policy "always", FlushLog only wakes the log's goroutine. The caller then checks
+// Safe, or waits with NotifyDurable. With the other policies, FlushLog itself writes the log's
+// buffer to the operating system, so that acknowledged writes survive if the process is killed.
 //
-// An error has already been reported as fatal, and the caller must not send the replies.
+// If FlushLog returns an error, it has already reported it as fatal, and the caller must not send
+// the replies.
 func (l *Log) FlushLog(pos uint64) error {
 	switch {
 	case l.Safe(pos):
@@ -47,8 +49,8 @@ func (l *Log) FlushLog(pos uint64) error {
 }
 
 // Safe reports whether the log is as persistent up to pos as the fsync policy promises, so that
-// replies may depend on it. With fsync always, the log must be durable. With the other policies, it
-// must have been written to the operating system.
+// replies may depend on it. With the policy "always", the log must be durable. With the other
+// policies, it must have been written to the operating system.
 func (l *Log) Safe(pos uint64) bool {
 	if pos == 0 { // nothing was logged, and l.wal may be nil
 		return true
@@ -61,7 +63,7 @@ func (l *Log) Safe(pos uint64) bool {
 
 // SyncHere syncs the whole log on the calling goroutine, which can be cheaper than waking the log's
 // goroutine with FlushLog. If that goroutine is busy, SyncHere returns false immediately. It is
-// meant for use with fsync always.
+// meant for use with the fsync policy "always".
 func (l *Log) SyncHere() bool { return l.wal.SyncHere() }
 
 // SyncTime returns how long a sync of the log usually takes.
@@ -91,8 +93,9 @@ func (l *Log) DurabilityName() string {
 	return l.policy.String()
 }
 
-// append appends the records as one log batch. The records of an internal entry may use the log's
-// reserved space.
+// append appends the records as one log batch. The write's first part determines the limits: an
+// internal entry may use the log's reserved space, and a large one may exceed the usual record
+// size.
 func (l *Log) append(first *Part, records ...*wal.Record) (pos uint64, err error) {
 	switch {
 	case first.Internal:

@@ -5,6 +5,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/statemachine"
 )
 
+// This file connects a partition to package memory. A partition accounts for two things besides its
+// data: reservations, which set memory aside for writes that have been proposed but not yet
+// applied, and the memory that it holds for clients, such as stored replies and changes to watched
+// keys.
+
 // Replicas implements memory.Group.
 func (p *Partition) Replicas() []raftgroup.Replica {
 	if p.Mode() != ModeRaft {
@@ -24,8 +29,8 @@ func (w *Writer) OverMemoryLimitIn(p *Partition) bool {
 	return w.set.Limiter.ShouldReject() || (leadsGroup && w.set.Limiter.ShouldRejectForFollowers(p))
 }
 
-// endReservations calls end while holding the lock that guards p.admission. It does nothing if
-// there are no reservations.
+// releaseReservations calls release while holding the lock that guards p.admission. It does nothing
+// if there are no reservations.
 func (p *Partition) endReservations(end func()) {
 	if !p.HasReservations() {
 		return

@@ -52,7 +52,8 @@ func (w *Writer) Participate(p *Partition, m txn.Message, lock *WriteLock, done 
 		message.writes = prepare.Body
 		message.aheadMs = body.Time - now
 		part.Replayed = body.Time == standby.ReplayTime
-		// The transaction's checks must not see a key as live if its jobs saw that key as expired.
+		// The transaction's checks must not see a key as live if the commands that produced its
+		// writes saw that key as expired.
 		now = max(now, body.Time)
 	}
 	return raftWriter{w.set}.submit(part, now, true)
@@ -89,7 +90,7 @@ func (w *messageWaiter) Failed(err error) { w.done(txn.Reply{}, err) }
 type preparedTracker struct {
 	statemachine.PublishedLocks
 	firstEpoch func() // called when the replica first sees a coordinator; may be nil
-	// locks counts the transactions that have finished, and lockedMicros is the total time for
+	// finished counts the transactions that have finished, and lockedMicros is the total time for
 	// which they were prepared.
 	locks, lockedMicros atomic.Uint64
 

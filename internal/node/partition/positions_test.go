@@ -6,9 +6,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// The test records a series of entries and compares the log positions that the partition reports
-// with the true position of every entry. A reply may wait for a later position than necessary, but
-// never for an earlier one. For recent entries, the position must be exact.
+// Before replying to a read, the node waits until the log is safe up to the position of the write
+// that the read observed. Found(version) returns that position for a key that exists, Missing
+// returns the position of the last deletion, and Latest returns the position of the last write.
+//
+// The test records entries 8 through 99, each at ten times its index, and makes every seventh entry
+// a deletion. Found may return a later position than necessary, but never an earlier one, and it
+// must be exact for recent entries.
 func TestPositions_EachReadDependsOnTheWriteThatItSees(t *testing.T) {
 	var p Partition
 	entry := map[bool][]byte{
@@ -28,6 +32,7 @@ func TestPositions_EachReadDependsOnTheWriteThatItSees(t *testing.T) {
 			removed = pos
 		}
 		for version := uint64(1); version <= index; version++ {
+			// Versions below 8 precede the first recorded entry, so there is nothing to wait for.
 			least := uint64(0)
 			if version >= 8 {
 				least = 10 * version

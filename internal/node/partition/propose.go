@@ -10,9 +10,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// This file contains the first half of the replicated write path. submit locks the partition, admit
-// decides whether the write may proceed, and propose passes it to the Raft loop. The second half is
-// in apply.go.
+// This file contains the first half of the replicated write path. raftWriter.submit locks the
+// partition, raftWriter.admit decides whether the write may proceed, and raftWriter.propose passes
+// it to the Raft loop, the goroutine that drives all Raft groups on the node. The second half is in
+// apply.go.
 
 // raftWriter is the sequencer for a node that has a peer address. It orders writes by proposing
 // them to Raft groups.
@@ -21,6 +22,8 @@ type raftWriter struct{ *Set }
 // errSeveralGroups indicates a bug in the caller.
 var errSeveralGroups = errors.New("a write to several Raft groups requires a transaction")
 
+// Submit implements sequencer. The position is always 0, because sink is notified only after the
+// write has been committed.
 func (w raftWriter) Submit(p *Partition, now int64, entry []byte, sink Waiter) (pos uint64, err error) {
 	large := len(entry) > buffers.Small && p.Leads()
 	// Copy a large entry before acquiring the lock, so that other writes do not have to wait for a
@@ -31,6 +34,7 @@ func (w raftWriter) Submit(p *Partition, now int64, entry []byte, sink Waiter) (
 	return 0, w.submit(&Part{Partition: p, Entry: entry, Sink: sink}, now, large)
 }
 
+// SubmitAll implements sequencer. It accepts exactly one part.
 func (w raftWriter) SubmitAll(now int64, parts []Part) (pos uint64, err error) {
 	if len(parts) != 1 {
 		return 0, errSeveralGroups
@@ -60,11 +64,14 @@ func (w raftWriter) propose(part *Part, now int64, owned bool) error {
 	if message != nil {
 		message.writes = nil // do not retain the caller's buffer, which may be large
 	}
+	// Messages that finish a transaction are exempt from the memory limits.
 	if message == nil || !message.unlimited {
 		p.Clients.SetBudget(entry)
 		p.admission.Reserve(p.admitted, entry, now)
 	}
 	proposal := raftgroup.Proposal{Group: GroupID(p.Number), Entry: entry, Owned: owned, Waiter: part.Sink}
+	// The leader may acknowledge a write before it is committed if the client asked for that and
+	// the result is known in advance.
 	if early, ok := part.Sink.(LeaderWaiter); ok && early.LeaderAcks() && command.Unconditional(entry) {
 		proposal.Early = statemachine.AckEarly
 	}

@@ -9,8 +9,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file tests how RaftState decides whether a replica may serve a read at each consistency
+// level. Begin either allows the read immediately, tells the caller to wait, or rejects it. It also
+// returns a ReadGrant, which End checks after the read to confirm that the result is still valid.
+
 const (
-	noArg    = 0
+	// noArg is the argument to Begin for levels that do not use one. Session reads pass a log
+	// index, and bounded reads pass a maximum age in milliseconds.
+	noArg = 0
+	// readTime is the time, in milliseconds, at which all reads take place.
 	readTime = 1000
 )
 
@@ -76,14 +83,17 @@ type readOutcome struct {
 	grant    ReadGrant
 }
 
+// readsNow returns the outcome of a read that may proceed immediately at level.
 func readsNow(level wire.Consistency) readOutcome {
 	return readOutcome{readNow, ReadGrant{Recheck: true, Level: level}}
 }
 
+// waitsFor returns the outcome of a read that must first wait, and is then served at level.
 func waitsFor(level wire.Consistency) readOutcome {
 	return readOutcome{readWait, ReadGrant{Wait: true, Level: level}}
 }
 
+// checkBegin calls r.Begin(level, arg) and compares the outcome with want.
 func checkBegin(t *testing.T, r *RaftState, level wire.Consistency, arg uint64, want readOutcome) {
 	t.Helper()
 	decision, grant := r.Begin(level, arg)
@@ -131,6 +141,7 @@ func TestReadState_EachLevelHasItsConditions(t *testing.T) {
 
 	t.Run("time spent suspended counts", func(t *testing.T) {
 		r := leaderWithLease(t)
+		// Only the wall clock advances while a machine is suspended.
 		r.now = func() raftgroup.Instant { return raftgroup.Instant{Monotonic: readTime, Wall: readTime + 2000} }
 		checkBegin(t, r, wire.Lease, noArg, waitsFor(wire.Linearizable))
 		checkBegin(t, r, wire.Bounded, 1000, waitsFor(wire.Bounded))
@@ -171,6 +182,8 @@ func TestReadState_EachLevelHasItsConditions(t *testing.T) {
 	})
 }
 
+// End must invalidate a read if the replica's data was replaced or dropped while the read was in
+// progress. Losing leadership alone does not invalidate it.
 func TestReadState_ResultIsReturnedOnlyIfTheGrantStillHolds(t *testing.T) {
 	// check begins a read on a leader, applies the events while the read is in progress, and
 	// verifies the result of End.

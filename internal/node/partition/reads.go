@@ -14,7 +14,11 @@ import (
 )
 
 // Reader decides whether this node may serve a read and, if it may not, identifies the node that
-// can. It does not have a lock of its own, and its methods are safe for concurrent use.
+// can. The caller obtains a ReadGrant from BeginRead, waits if its Wait field is set, reads
+// Partition.Table directly, and calls EndRead if the grant requires a recheck. raftstate.go
+// describes the consistency levels.
+//
+// A Reader does not have a lock of its own, and its methods are safe for concurrent use.
 type Reader struct{ set *Set }
 
 // A ReadWaiter is notified exactly once, when a read that had to wait can either proceed or has
@@ -40,7 +44,7 @@ type ReadGrant struct {
 	// expired. It is set only together with Wait.
 	AtFollower bool
 	// Level is the consistency that the read actually has, which is at least as strong as the
-	// requested level. It is reported in receipts.
+	// requested level. It is reported to the client in the read's receipt.
 	Level wire.Consistency
 	// If Wait is set, mark is the index that must be applied first, or 0 if a ReadIndex round is
 	// needed. Otherwise it is the number of times that the replica's data has been replaced, which
@@ -86,9 +90,13 @@ func (p *Partition) CountRead(level wire.Consistency, grant ReadGrant) {
 	}
 }
 
+// beginRead implements BeginRead for a partition that uses Raft. If the read has to wait, it
+// registers w with the Raft loop.
 func (r *Reader) beginRead(p *Partition, level wire.Consistency, arg uint64, w ReadWaiter) (ReadGrant, error) {
 	mode := p.Mode()
 	decision, g := p.raft.Begin(level, arg)
+	// Rather than block on a lock stripe that a long-running entry holds, wait until that entry has
+	// been applied.
 	if decision == readNow && w != nil && p.raft.Stalled() {
 		decision = readWait
 		g = p.raft.afterApplying(g)
@@ -211,8 +219,9 @@ func (p *Partition) LedForMs() int64 {
 // the result of Applied, it is never too high. p must be a Raft replica.
 func (p *Partition) Complete() uint64 { return p.raft.Applied() }
 
-// BoundRemovals establishes the bound that store.Stripe.HighestRemoved returns for a leader's
-// table.
+// BoundRemovals gives a Raft replica's table an upper bound on the versions of its removed keys,
+// namely the last applied index. Call it when store.Stripe.HighestRemoved reports that no bound is
+// known.
 func (p *Partition) BoundRemovals() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

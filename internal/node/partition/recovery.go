@@ -10,8 +10,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// The methods in this file are used by recovery, which has exclusive access to the partitions until
-// it publishes them with Set.SetReady. Of these methods, only Replay acquires locks.
+// The methods in this file are used by recovery, which rebuilds the partitions from their snapshots
+// and the log at startup. Recovery has exclusive access to the partitions until it publishes them
+// with Set.SetReady. Of these methods, only Replay acquires locks.
 
 // RecoveredSplits describes the splits that recovery has found in the log. They resume once the
 // Raft groups are running.

@@ -32,6 +32,7 @@ const (
 	maxMemoryWait = 2 * time.Second
 )
 
+// isCurrent reports whether the last rejection was less than maxStreakGap ago. s may be nil.
 func (s *rejectionStreak) isCurrent() bool {
 	return s != nil && time.Since(s.began)-time.Duration(s.length.Load()) < maxStreakGap
 }
@@ -57,6 +58,8 @@ func (p *Partition) recordOutcome(writes []byte, err error) {
 	}
 }
 
+// updateStreak starts or extends the streak for a rejected write, and ends it for a comparable
+// write that was accepted.
 func (p *Partition) updateStreak(writes []byte, err error) {
 	streak := p.streak.Load()
 	isRejection := errors.Is(err, wal.ErrBusy) || errors.Is(err, wal.ErrNoSpace) || errors.Is(err, ErrClockBehind)

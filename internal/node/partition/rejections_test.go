@@ -10,6 +10,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
+// Backpressure must report an error only while writes are being rejected for lack of capacity and
+// none succeed. The steps run in order on the same partition, and each one repeats its write
+// outcomes for three seconds before checking the result.
 func TestBackpressure_IsReportedOnlyWithoutProgress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := &Partition{set: new(Set)}

@@ -8,9 +8,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// replayMaintenance frees memory during recovery, when neither the sweeper nor Limiter.Maintain is
-// running. Without it, a starting node would retain every key that has expired and every collection
-// that has been deleted since the last snapshot.
+// replayMaintenance frees memory while the log is replayed at startup, when neither the sweeper
+// (which deletes expired keys) nor Limiter.Maintain is running. Without it, a starting node would
+// retain every key that has expired and every collection that has been deleted since the last
+// snapshot.
 type replayMaintenance struct {
 	mu    sync.Mutex   // acquired before any partition's lock
 	dueAt atomic.Int64 // value of store.Memory.Taken at which to run next
@@ -52,8 +53,9 @@ func (s *Set) CompactReplayed() {
 	}
 }
 
-// DiscardReplayed empties all tables during recovery. The node must not start after that. Replay
-// may continue, but its results are incorrect, so they are no longer recorded in the change log.
+// DiscardReplayed empties all tables during recovery. The node must not serve requests afterward.
+// Replay may continue, but its results are incorrect, so they are no longer recorded in the change
+// log.
 func (s *Set) DiscardReplayed() {
 	s.discarded.Store(true)
 	for _, p := range s.all {

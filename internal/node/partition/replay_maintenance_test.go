@@ -11,6 +11,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
+// This file tests that a partition keeps its memory use low while it replays the log at startup.
+// Expiration during replay is based on log time, the timestamp stored in each entry, rather than on
+// the wall clock.
+
 // replayAt stamps entry with logTime and replays it as the partition's next entry.
 func replayAt(t *testing.T, p *Partition, logTime int64, entry []byte) {
 	command.SetTimestamp(entry, logTime)
@@ -20,10 +24,14 @@ func replayAt(t *testing.T, p *Partition, logTime int64, entry []byte) {
 	}
 }
 
+// putUntil returns an entry that stores a 20 kB value under key. The key expires at the log time
+// expireAt, or never if expireAt is 0.
 func putUntil(key string, expireAt int64) []byte {
 	return command.AppendPut(command.Begin(nil), []byte(key), make([]byte, 20_000), command.PutOp{ExpireAt: expireAt})
 }
 
+// Each partition replays a log in which almost every value soon expires or is deleted. The memory
+// must be freed during the replay, not only after it.
 func TestReplay_FreesMemoryIncrementally(t *testing.T) {
 	push := command.AppendCall(nil, bytes.Fields(fmt.Appendf(nil, "rpush list %020000d %020000d", 1, 2)))
 	for name, entryAt := range map[string]func(now int64) []byte{
@@ -72,8 +80,9 @@ func TestReplay_KeepsWatchedKeysAndUsesPartitionLogTime(t *testing.T) {
 	}
 }
 
-// Release 0.3.0 created 16 partitions on machines with many CPUs. Even with that many tables,
-// unused space in their spans must not consume much of a small memory limit.
+// Release 0.3.0 created 16 partitions on machines with many CPUs. Each partition's table allocates
+// memory in blocks called spans, which are often only partly filled. Even with 16 tables, the
+// unused space must not consume much of a small memory limit.
 func TestTables_WasteLittleMemoryUnderSmallLimit(t *testing.T) {
 	const limit = 256 << 20
 	value := make([]byte, 32<<10)

@@ -19,9 +19,9 @@ func (w *Writer) Outcome(p *Partition, id command.Session) (r command.Result, is
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	r, isNew = p.group.OutcomeAt(id, 0)
-	// The first lookup uses the time of the last entry. As of that time, an expired session can
-	// look valid, and a new one can appear to start in the future, so check an apparent expiry
-	// again at the current time.
+	// The first lookup uses the time of the last entry. As of that time, a new session can appear
+	// to start in the future and be reported as expired, so check an apparent expiry again at the
+	// current time.
 	if r.Status == wire.SessionExpired {
 		r, isNew = p.group.OutcomeAt(id, p.nextTimestamp(w.set.Now()))
 	}
@@ -30,8 +30,8 @@ func (w *Writer) Outcome(p *Partition, id command.Session) (r command.Result, is
 }
 
 // CanStoreReply reports whether p can store a reply of the given size for a write that uses
-// command.AppendOnce. If it cannot, CanStoreReply advances p's log time, so that the replies of
-// dead clients are discarded soon.
+// command.AppendOnce. If it cannot, CanStoreReply submits an empty entry that advances p's clock,
+// so that the replies of dead clients expire soon.
 func (w *Writer) CanStoreReply(p *Partition, id command.Session, bytes int) bool {
 	p.mu.Lock()
 	ok := p.group.CanStoreReply(id, bytes, p.Clients.Budget(id))

@@ -12,7 +12,11 @@ import (
 )
 
 // A Sideload is a large collection that a write stores under a key without including it in the log.
+// The log entry refers to the value only by a number, and the value is saved in a separate file.
 // See package sideload.
+//
+// If the value is a copy of an existing key, an earlier log entry can "lend" that key's value under
+// the same number, which lets recovery find it before the file exists.
 type Sideload struct {
 	sideload.Value
 	to, from *Partition
@@ -64,7 +68,8 @@ func (w *Writer) SubmitAtomic(ctx context.Context, parts []Part, loads []*Sidelo
 }
 
 // lendAndTake appends a command.AppendLend entry for each value that is a copy of an existing key
-// (see CopyOf), followed by the write itself.
+// (see CopyOf), followed by the write itself, which takes the values and stores them under their
+// new keys.
 func (w *Writer) lendAndTake(parts []Part, loads []*Sideload) (pos uint64, err error) {
 	for _, s := range loads {
 		if !s.Lent {

@@ -21,7 +21,7 @@ import (
 const NoSnapshot = math.MaxUint64
 
 // Capture returns a copy-on-write view of the table and the matching snapshot metadata. The caller
-// must close the view. known is the index of the partition's newest snapshot, or NoSnapshot. The
+// must close the view. newest is the index of the partition's newest snapshot, or NoSnapshot. The
 // view is nil if the partition is still at that index, or is being replaced or split.
 func (p *Partition) Capture(known uint64) (snapshot.Meta, *store.TableView) {
 	p.mu.Lock()
@@ -34,8 +34,8 @@ func (p *Partition) Capture(known uint64) (snapshot.Meta, *store.TableView) {
 	if known != NoSnapshot {
 		p.Track().Cut()
 	}
-	// While a new replica is still at the index of the split that created it, its first hard state
-	// may not be in the log yet, so do not mark the snapshot as belonging to a Raft group.
+	// While a new replica is still at the index of the split that created it, its first Raft hard
+	// state may not be in the log yet, so do not mark the snapshot as belonging to a Raft group.
 	m.Raft = p.Mode() == ModeRaft && (m.Index != p.forkedAt || known == NoSnapshot)
 	m.State = p.group.AppendState(nil)
 	m.KeepExpired = p.group.Watched() != nil
@@ -141,8 +141,8 @@ type BackupView struct {
 	moved     func(key []byte) bool
 }
 
-// Next is like store.TableView.Next, but skips staging keys and keys that a split has moved to
-// another partition.
+// Next is like store.TableView.Next, but skips staging keys, which are temporary, and keys that a
+// split has moved to another partition.
 func (v *BackupView) Next(dst []store.Entry) []store.Entry {
 	for {
 		dst = v.TableView.Next(dst)

@@ -6,6 +6,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
+// A split moves part of a partition's keys to a new partition. The moved keys stay in the parent's
+// table until they have been copied and removed in the background (see package fork). The methods
+// in this file allow for those keys when they count or sweep the table.
+
 // SetFork initializes a new partition with the state that it inherits from a split.
 func (p *Partition) SetFork(f *fork.Fork) {
 	p.mu.Lock()
@@ -21,8 +25,8 @@ func (p *Partition) SetFork(f *fork.Fork) {
 func (p *Partition) Databases() [database.Count]store.Count {
 	all := p.Splits.Databases(p.Table)
 	for _, db := range p.WithDefinitions() {
-		// Do not count the hidden key. The result could go negative if a flush ran between the two
-		// lookups.
+		// Do not count the hidden key that holds the search index definitions. The result could go
+		// negative if a flush ran between the two lookups.
 		all[db].Entries = max(all[db].Entries-1, 0)
 	}
 	return all
@@ -37,7 +41,8 @@ func (p *Partition) WithDefinitions() []int {
 	return p.Table.WithDefinitions()
 }
 
-// SweepTable is like store.Table.SweepUntil, but also keeps the count of moved keys accurate.
+// SweepTable removes expired keys like store.Table.SweepUntil, but also keeps the count of moved
+// keys accurate.
 func (p *Partition) SweepTable(limit store.SweepLimit, now int64, most int) store.SweepResult {
 	p.mu.Lock()
 	moved := p.group.Moved()

@@ -11,13 +11,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// This file implements writes to partitions that do not use Raft. An admitted write is appended to
-// the log and applied immediately, and only its reply waits until the log is safe. See Log.
+// This file implements writes to partitions that do not use Raft. Once a write has passed the
+// checks in admit.go, it is appended to the log and applied immediately. Only its reply waits until
+// the log is safe, that is, as durable as the fsync policy promises. See Log.
 
 // standaloneWriter is the sequencer for a node that has no peer address. It orders writes with
 // Partition.mu.
 type standaloneWriter struct{ *Set }
 
+// Submit implements sequencer.
 func (w standaloneWriter) Submit(p *Partition, now int64, entry []byte, sink Waiter) (pos uint64, err error) {
 	// Set the fields one by one. A composite literal would be copied here, which stalls the
 	// processor.
@@ -40,6 +42,8 @@ func (w standaloneWriter) Submit(p *Partition, now int64, entry []byte, sink Wai
 	return pos, err
 }
 
+// SubmitAll implements sequencer. It holds the locks of all partitions involved for the whole
+// write.
 func (w standaloneWriter) SubmitAll(now int64, parts []Part) (pos uint64, err error) {
 	for i := range parts {
 		invariants.Check(i == 0 || parts[i-1].Partition.Number < parts[i].Partition.Number,
@@ -58,9 +62,10 @@ func (w standaloneWriter) SubmitAll(now int64, parts []Part) (pos uint64, err er
 	return w.writeAll(parts, now)
 }
 
-// needsTimeline reports whether p's next standalone entry must start a new timeline. The timeline
-// is started by the first write after a restart, rather than by the restart itself, so that startup
-// does not write anything or require disk space. p.mu must be held.
+// needsTimeline reports whether p's next standalone entry must start a new timeline. Timelines
+// distinguish the entries written after a restart from lost ones that had the same indexes. The
+// timeline is started by the first write after a restart, rather than by the restart itself, so
+// that startup does not write anything or require disk space. p.mu must be held.
 func (p *Partition) needsTimeline() bool {
 	return p.set.Restarted && p.group.Timelines().Newest() != p.set.Timeline
 }

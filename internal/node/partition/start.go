@@ -31,6 +31,8 @@ func (p *Partition) StartRaft(start raftgroup.RaftConfig, onSplit func(*Partitio
 	start.Reads = &p.raft.shared
 	start.Batches = true
 	start.History = &history{p, p.Timelines()}
+	// The gate holds back writes that conflict with a prepared transaction's locks, and the packer
+	// combines several writes into one log entry.
 	start.Gate = statemachine.NewGate(p.set.Commands, &p.prepared.PublishedLocks)
 	start.Packer = statemachine.NewPacker(statemachine.PackerConfig{
 		LogTime:     m.logTime,
@@ -46,8 +48,9 @@ func (p *Partition) StartRaft(start raftgroup.RaftConfig, onSplit func(*Partitio
 	return p.set.raftLoop.Host().Add(start)
 }
 
-// history implements raftgroup.History for a partition. It caches the timeline history, because
-// reading it requires p.mu, which a long-running entry may be holding.
+// history implements raftgroup.History for a partition, which lets Raft detect that two replicas
+// have applied different entries at the same indexes. It caches the partition's timeline history,
+// because reading it requires p.mu, which a long-running entry may be holding.
 type history struct {
 	p         *Partition
 	timelines changelog.TimelineHistory
@@ -60,5 +63,5 @@ func (h *history) Contradicts(summary []byte, applied uint64) bool {
 	return h.timelines.Contradicts(changelog.DecodeTimelineHistory(summary), applied)
 }
 
-// entryTimestampAt is the byte offset of the log time in an entry encoded by package command.
+// entryTimestampAt is the byte offset of the timestamp in an entry encoded by package command.
 const entryTimestampAt = 8

@@ -14,6 +14,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
+// This file tests the Writer, which decides whether to accept a write and then submits it. A
+// standalone partition applies the write immediately and appends it to the log, whereas a
+// replicated partition proposes it to its Raft group. newSet creates two standalone partitions.
+
 // outcome is a Waiter that records the last result of a write.
 type outcome struct {
 	entryWaiter
@@ -24,6 +28,7 @@ func newOutcome() *outcome { return &outcome{entryWaiter: make(entryWaiter, 1)} 
 
 func (o *outcome) Result(_ int, r *command.Result) { o.result = *r }
 
+// incr returns a log entry that increments key by 1.
 func incr(key string) []byte {
 	return command.AppendIncr(command.Begin(nil), []byte(key), 1, 0)
 }
@@ -38,8 +43,8 @@ func attachLog(t *testing.T, s *Set) *wal.Log {
 	return log
 }
 
-// pretendRaft makes partition 0 look like a replica of a Raft group. The loop is not running, so
-// proposals stay in its queue.
+// fakeRaftReplica makes partition 0 look like a replica of a Raft group, and like its leader if
+// leads is true. The Raft loop is not running, so proposals stay in its queue.
 func pretendRaft(s *Set, leads bool) {
 	s.Writer.sequencer = raftWriter{s}
 	s.all[0].SetMode(ModeRaft)
@@ -77,6 +82,8 @@ func TestAdmit_RejectedWriteIsNeitherAppliedNorProposed(t *testing.T) {
 	}
 }
 
+// The node's state changes while a caller holds the partition through LockStandalone. Every method
+// that submits a write must then fail, including SubmitApplied, which that caller uses.
 func TestAdmit_RejectsOnEveryStandaloneWritePath(t *testing.T) {
 	parts := func(s *Set) []Part {
 		return []Part{{Partition: s.all[0], Entry: incr("a"), Sink: newOutcome()}}
@@ -120,6 +127,8 @@ func TestAdmit_RejectsOnEveryStandaloneWritePath(t *testing.T) {
 	}
 }
 
+// LockStandalone must fail while the partition is write-locked. Unlike a rejected write, it must
+// not signal to the lock's owner, through Wanted, that another writer is waiting.
 func TestLockStandalone_YieldsToWriteLockWithoutMarkingItWanted(t *testing.T) {
 	s := newSet(t)
 	lock, err := s.Writer.LockWrites(t.Context(), s.all[:1])
@@ -180,6 +189,7 @@ func TestSubmit_StandaloneWriteDoesNotAllocate(t *testing.T) {
 
 func TestSubmitAll_FailedCheckInOnePartitionStopsAllParts(t *testing.T) {
 	s := newSet(t)
+	// The check requires key "b" to have version 7, and fails because the key does not exist.
 	stale := command.AppendCheck(command.Begin(nil), []byte("b"), 7)
 	_, err := s.Writer.SubmitAll(s.Now(), []Part{{Partition: s.all[0], Entry: incr("a")}, {Partition: s.all[1], Entry: stale}})
 	if err != ErrCheckFailed || s.all[0].Len() != 0 {
@@ -197,6 +207,8 @@ func TestSubmitAll_NeverDividesAWriteAmongRaftGroups(t *testing.T) {
 	}
 }
 
+// While a write lock is held, only writes that carry it are accepted. After its release the
+// opposite is true, so that the former owner learns that it has lost the lock.
 func TestWriteLock_AdmitsOnlyOwnerUntilReleased(t *testing.T) {
 	s := newSet(t)
 	lock, err := s.Writer.LockWrites(t.Context(), s.all[:1])

@@ -12,7 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// A Waiter receives the outcome of a write.
+// A Waiter receives the outcome of a write that was passed to Submit. The embedded command.Sink
+// receives the result of each command in the write through its Result method.
 type Waiter interface {
 	command.Sink
 	// Done is called once, on one of the node's goroutines, after a Raft group has applied the

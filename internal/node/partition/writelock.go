@@ -24,9 +24,10 @@ import (
 type WriteLock struct {
 	set        *Set
 	partitions []*Partition
-	slots      *ring.Table
-	term       uint64 // Raft term when the lock was acquired; 0 without Raft
-	wanted     atomic.Bool
+	// slots is the slot table when the lock was acquired. A split replaces the table.
+	slots  *ring.Table
+	term   uint64 // Raft term when the lock was acquired; 0 without Raft
+	wanted atomic.Bool
 }
 
 // LockWrites acquires a WriteLock on the given partitions, and returns once all earlier writes have
@@ -108,7 +109,7 @@ func (l *WriteLock) protects(p *Partition) bool {
 	return p.writeLock == l && l.set.slots.Load() == l.slots && p.raft.Term() == l.term
 }
 
-// Release releases the WriteLock and reports whether it delayed any other write.
+// Release releases the WriteLock and reports whether any other write had to wait for it.
 func (l *WriteLock) Release() (wanted bool) {
 	l.eachLocked(func(p *Partition) {
 		if p.writeLock == l {

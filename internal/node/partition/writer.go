@@ -4,7 +4,8 @@ import (
 	"sync/atomic"
 )
 
-// Writer executes writes to the partitions of a Set. Its methods are safe for concurrent use.
+// Writer executes writes to the partitions of a Set. Its main methods, Submit and SubmitAll, come
+// from the embedded sequencer. Its methods are safe for concurrent use.
 type Writer struct {
 	sequencer // a standaloneWriter or a raftWriter; never changes
 	set       *Set
@@ -58,7 +59,7 @@ type Part struct {
 	Entry     []byte // must not be shared, as each part has its own timestamp
 	Sink      Waiter
 	WriteLock *WriteLock // optional; if no longer valid, the write fails with ErrCheckFailed
-	Replayed  bool       // whether the write comes from a standby's source
+	Replayed  bool       // whether a standby is replaying the write from its primary
 	// Internal marks an entry that the node itself has generated, such as an eviction. Such an
 	// entry may use the log's reserved space, because it helps to free space, and it is not blocked
 	// by a WriteLock.

@@ -11,8 +11,9 @@ import (
 
 var le = binary.LittleEndian
 
-// A leaders frame (FrameLeaders) announces the sender's flags, its peer address and the groups that
-// it leads. After the kind byte, its layout is:
+// A leaders frame (FrameLeaders) is a one-way message that announces the sender's status flags
+// (such as DiskFull), its peer address and the Raft groups that it leads. After the kind byte, its
+// layout is:
 //
 //	flags u16 | sequence u64 | address length u8 | address | for each group led: group u32, term u64
 //
@@ -20,7 +21,8 @@ var le = binary.LittleEndian
 // ignore an old frame that arrives through the relay after a newer one.
 const (
 	leadersAddrAt = 11 // offset of the address
-	leaderBytes   = 12
+	// leaderBytes is the size of one (group, term) pair.
+	leaderBytes = 12
 )
 
 // GossipConfig holds the dependencies and settings of a Gossip.
@@ -42,7 +44,9 @@ type GossipConfig struct {
 }
 
 // Gossip tells the peers about this node's flags and the groups it leads, and records the same
-// information from them in States and Leaders.
+// information from them in States and Leaders. In a small cluster, nodes exchange this information
+// directly. In a large one, it passes through the relay, which is the leader of the cluster's
+// metadata group (see relay.go).
 type Gossip struct {
 	GossipConfig
 	states *States
@@ -115,6 +119,7 @@ func (g *Gossip) SetFlags(mask, flags uint16) (changed bool) {
 	if after == before {
 		return false
 	}
+	// Record the time if DiskFull has just been set.
 	if after&^before&DiskFull != 0 {
 		g.Own.DiskFullSince.Store(g.Loop.NowMs())
 	}
@@ -133,6 +138,7 @@ func (g *Gossip) SetFlag(flag uint16, on bool) (changed bool) {
 
 // GroupChanged updates Leaders from the status of a local replica. It must run on the Raft loop.
 func (g *Gossip) GroupChanged(st *raftgroup.Status) {
+	// Group 0 is the meta group. All other groups are partitions.
 	if st.Group > 0 && st.Leader != 0 {
 		g.knewLeader.Store(true)
 	}

@@ -15,9 +15,13 @@ func newGossip() *Gossip {
 	return NewGossip(GossipConfig{Network: network, Leaders: NewLeaders(ring.NodeID{1}, 2), Own: new(Own)})
 }
 
+// In a large cluster, a peer's status can arrive both directly and through a relay node, and
+// therefore out of order. Stale information must be ignored, even after a reconnect. Only a restart
+// of the peer, which changes the boot ID passed to Connected, resets its sequence numbers.
 func TestRelay_OlderFrameDoesNotReplaceNewerFlags(t *testing.T) {
 	g := newGossip()
 	peer := ring.NodeID{7}
+	// frame builds the body of a leaders frame with no address and no groups.
 	frame := func(flags byte, sequence uint64) []byte {
 		return append(le.AppendUint64([]byte{flags, 0}, sequence), 0)
 	}
@@ -36,6 +40,8 @@ func TestRelay_OlderFrameDoesNotReplaceNewerFlags(t *testing.T) {
 	}
 }
 
+// This node hears from the peer "near" directly, and from the peer "far" only through the relay.
+// The relay's list of silent members must affect only the latter.
 func TestRelay_PeerIsSilentOnlyIfNeitherTheRelayNorThisNodeHearsIt(t *testing.T) {
 	s := NewStates()
 	far := ring.NodeID{1}

@@ -4,6 +4,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
 )
 
+// This file defines the numbers used in the protocol between nodes: the kinds of messages, and the
+// status flags that each node broadcasts.
+
 // Frame kinds. A frame is a one-way message whose first byte is its kind.
 const (
 	FrameMessages = 1 // Raft messages
@@ -50,7 +53,8 @@ var (
 	newerCalls  = [256]clusterversion.Version{CallProgress: clusterversion.V4}
 )
 
-// Flags that a node reports about itself. They are sent as a 16-bit field.
+// Flags that a node reports about itself in its leaders frame (see gossip.go). They are sent as a
+// 16-bit field.
 const (
 	Declining     = 1 // the node should not lead any group
 	DiskFull      = 2
@@ -60,11 +64,12 @@ const (
 	MemoryStep    = 15 << StepShift
 	RepliesFull   = 1 << 8 // the node has no memory left for large stored replies
 	ScriptOverdue = 1 << 9 // a script has exceeded busy-reply-threshold
-	// NotServing carries Own.NotServing on the wire. Within Own's flags, the same bit is used for a
-	// local flag that is never sent.
+	// NotServing means that clients should use another node (see Own.NotServing). It has this
+	// meaning only on the wire: within Own, the same bit is used for a local flag that is never
+	// sent.
 	NotServing = 1 << 10
-	// ReadsAtLeader carries Own.ReadsAtLeader on the wire. Its bit is also shared with a local
-	// flag.
+	// ReadsAtLeader reports Own.ReadsAtLeader to the peers. Like NotServing, it shares its bit with
+	// a local flag.
 	ReadsAtLeader = 1 << 11
 
 	// MemoryFlags is the mask of all flags that describe the node's memory.

@@ -16,6 +16,7 @@ type Leaders struct {
 	byGroup []leadership // indexed by group; guarded by mu
 }
 
+// leadership is the leader of one group and the Raft term in which it was recorded.
 type leadership struct {
 	term uint64
 	node ring.NodeID // zero if no leader is known

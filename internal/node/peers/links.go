@@ -86,15 +86,16 @@ func (g *Gossip) sendToContacts(members []meta.Member, frame []byte) {
 	}
 }
 
-// TrustLinks cancels the waiting period that follows a link repair, so that the node can lead again
-// immediately unless a link is still broken. It must run on the Raft loop.
+// ResetLinkBackoff cancels the waiting period that follows a link repair, so that the node can lead
+// again immediately unless a link is still broken. It must run on the Raft loop.
 func (g *Gossip) TrustLinks() {
 	g.links.declineUntil = 0
 	g.CheckLinks()
 }
 
-// reaches reports whether the link to a member appears to be working. When the relay is in use,
-// most pairs of nodes do not exchange messages, so silence alone does not indicate a problem.
+// reaches reports whether the link to a member appears to be working. When gossip passes through
+// the relay (see relay.go), most pairs of nodes do not exchange messages, so silence alone does not
+// indicate a problem.
 func (g *Gossip) reaches(id ring.NodeID) bool {
 	expectsGossip := !g.relay.works()
 	return !g.Network.CannotConnect(id) && (!expectsGossip || g.states.inContact(id))
@@ -119,7 +120,7 @@ func (g *Gossip) receiveUnreachable(from ring.NodeID, b []byte) {
 	}
 }
 
-// reportLink notifies the node to that its link to other is broken.
+// reportLink sends a FrameBrokenLink to one end of a broken link. other is the opposite end.
 func (g *Gossip) reportLink(to, other ring.NodeID) {
 	leads := byte(0)
 	if g.Leaders.leadsPartition(other) {
@@ -143,6 +144,7 @@ func (g *Gossip) receiveBrokenLink(_ ring.NodeID, b []byte) {
 	defer g.links.mu.Unlock()
 	now := g.states.NowMs()
 	report := g.links.reports[other]
+	// After a long enough gap, this report starts a new series.
 	if now-report.lastMs > linkRepairedMs {
 		report.firstMs = now
 	}

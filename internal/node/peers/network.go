@@ -94,8 +94,12 @@ func (l *Local) OnLoop(f func() error) (err error) {
 	return err
 }
 
-// Network wraps a node's transport and dispatches incoming messages to their handlers. All handlers
-// must be registered before Listen is called. After that, a Network is safe for concurrent use.
+// Network wraps a node's transport and dispatches incoming messages to their handlers. A message is
+// either a frame, which is one-way, or a call, which receives a reply. Network uses the meta state,
+// the replicated cluster metadata that includes the member list, to look up and validate peers.
+//
+// All handlers must be registered before Listen is called. After that, a Network is safe for
+// concurrent use.
 type Network struct {
 	*transport.Transport // set by Listen
 	// Starts must be set before Listen. If it is nil, peers are not checked for a rolled-back data
@@ -169,7 +173,9 @@ func (n *Network) Listen(o transport.Options) (err error) {
 	if err != nil || n.self.PeerAddr != "" || o.Listen == "" {
 		return err
 	}
-	host, _, _ := net.SplitHostPort(n.Addr()) // the listener's address is always well formed
+	// No peer address was configured, so advertise the listener's address, which is always well
+	// formed.
+	host, _, _ := net.SplitHostPort(n.Addr())
 	if net.ParseIP(host).IsUnspecified() {
 		n.Close()
 		return fmt.Errorf("peer address %s is a wildcard address: use --advertise-peer-addr to specify the "+
@@ -179,6 +185,7 @@ func (n *Network) Listen(o transport.Options) (err error) {
 	return nil
 }
 
+// admission returns the value of Network.Admission for the given options.
 func admission(o *transport.Options) string {
 	switch {
 	case o.Listen == "":
@@ -315,7 +322,7 @@ func (n *Network) CallEach(
 }
 
 // QueryAll is like CallAll, but decodes the replies of a call that is handled by ReplyJSON. The
-// result includes own as this node's reply.
+// result includes local as this node's reply.
 func QueryAll[T any](ctx context.Context, n *Network, kind uint8, own T) map[ring.NodeID]T {
 	results := map[ring.NodeID]T{n.Self(): own}
 	for id, reply := range n.CallAll(ctx, kind, nil) {

@@ -25,7 +25,7 @@ type testNode struct {
 	ready atomic.Bool
 }
 
-// idle is a raftgroup.Supervisor that does nothing.
+// noopSupervisor is a raftgroup.Supervisor that does nothing.
 type idle struct{ raftgroup.Supervisor }
 
 func (idle) Maintain()      {}
@@ -99,6 +99,7 @@ func (n *testNode) lead(t *testing.T, group uint32) {
 	n.Loop.Do(n.Broadcast)
 }
 
+// runLoop starts a Raft loop on an in-memory log. The loop stops when the test ends.
 func runLoop(t *testing.T) *raftgroup.Loop {
 	log, err := wal.Open(wal.Options{FS: vfs.NewMem(), Dir: "log", SegmentBytes: 256 << 10}, func(wal.Record) error { return nil })
 	if err != nil {
@@ -113,6 +114,8 @@ func runLoop(t *testing.T) *raftgroup.Loop {
 	return loop
 }
 
+// Each node replies to the call with the first byte of its ID. The first node is the caller and the
+// third is not ready, so only the second should reply.
 func TestNetwork_CallReachesItsHandlerOnlyOnANodeThatIsReady(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		nodes := startNodes(t, 3, func(n *Network) { n.HandleCall(CallUsage, ReplyJSON(func() byte { return n.Self()[0] })) })
@@ -128,6 +131,9 @@ func TestNetwork_CallReachesItsHandlerOnlyOnANodeThatIsReady(t *testing.T) {
 	})
 }
 
+// The steps set and clear flags on one node, in order, and check the flags that its peer sees.
+// DiskStalled is a local flag, which peers see only as Declining (the node declines leadership).
+// DiskFull is also sent as itself.
 func TestGossip_PeersLearnOnlyThatANodeDeclinesAndNotWhy(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		nodes := startNodes(t, 2, func(*Network) {})

@@ -18,9 +18,9 @@ import (
 //	group u32 | prober's boot ID u64 | prober's States.NowMs when the probe started u64
 const (
 	probeBytes = 20
-	// When the last successful probe is probeEveryMs old, the node sends a single new probe. Until
-	// a probe succeeds, it then retries every probeRetryMs with up to probesPerRetry probes to
-	// different groups.
+	// When the last successful probe is probeIntervalMs old, the node sends a single new probe.
+	// Until a probe succeeds, it then retries every probeRetryMs with up to probesPerRetry probes
+	// to different groups.
 	probeEveryMs   = 1000
 	probeRetryMs   = 250
 	probesPerRetry = 32
@@ -64,6 +64,8 @@ func (p *prober) maintain() {
 	if !isRetry && p.probe(p.nearestGroup()) {
 		return
 	}
+	// The previous probe failed, or the nearest group has no leader. Try all groups in round-robin
+	// order, counting the meta group in addition to the partitions.
 	groups := uint32(min(len(view.Placements)+1, len(p.Leaders.byGroup)))
 	for tried, sent := uint32(0), 0; tried < groups && sent < probesPerRetry; tried++ {
 		if p.probe(p.next % groups) {
@@ -119,6 +121,8 @@ func (p *prober) receiveProbe(from ring.NodeID, b []byte) {
 	p.Loop.Read(raftgroup.Read{Group: group, Waiter: onSuccess(func() { p.Network.SendUrgent(from, ack) })})
 }
 
+// receiveAck records a successful probe. It ignores acknowledgments of probes that were sent before
+// this node restarted.
 func (p *prober) receiveAck(_ ring.NodeID, b []byte) {
 	if len(b) == probeBytes && le.Uint64(b[4:]) == p.Network.self.Boot {
 		startedAt := int64(le.Uint64(b[12:]))

@@ -12,10 +12,12 @@ import (
 
 // This file reduces gossip traffic in large clusters.
 //
-// In a small cluster, every node sends its leaders frame to every other node once a second. In a
-// large cluster, a node sends the frame to the meta group's leader instead. That leader acts as the
-// relay: it forwards changes to all nodes and reports which members are silent. A node sends a
-// change directly only to the peers that it is already in contact with.
+// In a small cluster, every node sends its status, the leaders frame (see gossip.go), to every
+// other node once a second. In a large cluster, a node sends it in a report to the leader of the
+// meta group, the Raft group for cluster metadata (group 0). That leader acts as the relay: it
+// keeps a table of every node's status, and sends updates that list the changed entries and the
+// silent members. A node sends a change directly only to the peers that it is already in contact
+// with.
 //
 // If the relay stops responding, a node falls back to the small-cluster behavior, so leader changes
 // and failures still propagate while the meta group is unavailable. See docs/decisions/0071.
@@ -26,7 +28,8 @@ const (
 	// relayTimeoutMs is how long a node keeps relying on the relay after receiving its last update.
 	// It allows for the one-second interval between reports plus a meta group election.
 	relayTimeoutMs = 2500
-	// relayNewsMs is the minimum interval between updates that the relay broadcasts to all nodes.
+	// relayPublishMs is the minimum interval between updates that the relay broadcasts to all
+	// nodes.
 	relayNewsMs = 50
 )
 
@@ -39,7 +42,7 @@ type relayer struct {
 	// The following fields are accessed only by the Raft loop.
 	view     *meta.State // the view from which large was computed
 	reportTo ring.NodeID // the meta group's leader at the time of the last report
-	relied   bool        // the result of works at the time of the last report
+	relied   bool        // whether the relay was available at the last report
 	newsAt   int64       // States.NowMs of the last check for changes to broadcast
 
 	mu    sync.Mutex
@@ -50,7 +53,7 @@ type relayer struct {
 	updatedAt atomic.Int64 // States.NowMs when the last update was applied
 }
 
-// works reports whether the cluster is large and this node can currently rely on the relay.
+// available reports whether the cluster is large and this node can currently rely on the relay.
 func (r *relayer) works() bool {
 	return r.large.Load() && (r.leads() || r.states.NowMs()-r.updatedAt.Load() < relayTimeoutMs)
 }
@@ -150,8 +153,8 @@ func (r *relayer) silentMembers() (silent []ring.NodeID) {
 	return silent
 }
 
-// sendNews broadcasts the table's unpublished changes to all members that this node is in contact
-// with. It must run on the Raft loop.
+// publishChanges broadcasts the table's unpublished changes to all members that this node is in
+// contact with. It must run on the Raft loop.
 func (r *relayer) sendNews() {
 	table := r.lockTable()
 	defer r.mu.Unlock() // held while sending, so that updates are sent in version order

@@ -53,7 +53,7 @@ type startsFile struct {
 	Era     int64           `json:"era"`
 	History []mark          `json:"history"` // oldest first
 	Seen    map[string]mark `json:"seen"`    // newest mark of each peer, by peer ID
-	// Abstains is set if this node was rejected by a peer that has no halted replicas. See
+	// Abstains is set if this node must stay out of elections because a peer has rejected it. See
 	// Starts.Rejected.
 	Abstains bool `json:"abstains,omitempty"`
 }
@@ -89,12 +89,14 @@ func NewStarts(c Local, logEnd func() uint64) *Starts {
 	return s
 }
 
+// startsFrame encodes history as a FrameStarts.
 func startsFrame(history []mark) []byte {
 	body, _ := json.Marshal(history) // cannot fail
 	return append([]byte{FrameStarts}, body...)
 }
 
-// greeting implements transport.Options.Greeting.
+// greeting returns the frame that holds this node's history, which is sent first on every
+// connection. It implements transport.Options.Greeting.
 func (s *Starts) greeting() []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -162,8 +164,9 @@ func (s *Starts) rejects(node ring.NodeID) bool {
 // then on, even after a restart, the node abstains from elections. Otherwise it could join with
 // another node that missed the same writes and elect a leader that does not have them.
 //
-// The exception is a rejection from a peer with halted replicas. In that case such a leader has
-// already been elected, and the cluster may need this node's votes until the peer is replaced.
+// The exception is a rejection from a peer that has had to halt some of its replicas because such a
+// leader has already been elected. In that case the cluster may need this node's votes until the
+// peer is replaced.
 func (s *Starts) Rejected(text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -181,17 +184,17 @@ func (s *Starts) Abstains() bool {
 	return s.file.Abstains
 }
 
-// setBackButNeededText is sent instead of SetBackText by a peer that has halted replicas. Receivers
-// compare it exactly, so it is part of the peer protocol and must not change.
+// rolledBackButNeededText is sent instead of RolledBackText by a peer that has halted replicas.
+// Receivers compare it exactly, so it is part of the peer protocol and must not change.
 const setBackButNeededText = "this node was set back to an old copy of its data directory, and the cluster has " +
 	"gone on without some writes: keep it running for now, and see docs/recovery.md#a-replica-has-halted"
 
-// SetBackText tells the operator of a rejected node what happened and what to do about it.
+// RolledBackText tells the operator of a rejected node what happened and what to do about it.
 const SetBackText = "this node was set back to an old copy of its data directory and has lost votes and " +
 	"writes: follow docs/recovery.md#a-node-was-rolled-back before you stop it or delete anything"
 
-// SetBack returns, in no particular order, the IDs of the members that this node rejects as rolled
-// back. The result includes this node's own ID if a peer has rejected it.
+// RolledBackNodes returns, in no particular order, the IDs of the members that this node rejects as
+// rolled back. The result includes this node's own ID if a peer has rejected it.
 func (s *Starts) SetBack() (ids []string) {
 	if s.Own.HasFlag(SetBack) {
 		ids = append(ids, s.Network.Self().String())

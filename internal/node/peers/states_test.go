@@ -8,9 +8,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// Two nodes have changed address, one after the other. This node knows the peer's new address only
-// from the meta state, and has received messages from an earlier process at the old address. Once
-// that process falls silent, resolve must try both addresses.
+// States.resolve chooses the address at which to dial a peer. Here the peer has restarted at a new
+// address. This node knows the new address only from the cluster metadata (the meta state), and has
+// received messages from the peer's earlier process at the old address. Once that process falls
+// silent, resolve must try both addresses.
 func TestResolve_UsesAddressOfLatestProcess(t *testing.T) {
 	t.Parallel()
 	s := NewStates()
@@ -23,6 +24,7 @@ func TestResolve_UsesAddressOfLatestProcess(t *testing.T) {
 	if addr, _ := s.resolve(view, peer); addr != was && !s.Silent(peer) {
 		t.Errorf("resolve for a live process unknown to the meta state = %s, want %s", addr, was)
 	}
+	// Backdate the last contact to make the peer silent.
 	s.contactWith(peer).at.Store(s.NowMs() - SilentMs)
 	seen := map[string]bool{}
 	suite.Eventually(t, "a silent peer is dialed at both addresses", func() bool {
@@ -32,6 +34,8 @@ func TestResolve_UsesAddressOfLatestProcess(t *testing.T) {
 	})
 }
 
+// A peer that is not yet in this node's member list is dialed at the address that it reported
+// itself, unless it has been removed from the cluster.
 func TestResolve_FindsMemberMissingFromMetaState(t *testing.T) {
 	s := NewStates()
 	peer := ring.NodeID{7}

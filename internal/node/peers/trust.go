@@ -102,7 +102,7 @@ func (t *Trust) introduce(in transport.Introduction) error {
 	return nil
 }
 
-// swap sends own to the peer, and then applies and returns the peer's update.
+// exchange sends local to the peer, and then applies and returns the peer's update.
 func (t *Trust) swap(in transport.Introduction, own wire.UsersUpdate) (other wire.UsersUpdate, err error) {
 	message, _ := json.Marshal(own) // cannot fail for this type
 	message, err = in.Swap(message)

@@ -14,10 +14,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 )
 
-// RaiseVersion returns a meta group command that raises the agreed peer protocol version to the
-// highest version that all members support, or nil if the version cannot be raised. A member that
-// this node has not heard from since startup has an unknown version. It is assumed to support
-// clusterversion.Oldest, because this node already uses that version with it.
+// This file lets nodes of different releases work together during a rolling upgrade. The cluster
+// version, which is the version of the peer protocol that all members have agreed on, is raised
+// only when every member supports the new one. Until then, the methods here keep newer kinds of
+// messages from being sent to older nodes.
+
+// RaiseVersion returns a meta group command that raises the cluster version to the highest version
+// that all members support, or nil if the version cannot be raised. A member that this node has not
+// heard from since startup has an unknown version. It is assumed to support clusterversion.Oldest,
+// because this node already uses that version with it.
 func (n *Network) RaiseVersion(view *meta.State) meta.Op {
 	all := n.NewestVersion
 	for i := range view.Members {
@@ -41,7 +46,8 @@ func (n *Network) Supports(node ring.NodeID, v clusterversion.Version) bool {
 	return v <= n.meta.Version.Current() || v <= n.Version(node)
 }
 
-// nodesBehind implements clusterversion.Gate.Behind.
+// nodesBehind returns the sorted names of the members that are not known to support the needed
+// version. It implements clusterversion.Gate.Behind.
 func (n *Network) nodesBehind(needed clusterversion.Version) (names []string) {
 	view := n.meta.View()
 	if view == nil {

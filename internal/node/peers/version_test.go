@@ -35,6 +35,7 @@ func TestKinds_AddedAfterRelease030HaveVersion(t *testing.T) {
 			}
 			found++
 			kind, _ := strconv.Atoi(spec.Values[0].(*ast.BasicLit).Value)
+			// A kind must either exist in 0.3.0 or have a later version, but not both.
 			if slices.Contains(kinds.first, kind) == (kinds.newer[kind] > clusterversion.Oldest) {
 				t.Errorf("%s has version %d; newer%ss must list exactly the kinds added after release 0.3.0",
 					spec.Names[0], kinds.newer[kind], kinds.prefix)

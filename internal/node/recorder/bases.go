@@ -12,10 +12,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
-// This file manages base snapshots, from which a restore starts. They are the node's regular
-// snapshots, so they require no extra writes. When the node no longer needs a snapshot, the
-// snapshot is retired: it is moved to the change log's directory and counts toward the change log's
-// share of the disk.
+// This file manages base snapshots. A point-in-time restore loads a base snapshot and then applies
+// the change log records that follow it.
+//
+// Base snapshots are the node's regular snapshots, so they require no extra writes. When the node
+// no longer needs a snapshot, the snapshot is retired: it is moved to the change log's directory
+// and counts toward the change log's share of the disk.
 
 // baseSnapshot describes a snapshot file that a restore can start from.
 type baseSnapshot struct {
@@ -67,6 +69,7 @@ func (r *Recorder) ScanSnapshots() {
 	r.setBases(found)
 }
 
+// setBases replaces the list of base snapshots and recomputes the disk usage of the retired ones.
 func (r *Recorder) setBases(all []baseSnapshot) {
 	var bytes int64
 	for _, b := range all {
@@ -152,7 +155,8 @@ func (r *Recorder) ReadBaseSnapshot(partition int, index uint64, p []byte, offse
 }
 
 // Inventory describes everything that this node can contribute to a restore: its base snapshots,
-// spans, holds, stalls and recorded requests.
+// the index ranges that it has recorded (spans), its retention holds (see holds.go), and its notes
+// about requests and stalled transactions (see notes.go).
 func (r *Recorder) Inventory() changelog.Inventory {
 	all := changelog.Inventory{Spans: r.findSpans(), Requests: r.Requests(), Stalls: r.Stalls()}
 	all.Oldest = r.oldestTarget()
@@ -187,6 +191,8 @@ func (r *Recorder) findSpans() (all []changelog.Span) {
 		}
 		for _, in := range ranges {
 			s := changelog.Span{Partition: t.partition, After: in.After, Last: in.Last, Since: changelog.NoBaseSnapshot}
+			// A range that starts at the split that created the partition needs no base snapshot of
+			// its own.
 			if in.After == t.splitIndex.Load() {
 				s.Since = 0
 			}
@@ -194,6 +200,8 @@ func (r *Recorder) findSpans() (all []changelog.Span) {
 		}
 	}
 	for _, b := range r.baseSnapshots() {
+		// A span can restore back to its oldest base snapshot. A snapshot outside all spans forms
+		// an empty span of its own.
 		at := slices.IndexFunc(all, func(s changelog.Span) bool {
 			return s.Partition == b.Partition && s.After <= b.Index && b.Index <= s.Last
 		})

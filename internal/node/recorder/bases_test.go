@@ -13,8 +13,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
+// This file tests how long the recorder retains base snapshots, from which a restore starts, and
+// the records that follow them. The tests use the rig from recorder_test.go, which has a manual
+// clock and a retention period of one hour by default. Every write is one log entry, so a
+// snapshot's index is the number of writes that precede it.
+
 const snapshotDir = "/data/snapshots"
 
+// describe is a minimal implementation of Options.Describe.
 func describe(m snapshot.Meta) (changelog.BaseSnapshot, int64, error) {
 	return changelog.BaseSnapshot{Cursor: changelog.Cursor{Index: m.Index}, Time: m.Timestamp}, math.MaxInt64, nil
 }
@@ -38,6 +44,7 @@ func (g *rig) snapshot() {
 	g.ScanSnapshots()
 }
 
+// expectBases checks that base snapshots exist at exactly the given log indexes and are readable.
 func (g *rig) expectBases(want ...uint64) {
 	g.Helper()
 	var got []uint64
@@ -95,8 +102,8 @@ func TestBases_CoverRetentionPeriodUnlessSpaceRunsOut(t *testing.T) {
 	}
 }
 
-// steps performs n iterations, each of which writes 40 KiB, takes a snapshot, advances the clock by
-// pause, and trims.
+// writeSnapshots performs n iterations, each of which writes 40 KiB, takes a snapshot, advances the
+// clock by pause, and deletes old files.
 func (g *rig) steps(n int, pause time.Duration) {
 	for range n {
 		g.put(1, make([]byte, 40<<10))
@@ -135,6 +142,8 @@ func TestTrim_KeepsLastMinuteButLeavesFreeSpace(t *testing.T) {
 	}
 }
 
+// A retention hold keeps the files that a running undo needs. It must protect them across a restart
+// and under disk pressure, but must expire after an hour even if it is requested again.
 func TestHold_SurvivesRestartAndFullDiskButExpires(t *testing.T) {
 	change := func(o *Options) { o.Keep, o.DiskPercent = time.Minute, 1 }
 	g := newRig(t, vfs.NewMem(), change)
@@ -163,6 +172,8 @@ func TestHold_SurvivesRestartAndFullDiskButExpires(t *testing.T) {
 	}
 }
 
+// Erase removes all traces of values that were deleted up to a given time. It must keep the files
+// that are needed only to restore later times.
 func TestErase_KeepsFilesForLaterUndoTargets(t *testing.T) {
 	g := newRig(t, vfs.NewMem(), nil)
 	g.steps(2, time.Minute)
@@ -176,6 +187,8 @@ func TestErase_KeepsFilesForLaterUndoTargets(t *testing.T) {
 	g.expect(Range{2, 4})
 }
 
+// Two cross-partition transactions commit 10 ms and 3 s after they were prepared. Only the second
+// is slow enough to be recorded as a stall.
 func TestStalls_RecordLateCommitsAndSurviveRestart(t *testing.T) {
 	g := newRig(t, vfs.NewMem(), nil)
 	apply := func(message []byte) {

@@ -7,9 +7,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/changelog"
 )
 
-// burst tracks the size of the largest transaction in the buffers, which is exempt from
-// Options.BufferBytes. Without this exemption, a single large script could fill the buffers, and
-// the next write would leave a gap no matter how fast the disk is.
+// burst tracks the size of the largest transaction in the change log's write buffers. That
+// transaction is exempt from the buffers' memory limit, Options.BufferBytes. Records that do not
+// fit in the buffers are dropped, so without this exemption a single large script could fill the
+// buffers, and the next write would leave a gap in the change log no matter how fast the disk is.
 type burst struct {
 	largest atomic.Int64 // in bytes
 
@@ -25,8 +26,10 @@ type transactionKey struct {
 	first changelog.Member // used on a standalone node, where transactions have no IDs
 }
 
-// chargeLarge is like charge, but for a large record. It also updates the size of the largest
-// buffered transaction.
+// chargeLarge reserves size bytes of buffer space for a large record, like charge, and reports
+// whether the record fits. It first raises the exemption to the size of the record or, if the
+// record is part of the cross-partition transaction batch, to the total size of that transaction's
+// large records.
 func (t *Track) chargeLarge(batch changelog.Batch, size int64) bool {
 	b := &t.r.burst
 	bytes := size
@@ -52,7 +55,8 @@ func (r *Recorder) releaseLarge() {
 	b.largest.Store(min(b.largest.Load(), r.buffered.Load()))
 }
 
-// hasSpace reports whether the buffers may grow by the given number of bytes.
+// hasSpace reports whether the buffers may grow by the given number of bytes. They may if they are
+// still below the limit, or if the excess would remain within the exemption.
 func (r *Recorder) hasSpace(bytes int64) bool {
 	excess := r.buffered.Load() - r.BufferBytes
 	return excess < 0 || excess+bytes < r.burst.largest.Load()

@@ -8,9 +8,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/changelog"
 )
 
-// Erase deletes every file that may contain a value that was deleted at or before the log time
-// upTo, even if undo still needs the file. Before calling it, the node must have written new
-// snapshots and retired the old ones. r may be nil.
+// Erase permanently removes deleted values from the change log, which normally retains them for
+// undo. It deletes every record file and retired base snapshot (see bases.go) that may contain a
+// value that was deleted at or before the log time upTo, even if undo still needs the file. Before
+// calling it, the node must have written new snapshots and retired the old ones. r may be nil.
 func (r *Recorder) Erase(upTo int64) (err error) {
 	if r == nil {
 		return nil
@@ -32,8 +33,8 @@ func (r *Recorder) Erase(upTo int64) (err error) {
 			err = errors.Join(err, r.removeBase(b))
 		}
 	}
-	// Discard the holds that can no longer be honored. Saving them also syncs the directory, which
-	// makes the deletions durable.
+	// Discard the retention holds (see holds.go) for times that can no longer be restored. Saving
+	// the remaining holds also syncs the directory, which makes the deletions durable.
 	lost := func(h changelog.RetentionHold) bool { return h.Time <= upTo }
 	return errors.Join(err, r.setHolds(slices.DeleteFunc(r.Holds(), lost)))
 }

@@ -31,11 +31,14 @@ func (g *rig) largeHash(name string, fields int) *store.DetachedValue {
 	return store.DetachValue(&e)
 }
 
-// An entry that mixes ordinary ops with references to sideloaded values must be recorded with each
-// value inlined at its original position.
+// A log entry may refer to a large collection by number instead of containing it. Such a value is
+// called sideloaded, and a "take" op stores it under a key. The change log must be self-contained,
+// so an entry that mixes ordinary ops with "take" ops must be recorded with each value inlined at
+// its original position.
 func TestWrite_InlinesSideloadedValuesInOrder(t *testing.T) {
 	g := newRig(t, vfs.NewMem(), nil)
 	var entry, want []byte
+	// put and take each append an op to entry, and its expected recorded form to want.
 	put := func(value []byte) {
 		entry = command.AppendPut(entry, key, value, command.PutOp{})
 		want = command.AppendPut(want, key, value, command.PutOp{})

@@ -11,8 +11,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/changelog"
 )
 
-// This file implements retention holds. A hold keeps the files that are needed to restore a
-// particular time from expiring while an undo is running. It lasts for at most holdFor and survives
+// This file implements retention holds. Change log files normally expire after the retention
+// period, Options.Keep. While an undo is running, a hold prevents the expiration of the files that
+// are needed to restore its target time. A hold lasts for at most holdDuration and survives
 // restarts.
 
 const (
@@ -51,6 +52,7 @@ func (r *Recorder) Hold(h changelog.RetentionHold, begin bool) {
 		all = slices.DeleteFunc(all, same)
 	} else if !slices.ContainsFunc(all, same) && h.Time >= r.cutoff(r.Keep)-marginMs {
 		h.Until = r.Now() + holdFor.Milliseconds()
+		// If the list is full, evict the oldest hold.
 		all = append(all[max(len(all)+1-maxHolds, 0):], h)
 	}
 	if err := r.setHolds(all); err != nil {

@@ -26,8 +26,9 @@ const (
 	maxRequestsBytes = 2 << 20
 )
 
-// notes is a short list of annotations to the change log, such as client requests or stalls, that
-// is saved in a file of its own.
+// notes is a short list of annotations to the change log that is saved in a file of its own. The
+// recorder keeps two such lists: clients' requests to flush or swap databases (see RecordRequest),
+// and stalls, which are unusually slow commits of cross-partition transactions (see Stalls).
 type notes[T any] struct {
 	mu      sync.Mutex
 	all     []T // guarded by mu

@@ -12,13 +12,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/changelog"
 )
 
+// This file reads a partition's change log back, one page of records at a time. A change log file
+// is a sequence of blocks, each of which covers a range of log indexes. To avoid scanning a file
+// from the start, every file has a sparse in-memory index of block offsets.
+
 const (
 	pageBytes = 256 << 10 // a page is completed once it reaches this size
 	markBytes = 64 << 10  // approximate distance between marks
 )
 
-// mark is an entry in a file's sparse index. It holds the offset of the block whose records follow
-// the index after.
+// mark is an entry in a file's sparse index. It holds the offset of the block whose first log index
+// is after+1.
 type mark struct {
 	after  uint64
 	offset int64
@@ -102,6 +106,7 @@ func (t *Track) readFile(f *file, page *changelog.Page, search *changelog.Search
 		}
 		isFirst := page.Last == page.After
 		switch {
+		// An entry between page.After and this block changed data but was not recorded.
 		case isFirst && block.Changed > page.After:
 			return nil
 		case isFirst:
@@ -111,6 +116,8 @@ func (t *Track) readFile(f *file, page *changelog.Page, search *changelog.Search
 		}
 		block.Skip(page.Last)
 		for i := range block.Records {
+			// Large ops are read after this function has closed the file, so give them a reader
+			// that reopens it.
 			if r := &block.Records[i]; r.Unread != nil {
 				_, start, length := r.Unread.Outer()
 				r.Unread = io.NewSectionReader(fileReader{t, f}, start, length)

@@ -59,8 +59,13 @@ const (
 	warnEvery  = time.Minute
 )
 
-// Recorder manages the change log for all of a node's partitions. Its methods are safe for
-// concurrent use.
+// Recorder manages the change log for all of a node's partitions. The change log records the
+// effects of every applied entry, and is used for undo and point-in-time restore. Each partition
+// buffers its records in a Track. Run writes them to files, seals finished files by syncing and
+// renaming them, and deletes old ones. Records that cannot be stored leave a gap in the change log,
+// but never fail a write.
+//
+// A Recorder is safe for concurrent use.
 type Recorder struct {
 	Options
 
@@ -85,7 +90,9 @@ type Recorder struct {
 	lost      atomic.Uint64
 	warnedAt  atomic.Int64 // time of the last gap warning in Unix ms
 
-	due      chan struct{}
+	// due wakes Run before its next tick.
+	due chan struct{}
+	// trimming serializes the deletion of old files with changes to bases and holds.
 	trimming sync.Mutex
 }
 
@@ -187,8 +194,8 @@ func (r *Recorder) checkFiles() {
 	}
 }
 
-// sealRegularly seals closed files periodically. It runs on its own goroutine so that the buffers
-// do not fill up during a slow fsync.
+// sealLoop seals closed files periodically. It runs on its own goroutine so that the buffers do not
+// fill up during a slow fsync.
 func (r *Recorder) sealRegularly(ctx context.Context) {
 	for range timeutil.Ticks(ctx.Done(), sealEvery) {
 		for _, t := range r.all() {
@@ -206,7 +213,7 @@ func (r *Recorder) Close() {
 	}
 }
 
-// countGap counts a gap in the change log and logs its cause, at most once every warnEvery.
+// countGap counts a gap in the change log and logs its cause, at most once every warnInterval.
 func (r *Recorder) countGap(partition int, cause error) {
 	r.lost.Add(1)
 	now := r.Now()

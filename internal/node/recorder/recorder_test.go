@@ -20,8 +20,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// rig is a test fixture that consists of a Recorder and one replica. It starts no background
-// goroutines, so tests call Flush, Seal and trim directly.
+// rig is a test fixture that consists of a Recorder and one replica, whose writes the Recorder
+// stores in its change log. Every write is one log entry, so Range{3, 5} stands for the fourth and
+// fifth writes. The rig starts no background goroutines, so tests call Flush, Seal and trim
+// directly and advance the clock by changing now.
 type rig struct {
 	*testing.T
 	*Recorder
@@ -33,6 +35,8 @@ type rig struct {
 	entry []byte
 }
 
+// newRig opens a rig on fs, after letting configure modify the options if it is not nil. Passing
+// the file system of an earlier rig simulates a restart.
 func newRig(t *testing.T, fs *vfs.Mem, change func(*Options)) *rig {
 	g := &rig{T: t, fs: fs, now: 1_700_000_000_000, table: store.New(store.Options{})}
 	t.Cleanup(g.table.Close)
@@ -110,6 +114,8 @@ func (g *rig) expect(want ...Range) {
 	}
 }
 
+// The test makes 234 writes of mixed sizes, spread over several files, and reads to the end from
+// every 13th index, both before and after a restart.
 func TestRead_StartsAtAnyIndexOfAnyFile(t *testing.T) {
 	g := newRig(t, vfs.NewMem(), func(o *Options) { o.FileBytes = 400 << 10 })
 	for i := range 60 {
@@ -120,6 +126,7 @@ func TestRead_StartsAtAnyIndexOfAnyFile(t *testing.T) {
 	}
 	g.track.Seal(t.Context())
 	for _, g := range []*rig{g, newRig(t, g.fs, nil)} {
+		// The loop ends when the unsigned index wraps around.
 		for after := uint64(233); after < 234; after -= 13 {
 			if last, err := g.read(after); last != 234 || err != nil {
 				t.Fatalf("read(%d) = %d, %v; want 234, nil", after, last, err)
@@ -131,6 +138,8 @@ func TestRead_StartsAtAnyIndexOfAnyFile(t *testing.T) {
 	}
 }
 
+// Only the first five records are sealed, so only they survive a power loss. Replaying the log must
+// record the remaining entries again without duplicating those five.
 func TestOpen_ReplayCompletesChangeLogAfterPowerLoss(t *testing.T) {
 	for seed := range int64(10) {
 		before := newRig(t, vfs.NewMem(), nil)
@@ -146,9 +155,12 @@ func TestOpen_ReplayCompletesChangeLogAfterPowerLoss(t *testing.T) {
 	}
 }
 
+// Each case prevents writes 4 through 6 from being recorded. The resulting gap must be reported,
+// both before and after a restart.
 func TestGap_IsReportedForEveryCause(t *testing.T) {
 	for cause, countGap := range map[string]func(g *rig){
 		"a snapshot": func(g *rig) {
+			// Bypass the recorder, as if the entries had arrived in a snapshot.
 			g.track = nil
 			g.put(3, key)
 			g.track = g.Track(0)
@@ -270,6 +282,8 @@ func TestTrim_DeletesNothingAfterClockJump(t *testing.T) {
 	g.expect(Range{0, 3})
 }
 
+// Six entries are recorded, but after a restart the log contains only three. Rewind must discard
+// the extra records so that a new entry 4 can be recorded.
 func TestRewind_LetsNewWritesReuseTruncatedIndexes(t *testing.T) {
 	before := newRig(t, vfs.NewMem(), nil)
 	for range 2 {

@@ -21,19 +21,20 @@ import (
 //	more than a minute ago                            when usage exceeds Options.DiskPercent
 //	a later time, or the partition's newest snapshot  only when usage exceeds Capacity
 //
-// A retention hold moves both age thresholds back to the held time. The files that are needed to
-// restore exactly that time are deleted last.
+// A running undo protects its target time with a retention hold (see holds.go), which moves both
+// age thresholds back to that time. The files that are needed to restore exactly that time are
+// deleted last.
 
 const (
-	// recent is how far back undo can reach regardless of Options.DiskPercent, provided that the
-	// disk has enough free space.
+	// minRetention is how far back undo can reach regardless of Options.DiskPercent, provided that
+	// the disk has enough free space.
 	recent = time.Minute
 	// marginMs is a safety margin that allows for clock skew and for a base snapshot that contains
 	// part of a later transaction.
 	marginMs = 10_000
-	// The change log always leaves 1/freePart of the available space free.
+	// The change log always leaves 1/freeDivisor of the available space free.
 	freePart = 8
-	// always is the neededFile.until value for records that follow the newest base snapshot.
+	// neededForever is the neededFile.until value for records that follow the newest base snapshot.
 	always = math.MaxInt64
 )
 
@@ -172,10 +173,12 @@ func (r *Recorder) inDeletionOrder() (all []neededFile) {
 	return all
 }
 
-// needs returns the track's retired base snapshots followed by its record files, each oldest first,
-// along with the period for which they are needed.
+// neededFiles returns the track's retired base snapshots followed by its record files, each oldest
+// first, along with the period for which they are needed.
 func (t *Track) needs(bases []baseSnapshot) (all []neededFile) {
 	end := int64(always)
+	// A removed replica gets no further snapshots, so its files are needed only up to the time of
+	// its last record or snapshot.
 	if removed := t.r.Removed; removed != nil && removed(t.partition) {
 		t.mu.Lock()
 		end = t.newest.time
@@ -184,6 +187,7 @@ func (t *Track) needs(bases []baseSnapshot) (all []neededFile) {
 			end = max(end, b.Time)
 		}
 	}
+	// add appends f, which is needed until the first base snapshot at or after the index next.
 	add := func(f neededFile, next uint64) {
 		later := 0
 		f.until = end

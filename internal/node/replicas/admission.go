@@ -8,8 +8,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 )
 
-// backlog is a memory reservation for entries of one group that have been admitted but not yet
-// applied.
+// This file keeps a follower from accepting more Raft entries than fit in its memory. The Raft loop
+// calls AdmitEntries for every append from a leader, and the leader later resends any entries that
+// were not admitted. An entry consumes table memory only when it is applied, so its estimated size
+// is reserved until then.
+
+// reservation is memory that is set aside for entries of one group that have been admitted but not
+// yet applied.
 type backlog struct {
 	bytes int64
 	upTo  uint64 // index of the last entry covered
@@ -17,7 +22,8 @@ type backlog struct {
 
 // AdmitEntries implements raftgroup.Environment.AdmitEntries. It returns how many of the entries
 // that a leader has sent fit in this follower's memory, following the rules of
-// memory.FollowerAdmission. Memory for the admitted writes is reserved until they are applied.
+// memory.FollowerAdmission. commit is the commit index that the leader sent with the entries.
+// Memory for the admitted writes is reserved until they are applied.
 func (s *Supervisor) AdmitEntries(group uint32, entries []*raftpb.Entry, commit uint64, delayed bool) int {
 	admission := s.Partitions.Limiter.Follower
 	if !admission.Limited() {
@@ -34,6 +40,7 @@ func (s *Supervisor) AdmitEntries(group uint32, entries []*raftpb.Entry, commit 
 	catchingUp := entries[0].GetIndex() <= commit
 	applyLags := st.Applied < st.Commit
 	withinBudget := s.Partitions.Memory.Budget().Available() >= 0
+	// A follower that is up to date and within its budget needs no per-entry checks.
 	if !catchingUp && !applyLags && !admission.Outdated() && withinBudget {
 		return len(entries)
 	}
@@ -68,10 +75,11 @@ func (s *Supervisor) AdmitEntries(group uint32, entries []*raftpb.Entry, commit 
 	return len(entries)
 }
 
-// maxBacklogs limits the number of reservations per group. Beyond that, new reservations are merged
-// into the last one.
+// maxReservations limits the number of reservations per group. Beyond that, new reservations are
+// merged into the last one.
 const maxBacklogs = 256
 
+// reserve charges r to the memory limiter and adds it to the group's queue.
 func (s *Supervisor) reserve(group uint32, b backlog) {
 	s.Partitions.Limiter.Follower.Reserve(b.bytes)
 	if s.backlogs == nil {
@@ -114,7 +122,7 @@ func (s *Supervisor) estimate(p *partition.Partition, entry []byte) (sum command
 	return sum, sized
 }
 
-// releaseBacklogs releases the reservations for entries that have been applied or that Raft has
+// releaseReservations releases the reservations for entries that have been applied or that Raft has
 // rejected.
 func (s *Supervisor) releaseBacklogs() {
 	for group, queue := range s.backlogs {

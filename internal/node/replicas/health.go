@@ -16,9 +16,9 @@ func (s *Supervisor) reportMemory() {
 	}
 }
 
-// checkProgress determines which nodes' reports must be treated as stale. This applies to stuck
-// followers, and to this node if it has stopped making progress. It also sets the OutOfMemory flag
-// while this node's replicas are paused waiting for memory.
+// checkProgress determines which nodes' status reports must be treated as stale. This applies to
+// followers whose replication is stuck, and to this node if it has stopped making progress. It also
+// sets the OutOfMemory flag while this node's replicas are paused waiting for memory.
 func (s *Supervisor) checkProgress() {
 	host := s.Loop.Host()
 	s.Peers.SetLags(host.Lags())
@@ -38,14 +38,16 @@ func (s *Supervisor) checkProgress() {
 	}
 }
 
-// Full is called when this node's disk becomes full and when space becomes available again.
+// Full is called with true when this node's disk becomes full, and with false when space is
+// available again. It notifies the peers and schedules an early maintenance pass, in which
+// leadership can move.
 func (s *Supervisor) Full(full bool, freeBytes int64) {
 	s.Logger.Debug("disk space", "full", full, "freeBytes", freeBytes) // package status logs the warning
 	s.Gossip.SetFlag(peers.DiskFull, full)
 	s.Mover.schedule.soon.Store(true)
 }
 
-// Stalled is called when this node's disk stops responding and when it recovers.
+// Stalled is like Full, but is called when this node's disk stops responding and when it recovers.
 func (s *Supervisor) Stalled(stalled bool) {
 	if stalled {
 		s.Logger.Error("the disk is not responding, so this node is giving up leadership",

@@ -70,7 +70,8 @@ func (l *Lost) GoneUpTo(group uint32) uint64 {
 }
 
 // MayCreate implements split.Replicas. It reports whether a replica with the given ID may be
-// created on this node.
+// created on this node. The ID must be higher than all removed IDs, and the group must not have a
+// corrupt replica here.
 func (l *Lost) MayCreate(group uint32, id uint64) bool {
 	return id > l.GoneUpTo(group) && l.corruptIn(group) == nil
 }
@@ -83,8 +84,8 @@ func (l *Lost) SetGone(group uint32, id uint64) {
 }
 
 // Records returns the log records for corrupt and removed replicas that must be appended again to
-// survive log truncation. runs reports whether the node is running a replica of a group. A running
-// replica writes its own records, so no removal record is needed for its group.
+// survive log truncation. isRunning reports whether the node is running a replica of a group. A
+// running replica writes its own records, so no removal record is needed for its group.
 func (l *Lost) Records(runs func(group uint32) bool) (recs []wal.Record) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -12,9 +12,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 )
 
-// Mover moves the replicas and leadership of the groups that this node leads toward the placement
-// in the meta state. Package reconfig decides the next step for each group, and the Mover executes
-// it.
+// Mover moves the replicas and leadership of the Raft groups that this node leads toward their
+// placement, the desired assignment of replicas to nodes that is stored in the cluster's metadata
+// (the meta state). The Raft loop makes periodic passes over the groups. In each pass, package
+// reconfig decides the next step for a group, and the Mover executes it.
+//
+// Group 0 is the meta group, which replicates the meta state. Partition n is group n+1.
 type Mover struct {
 	Config
 	Steps    *reconfig.Mover // decides each step; used only by the Raft loop
@@ -41,7 +44,7 @@ type schedule struct {
 	soon atomic.Bool // set when a change requires an early pass
 }
 
-// due forces a pass in the next iteration of the Raft loop. It must run on the Raft loop.
+// force makes a pass due in the next iteration of the Raft loop. It must run on the Raft loop.
 func (s *schedule) due() { s.last = time.Time{} }
 
 // begin reports whether a pass is due and, if so, records that it has started. It must run on the
@@ -109,7 +112,7 @@ func (m *Mover) advanceMove(
 	return a.Report
 }
 
-// transfer starts transferring a group's leadership to the replica with the ID to.
+// transfer starts transferring a group's leadership to the replica with the given ID.
 func (m *Mover) transfer(group uint32, to uint64) {
 	if group > 0 {
 		m.Partitions.OfGroup(group).Raft().BeginTransfer(m.Loop.NowMs() + raftgroup.ElectionTicks*raftgroup.TickMs)

@@ -61,7 +61,7 @@ type Remover struct {
 
 // Quarantine records a group's replica as corrupt and returns "", provided that other nodes can
 // replace it. Otherwise it returns the reason why the node cannot start. hard is the replica's last
-// hard state, and why and problems describe the corruption. Recovery calls Quarantine before the
+// hard state, and cause and problems describe the corruption. Recovery calls Quarantine before the
 // Raft loop starts.
 func (r *Remover) Quarantine(
 	group uint32, hard raftgroup.HardState, why error, problems []snapshot.Problem,
@@ -206,8 +206,10 @@ func (r *Remover) RemoveUnwanted(st *raftgroup.Status, pl *meta.Placement) (remo
 	if !reconfig.Unwanted(st, pl, r.Dir.Node) || st.Applying || p.Splits.HasMovedKeys() || p.Splits.LogNeeded() {
 		return false
 	}
+	// While any member is known to have been rolled back to an old data directory, keep all
+	// replicas, because they may hold writes that their groups have lost.
 	if len(r.Network.Starts.SetBack()) > 0 {
-		return false // the replica may hold writes that its group has lost
+		return false
 	}
 	err := r.Loop.Record(raftgroup.GoneRecord(st.Group, st.Replica))
 	if errors.Is(err, wal.ErrNoSpace) {

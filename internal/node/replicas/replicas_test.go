@@ -61,6 +61,9 @@ func newSupervisor(t *testing.T, placements []meta.Placement) *Supervisor {
 	}
 }
 
+// The cluster has 900 partitions, and none has a replica on this node. A maintenance pass normally
+// visits only local groups. During a split, or while a replica is corrupt, it must visit all 901
+// groups, including the meta group.
 func TestMaintain_VisitsRemoteGroupsOnlyWhenNeeded(t *testing.T) {
 	for _, c := range []struct {
 		name   string
@@ -81,6 +84,9 @@ func TestMaintain_VisitsRemoteGroupsOnlyWhenNeeded(t *testing.T) {
 	}
 }
 
+// The placement assigns replica ID 5 to this node. A Raft message for the group must create that
+// replica, unless the message is a vote request, is addressed to another ID, or concerns a replica
+// that was removed or is corrupt.
 func TestUnknownGroup_CreatesOnlyNewAssignedReplicas(t *testing.T) {
 	for _, c := range []struct {
 		name    string
@@ -108,6 +114,9 @@ func TestUnknownGroup_CreatesOnlyNewAssignedReplicas(t *testing.T) {
 	}
 }
 
+// A corrupt replica can be replaced only if the other voters form a majority. Group 1 has three
+// voters, group 2 has two, and group 3 does not exist. The empty string means that the replica is
+// replaceable.
 func TestQuarantine_RequiresMajorityOfOtherVoters(t *testing.T) {
 	voters := []meta.Replica{{ID: 1, Node: self}, {ID: 2, Node: second}, {ID: 3, Node: third}}
 	s := newSupervisor(t, []meta.Placement{{Actual: voters}, {Actual: voters[:2]}})
@@ -137,6 +146,7 @@ func TestReceiveDamaged_AcceptsOnlyWellFormedFrames(t *testing.T) {
 		s := newSupervisor(t, make([]meta.Placement, 1))
 		s.Peers = peers.NewStates()
 		s.Mover = new(Mover)
+		// The frame reports that replica 7 of group 1 is corrupt.
 		frame := le.AppendUint64([]byte{1, 0, 0, 0}, 7)
 		s.Peers.Connected(second, 1)
 		s.Peers.Connected(third, 1)

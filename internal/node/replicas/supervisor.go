@@ -41,12 +41,14 @@ type Config struct {
 	Go func(task func(context.Context))
 }
 
-// Supervisor creates and removes this node's replicas and performs their periodic maintenance. It
-// implements raftgroup.Supervisor and raftgroup.DiskMonitor, except for the methods RoutingError
-// and NoSpace, which package partition provides.
+// Supervisor creates and removes this node's replicas and performs their periodic maintenance. Its
+// goal is to make each Raft group match its placement, the assignment of replicas to nodes in the
+// cluster's metadata (the meta state). Group 0 is the meta group, which replicates that state, and
+// partition n is group n+1.
 //
-// Its exported fields must be set before use. All methods other than Wake and ReceiveCorrupt must
-// run on the Raft loop.
+// Supervisor implements raftgroup.Supervisor and raftgroup.DiskMonitor, except for the methods
+// RoutingError and NoSpace, which package partition provides. Its exported fields must be set
+// before use. All methods other than Wake and ReceiveCorrupt must run on the Raft loop.
 type Supervisor struct {
 	Config
 	Mover   *Mover
@@ -158,7 +160,7 @@ func (s *Supervisor) maintainGroups(view *meta.State, now time.Time) {
 	}
 }
 
-// excuseVoters tells a replica that is recovering from a power failure to stop waiting for voters
+// skipLostVoters tells a replica that is recovering from a power failure to stop waiting for voters
 // that will never respond.
 func (s *Supervisor) excuseVoters(st *raftgroup.Status, pl *meta.Placement, view *meta.State) {
 	// A replica that missed a membership change may know only former voters. It does not need to
@@ -172,9 +174,9 @@ func (s *Supervisor) excuseVoters(st *raftgroup.Status, pl *meta.Placement, view
 	}
 }
 
-// keepHalted stops a halted replica from serving reads. The first time it sees the replica halted,
-// it also logs an error and records the halt in the data directory, which protects the replica's
-// files from deletion.
+// handleHalted handles a replica that has halted because its committed entries contradict its
+// leader's. It stops the replica from serving reads. The first time, it also logs an error and
+// records the halt in the data directory, which protects the replica's files from deletion.
 func (s *Supervisor) keepHalted(st *raftgroup.Status) {
 	if st.Group > 0 {
 		s.Partitions.OfGroup(st.Group).Raft().SetStatus(st)

@@ -26,9 +26,9 @@ type transferRequest struct {
 	Node      ring.NodeID `json:"node"`
 }
 
-// Transfer makes node the leader of a partition and pins the leadership there for pinLeaderFor. It
-// returns once this node has learned of the new leader. changed is false if node was already the
-// leader.
+// Transfer makes node the leader of the partition with the given number, and pins the leadership
+// there, which exempts it from automatic balancing for pinDuration. It returns once this node has
+// learned of the new leader. changed is false if node was already the leader.
 //
 // A target node that is down or has no replica is reported as InvalidArgument rather than
 // Unavailable. Clients retry Unavailable until their deadline, which would be pointless for a
@@ -86,8 +86,8 @@ func (m *Mover) Transfer(ctx context.Context, number int, node ring.NodeID) (cha
 // default client timeout, so that the client receives the actual cause.
 const pinTimeout = 2 * time.Second
 
-// noVoter is part of an error message from handleTransfer. Transfer matches on it, because errors
-// cross the network only as text.
+// noVoterText is part of an error message from handleTransfer. Transfer matches on it, because
+// errors cross the network only as text.
 const noVoter = "has no voting replica"
 
 // decodeTransfer decodes and validates a transferRequest.
@@ -112,14 +112,14 @@ func (m *Mover) handlePinLeader(body []byte) error {
 	})
 }
 
-// pinLeader suspends leadership balancing for a group for pinLeaderFor. It must run on the Raft
+// pinLeader suspends leadership balancing for a group for pinDuration. It must run on the Raft
 // loop.
 func (m *Mover) pinLeader(group uint32) {
 	m.Steps.PinLeader(group, time.Now().Add(pinLeaderFor))
 }
 
 // handleTransfer starts transferring the leadership of a partition that this node leads. The new
-// leader keeps it for pinLeaderFor.
+// leader keeps it for pinDuration.
 func (m *Mover) handleTransfer(body []byte) error {
 	r, err := m.decodeTransfer(body)
 	if err != nil {
@@ -148,7 +148,7 @@ func (m *Mover) handleTransfer(body []byte) error {
 	})
 }
 
-// pinLeaderFor is how long leadership stays on a node that an operator has chosen.
+// pinDuration is how long leadership stays on a node that an operator has chosen.
 const pinLeaderFor = time.Minute
 
 // handOverTimeout limits how long HandOver waits.
@@ -158,6 +158,8 @@ const handOverTimeout = 5 * time.Second
 // do not have to wait for elections. It returns when the transfers are complete, when no other node
 // can take over (for example because all nodes are shutting down), or after handOverTimeout.
 func (m *Mover) HandOver(ctx context.Context) {
+	// With this flag set, the node declines leadership, so the regular maintenance passes perform
+	// the transfers. The loop below only triggers passes and waits.
 	m.Loop.Do(func() { m.Gossip.SetFlag(peers.Stopping, true) })
 	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
 	defer cancel()
@@ -176,8 +178,8 @@ func (m *Mover) HandOver(ctx context.Context) {
 	}
 }
 
-// toHandOver counts the groups that this node leads and that another node could take over. It must
-// run on the Raft loop.
+// countTransferable counts the groups that this node leads and that another node could take over.
+// It must run on the Raft loop.
 func (m *Mover) toHandOver() (count int) {
 	m.Loop.Host().Groups(func(group uint32) {
 		st, ok := m.Loop.Host().Status(group)

@@ -11,6 +11,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
+// This file compares the surviving replicas of one Raft group, called copies, after a cluster has
+// permanently lost its majority. consistent filters out the copies whose logs disagree with another
+// copy's committed entries, and choose selects the newest of the rest.
+//
+// Such a disagreement is harmless if it affects only uncommitted entries that Raft would have
+// overwritten (see overrules). If both versions may have been committed (see contradicts), the
+// operator has to choose between them.
+
 // Directory describes the data directory of one node.
 type Directory struct {
 	Path       string
@@ -59,12 +67,15 @@ func diverge(a, b Point) (differ, known bool) {
 	case a.Meta != nil:
 		return b.Meta.DivergesFrom(a.Meta)
 	}
+	// Check whether b's history attributes the entry at a's index to the same timeline as a's does.
 	timeline := b.Lineage.At(a.Index)
 	known = timeline != 0
 	return known && timeline != a.Lineage.At(a.Index), known
 }
 
-// overrules reports whether the log of other disagrees with the entries that c has committed.
+// overrules reports whether the log of other disagrees with the entries that c has committed. If
+// the two are too far apart to compare, a halted copy overrules one that is not halted, because a
+// replica halts when its committed entries contradict its leader's.
 func (c *Copy) overrules(other *Copy) bool {
 	differ, known := diverge(c.Committed, other.Last)
 	return differ || (!known && c.Halted && !other.Halted)
@@ -85,8 +96,8 @@ func (c *Copy) contradicts(other *Copy) bool {
 func conflict(a, b *Copy) bool { return a.contradicts(b) || b.contradicts(a) }
 
 // consistent returns the copies that agree on the valid history. Conflicts are resolved in favor of
-// the directories in prefer. If a conflict remains, consistent returns no copies, and rivals names
-// the two conflicting directories.
+// the directories in prefer. If a conflict remains, consistent returns no copies, and conflicting
+// names the two directories involved.
 func consistent(copies []*Copy, prefer []string) (valid []*Copy, rivals string) {
 	copies = slices.Clone(copies)
 	for _, path := range prefer {

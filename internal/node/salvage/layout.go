@@ -11,6 +11,9 @@ import (
 
 // Layout records, for each partition, the split that created it. The entries for the cluster's
 // initial partitions are nil.
+//
+// When a cluster is salvaged from its surviving data directories, each directory may know of only
+// some of the splits. The Layout combines them to determine which slots belong to which partition.
 type Layout []*meta.SplitFrom
 
 // layoutOf merges the splits that are recorded in all directories. founding is the cluster's

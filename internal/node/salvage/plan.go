@@ -12,7 +12,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/txn"
 )
 
-// Plan describes which copies supply the data for the new cluster.
+// Plan describes how to rebuild a cluster that has permanently lost its majority. For the meta
+// group and for each partition, it names the surviving replica (a Copy) that supplies the data for
+// the new cluster.
 type Plan struct {
 	Layout     Layout
 	Slots      *ring.Table
@@ -104,6 +106,8 @@ func (p *Plan) Torn() []int {
 		}
 		for partner, id := range c.Shared {
 			other := p.copyOf(partner)
+			// The partner is missing its part if it has neither prepared the transaction nor
+			// committed it or a later one with this partition.
 			if other == nil || (other.Pending != id && other.Shared[c.Partition].Compare(id) < 0) {
 				torn[partner] = true
 			}
@@ -115,6 +119,7 @@ func (p *Plan) Torn() []int {
 // Unconfirmed returns the number of writes that the plan keeps although no copy has recorded them
 // as committed.
 func (p *Plan) Unconfirmed() (writes int) {
+	// A copy that predates a split can supply several partitions, so count each copy only once.
 	counted := map[*Copy]bool{}
 	for _, c := range p.Partitions {
 		if c.Copy == nil || counted[c.Copy] {

@@ -40,6 +40,8 @@ func onNodes(copies ...*Copy) (dirs []*Directory) {
 	return dirs
 }
 
+// Each case has two surviving replicas of one partition. Choose must select the winner regardless
+// of the order of the directories.
 func TestChoose_SelectsNewestValidLog(t *testing.T) {
 	halted := replica(5, "113", "")
 	halted.Halted = true
@@ -70,6 +72,9 @@ func TestChoose_SelectsNewestValidLog(t *testing.T) {
 	}
 }
 
+// A transaction spans partitions 0 and 1, and one replica of each has survived. The cases vary how
+// far each replica got with the transaction. A partition is torn if the transaction committed
+// elsewhere but its own part is lost.
 func TestChoose_ResolvesPreparedTransactionsAndReportsTorn(t *testing.T) {
 	batch := txn.ID{Epoch: 1, Counter: 2}
 	pending := Copy{Pending: batch, Participants: []int{0, 1}}

@@ -20,7 +20,12 @@ import (
 // pins its memory, even if its key has been deleted.
 const maxUnwritten = 16
 
-// Value is a sideloaded collection that a log entry in Group stores with a "take" op.
+// Value is a sideloaded collection: one that is too large to copy into the log, so that log entries
+// refer to it by number. An entry in Group stores it under a key with a "take" op.
+//
+// If the value comes from an existing key, an earlier entry "lends" it, and recovery can
+// reconstruct it from that key. Its file can then be written in the background. Any other value
+// must be in a file before the entry that takes it is appended.
 type Value struct {
 	Number uint64
 	Group  uint32
@@ -55,7 +60,7 @@ type Files struct {
 
 	last      atomic.Uint64 // the last number returned by Next
 	unwritten atomic.Int64  // len(waiting) plus the commits in progress
-	reserved  atomic.Int64  // sum of Value.bound over waiting
+	reserved  atomic.Int64  // sum of Value.maxBytes over waiting
 
 	writing    chan struct{} // a cancelable lock, held by Flush and Close
 	committing sync.Mutex
@@ -103,6 +108,8 @@ func (f *Files) Commit(ctx context.Context, values []*Value, submit func() error
 	return err
 }
 
+// commit calls submit and takes ownership of the values. It holds f.committing throughout, so that
+// Flush cannot miss a value whose entry is already in the log.
 func (f *Files) commit(values []*Value, submit func() error) error {
 	f.committing.Lock()
 	defer f.committing.Unlock()
@@ -132,7 +139,7 @@ func (f *Files) queue(v *Value) {
 	timeutil.Signal(f.Due)
 }
 
-// keep frees the memory of a value whose file already exists, and starts tracking the file.
+// track frees the memory of a value whose file already exists, and starts tracking the file.
 func (f *Files) keep(v *Value) {
 	v.Close()
 	f.mu.Lock()
@@ -169,6 +176,7 @@ func (f *Files) Flush(ctx context.Context) error {
 	return nil
 }
 
+// write writes v's file in snapshot format.
 func (f *Files) write(ctx context.Context, v *Value) error {
 	if err := errors.Join(f.FS.MkdirAll(f.Dir), f.FS.SyncDir(filepath.Dir(f.Dir))); err != nil {
 		return fmt.Errorf("create %s: %w", f.Dir, err)
@@ -180,8 +188,8 @@ func (f *Files) write(ctx context.Context, v *Value) error {
 	return err
 }
 
-// Release removes the files that belong to entries at or below their group's low watermark. The low
-// watermarks must already be durable.
+// Release removes the files that belong to entries at or below their group's low watermark, the
+// index up to which the log is no longer needed. The low watermarks must already be durable.
 func (f *Files) Release(lowWatermarks map[uint32]uint64) (err error) {
 	var obsolete []Value
 	f.mu.Lock()

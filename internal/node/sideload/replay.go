@@ -10,8 +10,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Replay supplies sideloaded values to the log entries that take them during recovery. A single
-// goroutine must call it, in log order, for every entry that contains sideload ops:
+// Replay supplies sideloaded values to log entries during recovery. A sideloaded value is a large
+// collection that the log refers to only by number. A "lend" op assigns the number to a key's
+// current value, and a later "take" op stores that value under another key. If the "lend" op is not
+// replayed, the value is loaded from its file instead.
+//
+// A single goroutine must call the Replay, in log order, for every entry that contains such ops:
 //
 //	err := r.Before(group, table, ops) // only if the entry will be applied
 //	…                                  // apply the entry
@@ -61,6 +65,7 @@ func (r *Replay) Before(group uint32, t *store.Table, ops []command.Sideload) er
 	return nil
 }
 
+// lend retains the current value of op.Key for the entry that will take it.
 func (r *Replay) lend(t *store.Table, op command.Sideload) {
 	s, h := t.LockKey(op.Key)
 	defer s.Unlock()

@@ -39,6 +39,8 @@ func (s *Store) storedPayload(info snapshot.Info) int64 {
 func (s *Store) savedBy(e store.Entry) int64 {
 	table := store.New(store.Options{Stripes: 1, Memory: s.Memory})
 	defer table.Close()
+	// The entry may be a later part of a large collection. Load it into the scratch table as if it
+	// were the first part.
 	e.Part = min(e.Part, store.FirstPart)
 	if table.Load(&e) != nil {
 		return 0

@@ -18,8 +18,12 @@ import (
 
 // This file implements BGREWRITEAOF, which erases deleted values from all of this node's files, for
 // example to honor a request to delete personal data. It covers values that were deleted longer ago
-// than the history setting. An ordinary round is not sufficient, because it leaves behind an older
-// snapshot, the log since that snapshot, and the log's newest segment.
+// than the "history" setting. An ordinary round of snapshots and log truncation is not sufficient,
+// because it leaves behind an older snapshot, the log since that snapshot, and the log's newest
+// segment.
+//
+// Copies of old values can also survive in a partition's replicated state: in the replies that it
+// stores for client retries, and in the changes that it records for watches.
 
 const (
 	// A step that depends on other nodes or on a split is retried for 30 seconds.
@@ -33,8 +37,8 @@ func (s *Scheduler) erase(ctx context.Context) (bytes int64, err error) {
 	log := s.store.log
 	partitions := s.store.Partitions
 	upTo := partitions.Now() - s.History.Milliseconds()
-	// Stored replies and watched changes can contain old values. Discard them first, or they would
-	// end up in the new snapshots.
+	// Discard old stored replies and watched changes first, or they would end up in the new
+	// snapshots.
 	err = retryErase(ctx, "a leader has not discarded its old replies", func() (bool, error) {
 		return s.dropCopies(ctx, upTo)
 	})
@@ -53,6 +57,8 @@ func (s *Scheduler) erase(ctx context.Context) (bytes int64, err error) {
 	if err != nil {
 		return 0, err
 	}
+	// Write new snapshots and truncate the log, without retaining any of it for other replicas,
+	// until all segments that may contain old values are gone.
 	t := s.truncator(forNobody)
 	err = retryErase(ctx, "a corrupt or lagging replica still needs the old log", func() (bool, error) {
 		size, err := t.writeAll(ctx, func(float64) {})
@@ -114,8 +120,8 @@ func (s *Scheduler) dropCopies(ctx context.Context, upTo int64) (done bool, err 
 	return false, nil
 }
 
-// withCopies returns the partitions that hold stored replies or watched changes from the log time
-// upTo or earlier.
+// partitionsWithCopies returns the partitions that hold stored replies or watched changes from the
+// log time upTo or earlier.
 func (s *Scheduler) withCopies(upTo int64) []*partition.Partition {
 	all := slices.Clone(s.store.Partitions.Present())
 	return slices.DeleteFunc(all, func(p *partition.Partition) bool { return p.OldestCopy() > upTo })

@@ -38,6 +38,8 @@ func (s *Store) openForReplica(ctx context.Context, group uint32, first uint64) 
 			return s.open(infos[i].Path)
 		}
 	}
+	// No existing file is recent enough. The snapshot of the meta group (group 0) is small, so
+	// write a regular one. For a partition, write a temporary one.
 	if group == 0 {
 		if err := s.WriteMeta(ctx); err != nil {
 			return nil, snapshot.Info{}, err
@@ -57,6 +59,7 @@ func (s *Store) openForReplica(ctx context.Context, group uint32, first uint64) 
 	return s.writeTemporary(ctx, m, view)
 }
 
+// writeTemporary writes a snapshot to a temporary file and opens it for reading.
 func (s *Store) writeTemporary(
 	ctx context.Context, m snapshot.Meta, entries snapshot.Source,
 ) (io.ReadCloser, snapshot.Info, error) {

@@ -6,6 +6,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/partition"
 )
 
+// OpenForBackup may reuse an existing snapshot file, but only if that file is at the partition's
+// current log index. Each put advances the index by one.
 func TestStore_BackupIncludesAllWritesBeforeItStarted(t *testing.T) {
 	s := startedStore(t)
 	p := s.Partitions.OfGroup(1)

@@ -33,7 +33,9 @@ type ClusterParts struct {
 	Lost    LostReplicas
 }
 
-// localGroups implements truncatedGroups for the replicas on this node.
+// localGroups implements truncatedGroups for the replicas on this node. It gives the truncator,
+// which writes snapshots and truncates the log, a uniform view of the Raft groups that share the
+// log. Group 0 is the meta group, which holds the cluster's metadata, and partition n is group n+1.
 type localGroups struct {
 	store   *Store
 	cluster *ClusterParts // nil if the node cannot have peers and so has no meta group
@@ -101,8 +103,10 @@ func (g *localGroups) recordStates(ctx context.Context) (pos uint64, err error) 
 	return pos, g.store.log.Sync(ctx)
 }
 
-// appendEmpty appends a no-op entry to an idle group and then writes a snapshot. It returns
-// errCannotAppend if the group is the meta group and has no majority.
+// appendEmpty appends a no-op entry to an idle group and then writes a snapshot. This gives the
+// group the additional snapshot that it needs before its log can be truncated (see
+// truncator.unblock). It returns errCannotAppend if the group is the meta group and has no
+// majority.
 func (g *localGroups) appendEmpty(ctx context.Context, group uint32) (bytes int64, err error) {
 	logger := g.store.Logger
 	if group == 0 {

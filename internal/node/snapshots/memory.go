@@ -42,7 +42,7 @@ type memoryReply struct {
 }
 
 // sendIfItFits sends a snapshot if the follower accepts it, and returns memory.ErrDoesNotFit
-// otherwise.
+// otherwise. optional indicates that Raft has not requested the snapshot.
 func (s *Sender) sendIfItFits(what raftgroup.SendSnapshot, optional bool) error {
 	if what.Group == raftgroup.MetaGroup {
 		return s.send(what)
@@ -89,7 +89,9 @@ func (s *Sender) OfferCatchUp(st *raftgroup.Status) {
 	})
 }
 
-// HandleMemoryRequest handles peers.CallSnapshotMemory.
+// HandleMemoryRequest handles peers.CallSnapshotMemory. It replies whether this node has enough
+// memory for the announced snapshot. It declines an optional snapshot unless its replicas are
+// paused for lack of memory.
 func (r *Receiver) HandleMemoryRequest(_ context.Context, request *MemoryRequest) (any, error) {
 	partitions := r.store.Partitions
 	isPartition := request.Group > 0 && uint64(request.Group) <= uint64(len(partitions.Partitions()))
@@ -100,6 +102,7 @@ func (r *Receiver) HandleMemoryRequest(_ context.Context, request *MemoryRequest
 	if request.Optional && !paused {
 		return memoryReply{}, nil // stuck for another reason, such as a bad disk
 	}
+	// A new replica may have to wait while this node evicts keys to make space for it.
 	isNew := !partitions.OfGroup(request.Group).Raft().Readable()
 	if isNew && partitions.Limiter.EvictsFor(request.Bytes) {
 		return memoryReply{}, nil
@@ -111,8 +114,9 @@ func (r *Receiver) HandleMemoryRequest(_ context.Context, request *MemoryRequest
 	return memoryReply{Send: true, Fresh: paused}, nil
 }
 
-// admit is like memory.FollowerAdmission.AdmitCommitted, but for replacing a group's data with a
-// snapshot that needs the given number of bytes.
+// admit returns nil if this node has enough memory to replace a group's data with a snapshot that
+// needs the given number of bytes. Its errors are the same as for
+// memory.FollowerAdmission.AdmitCommitted.
 func (r *Receiver) admit(group uint32, bytes int64) error {
 	admission := r.store.Partitions.Limiter.Follower
 	p := r.store.Partitions.OfGroup(group)

@@ -50,6 +50,9 @@ type ReceiverOptions struct {
 }
 
 // Receiver stores the snapshots that other nodes send and loads them into the partitions' tables.
+// This takes two steps. Receive writes and verifies the file, publishes it by renaming it into
+// place, and passes it to the Raft group. Once the group has accepted the snapshot, the Raft loop
+// calls Install, which loads it in the background.
 type Receiver struct {
 	ReceiverOptions
 	store *Store
@@ -122,6 +125,8 @@ func (r *Receiver) Receive(ctx context.Context, from ring.NodeID, header []byte,
 			return err
 		}
 		if h.Group > 0 {
+			// Hold this lock until Receive returns, so that the replica cannot be dropped after the
+			// following check.
 			publishing := &r.store.groups[h.Group].publishing
 			publishing.Lock()
 			release = publishing.Unlock
@@ -199,7 +204,7 @@ func (r *Receiver) save(
 // acted on outdated information.
 var errUpToDate = errors.New("the replica is already up to date")
 
-// checkWanted returns an error if the local replica does not need a snapshot at index, or cannot
+// checkNeeded returns an error if the local replica does not need a snapshot at index, or cannot
 // use it yet. A snapshot cannot be used while log records are waiting for disk space, because those
 // records may contain state that must reach the disk first.
 func (r *Receiver) checkWanted(h transferHeader, index uint64) error {

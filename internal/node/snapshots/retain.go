@@ -19,7 +19,7 @@ import (
 type retention int
 
 const (
-	forAllMembers     retention = iota // automatic rounds
+	forAllMembers     retention = iota // used by automatic snapshots
 	forPresentMembers                  // SAVE and BGSAVE, which operators use to free disk space
 	forNobody                          // BGREWRITEAOF, which must erase old values
 )
@@ -43,8 +43,10 @@ func (s *Scheduler) retainedBytes() int64 {
 	return limit
 }
 
-// retain protects the part of the log that other replicas need from the next truncation, whose low
-// watermarks are given by marks. The caller must call finish after the truncation.
+// retain protects the part of the log that other replicas need from the next truncation. marks
+// holds that truncation's low watermarks: for each group, the index up to which this node no longer
+// needs the log. The caller must call finish after the truncation. finish notifies the Raft groups
+// whose entries were deleted anyway because of the size limit.
 func (s *Scheduler) retain(mode retention, marks map[uint32]uint64) (finish func()) {
 	if s.Cluster == nil {
 		return func() {}
@@ -66,6 +68,7 @@ func (s *Scheduler) retain(mode retention, marks map[uint32]uint64) (finish func
 			}
 		})
 	})
+	// Find the earliest log position that any replica needs.
 	from := wal.Position(math.MaxUint64)
 	for group, after := range needed {
 		at, ok := log.Locate(group, after) // this entry's term is needed after a restart

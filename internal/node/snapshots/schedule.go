@@ -11,6 +11,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
+// This file decides when the Scheduler starts a round, which writes snapshots and then truncates
+// the log. A round is due when the log has grown enough, when the disk is full, or when the change
+// log (the history that is kept for undo and restore) needs new snapshots. After an unsuccessful
+// round, the Scheduler backs off.
+
 const (
 	// checkEvery is the interval at which the Scheduler checks the size of the log.
 	checkEvery = time.Second
@@ -24,7 +29,7 @@ const (
 	retryFreeBytes = 1 << 20
 )
 
-// roundPause implements the backoff after rounds that failed or did not free enough disk space.
+// roundBackoff implements the backoff after rounds that failed or did not free enough disk space.
 type roundPause struct {
 	keep      int                    // number of snapshots retained per group
 	freeBytes func() (uint64, error) // returns the free disk space
@@ -36,7 +41,8 @@ type roundPause struct {
 	freeAtFailure uint64
 }
 
-// over reports whether the backoff has ended, so that a round may start.
+// expired reports whether the backoff has ended, so that a round may start. After a failure on a
+// full disk, it ends early if enough space has been freed.
 func (p *roundPause) over(nowMs int64) bool {
 	if nowMs >= p.untilMs {
 		return true
@@ -90,7 +96,7 @@ func (s *Scheduler) due() bool {
 	return s.store.recorder != nil && now.UnixMilli() >= s.pause.untilMs && s.changeLogNeedsSnapshots(now)
 }
 
-// gapRoundEvery is the minimum interval between rounds that are triggered by a gap in the change
+// gapRoundInterval is the minimum interval between rounds that are triggered by a gap in the change
 // log. Because a slow disk is one cause of gaps, these rounds are also limited to a tenth of the
 // elapsed time.
 const gapRoundEvery = 10 * time.Second
@@ -126,7 +132,7 @@ func (s *Scheduler) changeLogNeedsSnapshots(now time.Time) bool {
 }
 
 // stepBytes returns the step, which is the amount of log growth after which the change log needs
-// another round. space is the disk space shared by the log and the change log, and round is the
+// another round. space is the disk space shared by the log and the change log, and roundSize is the
 // number of bytes that a round writes. On a large disk, LogHasGrown triggers a round sooner.
 func stepBytes(space, round int64) int64 {
 	// A step smaller than a round would fill the change log with snapshots, so prefer a step of

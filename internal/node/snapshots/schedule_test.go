@@ -7,12 +7,14 @@ import (
 	"testing"
 )
 
-// Each case reports the results of some snapshot rounds to a roundPause, and then checks at which
-// times, and with how much free disk space, the next round may start.
+// A roundBackoff delays the next round of snapshots after an unsuccessful one. Each case reports
+// the results of some rounds to it, and then checks at which times, and with how much free disk
+// space, the next round may start.
 func TestRoundPause_DependsOnHowTheLastRoundsEnded(t *testing.T) {
 	const free, ended = 10 << 20, 1000
 	retry := ended + retryAfter.Milliseconds()
 	noSpace := ended + noSpaceRetryAfter.Milliseconds()
+	// A step gives the time and the free disk space, and whether the backoff should then be over.
 	type step struct {
 		nowMs int64
 		free  uint64

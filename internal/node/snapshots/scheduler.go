@@ -43,8 +43,10 @@ type Scheduler struct {
 	status      stats.Snapshot     // guarded by mu
 	queued      []chan error       // guarded by mu; waiters for the result of the next round
 	cancelRound context.CancelFunc // guarded by mu; nil between rounds
-	next        retention          // guarded by mu; mode of the next round; forNobody also erases
-	closed      bool               // guarded by mu
+	// nextMode is the retention mode of the next round. The mode forNobody also erases deleted
+	// values. It is guarded by mu.
+	next   retention
+	closed bool // guarded by mu
 }
 
 // NewScheduler returns a Scheduler. Requests are queued until Run is called.
@@ -93,6 +95,8 @@ func (s *Scheduler) Erase() error {
 	return err
 }
 
+// request queues a request for a round and wakes Run. All queued requests share one round, which
+// uses the mode that retains the least log. See Start for the results.
 func (s *Scheduler) request(mode retention) (wait func(context.Context) error, err error) {
 	if s.store.Dir == nil {
 		return nil, partition.WithStatus(nodeapi.ErrNotPersistent)

@@ -23,6 +23,9 @@ func run(t *testing.T, files *Store) *Scheduler {
 	return s
 }
 
+// Each call to Write runs one round, which writes snapshots and then truncates the log. The store
+// retains two snapshots and the log must reach back to the older one, so nothing can be truncated
+// until the second round.
 func TestScheduler_TruncatesTheLogUpToTheOldestKeptSnapshot(t *testing.T) {
 	files := startedStore(t)
 	s := run(t, files)
@@ -49,6 +52,8 @@ func TestScheduler_TruncatesTheLogUpToTheOldestKeptSnapshot(t *testing.T) {
 	}
 }
 
+// A request with the mode forNobody, as used by BGREWRITEAOF, must leave no trace of an overwritten
+// value in any snapshot or log segment.
 func TestScheduler_EraseRemovesAnOverwrittenValueFromAllFiles(t *testing.T) {
 	files := startedStore(t)
 	s := run(t, files)
@@ -80,6 +85,7 @@ func TestScheduler_EraseRemovesAnOverwrittenValueFromAllFiles(t *testing.T) {
 	}
 }
 
+// The Scheduler is never run, so requests stay queued until Cancel or Close fails them.
 func TestScheduler_CancelAndCloseFailTheQueuedRequests(t *testing.T) {
 	s := NewScheduler(startedStore(t), SchedulerOptions{})
 	wait, err := s.request(forNobody)

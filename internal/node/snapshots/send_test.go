@@ -26,7 +26,7 @@ func (f *fakeTransport) SendSnapshot(
 	return err
 }
 
-// knownSplits is a stub Splitter for a node on which no partition has been split.
+// stubSplitter is a Splitter for a node on which no partition has been split.
 type knownSplits struct{ Splitter }
 
 // A snapshot goes from one store to another through a fake transport. The receiver must reject it
@@ -41,6 +41,7 @@ func TestSender_SnapshotReplacesReceiversTable(t *testing.T) {
 	put(t, to.Partitions, "old", "3")
 	sender := NewSender(from, SenderOptions{Transport: wire, Context: t.Context()})
 	check(t, sender.send(raftgroup.SendSnapshot{Group: 1, To: 2, From: 3, Term: 4, First: 2}))
+	// The header consists of Group, To, From and Term in little-endian order.
 	if want := "01000000" + "0200000000000000" + "0300000000000000" + "0400000000000000"; fmt.Sprintf("%x", wire.header) != want {
 		t.Errorf("snapshot header = %x, want %s", wire.header, want)
 	}
@@ -67,6 +68,7 @@ func TestSender_SnapshotReplacesReceiversTable(t *testing.T) {
 	}
 }
 
+// A valid header is exactly 28 bytes long.
 func TestReceiver_RejectsHeaderOfWrongSize(t *testing.T) {
 	for _, size := range []int{0, 27, 29} {
 		if err := new(Receiver).Receive(t.Context(), ring.NodeID{}, make([]byte, size), 0, nil); err == nil {

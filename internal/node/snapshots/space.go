@@ -15,10 +15,14 @@ import (
 
 // This file reserves disk space for snapshots.
 //
-// The log grows until it is truncated, and truncation requires new snapshots. The log must
-// therefore leave enough free space for them. If it filled the disk completely, it could never
-// shrink again. Reserving the space with a placeholder file would also protect it from other
-// programs, but the file would have to be as large as the data. See docs/decisions/0019.
+// The log grows until it is truncated, and truncation requires a round of new snapshots, one for
+// each group that has changed. The log must therefore leave enough free space for them. If it
+// filled the disk completely, it could never shrink again. Reserving the space with a placeholder
+// file would also protect it from other programs, but the file would have to be as large as the
+// data. See docs/decisions/0019.
+//
+// The file also handles the space for sideloaded values, which are large collections that are
+// stored in their own files instead of the log (see package sideload).
 
 // snapshotSizes holds the sizes of the snapshots on disk, as of the last truncation.
 type snapshotSizes struct {
@@ -26,6 +30,8 @@ type snapshotSizes struct {
 	all    atomic.Int64 // total size of all snapshots
 }
 
+// record updates the sizes from infos, which must be ordered by group, with each group's newest
+// snapshot first.
 func (s *snapshotSizes) record(infos []snapshot.Info) {
 	var newest, all int64
 	for at := range infos {

@@ -34,8 +34,12 @@ type StoreOptions struct {
 	Logger     *slog.Logger
 }
 
-// Store writes, opens and deletes the snapshot files of the replicas on this node. Its methods are safe for
-// concurrent use.
+// Store writes, opens and deletes the snapshot files of the replicas on this node. Files belong to
+// Raft groups: group 0 is the meta group, which holds the cluster's metadata, and partition n is
+// group n+1. A partition's snapshot is written from a view, a point-in-time image of its table, so
+// clients can keep writing in the meantime.
+//
+// A Store is safe for concurrent use.
 type Store struct {
 	StoreOptions
 	path string // the snapshot directory
@@ -108,15 +112,17 @@ func (s *Store) lowPriority() snapshot.WriteOptions {
 	return snapshot.WriteOptions{Pacer: s.Pacer, DutyCycle: snapshot.NewDutyCycle(time.Now), Now: s.Clock}
 }
 
-// forView is like lowPriority, but for writing a partition's view. It also monitors memory, because
-// a view grows as clients write to the partition.
+// viewOptions is like lowPriority, but for writing a partition's view. It also monitors memory,
+// because a view grows as clients write to the partition.
 func (s *Store) forView() snapshot.WriteOptions {
 	o := s.lowPriority()
 	o.Memory = s.Memory
 	return o
 }
 
-// capture calls Partition.Capture and fills in the metadata that ties the snapshot to this cluster.
+// capture returns the metadata and view for a snapshot of p, and fills in the fields that tie the
+// snapshot to this cluster. known is the index of an existing snapshot. The view is nil if there is
+// nothing to write (see Partition.Capture).
 func (s *Store) capture(p *partition.Partition, known uint64) (snapshot.Meta, *store.TableView) {
 	m, view := p.Capture(known)
 	m.Partitions = uint32(s.Dir.Partitions)
@@ -141,6 +147,8 @@ func (s *Store) Write(ctx context.Context, p *partition.Partition) (int64, error
 		return 0, nil
 	}
 	defer view.Close()
+	// A partition that is still being formed by a split cannot serve clients until this snapshot
+	// exists, so the snapshot is neither throttled nor canceled for lack of memory.
 	clientsWait := p.Mode() == partition.ModeForming
 	if !clientsWait {
 		view.AllowCancel() // the disk may hang before the first entry is read

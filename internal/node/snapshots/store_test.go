@@ -6,6 +6,9 @@ import (
 	"testing"
 )
 
+// The test makes three writes, at log indexes 1 to 3, and requests a snapshot twice after each.
+// Only the first request may write a file, and only the two newest files must remain. The writes go
+// to partition 0, which is Raft group 1.
 func TestStore_WritesOnlyAfterAChangeAndKeepsTheNewest(t *testing.T) {
 	s := startedStore(t)
 	for range 3 {
@@ -22,6 +25,8 @@ func TestStore_WritesOnlyAfterAChangeAndKeepsTheNewest(t *testing.T) {
 	}
 }
 
+// Drop must remove the replica's keys, its snapshots and its low watermark, the saved index up to
+// which its log may be truncated.
 func TestStore_DropRemovesAllReplicaState(t *testing.T) {
 	s := startedStore(t)
 	p := s.Partitions.OfGroup(1)

@@ -12,8 +12,12 @@ import (
 )
 
 // This file implements log truncation, also known as log compaction. It decides how much of the log
-// can be deleted, while schedule.go decides when. See the package documentation for the steps of a
-// round and their invariants.
+// can be deleted, while schedule.go decides when.
+//
+// All Raft groups on a node share one log, which is deleted a segment at a time. Each group has a
+// low watermark, the index up to which its snapshots make the log unnecessary. A segment can be
+// deleted only when it is below the watermarks of all groups. See the package documentation for the
+// invariants.
 
 // truncatedLog is the part of *wal.Log that a truncator needs.
 type truncatedLog interface {
@@ -71,6 +75,8 @@ func (t *truncator) round(ctx context.Context, progress func(float64)) (bytes in
 	if err != nil {
 		return bytes, err
 	}
+	// The snapshots cover everything that was written before the round began, so only later writes
+	// count as log growth.
 	t.growth.mark.Store(mark)
 	t.growth.addSideloaded(-sideloaded)
 	return bytes + size, nil
@@ -90,7 +96,7 @@ func (t *truncator) writeAll(ctx context.Context, progress func(float64)) (bytes
 	return bytes, nil
 }
 
-// groupTitle returns the name of a group for error messages.
+// groupName returns the name of a group for error messages.
 func groupTitle(group uint32) string {
 	if group == 0 {
 		return "meta group"

@@ -15,7 +15,17 @@ import (
 )
 
 // fakeNode implements a truncator's three dependencies (the Raft groups, the snapshot files and the
-// log) and records the calls to them as events.
+// log) for groups 0 to 2. It records the calls to them as events:
+//
+//	write G            writeSnapshot for group G
+//	move G             appendEmpty, which advances the idle group G
+//	( and )            the start and end of withSnapshots
+//	save M             saveLowWatermarks with the map M
+//	mark G I           SetLowWatermark for group G at index I
+//	record             recordStates, which returns position 77
+//	truncate before P  TruncateBefore at position P
+//
+// A call fails if its event is a key in fails.
 type fakeNode struct {
 	events     []string
 	infos      []snapshot.Info
@@ -35,6 +45,8 @@ func (w *fakeNode) record(format string, args ...any) error {
 }
 
 func (w *fakeNode) list() []uint32 { return []uint32{0, 1, 2} }
+
+// idle places group g at index 10*(g+1), and reports peers for every group except 0.
 func (w *fakeNode) idle(group uint32) (uint64, bool, bool) {
 	return 10 * uint64(group+1), group > 0, w.idleGroups[group]
 }
@@ -131,6 +143,7 @@ func TestTruncator_RoundWritesThenTruncatesThenUnblocksIdleGroups(t *testing.T) 
 		"(", "save map[]", ")",
 		"move 0", "move 2", "(", "save map[]", ")",
 	} // group 0 still pins the log, but waits for the next round
+	// The round writes three snapshots of 100 bytes and two of 10 bytes.
 	if err != nil || bytes != 320 || !slices.Equal(w.events, want) {
 		t.Errorf("round() = %d, %v with events %q; want 320, nil with events %q", bytes, err, w.events, want)
 	}

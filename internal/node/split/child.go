@@ -11,8 +11,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
-// appliedSplit is a split whose entry this node has applied. It goes through phases 3 to 5 (see the
-// package documentation).
+// appliedSplit is a split whose log entry this node has applied. The split transfers some slots
+// from an existing partition, the parent, to a new one, the child. Normally their keys have already
+// been copied to the child's table (see earlycopy.go).
+//
+// What remains are phases 3 to 5 in the package documentation: starting the child's Raft replica,
+// writing its first snapshot, and deleting the moved keys from the parent. In this file, "the loop"
+// is the node's Raft loop.
 type appliedSplit struct {
 	*fork.Fork
 	parent, child *partition.Partition
@@ -219,6 +224,7 @@ func (s *Splitter) dropMoved(a *appliedSplit) error {
 		return true
 	}
 	return a.parent.Splits.DropMoved(a.parent.Table, moved, func() error {
+		// Reduce the estimate of duplicated memory in proportion to the keys deleted so far.
 		a.SetDuplicateBytes(int64(bytes * max(1-dropped/keys, 0)))
 		// Writes are waiting for this memory, so do not throttle the deletion.
 		if s.Partitions.Memory.Budget().Level() >= footprint.Short {

@@ -17,10 +17,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
-// earlyCopy tracks phase 1 of a split on this node, in which the moving keys are copied to the
-// child's table while the parent still serves them. The copy is local work and does not change
-// replicated state. If it fails or does not finish in time, the keys are copied after the split
-// instead, which delays only this node's replica of the child.
+// earlyCopy tracks phase 1 of a split on this node. A split moves some keys from an existing
+// partition, the parent, to a new one, the child. In phase 1, a fork.Mirror copies these keys to
+// the child's table while the parent still serves them, and copies each key again when it changes.
+//
+// The copy is local work and does not change replicated state. If it fails or does not finish in
+// time, the keys are copied after the split instead, which delays only this node's replica of the
+// child. In this file, "the loop" is the node's Raft loop.
 type earlyCopy struct {
 	command.Split
 	parent, child *partition.Partition
@@ -159,7 +162,7 @@ var (
 )
 
 // copy copies the moving keys to the child's table and keeps them up to date until the split is
-// applied. It returns errBroken if the copy was invalidated and may be attempted again.
+// applied. It returns errInvalidated if the copy was invalidated and may be attempted again.
 func (s *Splitter) copy(ctx context.Context, c *earlyCopy) error {
 	c.ready.Store(false)
 	m, err := c.beginMirror(ctx)
@@ -174,6 +177,7 @@ func (s *Splitter) copy(ctx context.Context, c *earlyCopy) error {
 	budget := s.Partitions.Memory.Budget()
 	steps := copySteps{ctx, c.parent, m, snapshot.NewDutyCycle(time.Now), budget}
 	pending := pendingCopy{budget: budget, child: c.child.Table, expected: c.expectedBytes}
+	// Scan the whole table once, and then keep copying the keys that change.
 	for more := true; more && err == nil; {
 		pending.update()
 		err = steps.do(func() { more = m.Scan() })

@@ -11,10 +11,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 )
 
-// Before proposing a split, the parent's leader asks the other replicas whether their early copies
-// are complete (peers.CallSplitReady). The request is the child's partition number as a uvarint.
-// The response is a single byte, which is 1 if the split does not need to wait for the responding
-// node.
+// A split moves keys from an existing partition, the parent, to a new one, the child. To keep the
+// split short, each replica copies these keys in advance (see earlycopy.go).
+//
+// Before proposing the split, the parent's leader asks the other replicas whether their early
+// copies are complete (peers.CallSplitReady). The request is the child's partition number as a
+// uvarint. The response is a single byte, which is 1 if the split does not need to wait for the
+// responding node.
 
 // awaitPeers waits until this node leads the parent and no other replica is still copying, and then
 // sets c.allReady. Replicas that do not respond or are stuck are ignored, so that they cannot delay
@@ -40,7 +43,9 @@ func (s *Splitter) awaitPeers(ctx context.Context, c *earlyCopy) {
 	s.MaintainSoon()
 }
 
-// handleReady handles a peers.CallSplitReady request from the parent's leader.
+// handleReady handles a peers.CallSplitReady request from the parent's leader. It reports this node
+// as ready if its copy is complete, and also if waiting would not help: the copy was abandoned, the
+// node will not make one, or the node has stopped making progress.
 func (s *Splitter) handleReady(_ context.Context, body []byte) ([]byte, error) {
 	child, size := binary.Uvarint(body)
 	if size <= 0 || child >= uint64(len(s.all)) {

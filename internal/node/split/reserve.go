@@ -15,10 +15,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// From the start of an early copy until the parent has deleted the moved keys, a node stores those
-// keys twice. It reserves that memory in advance: the data plus the copies for all splits must stay
-// below the memory limit's ceiling (see memory.Ceiling). All nodes grant reservations in order of
-// the child's partition number, so two splits cannot deadlock by waiting for each other's memory.
+// A split copies the keys that are moving from an existing partition, the parent, to a new one, the
+// child (see earlycopy.go). Until the parent has deleted these keys, the node stores them twice.
+//
+// The node reserves that memory in advance: the data plus the copies for all splits must stay below
+// the memory limit's ceiling (see memory.Ceiling). All nodes grant reservations in order of the
+// child's partition number, so two splits cannot deadlock by waiting for each other's memory.
 
 const (
 	// entryOverhead is the approximate number of bytes that a table uses per entry in addition to
@@ -60,6 +62,8 @@ func (s *Splitter) reserve(ctx context.Context, c *earlyCopy) bool {
 	var huge int64 // the part of need that is in huge collections
 	var measuredAt time.Time
 	budget := s.Partitions.Limiter.Usage.Budget()
+	// The copy may exceed the ceiling if the process has enough memory for it, and either the split
+	// is urgent or only huge collections cause the excess.
 	mayExceedLimit := func() bool { return need <= budget.Available() && (s.blocksRepair(c) || s.fits(need-huge)) }
 	for warned := false; !s.fits(need) && !mayExceedLimit(); {
 		if time.Since(measuredAt) >= measureEvery {

@@ -30,9 +30,10 @@ import (
 
 const keys = 400
 
-// fixture is a single-voter Raft group with 400 keys, for which the meta group has reserved a split
-// at the middle slot. It runs on the fake clock of package synctest. It also implements the
-// Splitter's Replicas and Snapshots interfaces, and backs the loop's Supervisor.
+// fixture is a single-voter Raft group, the parent, with 400 keys of 4000 bytes each. A split is
+// pending that will move the upper half of its slots to a new partition, the child. The fixture
+// runs on the fake clock of package synctest. It also implements the Splitter's Replicas and
+// Snapshots interfaces, and backs the loop's Supervisor. Setting diskFull makes snapshots fail.
 type fixture struct {
 	*Splitter
 	t             *testing.T
@@ -45,6 +46,8 @@ type fixture struct {
 
 func newFixture(t *testing.T) *fixture { return newFixtureWithin(t, nil) }
 
+// newFixtureWithin is like newFixture, but charges the tables to a memory budget, which models the
+// memory of a container.
 func newFixtureWithin(t *testing.T, budget *footprint.Budget) *fixture {
 	self := ring.NodeID{1}
 	f := &fixture{t: t, view: meta.Bootstrap(ring.NodeID{9}, meta.Member{Describe: meta.Describe{ID: self}}, 1, 1)}
@@ -127,6 +130,7 @@ func (f *fixture) put(p *partition.Partition, key []byte, bytes int) error {
 	return f.set.Writer.SubmitAndWait(f.t.Context(), partition.Part{Partition: p, Entry: entry})
 }
 
+// putAll sets every key to a value of the given size, in the partition that route selects.
 func (f *fixture) putAll(route func(key []byte) *partition.Partition, bytes int) {
 	f.t.Helper()
 	for i := range keys {

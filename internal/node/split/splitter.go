@@ -48,15 +48,21 @@ type Config struct {
 	Fatal   func(doing string, err error) // reports an error after which the process must exit
 }
 
-// A Splitter carries out, on one node, the splits that the meta group has reserved. See the package
-// documentation for the phases of a split.
+// A Splitter carries out partition splits on one node. A split transfers some slots from an
+// existing partition, the parent, to a new one, the child. It begins when the meta group, which
+// holds the cluster's metadata, reserves a number for the child. Each replica then copies the
+// moving keys in advance (the early copy), and the parent's leader proposes the log entry that
+// makes the split take effect.
+//
+// See the package documentation for the phases of a split. "The loop" is the node's Raft loop.
 type Splitter struct {
 	Config
 	all      []*partition.Partition
 	reserved atomic.Int64 // bytes reserved for all early copies; see reserve.go
 
 	// The remaining fields are accessed only on the loop.
-	copies    map[int]*earlyCopy // keyed by the child's partition number
+	copies map[int]*earlyCopy // keyed by the child's partition number
+	// newest is the most recently started copy. The next copy waits for it before reserving memory.
 	newest    *earlyCopy
 	notBefore map[int]time.Time // keyed by the parent's partition number; see Postpone
 }

@@ -29,7 +29,12 @@ var (
 	ErrNotStandby = wire.NewError(wire.Unsupported, "only a standby accepts replayed writes")
 )
 
-// State holds the node's view of the meta.SettingStandby setting and of the follower's progress.
+// State tracks whether the cluster is a standby, that is, a read-only copy into which a follower
+// process (vega-client follow) replays the writes of another cluster, the source. It also records
+// the follower's progress. That progress limits log time, the timestamp by which replicas delete
+// expired keys, so that a key is not deleted while a write that extends its lifetime is still in
+// transit.
+//
 // The zero value describes a cluster that is not a standby.
 type State struct {
 	on atomic.Bool
@@ -106,7 +111,9 @@ func (s *State) ExpiryTime(now int64) int64 {
 	return max(min(now, s.complete.Load()-marginMs), ReplayTime)
 }
 
-// Timestamp returns the timestamp for a new log entry.
+// Timestamp returns the timestamp for a new log entry, which is normally now. On a standby it is
+// held back to ExpiryTime, but not below the current log time. If a wrong clock has moved the log
+// time far ahead, Timestamp returns now even on a standby.
 func (s *State) Timestamp(logTime statemachine.LogTime, now int64) int64 {
 	if !s.on.Load() || logTime.Ahead(now) {
 		return now

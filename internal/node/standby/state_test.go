@@ -7,12 +7,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/meta"
 )
 
+// standbyState returns the State of a standby cluster whose follower has not reported any progress
+// yet.
 func standbyState() *State {
 	s := new(State)
 	s.Update(&meta.State{Settings: []meta.Setting{{Key: meta.SettingStandby, Value: "on"}}})
 	return s
 }
 
+// A standby accepts only writes replayed from its source cluster (Admit(true)). After promotion, it
+// accepts only client writes (Admit(false)).
 func TestState_AdmitsOnlyWritesAllowedByRole(t *testing.T) {
 	s := standbyState()
 	if !errors.Is(s.Admit(false), ErrReadOnly) || s.Admit(true) != nil {
@@ -26,6 +30,8 @@ func TestState_AdmitsOnlyWritesAllowedByRole(t *testing.T) {
 	}
 }
 
+// A standby may delete expired keys only up to marginMs before the time that its follower has
+// reported as fully replayed. Here that time is 100 seconds ago, which also exceeds maxLag.
 func TestState_KeysExpireOnlyBehindTheFollower(t *testing.T) {
 	const now, complete = 1_000_000, 900_000
 	s := standbyState()

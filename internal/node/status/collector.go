@@ -90,6 +90,7 @@ func (c *Collector) Stats() stats.Facts {
 	now := c.Partitions.Now()
 	replay := c.Partitions.Standby.Status(now)
 	if replay != nil {
+		// The lag is in seconds. Until a follower reports progress, it is measured from startup.
 		node.StandbyLag = new(float64(max(now-cmp.Or(replay.CompleteMs, node.StartedAt.UnixMilli()), 0)) / 1000)
 	}
 	if !c.Partitions.Ready() {
@@ -112,6 +113,8 @@ func (c *Collector) addPartitions(s *stats.Node, memory *stats.Memory) {
 	for _, p := range c.Partitions.Present() {
 		table := p.Table.Stats()
 		memory.PlainBytes += table.Saved
+		// Search index definitions and staging keys (the parts of a large value that is still being
+		// written) are internal, so they are excluded from the key counts.
 		hidden := len(p.WithDefinitions())
 		table.Kinds[command.KindString] -= hidden
 		s.Keys += int64(table.Entries - table.Staging - hidden)
@@ -148,6 +151,7 @@ func (c *Collector) clusterStats() *stats.Cluster {
 	if k == nil {
 		return nil
 	}
+	// Group 0 is the meta group, the Raft group that stores the cluster's membership and placement.
 	leader, term := k.Leaders.Get(0)
 	s := &stats.Cluster{
 		Clustered:  c.Partitions.Clustered(),

@@ -33,8 +33,8 @@ func (c *Collector) SeesAsDown(nodeID string) bool {
 	return 2*heard > members
 }
 
-// MemberNames returns this node's name and the other members' names, keyed by node ID. Both results
-// may be empty.
+// MemberNames returns this node's name, and a map from node ID to name for the other members. Both
+// results are empty if the node has no cluster state.
 func (c *Collector) MemberNames() (self string, others map[string]string) {
 	if c.Cluster == nil || c.Cluster.Meta.View() == nil {
 		return "", nil
@@ -85,9 +85,11 @@ func (o observer) addMembers(s *stats.Cluster, t *wire.Topology) {
 		if p >= len(t.Partitions) || t.Partitions[p].Leader == wire.NoLeader {
 			s.Partitions.WithoutLeader++
 		} else if i := int(t.Partitions[p].Leader); i < len(s.Members) {
-			// Check the index, because a standalone node has only one member.
+			// The bounds check above is needed on a standalone node, which has only one member.
 			s.Members[i].Leads++
 		}
+		// Count the partitions in which verification found a replica whose data differs from the
+		// others.
 		if len(pl.Suspects()) > 0 {
 			s.Partitions.Differing++
 		}

@@ -9,6 +9,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// describeMember must derive a node's displayed state, and the time at which that state began, from
+// the node's membership record and from whether it responded to the status request. A leaving node
+// is displayed as draining. A node that was marked as down has been down since it fell silent,
+// peers.SilentMs earlier. All times are in Unix milliseconds.
 func TestMemberState_IsReportedWithItsStartTime(t *testing.T) {
 	o := observer{leaders: peers.NewLeaders(ring.NodeID{9}, 1), peers: peers.NewStates()}
 	const joined, since, down = 1_000, 50_000, 90_000

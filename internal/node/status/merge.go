@@ -14,6 +14,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file builds the cluster status from two sources. The state of the meta group (the Raft group
+// that stores membership and replica placement) says what should exist, and each node's Report says
+// what is actually running. The meta group's state also fills the gaps left by nodes that did not
+// respond.
+
 // observer holds the information about the cluster that a node has locally, without contacting
 // other nodes.
 type observer struct {
@@ -121,6 +126,8 @@ func votersOf(pl *meta.Placement) (nodes []string) {
 	return nodes
 }
 
+// verificationOf summarizes the latest comparison of a partition's replicas: which were hashed,
+// which were skipped and why, and which differ.
 func verificationOf(pl *meta.Placement) wire.Verification {
 	v := &pl.Verification
 	s := wire.Verification{Round: v.Round, TimeMs: v.TimeMs, Index: v.Index, NoMajority: v.NoMajority}
@@ -145,6 +152,8 @@ func (o observer) nodes(all reports) (nodes []wire.NodeStatus) {
 		node := r.Node
 		if !responded {
 			node.Replicas = assigned.replicas[m.ID]
+			// A node that is still loading its data does not respond, but the meta group's leader
+			// reports its progress.
 			for _, other := range all {
 				if percent, ok := other.Starters[m.ID.String()]; ok {
 					node.Loading = []wire.LoadStatus{{Partition: wire.LoadingAtStart, Percent: percent}}
@@ -167,6 +176,7 @@ type assignments struct {
 	replicas, targets map[ring.NodeID]int // current and desired number of replicas per node
 }
 
+// assignmentsOf tallies the placements in view by node.
 func assignmentsOf(view *meta.State) assignments {
 	s := assignments{map[ring.NodeID]string{}, map[ring.NodeID]int{}, map[ring.NodeID]int{}}
 	for _, r := range view.Meta.Actual {
@@ -198,6 +208,7 @@ func (o observer) describeMember(s *wire.NodeStatus, m *meta.Member, responded b
 	s.Joined = m.JoinedMs
 	s.Leaving = m.State == meta.Leaving
 	s.Draining = m.State == meta.Draining || s.Leaving
+	// LastSeenMsAgo is 0 for this node and -1 for a node that has never been heard from.
 	switch heard := o.peers.LastHeard(m.ID); {
 	case m.ID == o.leaders.Self():
 	case heard == 0:

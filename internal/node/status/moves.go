@@ -6,10 +6,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// moveStatus describes the progress of a replica move. Progress is the fraction of the snapshot
-// that the leader has sent or, later, the fraction of the log that the new replica has received.
-// The fraction is scaled to the partition's size in memory, because the snapshot file may have a
-// different size.
+// moveStatus describes the progress of moving a partition's replica from one node to another. A
+// move has three steps: adding the new replica as a non-voting learner, copying the data to it, and
+// removing the old replica.
+//
+// During the copy, progress is the fraction of the snapshot that the leader has sent or, later, the
+// fraction of the log that the new replica has received. The fraction is scaled to the partition's
+// size in memory, because the snapshot file may have a different size. SecondsLeft is -1 if there
+// is no estimate.
 func moveStatus(m *meta.Move, part *wire.PartitionStatus, all reports) wire.MoveStatus {
 	s := wire.MoveStatus{Partition: m.Partition, SecondsLeft: -1, BytesTotal: part.Bytes}
 	s.From = nodeName(m.From)

@@ -9,6 +9,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// A replica of a 10 MB partition is being moved to another node. Progress must follow the snapshot
+// transfer first, and then the new replica's position in the log. Sending a quarter of the snapshot
+// in 2 seconds counts as 2.5 MB at 1.25 MB/s, which leaves 6 seconds.
 func TestMove_ProgressReflectsDataSentByLeader(t *testing.T) {
 	to := ring.NodeID{4}
 	other := ring.NodeID{5}

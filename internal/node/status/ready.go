@@ -14,8 +14,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/peers"
 )
 
-// readyPause, multiplied by the number of members, is the interval between checks in AwaitReplicas.
-// The interval grows with the cluster because each check queries every member.
+// This file decides whether a node should receive client traffic. There are three nested checks,
+// each of which returns a reason, or "" if it passes. Detached covers a node that is isolated or
+// whose disk has stalled. WhyNotServing adds partition leaders that only this node cannot reach.
+// WhyNotReady adds replicas that are still catching up.
+
+// readyPollInterval, multiplied by the number of members, is the interval between checks in
+// AwaitReplicas. The interval grows with the cluster because each check queries every member.
 const readyPause = 50 * time.Millisecond
 
 // definitionsTimeout is how long a node whose replicas have caught up waits for the search index

@@ -12,11 +12,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// This file reports on the recovery features: the change log (which undo relies on), the archive,
-// and standby replication.
+// This file reports on the three disaster recovery features. The change log is each node's record
+// of recent writes, which undo uses to restore earlier values. The archive is a copy of the change
+// log outside the cluster. A standby is a second cluster that replays the writes of the first.
 
-// changeLogStatus returns how far back the combined change logs of all nodes reach. It returns nil
-// if no node has a change log.
+// changeLogStatus returns how far back the combined change logs of all nodes reach, and the
+// retention holds that currently keep old records from being deleted. It returns nil if no node has
+// a change log.
 func changeLogStatus(partitions int, all reports) *wire.ChangeLogStatus {
 	var spans []changelog.Span
 	var holds []changelog.RetentionHold
@@ -52,6 +54,8 @@ func archiveStatus(view *meta.State, partitions []wire.PartitionStatus, all repo
 	if s.Place == "" {
 		return nil
 	}
+	// A partition is fully archived if its leader has completed its upload to the current archive
+	// location.
 	led := map[int]bool{}
 	for _, m := range view.Members {
 		r, responded := all[m.ID]

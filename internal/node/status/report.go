@@ -83,6 +83,7 @@ func (c *Collector) Report() Report {
 	for _, id := range ends {
 		node.Unreachable = append(node.Unreachable, id.String())
 	}
+	// Raft group n+1 replicates partition n, so the meta group (group 0) is reported as -1.
 	for _, group := range k.Lost.CorruptGroups() {
 		node.Corrupt = append(node.Corrupt, int(group)-1)
 	}
@@ -118,6 +119,8 @@ func (k *Cluster) addReplica(r *Report, p *partition.Partition, s wire.Partition
 	r.Node.Keys += s.Keys
 	r.Node.Bytes += s.Bytes
 	s.Leader = k.Leaders.Self().String()
+	// Only a partition's leader reports its details. A partition that runs without Raft is reported
+	// as having a single voter.
 	if mode == partition.ModeRaft {
 		st, ok := k.Loop.Host().Status(partition.GroupID(p.Number))
 		r.Node.AppliedLag += st.Commit - min(st.Applied, st.Commit)

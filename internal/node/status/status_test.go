@@ -15,6 +15,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// These tests build a cluster status from hand-written node reports and meta group state (the
+// cluster's membership and replica placement), without running any nodes.
+
 var self, second, third = ring.NodeID{1}, ring.NodeID{2}, ring.NodeID{3}
 
 // threeNodes returns an observer for the first node of a three-node cluster, in which every node
@@ -30,7 +33,7 @@ func threeNodes() observer {
 	return observer{view, peers.NewLeaders(self, 4), peers.NewStates()}
 }
 
-// leading returns the report of a node that leads the given partitions in the given term.
+// leaderReport returns the report of a node that leads the given partitions in the given term.
 func leading(node ring.NodeID, term uint64, partitions ...int) Report {
 	r := Report{Node: wire.NodeStatus{Replicas: 2}}
 	for _, p := range partitions {
@@ -51,8 +54,12 @@ func TestMerge_PrefersTheLeaderWithTheHigherTerm(t *testing.T) {
 	}
 }
 
+// Only the first node responds, so partition 1 and the third node must be described from local
+// knowledge. A third partition is waiting to be split off from partition 1, and must not be listed
+// yet.
 func TestMerge_DescribesSilentNodesFromTheMetaState(t *testing.T) {
 	o := threeNodes()
+	// Raft group 2 replicates partition 1.
 	o.leaders.Set(2, 7, third)
 	o.view.Placements = append(o.view.Placements,
 		meta.Placement{Target: o.view.Placements[1].Target, From: &meta.SplitFrom{Partition: 1, At: ring.Slots - 100}})
@@ -85,6 +92,8 @@ func TestMerge_ArchiveIsCompleteOnlyIfAllLeadersReportComplete(t *testing.T) {
 	}
 }
 
+// The peers connect one at a time. Both partitions gain a majority with the first peer, and stop
+// being degraded with the second.
 func TestAddMembers_CountsDegradedAndLeaderlessPartitions(t *testing.T) {
 	o := threeNodes()
 	var topology wire.Topology

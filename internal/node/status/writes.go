@@ -45,9 +45,10 @@ type writeMonitor struct {
 // disagree with it.
 type condition struct {
 	holds    bool
-	contrary int // number of consecutive samples that differ from holds
+	contrary int // number of consecutive samples that differ from active
 }
 
+// sample records one observation and reports whether it changed the condition.
 func (c *condition) sample(holds bool) (changed bool) {
 	c.contrary++
 	if holds == c.holds {

@@ -8,27 +8,29 @@ import (
 )
 
 const (
-	// extraFieldWrites is the number of additional writes that one step may spend on hashes with
-	// many expired fields, beyond the one write that each hash gets.
+	// extraFieldWrites is the number of additional writes that one call to sweepFields may spend on
+	// hashes with many expired fields, beyond the one write that each hash gets.
 	extraFieldWrites = 64
 	// fieldWritesPerRound prevents the sweeper from flooding the proposal queue. The time budget
 	// cannot do that, because submitting a write takes almost no time.
 	fieldWritesPerRound = 8192
 )
 
-// sweepFields removes expired hash fields, and removes a hash along with its last field. The
-// partition's leader does this with log writes, because a hash must have the same fields on all
-// replicas.
+// sweepFields removes expired hash fields (see HEXPIRE), and removes a hash along with its last
+// field. The partition's leader does this with log writes, because a hash must have the same fields
+// on all replicas.
 //
-// Each call performs one short step and reports whether the round should continue searching. A
-// round never starts a second pass over the table, because it would find the same hashes again
-// while their writes are still uncommitted.
+// Each call scans a small part of the table and reports whether the current round (one periodic run
+// of the sweeper) should continue scanning. A round never starts a second pass over the table,
+// because it would find the same hashes again while their writes are still uncommitted.
 func (s *Sweeper) sweepFields(p *partition.Partition) (more bool) {
 	defer s.flush()
 	now := s.set.Now()
 	var keys [][]byte // one element per write
 	spare := extraFieldWrites
 	wrapped := p.Table.ExpiredFields(s.set.Standby.ExpiryTime(now), sweepBatch, func(key []byte, fields int) {
+		// One write removes at most MaxExpiredPerWrite fields, so a key is listed once for each
+		// write that it needs.
 		extra := min((fields-1)/command.MaxExpiredPerWrite, spare)
 		spare -= extra
 		keys = append(keys, slices.Repeat([][]byte{key}, 1+extra)...)

@@ -7,6 +7,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/scheduler"
 )
 
+// This file implements on-demand sweeping at the memory limit. Before the node evicts live keys or
+// rejects a write, it waits for reclaim to delete any keys that have already expired.
+//
+// The node tracks a lower bound on the expiry times of its keys (EarliestExpiry), which tells it
+// whether a search is worthwhile. A full sweep resets and recomputes that bound. A sweep that skips
+// keys must therefore lower the bound again with NoteExpiry; passing 1 means that something may
+// already have expired.
+
 const (
 	// maxReclaimTime limits how long writes wait for a single search for expired keys.
 	maxReclaimTime = 500 * time.Millisecond
@@ -25,7 +33,9 @@ func (s *Sweeper) reclaim() (enough bool) {
 		if usage.EarliestExpiry() >= start {
 			return !usage.Over()
 		}
-		time.Sleep(reclaimPause) // the remaining keys are waiting for log time to advance
+		// The remaining keys can be deleted only when log time (the latest timestamp in the
+		// partition's log) passes their expiry time, so wait for the entry that Sweep has proposed.
+		time.Sleep(reclaimPause)
 	}
 	// Some keys were not visited, so assume that they may have expired.
 	usage.NoteExpiry(start - 1)

@@ -19,6 +19,7 @@ import (
 )
 
 // fixture is a Sweeper for one standalone in-memory partition, with a clock that the test advances.
+// The sweeper's goroutine does not run, so tests trigger sweeps with sweepAfter or round.
 type fixture struct {
 	*Sweeper
 	t   *testing.T
@@ -78,6 +79,9 @@ func (b *fixture) sweepAfter(d time.Duration) (entries uint64) {
 	return b.p.State().Index - before
 }
 
+// A key may be deleted only after log time, the latest timestamp in the partition's log, has passed
+// its expiry time. Without client writes, this takes two sweeps: the first writes a no-op entry to
+// advance log time, and the second deletes the key.
 func TestSweeper_AdvancesLogTimeWithoutWrites(t *testing.T) {
 	b := newFixture(t)
 	b.putExpiring()
@@ -138,6 +142,8 @@ func TestSweeper_RemovesExpiredHashesAmongManyKeysInOneRound(t *testing.T) {
 	}
 }
 
+// Deleting four of every five hashes fragments the table's memory. A single round must compact the
+// table enough to release at least half of it.
 func TestSweeper_FreesMemoryOfDeletedHashesInOneRound(t *testing.T) {
 	b := newFixture(t)
 	const hashes = 5000
@@ -156,6 +162,8 @@ func TestSweeper_FreesMemoryOfDeletedHashesInOneRound(t *testing.T) {
 	}
 }
 
+// An expired key that a client is watching is normally deleted with a log entry. While a prepared
+// transaction locks the key, the log must stay at index 2, the transaction's PREPARE.
 func TestSweeper_DoesNotWriteAKeyThatATransactionHasLocked(t *testing.T) {
 	b := newFixture(t)
 	b.putExpiring()

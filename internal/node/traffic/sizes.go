@@ -19,9 +19,10 @@ const (
 	maxMeasurementAge = 10 * time.Minute
 )
 
-// slotSizes measures how a partition's bytes are distributed over its slots. It scans every key,
-// because sampling could miss a single huge key that would make a split useless. Only one table is
-// scanned at a time.
+// slotSizes measures how a partition's bytes are distributed over its hash slots, so that an
+// automatic split can choose the slot at which to divide the partition. It scans every key, because
+// sampling could miss a single huge key that would make a split useless. Only one table is scanned
+// at a time, and the results are cached.
 type slotSizes struct {
 	requests chan *measurement // consumed by run
 	newest   sync.Map          // maps a partition's first slot to its latest *measurement
@@ -33,7 +34,8 @@ type measurement struct {
 	first, last uint16
 	done        chan struct{} // closed once the fields below are set
 
-	bytes     int64 // total size of the keys in slots first through last
+	bytes int64 // total size of the keys in slots first through last
+	// slots and shared describe the distribution of the bytes; see scan.
 	slots     []uint16
 	shared    []uint16
 	tableSize int64 // Stats.Data at the end of the scan
@@ -99,8 +101,9 @@ func (m *measurement) outdated(tableSize int64) bool {
 }
 
 // scan adds up the size of each slot and converts the sizes to quantiles. Each element of m.slots
-// represents an equal share of the bytes, so a large slot appears several times. m.shared lists the
-// elements that represent huge collections.
+// is a slot number that represents an equal share of the bytes, so a slot with half of the data
+// fills half of the elements. m.shared lists the elements that represent huge collections (see
+// fork.IsHuge), which the two halves of a split share in memory.
 func (m *measurement) scan(ctx context.Context) {
 	defer close(m.done)
 	sizes := make([]int64, ring.Slots)

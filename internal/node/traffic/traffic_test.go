@@ -22,6 +22,9 @@ func twoNodes() *meta.State {
 	return view
 }
 
+// A partition's usage is known only if all of its replicas report on the same slot range and one of
+// them is the leader. Each fake report derives its sizes from its free memory, so that the merged
+// values reveal which node they came from.
 func TestMergeUsage_NeedsTheLeaderAndAllReplicas(t *testing.T) {
 	report := func(free int64, last uint16, leads bool) *UsageReport {
 		u := partitionUsage{Last: last, Leads: leads}
@@ -46,6 +49,9 @@ func TestMergeUsage_NeedsTheLeaderAndAllReplicas(t *testing.T) {
 	}
 }
 
+// The table has keys in all slots, but only the lower half is measured, as if a split had moved the
+// upper half away. Once a 1 MiB value is added, its slot must account for almost all of the
+// quantiles.
 func TestSlotSizes_FindsHugeKeyAndExcludesMovedKeys(t *testing.T) {
 	table := store.New(store.Options{})
 	defer table.Close()

@@ -20,9 +20,14 @@ import (
 
 // A TransactionMeter counts the cross-partition writes on this node. Such writes are committed in
 // transaction batches, each of which contains one or more client requests.
+//
+// The counts appear in the statistics and the cluster status. They also drive the "leaders auto"
+// setting, which moves all partition leaders to one node while cross-partition writes are frequent
+// (see Run).
 type TransactionMeter struct {
 	Config
-	batches          func() coordinator.Stats
+	batches func() coordinator.Stats
+	// across and attempts count the cross-partition requests that were committed and attempted.
 	across, attempts atomic.Uint64
 	meter            crosspartition.Meter
 }

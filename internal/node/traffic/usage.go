@@ -10,7 +10,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// A UsageReport holds one node's measurements. It is the response to peers.CallUsage.
+// A UsageReport holds one node's measurements of its free memory and of its partitions' size and
+// load. It is the response to peers.CallUsage. The reports of all nodes are merged to decide which
+// partitions to split.
 type UsageReport struct {
 	FreeBytes  int64            `json:"room"` // see meta.Usage
 	SpareBytes int64            `json:"spare,omitempty"`
@@ -26,9 +28,10 @@ type partitionUsage struct {
 	meta.Usage
 }
 
-// mergeUsage returns the usage of each partition for which the leader and all other replicas have
-// reported. It sums the requests of all nodes, because leadership changes and followers can serve
-// reads.
+// mergeUsage returns the usage of each partition, keyed by partition number. It omits a partition
+// unless the leader and all other replicas have reported. Requests are summed over all nodes,
+// because leadership changes and followers can serve reads. The size comes from the leader, and the
+// free memory is the minimum over the replicas, since each of them has to perform the split.
 func mergeUsage(view *meta.State, reports map[ring.NodeID]*UsageReport) map[int]*meta.Usage {
 	slots := view.Slots()
 	sums := make([]meta.Usage, slots.Len())

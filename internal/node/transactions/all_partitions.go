@@ -18,9 +18,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// In a cluster, FLUSHALL, FLUSHDB, SWAPDB and a backup's barrier are each committed as one
-// transaction batch that locks all keys in all partitions. Such a batch does not read anything, so
-// it needs neither a reservation nor validation.
+// This file implements the cluster-wide operations: FLUSHALL, FLUSHDB, SWAPDB and the barrier that
+// marks a backup's position in every log. Each is committed by two-phase commit, as one transaction
+// batch that locks all keys in all partitions. The coordinator is the leader of partition 0, so
+// other nodes forward flushes and swaps to it. Such a batch does not read anything, so it does not
+// have to reserve keys in advance or validate its reads.
 
 const (
 	// While the coordinator waits for a vote, the batch blocks every write in the cluster. The
@@ -32,7 +34,7 @@ const (
 	electionTimeout = 10 * time.Second
 )
 
-// retryPauses bounds the backoff between attempts, during which other writes can proceed. It must
+// retryBackoff bounds the backoff between attempts, during which other writes can proceed. It must
 // not be modified.
 var retryPauses = backoff.Bounds{First: 5 * time.Millisecond, Last: 500 * time.Millisecond}
 
@@ -111,7 +113,9 @@ func (m *Manager) CommitBarrier(ctx context.Context) (id txn.ID, partitions int,
 }
 
 // changeDatabases sends a flush or swap to the coordinator, and retries if the coordinator fails.
-// Partition 0 stores the change's session, so the change takes effect only once.
+// The change carries a session ID and sequence number, which partition 0 records, so it takes
+// effect only once. If the retries fail and any attempt may have committed, the error is
+// ErrUnknownOutcome.
 func (m *Manager) changeDatabases(ctx context.Context, c databaseChange) error {
 	deadline := time.Now().Add(electionTimeout)
 	uncertain := false

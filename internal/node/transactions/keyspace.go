@@ -40,15 +40,15 @@ func (c *databaseChange) appendOp(entry []byte) []byte {
 // tell. It is shared and must not be modified.
 var errExpiredSession = wire.NewError(wire.SessionExpired, "the session is too old to recognize a retry")
 
-// Flush deletes the keys in database db, or in all databases if db is database.All. If by is not
-// nil, partition 0 stores the result for that session, so that a retry does not delete keys that
-// were written in the meantime.
+// Flush deletes the keys in database db, or in all databases if db is database.All. session, which
+// may be nil, identifies the client's request. Partition 0 stores the result under it, so that a
+// retry does not delete keys that were written in the meantime.
 func (k *Keyspace) Flush(ctx context.Context, db int, by *command.Session) error {
 	return k.change(ctx, databaseChange{A: db}, by)
 }
 
-// SwapDatabases exchanges the contents of two databases. If by is not nil, partition 0 stores the
-// result for that session, so that a retry does not swap them back.
+// SwapDatabases exchanges the contents of two databases. If session is not nil, partition 0 stores
+// the result under it, so that a retry does not swap the databases back.
 func (k *Keyspace) SwapDatabases(ctx context.Context, a, b int, by *command.Session) error {
 	return k.change(ctx, databaseChange{Swap: true, A: a, B: b}, by)
 }
@@ -62,6 +62,7 @@ func (k *Keyspace) change(ctx context.Context, c databaseChange, by *command.Ses
 	} else {
 		// This node retries the change itself if the coordinator fails, so it needs a session of
 		// its own.
+		// A session ID consists of its creation time followed by random bytes.
 		c.Session.Seq = 1
 		binary.BigEndian.PutUint64(c.Session.ID[:], uint64(k.Partitions.Now()))
 		if _, err := io.ReadFull(k.Rand, c.Session.ID[8:]); err != nil {

@@ -15,8 +15,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// A follower cannot reject a log entry. Before a job proposes large entries, it therefore reserves
-// memory for them on every node that has a replica.
+// This file reserves memory on other nodes for large writes. A Raft follower cannot reject a log
+// entry, even if it has no memory for it. Before a script or transaction proposes large entries,
+// ReserveMemory therefore asks every node with a replica to set memory aside, so that the write can
+// still fail cleanly. A reservation ends when the caller releases it, or after a timeout.
 
 // memoryTimeout is how long to wait for a node's response to peers.CallEntryMemory.
 const memoryTimeout = 2 * time.Second
@@ -41,6 +43,8 @@ type entryMemory struct {
 // SetMemoryReserver sets the function that handles ReserveMemory calls from other nodes.
 func (m *Manager) SetMemoryReserver(r MemoryReserver) { m.memory.reserve.Store(&r) }
 
+// handle serves a memoryRequest. It first releases any earlier reservation with the same ID. A
+// rejection is returned as the response text, not as an error.
 func (e *entryMemory) handle(_ context.Context, r *memoryRequest) (rejection any, err error) {
 	e.release(r.ID)
 	reserve := e.reserve.Load()

@@ -11,10 +11,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// This file implements the participant's side of two-phase commit. A partition's leader proposes
-// the coordinator's messages to its Raft group, and replies once they have been applied. A function
-// that takes an exchange.ReplyFunc does not call it if the function returns an error.
+// This file implements the participant's side of two-phase commit. The coordinator sends each
+// partition's leader its part of a transaction batch. The leader proposes the coordinator's
+// messages to its Raft group, and replies once they have been applied. A function that takes an
+// exchange.ReplyFunc does not call it if the function returns an error.
 
+// finishOrFence proposes a message other than PREPARE: either a batch's outcome, or a fence, with
+// which a new coordinator makes the partition reject the messages of its predecessors.
 func (m *Manager) finishOrFence(p *partition.Partition, body []byte, reply exchange.ReplyFunc) error {
 	message, err := txn.Decode(body)
 	if err != nil {
@@ -56,7 +59,8 @@ func (m *Manager) prepare(p *partition.Partition, body []byte, reply exchange.Re
 	return err
 }
 
-// admit calls propose if the clock check and the reservations allow the batch.
+// admit calls propose if the batch passes the clock check and does not conflict with a reservation.
+// A reservation is a lock that a transaction takes on a partition's leader before it reads.
 func (m *Manager) admit(
 	p *partition.Partition, head coordinator.PrepareHead, propose func(*partition.WriteLock) error,
 ) error {

@@ -9,9 +9,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
-// A search that repeatedly conflicts with cross-partition transactions can ask the coordinator to
-// hold back new transaction batches until the search has fixed its view of all partitions. The
-// pause only helps the search make progress, and is not needed for correctness. See package
+// This file lets a search pause cross-partition transactions. A search needs a view of all
+// partitions in which no transaction is half applied. If it repeatedly fails to get one, it can ask
+// the coordinator to hold back new transaction batches until it has captured each partition's view.
+// The pause only helps the search make progress, and is not needed for correctness. See package
 // engine/search.
 
 // maxPause limits the length of a pause. After a pause, batches may run for at least as long as the
@@ -128,6 +129,8 @@ func (g *gate) notifyOwners() {
 	}
 }
 
+// startPause blocks new batches, and starts a timer that ends the pause after maxPause. The caller
+// must hold g.mu.
 func (g *gate) startPause() {
 	var timer *time.Timer
 	timer = time.AfterFunc(maxPause, func() {
@@ -143,6 +146,8 @@ func (g *gate) startPause() {
 	g.since = time.Now()
 }
 
+// endPause unblocks the waiting batches and starts a cooldown as long as the pause, so that
+// searches cannot starve writes. The caller must hold g.mu.
 func (g *gate) endPause() {
 	g.pause.Stop()
 	g.pause = nil

@@ -9,6 +9,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// These tests cover the gate, through which a search temporarily holds back cross-partition
+// transaction batches. They run under synctest, so all durations are exact.
+
 // requestPause requests a pause, and returns a channel that is closed when the gate replies.
 func requestPause(g *gate, owner uint64, partitions int) <-chan struct{} {
 	paused := make(chan struct{})
@@ -24,6 +27,8 @@ func batchDelay(g *gate) time.Duration {
 	return time.Since(start)
 }
 
+// Two searches each request a pause for three partitions while a batch is running. The pause is
+// granted when that batch leaves, and lasts until both searches have resumed all three partitions.
 func TestGate_PausesFromTheLastBatchUntilAllPartitionsAreResumed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGate()
@@ -46,6 +51,8 @@ func TestGate_PausesFromTheLastBatchUntilAllPartitionsAreResumed(t *testing.T) {
 	})
 }
 
+// A pause that is never resumed ends after maxPause. Batches then run freely for at least as long
+// before the next pause is granted.
 func TestGate_AbandonedPauseTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGate()

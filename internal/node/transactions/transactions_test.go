@@ -97,6 +97,8 @@ func TestManager_PassesOnlyRequestsForItsPartitionsToTheService(t *testing.T) {
 	}
 }
 
+// The leader of partition 0 is the transaction coordinator. The service must be told of each new
+// leader, and the epoch must equal the Raft term only while this node leads.
 func TestManager_FollowsTheLeaderOfPartition0(t *testing.T) {
 	m := newManager(t)
 	service := new(recordingService)
@@ -115,6 +117,9 @@ func TestManager_FollowsTheLeaderOfPartition0(t *testing.T) {
 	}
 }
 
+// A leader compares a transaction batch's timestamp with its own clock. The allowed skew depends on
+// the batch's owner: it is small without a reservation, monoclock.Tolerance with one (here the
+// arbitrary owner 77), and unlimited for an urgent batch such as a flush.
 func TestManager_RejectsBatchFromSkewedClock(t *testing.T) {
 	const reserved, slack = 77, 5000 // slack allows for the test's run time on a busy machine
 	m := newManager(t)
@@ -135,6 +140,8 @@ func TestManager_RejectsBatchFromSkewedClock(t *testing.T) {
 	}
 }
 
+// The head of a large batch is sent ahead of its body. The clock check must use the head's arrival
+// time, so that a slow transfer does not look like clock skew.
 func TestManager_ComparesClocksWhenALargeBatchIsAnnounced(t *testing.T) {
 	m := newManager(t)
 	p := m.Partitions.Present()[1]
@@ -153,6 +160,9 @@ func TestManager_ComparesClocksWhenALargeBatchIsAnnounced(t *testing.T) {
 	}
 }
 
+// The coordinator resends a PREPARE when the reply is slow. A copy must be ignored while the same
+// batch's vote is pending in that partition, but proposed if the earlier copy was rejected. The
+// steps share one Manager.
 func TestManager_ProposesResentPrepareOnlyAfterRejection(t *testing.T) {
 	m := newManager(t)
 	service := new(recordingService)

@@ -25,8 +25,12 @@ const (
 // and does not send any messages.
 const checkEvery = 250 * time.Millisecond
 
-// A Coordinator schedules and runs the comparisons. Every node has one, but it is active only on
-// the leader of the meta group.
+// A Coordinator checks that the replicas of each partition hold the same data. To compare them, it
+// has the partition's leader append a checksum marker to the log, asks every replica for the hash
+// of its data at that entry, and stores the hashes in the meta group (the Raft group that holds
+// cluster-wide state). A round compares all partitions, one at a time.
+//
+// Every node has a Coordinator, but it is active only on the leader of the meta group.
 type Coordinator struct {
 	peers.Local
 	Hasher *Hasher
@@ -45,6 +49,7 @@ func (c *Coordinator) Run(ctx context.Context) {
 	}
 }
 
+// active reports whether this node is still running and still leads the meta group (group 0).
 func (c *Coordinator) active(ctx context.Context) bool {
 	return ctx.Err() == nil && c.Leaders.IsSelf(0)
 }
@@ -85,6 +90,8 @@ func (c *Coordinator) compare(ctx context.Context, view *meta.State, number int)
 	var calls sync.WaitGroup
 	for i, r := range pl.Actual {
 		calls.Go(func() {
+			// If no marker was appended, every replica is skipped for the same reason. Otherwise,
+			// poll the replica until it has a result.
 			reply := marker
 			for !reply.Done && reply.Skipped == "" && c.active(ctx) {
 				reply = c.call(ctx, r.Node, hashRequest{Partition: number, Index: marker.Index})

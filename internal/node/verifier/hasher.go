@@ -18,7 +18,7 @@ const (
 	// maxWait is how long a call waits for the checksum marker or the hash. It must be less than
 	// peers.CallTimeout.
 	maxWait = 3 * time.Second
-	// keepView is how long a view is retained while waiting for the first request for its hash.
+	// viewTimeout is how long a view is retained while waiting for the first request for its hash.
 	keepView  = 10 * time.Second
 	pollEvery = 5 * time.Millisecond
 )
@@ -50,8 +50,15 @@ type hashReply struct {
 	Skipped string `json:"skipped"` // why no hash will be computed
 }
 
-// A Hasher computes the hashes of the replicas on this node. Its methods are safe for concurrent
-// use.
+// A Hasher computes the hashes of the replicas on this node, so that the Coordinator can compare
+// them across nodes.
+//
+// All replicas must hash the same state, so the leader appends a special log entry, the checksum
+// marker. When a replica applies the marker, AtMarker receives a copy-on-write view of its table.
+// The view is hashed in the background once the Coordinator requests the result. Only the latest
+// marker's view is retained.
+//
+// A Hasher is safe for concurrent use.
 type Hasher struct {
 	Partitions *partition.Set
 	// Go runs a task in a new goroutine. The task's context is canceled when the node shuts down.
@@ -89,7 +96,7 @@ func (h *Hasher) AtMarker(view *partition.BackupView) {
 }
 
 // hash waits for the first request for j's result, and then hashes the view. It gives up if no
-// request arrives within keepView, a newer job replaces j, or memory runs low.
+// request arrives within viewTimeout, a newer job replaces j, or memory runs low.
 func (h *Hasher) hash(ctx context.Context, j *job, view *partition.BackupView) (uint64, error) {
 	duty := snapshot.NewDutyCycle(time.Now)
 	pause := func() error {
@@ -167,4 +174,6 @@ func (h *Hasher) awaitHash(ctx context.Context, p *partition.Partition, index ui
 	}
 }
 
+// skipped returns the reply for a replica that was not checked. It truncates the reason to 200
+// characters.
 func skipped(why error) hashReply { return hashReply{Skipped: fmt.Sprintf("%.200v", why)} }

@@ -16,7 +16,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// replica is a Hasher with a single partition, whose log is simulated by the test.
+// replica is a Hasher with a single partition, whose log is simulated by the test. The Hasher
+// hashes a view of the table that is taken when a checksum marker, a special log entry, is applied.
 type replica struct {
 	*Hasher
 	t *testing.T
@@ -39,6 +40,7 @@ func (r replica) put(key, value []byte) {
 	}
 }
 
+// applyMarker simulates applying a checksum marker at the given log index.
 func (r replica) applyMarker(index uint64) {
 	view := r.Partitions.BackupViews()[0]
 	view.Meta.Index = index
@@ -46,6 +48,7 @@ func (r replica) applyMarker(index uint64) {
 	r.p.Raft().SetApplied(index)
 }
 
+// requestHash requests the hash for the marker at index, as the coordinator would.
 func (r replica) requestHash(index uint64) (reply hashReply) {
 	body, err := peers.HandleJSON(r.Handle)(r.t.Context(), fmt.Appendf(nil, `{"index":%d}`, index))
 	if err == nil {
@@ -87,6 +90,8 @@ func TestHasher_HashesTheTableAsOfTheMarker(t *testing.T) {
 	})
 }
 
+// A replica that has not reached the requested index reports that it is behind. One that has passed
+// the index without seeing a marker reports that it missed the marker.
 func TestHasher_SkipsIndexWithoutAMarker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newReplica(t, 0)
@@ -118,6 +123,8 @@ func TestHasher_RetainsOnlyOneViewForALimitedTime(t *testing.T) {
 	})
 }
 
+// Overwriting every value after the marker forces the view to retain the old values, which would
+// double the memory use.
 func TestHasher_GivesUpWhenItsViewTakesTooMuchMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const limit = 8 << 20

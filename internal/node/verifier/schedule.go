@@ -10,6 +10,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/node/metagroup"
 )
 
+// This file decides when to compare replicas. A round compares every partition once, and starts
+// after an upgrade or when verify-interval has elapsed. Between rounds, a partition is compared
+// again if a replica was skipped or a divergent replica was removed. The decisions depend only on
+// the meta group's state and the time, so a new coordinator continues the same schedule.
+
 // A comparison that skipped a replica is retried with a backoff between these limits. The first
 // retry comes early, because the round that follows an upgrade often finds the last node still
 // starting up.
@@ -24,8 +29,9 @@ func NewRound(view *meta.State, now int64) meta.Op {
 	return &meta.StartVerification{TimeMs: now, Builds: buildsOf(view)}
 }
 
-// Builds encodes a cluster version and the members' builds as a value for
-// meta.SettingVerifiedBuilds.
+// Builds encodes a cluster version and the members' builds (their software versions) as a value for
+// meta.SettingVerifiedBuilds. A change in this value indicates an upgrade. Builds modifies the
+// builds slice.
 func Builds(version clusterversion.Version, builds ...string) string {
 	slices.Sort(builds)
 	return fmt.Sprintf("%d %.1000s", version, fmt.Sprint(slices.Compact(builds)))

@@ -36,10 +36,14 @@ func verifiedCluster() *meta.State {
 	return view
 }
 
+// turnOff disables scheduled rounds by setting verify-interval to "off".
 func turnOff(view *meta.State) {
 	view.Settings = append(view.Settings, meta.Setting{Key: metagroup.SettingVerifyInterval, Value: metagroup.Off})
 }
 
+// Each case modifies a freshly verified cluster and checks why a new round of comparisons is due,
+// where "" means that none is. The default interval is one day. An upgrade starts a round even if
+// the schedule is turned off.
 func TestRound_StartsAfterAnUpgradeAndOnTheSchedule(t *testing.T) {
 	for _, c := range []struct {
 		name   string
@@ -66,6 +70,10 @@ func TestRound_StartsAfterAnUpgradeAndOnTheSchedule(t *testing.T) {
 	}
 }
 
+// Each case modifies a freshly verified cluster and checks which partition is compared next.
+// Suspects lists the IDs of divergent replicas: replica 2 still exists, whereas replica 7 has been
+// removed. skip records that a replica of partition 1 was not checked, and skipAfter also sets how
+// long the round had been running by then, which determines the backoff.
 func TestNextPartition_PicksTheMostOverduePartition(t *testing.T) {
 	const none = -1
 	later := start + minBackoff.Milliseconds()

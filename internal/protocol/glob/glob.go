@@ -19,7 +19,7 @@ import (
 // compared eight at a time.
 type Pattern struct {
 	head word // the first 8 elements of the first part
-	// A matching text is between least and least+spare bytes long.
+	// A matching text is between minLen and minLen+maxExtra bytes long.
 	least, spare uint
 	// Decided reports that Begins alone decides the match, as it does for user:* or a pattern
 	// without special characters.
@@ -65,19 +65,23 @@ const (
 // word packs up to 8 elements in little-endian order. mask selects the bytes that are literals.
 type word struct{ bytes, mask uint64 }
 
+// placedWord is a word at a byte offset within its part.
 type placedWord struct {
 	word
 	at int
 }
 
+// placedSet is a [...] element at a byte offset within its part.
 type placedSet struct {
 	byteSet
 	at int
 }
 
 type (
+	// byteSet has one bit for each byte value.
 	byteSet [4]uint64
-	mask    [maxSearched / 64]uint64
+	// mask has one bit for each element of a middle part.
+	mask [maxSearched / 64]uint64
 )
 
 // maxSearched limits the total number of elements in the middle parts that contain ? or a set.
@@ -216,6 +220,7 @@ func parseSet(pattern []byte) (set byteSet, i int) {
 
 func (e *elements) allLiteral() bool { return bytes.IndexByte(e.literal, 0) < 0 }
 
+// wordAt packs up to 8 elements, starting at offset at, into a word.
 func (e *elements) wordAt(at int) placedWord {
 	return placedWord{word{Head(e.text[at:]), Head(e.literal[at:])}, at}
 }

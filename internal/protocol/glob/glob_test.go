@@ -10,6 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
+// The table includes Redis's quirks: a set may be unterminated, a range may be reversed, and "[a-]"
+// is the range from "]" to "a", which contains "^" but not "-".
 func TestGlob_PatternsMatchAsInRedis(t *testing.T) {
 	for _, c := range []struct {
 		pattern, s string
@@ -78,8 +80,8 @@ func matchSet(pattern []byte, c byte) (n int, ok bool) {
 	}
 }
 
-// recursive is the reference matcher. It follows the definition directly, which makes it obviously
-// correct but exponentially slow.
+// matchRecursive is the reference matcher. It follows the definition directly, which makes it
+// obviously correct but exponentially slow.
 func recursive(pattern, s []byte) bool {
 	if len(pattern) == 0 {
 		return len(s) == 0

@@ -6,6 +6,11 @@ import (
 	"math/bits"
 )
 
+// This file matches a text against a compiled Pattern. A pattern is split at its stars into parts,
+// whose elements each match one byte. Begins checks the length and the first part's literals, eight
+// bytes at a time. MatchRest then checks the last part at the end of the text, and searches for the
+// middle parts from left to right without backtracking.
+
 // Match reports whether all of s matches the pattern. A nil Pattern matches everything.
 //
 // A caller that tests one text against several patterns can call Begins and MatchRest itself, and
@@ -55,6 +60,8 @@ func (p *Pattern) MatchRest(s []byte) bool {
 	if p.general {
 		return p.matchLaterParts(s[p.first.size:])
 	}
+	// Fast path: every remaining part is a literal of at most 8 bytes, so it can be compared as a
+	// single word.
 	lastAt := len(s) - wordBytes
 	var last uint64 // the last 8 bytes of s, with the low bytes zero if s is shorter
 	if lastAt >= 0 {
@@ -115,7 +122,8 @@ func (p *Pattern) matchLaterParts(s []byte) bool {
 	return true
 }
 
-// hasSets reports whether all of the part's sets match when the part starts at offset at in s.
+// matchesSets reports whether all of the part's [...] sets match when the part starts at offset at
+// in s.
 func (p *part) hasSets(s []byte, at int) bool {
 	for i := range p.sets {
 		if set := &p.sets[i]; !set.has(s[at+set.at]) {

@@ -36,8 +36,8 @@ func randomMatch(random *rand.Rand) (pattern, s []byte) {
 	return pattern, s
 }
 
-// byTable is a reference matcher like recursive, but uses dynamic programming to avoid exponential
-// time. ends[i] records whether the elements processed so far match s[:i].
+// matchDP is a reference matcher like matchRecursive, but uses dynamic programming to avoid
+// exponential time. ends[i] records whether the elements processed so far match s[:i].
 func byTable(pattern, s []byte) bool {
 	ends := make([]bool, len(s)+1)
 	ends[0] = true

@@ -12,6 +12,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file encodes the native protocol's MEMORY operation, which scans one partition a page at a
+// time and reports how much memory its keys use. The request is JSON. The reply is a sequence of
+// varints and names: a Page, followed by a Tally's totals, its biggest keys, a bitmap of the depths
+// whose prefix tables overflowed, and finally its prefixes.
+
 const (
 	// Slots is the number of hash slots.
 	Slots = 16384
@@ -163,6 +168,7 @@ func appendName(dst []byte, db int, name []byte) []byte {
 	return append(appendNumbers(dst, int64(db), int64(len(name))), name...)
 }
 
+// reader decodes a reply. Errors are sticky, and are reported by err.
 type reader struct{ varint.Reader }
 
 func (r *reader) name() (db int, name []byte) { return int(r.AtMost(database.Count - 1)), r.Bytes() }

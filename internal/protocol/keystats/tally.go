@@ -50,7 +50,11 @@ type Prefix struct {
 	AtLeast bool // Usage is only a lower bound
 }
 
-// A Tally accumulates memory statistics for a set of keys. It is not safe for concurrent use.
+// A Tally accumulates memory statistics for a set of keys: exact totals by database, type and
+// expiry, the biggest keys, and the prefixes that use the most memory. A prefix ends at a
+// separator, so "user:17:name" counts toward "user:" at depth 0 and "user:17:" at depth 1.
+//
+// A Tally has a fixed size, however many keys are added. It is not safe for concurrent use.
 type Tally struct {
 	Databases [database.Count]Usage
 	Kinds     [maxKinds]Usage
@@ -142,6 +146,7 @@ type prefixTable struct {
 	overflowed bool // some prefix has been replaced
 }
 
+// addPrefix adds u to a prefix's usage, replacing a lighter prefix if no slot is free.
 func (t *Tally) addPrefix(depth, db int, name []byte, u Usage) {
 	table := &t.depths[depth]
 	hash := maphash.Bytes(t.seed, name) + uint64(db)*probedSlots

@@ -10,6 +10,9 @@ func add(t *Tally, name string, bytes int64) {
 	t.AddKey(&Request{Separators: ":"}, Key{Name: []byte(name), NameBytes: len(name), Bytes: bytes})
 }
 
+// The 100,000 distinct prefixes "user:N:" overflow the table for their depth. "user:heavy:", with
+// 2,000 keys, must survive with a nearly exact count, and "user:", which is one level up, must be
+// exact. The keys are tallied in five pages and merged, as in a real scan.
 func TestTally_FindsHeavyPrefixesAmongManyLightOnes(t *testing.T) {
 	total, page := NewTally(), NewTally()
 	for i := range 100_000 {
@@ -36,6 +39,9 @@ func TestTally_FindsHeavyPrefixesAmongManyLightOnes(t *testing.T) {
 	}
 }
 
+// This is the worst case for the encoded size: each key has a very long name and a distinct prefix
+// of nearly the maximum length at every depth. Sizes increase with i, so the 100 biggest keys are
+// 9900 through 9999.
 func TestTally_StaysSmallWithLongNames(t *testing.T) {
 	tally := NewTally()
 	for i := range int64(10_000) {

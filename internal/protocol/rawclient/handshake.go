@@ -6,8 +6,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// A Handshake runs on each new connection that a client opens, after the hello and before any other
-// request. Its argument is a function that sends a request and returns the body of the reply, or a
+// A Handshake is a hook, such as an authentication exchange, that runs on each new connection that
+// a client opens. It runs after the protocol's initial hello message and before any other request.
+// Its argument is a function that sends a request and returns the body of the reply, or a
 // *wire.Error if the server rejects the request. If the Handshake returns an error, the client
 // closes the connection and redials later.
 type Handshake func(ask func(*wire.Request) ([]byte, error)) error

@@ -15,7 +15,8 @@ type API interface {
 	// ForwardAgain is like Forward, for a write that an earlier attempt may already have executed.
 	ForwardAgain(ctx context.Context, partition int, req *wire.Request, reply *wire.Response) error
 	// Send makes a single attempt without waiting for the reply. The outcome is delivered to the
-	// Receiver.
+	// Receiver. Requests with the same lane number reach a node in the order in which they were
+	// sent, unless a connection fails.
 	Send(partition int, lane uint32, req *wire.Request, reply *wire.Response, to Receiver)
 	// ForwardToAll sends a request to every node. On success, it returns at least one reply.
 	ForwardToAll(ctx context.Context, req *wire.Request) (replies [][]byte, err error)
@@ -25,8 +26,9 @@ type API interface {
 	ForwardMessage(
 		ctx context.Context, from wire.Publisher, sharded bool, channel string, message []byte,
 	) (receivers int64, err error)
-	// BulkWait returns the value of request.Engine.BulkWait that a node reported in the last few
-	// seconds, or 0 if there was none.
+	// BulkWait returns how much longer than usual a request may take because a node is running a
+	// bulk job, that is, a very large command. It is the value of request.Engine.BulkWait that a
+	// node reported in the last few seconds, or 0 if there was none.
 	BulkWait() time.Duration
 }
 

@@ -137,6 +137,8 @@ func readRecordedDumps(t *testing.T) (dumps []recordedDump) {
 	return dumps
 }
 
+// Each DUMP payload in testdata/dumps.tsv must decode to the recorded value, survive a round trip
+// through Dump, and be skippable without decoding.
 func TestDump_ReadsValuesOfRealServers(t *testing.T) {
 	for _, dump := range readRecordedDumps(t) {
 		t.Run(fmt.Sprintf("%s/%.20s", dump.server, dump.value), func(t *testing.T) {
@@ -213,6 +215,8 @@ func readToEnd(file []byte) error {
 	return r.Err()
 }
 
+// A Reader must return the keys that a Writer wrote, and must reject every truncation of the file
+// as well as a flipped bit.
 func TestFile_RoundTrip(t *testing.T) {
 	fields := []Element{{Key: []byte("f"), Value: []byte("v"), ExpireAt: 4e12}, {Key: []byte("g")}}
 	hash := fileEntry{database: 1, key: "hash", expireAt: 5000, value: &Value{Type: Hash, Elements: fields}}

@@ -12,7 +12,7 @@ type Series[T any] struct {
 	All iter.Seq[T]
 }
 
-// or returns s, or a Series over items if s is the zero value.
+// orSlice returns s, or a Series over items if s is the zero value.
 func (s Series[T]) or(items []T) Series[T] {
 	if s.All == nil {
 		return Series[T]{len(items), slices.Values(items)}
@@ -28,7 +28,7 @@ type encoder struct {
 	key  []byte  // written after the type code when encoding to a file
 }
 
-// pieceBytes is the buffer size at which an encoder flushes to the file.
+// flushBytes is the buffer size at which an encoder flushes to the file.
 const pieceBytes = 64 << 10
 
 // begin encodes the value's type code, followed by the key if the output is a file.

@@ -38,7 +38,8 @@ func (v *Value) Equal(w *Value) bool {
 }
 
 // withoutCount returns text with the cached cardinality cleared if it is a HyperLogLog, and
-// unchanged otherwise. The layout is "HYLL", encoding u8, 3 unused bytes, count u64, registers.
+// unchanged otherwise. The cache is not part of the content, so it must not affect a comparison.
+// The layout is "HYLL", encoding u8, 3 unused bytes, count u64, registers.
 func withoutCount(text []byte) []byte {
 	if len(text) < 16 || string(text[:4]) != "HYLL" {
 		return text
@@ -67,6 +68,8 @@ func sortedGroups(s *Stream) []Group {
 	return slices.SortedFunc(slices.Values(s.Groups), func(x, y Group) int { return bytes.Compare(x.Name, y.Name) })
 }
 
+// hasSamePending reports whether two groups have the same pending entries. Owners are compared by
+// name, because consumer indexes may differ.
 func (g *Group) hasSamePending(h *Group) bool {
 	return slices.EqualFunc(g.Pending, h.Pending, func(x, y Pending) bool {
 		return x.ID == y.ID && x.Delivered == y.Delivered && x.Count == y.Count &&

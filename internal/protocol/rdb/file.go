@@ -57,8 +57,10 @@ var ErrNoChecksum = errors.New("the file's format is newer than VegaDB supports,
 var ErrImporting = errors.New("the server was importing slots, so the file contains only some of their " +
 	"keys: save again after the migration has finished")
 
-// A Reader reads a snapshot file one key at a time. It finds the extent of each value without
-// decoding it; call Value to decode.
+// A Reader reads a Redis or Valkey snapshot (RDB) file one key at a time. After the signature, a
+// file is a sequence of records. Each starts with one byte, which is either a type code followed by
+// a key and its value, or one of the opcodes above. The Reader finds the extent of each value
+// without decoding it; call Value to decode.
 //
 //	for r.Next() {
 //		value, err := r.Value()
@@ -264,6 +266,7 @@ func isMark(b []byte) bool {
 // Err returns the error that stopped the Reader, annotated with its file offset, or nil.
 func (r *Reader) Err() error { return r.err }
 
+// stop records err as the Reader's error. It always returns false, for Next to return.
 func (r *Reader) stop(offset int64, err error) bool {
 	r.err = fmt.Errorf("at byte %d: %w", offset, err)
 	return false
@@ -339,6 +342,8 @@ func (r *Reader) entry(code uint8) bool {
 	if inParts {
 		return r.firstPart(code, all[value:len(all)-len(r.d.b)], item, tail)
 	}
+	// In the file, the key lies between the type code and the value. To make Raw contiguous without
+	// copying the value, temporarily overwrite the key's last byte with the type code.
 	r.Raw = all[value-1 : len(all)-len(r.d.b)]
 	r.hidden = r.Raw[0]
 	r.Raw[0] = code
@@ -439,6 +444,8 @@ func (r *Reader) readRecord(code uint8) error {
 	return d.err
 }
 
+// leaveOut adds a description of skipped data to r.LeftOut, unless it is a duplicate or the list is
+// full.
 func (r *Reader) leaveOut(what string) {
 	const most = 100
 	if len(r.LeftOut) < most && !slices.Contains(r.LeftOut, what) {
@@ -449,6 +456,7 @@ func (r *Reader) leaveOut(what string) {
 // end verifies the file's checksum. A stored checksum of 0 means that the server has checksums
 // disabled. end always returns false, for Next to return.
 func (r *Reader) end() bool {
+	// Checksums were introduced in format version 5.
 	if r.Version < 5 {
 		return false
 	}

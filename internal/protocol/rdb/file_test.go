@@ -11,8 +11,8 @@ import (
 	"testing/iotest"
 )
 
-// describe reads a file and returns a summary: each key or its decoding error, then the skipped
-// sections, and finally the file's error or warning.
+// describe reads a file and returns a summary: each key (as "database/name") or its decoding error,
+// then the skipped sections, and finally the file's error or warning.
 func describe(in io.Reader) string {
 	r, err := NewReader(in)
 	if err != nil {
@@ -37,19 +37,22 @@ func describe(in io.Reader) string {
 const (
 	lastKey   = "\x00\x01z\x01v" + "\xff\x00\x00\x00\x00\x00\x00\x00\x00" // key z, then EOF with no checksum
 	vectorset = "\x81\xbd\xe7\x2d\xa2\xbb\x1e\xb4\x00"                    // type ID of the vectorset module
-	allItems  = "\x01\x07" + "\x02\x07" + "\x03abcd" + "\x04abcdefgh" + "\x05\x02ab" + "\x00"
+	// allItems is module data with one item of each kind, followed by the end marker.
+	allItems = "\x01\x07" + "\x02\x07" + "\x03abcd" + "\x04abcdefgh" + "\x05\x02ab" + "\x00"
 )
 
 const accepted = " of the format, which is newer than VegaDB knows; it was accepted"
 
-// summed completes a file by appending key z, the end marker and a valid checksum.
+// withChecksum completes a file by appending key "z", the end marker and a valid checksum.
 func summed(start string) string {
 	file := []byte(start + "\x00\x01z\x01v\xff")
 	return string(le.AppendUint64(file, checksum(0, file)))
 }
 
 // dialects lists files whose interpretation depends on the server and format version in their
-// signature. want is a prefix of the result of describe.
+// signature. A case named "243 of Redis" tests record type 243 in a file with a Redis signature.
+// want is a prefix of the result of describe, in which "0/z" shows that the Reader got as far as
+// the final key.
 var dialects = []struct{ name, file, want string }{
 	{"value of a module", "REDIS0014\x07\x01m" + vectorset + allItems + lastKey, `at byte 9: key "m": the value belongs to a module that VegaDB does not have: its type is vectorset; 0/z`},
 	{"section of a module", "REDIS0012\xf7" + vectorset + "\x02\x01" + allItems + lastKey, "0/z; data of the module vectorset"},
@@ -100,6 +103,8 @@ func FuzzFile(f *testing.F) {
 	})
 }
 
+// The first value is followed by two padding bytes ("??"). The second is 300 bytes long, so its
+// length takes the five-byte form.
 func TestZipmap_HasLongValuesAndUnusedBytes(t *testing.T) {
 	long := strings.Repeat("x", 300)
 	zipmap := "\x02" + "\x01a\x01\x02v??" + "\x01b\xfe\x2c\x01\x00\x00\x00" + long + "\xff"
@@ -111,6 +116,7 @@ func TestZipmap_HasLongValuesAndUnusedBytes(t *testing.T) {
 	}
 }
 
+// Redis cannot load a hash field whose expiry time exceeds 48 bits, whereas Valkey can.
 func TestWriter_CapsFieldExpiryOnlyForRedis(t *testing.T) {
 	const far = 9_000_000_000_000_000
 	hash := Dump(&Value{Type: Hash, Elements: []Element{{Key: []byte("f"), ExpireAt: far}}})
@@ -138,6 +144,8 @@ func moduleSection(name string, version int, when uint64, items ...Item) string 
 	return string(e.buf)
 }
 
+// Modules may store their own data before and after the keys. The Reader must skip these sections,
+// return both keys, and mention each module once.
 func TestFile_SkipsModuleSectionsAroundKeys(t *testing.T) {
 	text := func(s string) Item { return Item{Kind: ItemText, Text: []byte(s)} }
 	index := moduleSection("ft_index0", 24, 1, Unsigned(1), text("idx\x00"), Unsigned(1<<40), Double(1),
@@ -159,6 +167,8 @@ func TestFile_SkipsModuleSectionsAroundKeys(t *testing.T) {
 	}
 }
 
+// The search module's section defines two indexes, "books" and "films". The Reader must find both
+// names without mistaking a field, synonym or alias for an index.
 func TestFile_NamesEachSearchIndex(t *testing.T) {
 	// In these lists, each word becomes a NUL-terminated string item, and each number becomes an
 	// unsigned item.

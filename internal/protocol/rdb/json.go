@@ -1,6 +1,7 @@
 package rdb
 
-// JSONType is the module type name for JSON documents.
+// JSONType is the type name under which Redis's JSON module stores documents in RDB files and DUMP
+// payloads.
 const JSONType = "ReJSON-RL"
 
 // JSONTextVersion is the encoding version of JSONType in which a document is stored as JSON text.
@@ -13,8 +14,8 @@ func JSON(text []byte) Value {
 	return Value{Type: Module, Module: &ModuleValue{Name: JSONType, Version: JSONTextVersion, Items: items}}
 }
 
-// JSONText returns the document's text if v has the form that JSON returns, and nil otherwise. It
-// does not validate the text.
+// JSONText returns the document's text if v is a JSON document in JSONTextVersion, and nil
+// otherwise. It does not validate the text.
 func (v *Value) JSONText() []byte {
 	m := v.Module
 	if v.Type != Module || m.Name != JSONType || m.Version != JSONTextVersion || len(m.Items) != 1 {

@@ -50,7 +50,8 @@ func Unsigned(n uint64) Item { return Item{Kind: ItemUnsigned, Number: n} }
 // Double returns an Item that holds a float64.
 func Double(f float64) Item { return Item{Kind: ItemDouble, Number: math.Float64bits(f)} }
 
-// moduleItems lists the shape (see shapes) of each item kind, starting with ItemSigned.
+// moduleItems lists the layout of each item kind, starting with ItemSigned, in the notation of
+// shapes: two lengths, 4 bytes, 8 bytes and a string.
 const moduleItems = "ll48t"
 
 // A module type ID consists of nine characters from moduleLetters, 6 bits each, followed by a
@@ -69,6 +70,7 @@ func moduleName(id uint64) string {
 	return string(name[:])
 }
 
+// skipModuleData advances past a module's items and their end marker.
 func (d *decoder) skipModuleData() {
 	for kind := d.length(); kind != 0; kind = d.length() {
 		if kind > uint64(len(moduleItems)) {

@@ -66,7 +66,7 @@ func (d *decoder) listpack(b []byte) listpack {
 	return listpack{d, b[6:]}
 }
 
-// ended reports whether all entries have been read.
+// done reports whether all entries have been read.
 func (l *listpack) ended() bool {
 	if len(l.b) == 0 {
 		l.d.fail(errBad)
@@ -183,6 +183,7 @@ func (d *decoder) zipped(b []byte) (parts [][]byte) {
 		return nil
 	}
 	for b = b[10:]; len(b) > 0 && b[0] != 0xff && d.mayRead(1); {
+		// Skip the previous entry's length, which is one byte, or 0xFE followed by four bytes.
 		before := 1
 		if b[0] == 0xfe {
 			before = 5
@@ -226,6 +227,8 @@ func (d *decoder) zippedEntry(b []byte) (part []byte, size int) {
 		head = 5
 		n = int(binary.BigEndian.Uint32(b[1:]))
 	default:
+		// The entry is an integer. The first byte either selects its width or, from 0xF1 to 0xFD,
+		// encodes the values 0 to 12 directly.
 		width := map[uint8]int{0xc0: 2, 0xd0: 4, 0xe0: 8, 0xf0: 3, 0xfe: 1}[first]
 		switch {
 		case width == 0 && first >= 0xf1 && first <= 0xfd:
@@ -247,6 +250,7 @@ func appendPacked(dst []byte, parts [][]byte) []byte {
 	dst = append(dst, 0, 0, 0, 0, 0, 0)
 	for _, p := range parts {
 		at := len(dst)
+		// Store a string as an integer only if formatting the integer reproduces it exactly.
 		n, err := strconv.ParseInt(string(p), 10, 64)
 		if err == nil && len(p) < 21 && string(strconv.AppendInt(nil, n, 10)) == string(p) {
 			dst = appendPackedInt(dst, n)

@@ -2,6 +2,11 @@ package rdb
 
 import "strings"
 
+// This file lets a Reader return a large collection in parts, so that the collection never has to
+// be in memory all at once. Each part is encoded as a smaller value of the same type. The Reader
+// finds the boundaries between items using the type's shape, a pattern that describes its encoding
+// (see shapes).
+
 // partState tracks a Reader's progress through a value that it returns in parts. See
 // Reader.PartBytes.
 type partState struct {

@@ -10,6 +10,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 )
 
+// This file handles search index definitions in snapshot files. VegaDB saves and restores its own
+// definitions in auxiliary fields. It cannot load the definitions that Redis saves, so it only
+// extracts their names in order to tell the user which indexes to recreate.
+
 // searchModule is the module type name of the section in which Redis stores its search index
 // definitions.
 const searchModule = "ft_index0"

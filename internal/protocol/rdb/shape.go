@@ -93,7 +93,7 @@ func (d *decoder) skipArray() {
 	}
 }
 
-// closing returns the index of the parenthesis that matches the one at the start of shape.
+// matchingParen returns the index of the parenthesis that matches the one at the start of shape.
 func closing(shape string) int {
 	open := 0
 	return strings.IndexFunc(shape, func(c rune) bool {
@@ -107,6 +107,8 @@ func closing(shape string) int {
 	})
 }
 
+// skipText advances past a string without decoding it. For a compressed string, it adds the bytes
+// saved by compression to d.saved.
 func (d *decoder) skipText() {
 	n, special := d.header()
 	switch {

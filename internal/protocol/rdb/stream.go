@@ -91,6 +91,10 @@ const (
 	entrySameFields = 2
 )
 
+// stream decodes a stream: its entries, in blocks that are each keyed by their first ID, followed
+// by its counters and its consumer groups. Later type codes add fields. codeStream2 adds most of
+// the counters, codeStream3 each consumer's active time, codeStream4 the producers, and codeStream5
+// the released entries.
 func (d *decoder) stream(code uint8) *Stream {
 	s := d.spare
 	if s == nil {
@@ -180,6 +184,8 @@ func (d *decoder) streamBlock(s *Stream, first StreamID, b []byte) {
 	d.fields = fields
 }
 
+// group decodes a consumer group. The encoding lists all pending entries first, and then the IDs
+// that each consumer owns. Every pending entry must end up owned or released.
 func (d *decoder) group(code uint8) (g Group) {
 	g.Name = d.text()
 	g.Last = d.id()
@@ -269,6 +275,8 @@ func (s *Stream) blocks(yield func([]StreamEntry) bool) {
 	}
 }
 
+// encode encodes s in the oldest format that can represent it. It iterates over the entries twice,
+// because the number of blocks precedes them.
 func (s *Stream) encode(e *encoder) {
 	var blocks, entries uint64
 	for block := range s.blocks {

@@ -5,8 +5,10 @@ import (
 	"slices"
 )
 
-// This file handles the stream state that was added in Redis 8.6 and 8.8. Dump uses the newer
-// formats only for streams that have such state, so that older servers can read all other streams.
+// This file handles the stream state that was added in Redis 8.6 (idempotent producers, see XADD
+// IDMP) and Redis 8.8 (pending entries that XNACK has released from their consumer). Dump uses the
+// newer formats only for streams that have such state, so that older servers can read all other
+// streams.
 
 // Producers records a stream's recent XADD requests that used IDMP, so that retries can be
 // recognized.
@@ -111,6 +113,7 @@ func (s *Stream) MakePlain() {
 	}
 }
 
+// adoptReleased assigns all released entries to the consumer with the given index.
 func (g *Group) adoptReleased(consumer int) {
 	g.Released = nil
 	for i := range g.Pending {

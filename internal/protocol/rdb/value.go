@@ -68,7 +68,9 @@ func (v *Value) Soonest(at int64) int64 {
 	return at
 }
 
-// Type codes used in the file format.
+// Type codes used in the file format. Most data types have several encodings. In these names, Zip
+// stands for a ziplist, Pack for a listpack, Ints for an intset (see packed.go), Quick for a list
+// of ziplists or listpacks, and Time or Times for a hash with expiring fields.
 const (
 	codeString     = 0
 	codeList       = 1
@@ -296,6 +298,8 @@ func (d *decoder) hash(v *Value, code uint8) {
 	for n := d.count(v); n > 0 && d.err == nil; n-- {
 		var at int64
 		if code == codeHashTimes {
+			// The expiry time is stored as its offset from the earliest one plus 1, and 0 means no
+			// expiry.
 			if after := d.length(); after > 0 {
 				at = first + int64(after) - 1
 			}

@@ -18,6 +18,8 @@ const maxDigits = 17
 // about one number in a thousand they are not the shortest such digits, so package strconv would
 // print something different.
 func digitsOf(v float64) (digits [maxDigits]byte, n, exp int) {
+	// Split v into its significand and binary exponent, restoring the implicit leading bit unless v
+	// is subnormal.
 	const hidden = 1 << 52
 	fraction := math.Float64bits(v) & (hidden - 1)
 	e := int(math.Float64bits(v) >> 52)
@@ -34,6 +36,7 @@ func digitsOf(v float64) (digits [maxDigits]byte, n, exp int) {
 	if fraction == hidden {
 		below /= 2
 	}
+	// Scale both bounds by a power of ten, and move each inward by one to allow for rounding error.
 	p := powerFor(e)
 	high := p.times(value+above) - 1
 	low := p.times(value-below) + 1
@@ -82,6 +85,7 @@ func (g *grisu) generate(high uint64) (exp int) {
 	}
 }
 
+// add appends a digit, omitting leading zeros.
 func (g *grisu) add(digit uint64) {
 	if digit > 0 || g.n > 0 {
 		g.digits[g.n] = '0' + byte(digit)
@@ -100,7 +104,7 @@ func (g *grisu) round(rest, unit uint64) {
 	}
 }
 
-// power approximates 10^ten as significand * 2^two.
+// power approximates 10^exp10 as significand * 2^exp2.
 type power struct {
 	significand uint64
 	two, ten    int
@@ -113,6 +117,7 @@ func (p *power) times(x uint64) uint64 {
 }
 
 const (
+	// The table of powers holds every eighth power of ten, starting at 10^-348.
 	firstPower = -348
 	powerStep  = 8
 )

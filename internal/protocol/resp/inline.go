@@ -7,7 +7,9 @@ import (
 	"strings"
 )
 
-// nextInline parses one inline command, which is a line of space-separated words.
+// nextInline parses one inline command, which is a line of space-separated words as typed in
+// telnet, such as SET key "a b". Its results are the same as for Next. If the line is incomplete,
+// it records how far it has searched and consumes nothing.
 func (p *Parser) nextInline(buf []byte, args [][]byte) ([][]byte, int, error) {
 	if err := wrongProtocol(buf); err != nil {
 		p.Reset()
@@ -62,8 +64,8 @@ func wrongProtocol(buf []byte) error {
 }
 
 // looksLikeHTTP reports whether words is an HTTP request line or Host header. An attacker can make
-// a browser send an HTTP request to this port with commands hidden in its body. Redis rejects POST
-// and Host: for the same reason.
+// a browser send an HTTP request to this port with commands hidden in its body. Redis rejects
+// "POST" and "Host:" for the same reason.
 func looksLikeHTTP(words [][]byte) bool {
 	if len(words) == 0 {
 		return false

@@ -14,9 +14,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-// outcome feeds input to a new parser in chunks that end at the given offsets, and returns a
-// description of the parsed commands and of any error. It copies the unread bytes to a new buffer
-// for each chunk, because callers are allowed to move an incomplete command between calls.
+// outcome feeds input to a new parser in chunks that end at the given offsets. It returns one line
+// for each parsed command, followed by any error, or by "more" if the last command is incomplete.
+// It copies the unread bytes to a new buffer for each chunk, because callers are allowed to move an
+// incomplete command between calls.
 func outcome(limits Limits, input []byte, ends ...int) string {
 	p := Parser{Limits: limits}
 	var out strings.Builder
@@ -259,6 +260,8 @@ func TestParser_NextDoesNotAllocate(t *testing.T) {
 	}
 }
 
+// A client must not be able to make the server allocate memory merely by announcing a huge argument
+// count or length.
 func TestParser_DoesNotAllocateForDeclaredLengths(t *testing.T) {
 	for _, input := range []string{"*1048576\r\n", "*1\r\n$536870912\r\n", "*1048576\r\n$536870912\r\n"} {
 		const runs = 100
@@ -363,6 +366,7 @@ func BenchmarkNext(b *testing.B) {
 	}
 }
 
+// The command's last argument looks like RESP headers, which the Skipper must treat as data.
 func TestSkipper_StopsAtTheEndOfTheCommandForAnyChunkSize(t *testing.T) {
 	const command, next = "*3\r\n$3\r\nSET\r\n$0\r\n\r\n$12\r\n$1\r\n*2\r\n$0\r\n\r\n", "*1\r\n$4\r\nPING\r\n"
 	for step := 1; step <= len(command+next); step++ {

@@ -8,8 +8,9 @@ import (
 	"unicode/utf8"
 )
 
-// Readable formats b for display. If the text could be misread, it is quoted in a form that both
-// inline commands and the vega-client shell can parse.
+// Readable formats a key or value for display. It returns ordinary text unchanged, and passes
+// anything that could be misread (such as binary data, an empty string or surrounding spaces) to
+// Quote. Both inline commands and the vega-client shell can parse the quoted form.
 func Readable(b []byte) string {
 	if plain(b) {
 		return string(b)
@@ -17,8 +18,8 @@ func Readable(b []byte) string {
 	return Quote(b)
 }
 
-// plain reports whether b is printable text that does not look quoted. Line breaks and tabs within
-// the text are allowed, because values are often documents.
+// isPlain reports whether b is printable text that does not look quoted. Line breaks and tabs
+// within the text are allowed, because values are often documents.
 func plain(b []byte) bool {
 	if len(b) == 0 || !utf8.Valid(b) {
 		return false

@@ -7,6 +7,8 @@ import (
 	"testing"
 )
 
+// wholeReplies holds complete replies that cover every RESP2 and RESP3 type that the package
+// parses, including nested aggregates.
 var wholeReplies = []string{
 	"+OK\r\n", "-ERR no\r\n", ":-1\r\n", "$-1\r\n", "*-1\r\n", "*0\r\n", "$0\r\n\r\n",
 	"$4\r\na\r\nb\r\n", "_\r\n", "#t\r\n", ",1.5\r\n", "(12\r\n", "=5\r\ntxt:a\r\n", "!3\r\nERR\r\n",
@@ -39,6 +41,8 @@ func TestCutReply_DoesNotAllocate(t *testing.T) {
 	}
 }
 
+// The budget is 1000 bytes, and each element is charged elementBytes on top of its text, so even 28
+// one-byte strings exceed it. Twenty nested arrays exceed maxDepth.
 func TestReplyReader_RejectsMalformedAndOversizedReplies(t *testing.T) {
 	for in, want := range map[string]error{
 		"$2000\r\n":                  ErrTooLarge,

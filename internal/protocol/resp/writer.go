@@ -5,9 +5,12 @@ import (
 	"strconv"
 )
 
-// A Writer appends replies to Buf using protocol version Proto, which is 2 or 3. For types that do
-// not exist in RESP2, it writes the same substitute as Redis. To undo a partial reply, save
+// A Writer appends RESP replies to Buf using protocol version Proto, which is 2 or 3. For types
+// that do not exist in RESP2, it writes the same substitute as Redis. To undo a partial reply, save
 // len(w.Buf) beforehand and pass it to Truncate.
+//
+// BeginLimit can bound the size of a reply. Once the bound is exceeded, strings and headers are
+// counted instead of stored; see Limit.
 type Writer struct {
 	Buf   []byte
 	Proto int
@@ -172,6 +175,9 @@ func AppendDouble(dst []byte, v float64) []byte {
 	scratch, n, last := digitsOf(v)
 	digits := scratch[:n]
 	exp := last + n - 1
+	// last and exp are the decimal exponents of the last and first digits. As in Redis, the cases
+	// are: an integer with trailing zeros, scientific notation, a decimal point among the digits,
+	// and a fraction with leading zeros.
 	switch whole := exp + 1; {
 	case last >= 0 && exp < len(digits)+7:
 		dst = append(dst, digits...)

@@ -5,6 +5,7 @@ import (
 	"testing"
 )
 
+// writeSample writes a reply of roughly values kilobytes.
 func writeSample(w *Writer, values int) {
 	w.Array(values)
 	for i := range values {
@@ -55,6 +56,8 @@ func TestLimit_KeepsAReplyThatFitsExactly(t *testing.T) {
 	}
 }
 
+// A 1 MB reply is within the size limit but exceeds the 300 KB account. The buffer must never
+// outgrow the amount charged, and EndLimit must discard the reply and refund the charge.
 func TestLimit_ChargesTheAccountBeforeAllocating(t *testing.T) {
 	account := &testAccount{limit: 300_000}
 	w := Writer{Proto: 2}

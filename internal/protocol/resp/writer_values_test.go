@@ -5,6 +5,9 @@ import (
 	"time"
 )
 
+// The three pairs cover a nested list written by a function, a string slice, a type without a RESP
+// equivalent (time.Second becomes "1s"), and nil. Only the map header and the null differ between
+// RESP2 and RESP3.
 func TestWriter_PairsWritesEachTypeOfValue(t *testing.T) {
 	const body = "$1\r\na\r\n*4\r\n:1\r\n:-2\r\n:3\r\n$1\r\nb\r\n$1\r\nc\r\n*1\r\n$1\r\nd\r\n$2\r\n1s\r\n"
 	for proto, want := range map[int]string{2: "*6\r\n" + body + "$-1\r\n", 3: "%3\r\n" + body + "_\r\n"} {

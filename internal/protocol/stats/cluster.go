@@ -3,7 +3,11 @@ package stats
 import "time"
 
 // Cluster is this node's view of the cluster. The command `vega-client cluster status` gives a more
-// complete picture, because it queries every node.
+// complete picture, because it queries every node. The meta group is the Raft group that stores the
+// cluster's membership and topology.
+//
+// The struct tags in this file give each field's JSON name, Prometheus metric and description; see
+// the package documentation.
 type Cluster struct {
 	Member      bool      `json:"member" metric:"cluster_member" help:"1 if this node is a member of its cluster, otherwise 0."`
 	Epoch       uint64    `json:"epoch" metric:"cluster_epoch" help:"Version number of the latest topology known to this node."`

@@ -31,6 +31,9 @@ func (s State) Percent() float64 {
 
 // Facts holds all statistics of a running server at one point in time. Counters start from zero
 // when the process starts.
+//
+// INFO, the JSON API and /metrics are all derived from Facts. The struct tags in this file give
+// each field's JSON name, Prometheus metric and description; see the package documentation.
 type Facts struct {
 	State     State         `json:"state"`
 	Node      Node          `json:"node"`
@@ -75,7 +78,8 @@ type Node struct {
 	StandbyLag        *float64         `json:"standby_lag_seconds,omitempty" metric:"standby_lag_seconds" help:"Replication lag of a standby, which has every write that its source acknowledged at least this long ago. Until a follower has reported, this is the time since the node started. Only standbys export this metric."`
 }
 
-// Archive describes the node's uploads to the archive.
+// Archive describes the node's uploads to the archive, which is a copy of the change log and
+// snapshots that is stored outside the cluster.
 type Archive struct {
 	LagSeconds    float64 `json:"lag_seconds" metric:"archive_lag_seconds" help:"Age of the oldest write that may be missing from the archive, in the partitions led by this node. It is normally about 1 second. Exported only if the archive setting is set."`
 	UploadedBytes uint64  `json:"uploaded_bytes_total" metric:"archive_uploaded_bytes_total" help:"Bytes of records and snapshots uploaded to the archive."`
@@ -223,6 +227,7 @@ func (h Histogram) Quantile(q float64) float64 {
 	for i, c := range h.Counts {
 		if n := float64(c); seen+n >= rank {
 			top := h.BoundsSeconds[min(i, len(h.BoundsSeconds)-1)]
+			// The first bucket has no lower bound, so assume a quarter of its upper bound.
 			bottom := top / 4
 			if i > 0 {
 				bottom = h.BoundsSeconds[i-1]

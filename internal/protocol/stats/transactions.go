@@ -19,6 +19,7 @@ type TransactionCounts struct {
 	LockedMicros uint64 `json:"locked_us"`
 }
 
+// fields returns pointers to all counters in c.
 func (c *TransactionCounts) fields() []*uint64 {
 	return []*uint64{
 		&c.Within, &c.Across, &c.Attempts, &c.Committed, &c.Aborted, &c.Unknown, &c.Recovered,

@@ -10,6 +10,9 @@ import (
 	"time"
 )
 
+// This file defines the native protocol's ADMIN request, which manages a cluster, and its replies.
+// The largest of these is ClusterStatus, which `vega-client cluster status` displays.
+//
 // ADMIN requests and replies have JSON bodies instead of binary ones, because they are infrequent,
 // are read by people and scripts, and often gain new fields. Clients ignore unknown fields in a
 // reply. The server, however, rejects a request that contains an unknown field, since it would be
@@ -106,8 +109,8 @@ type AdminRequest struct {
 	Key      string `json:"key,omitempty"`      // setting name
 	Value    string `json:"value,omitempty"`    // as in the configuration file, without quotes
 	Document string `json:"document,omitempty"` // contents of an ACL file
-	// Seen is the UsersMark of the users document that a router currently holds. If the cluster's
-	// users are different, the reply includes them.
+	// Seen is the fingerprint (see UsersMark) of the users document that the sender, a router,
+	// currently holds. If the cluster's users are different, the reply includes them.
 	Seen string `json:"seen,omitempty"`
 	// CompleteMs, Problem and DifferingUsers carry the progress report that a follower, the process
 	// that replicates to a standby, sends to that standby. See StandbyStatus.

@@ -11,8 +11,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
+// testNodeID is a well-formed node ID: 32 lowercase hex digits.
 const someNode = "00112233445566778899aabbccddeeff"
 
+// The body of an ADMIN request is a JSON object whose "op" field selects a cluster operation.
+// Decode must accept exactly the fields that the operation uses, and return a specific error for a
+// missing, malformed or extra field. A nil want means that the body is valid.
 func TestAdminRequests_RequireExactlyTheFieldsOfTheirOperation(t *testing.T) {
 	for _, c := range []struct {
 		body string
@@ -61,6 +65,8 @@ func TestAdminRequests_RequireExactlyTheFieldsOfTheirOperation(t *testing.T) {
 	}
 }
 
+// The test generates random valid requests, setting only the fields that each operation allows, and
+// checks that Decode reverses Append.
 func TestAdminRequests_RoundTrip(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		r := AdminRequest{Op: rapid.SampledFrom(AdminOps()).Draw(t, "op")}
@@ -104,6 +110,8 @@ func TestStatus_RoundTripsThroughJSON(t *testing.T) {
 	}
 }
 
+// FuzzAdminRequest checks that decoding allocates no more than a small multiple of the input size,
+// and that every accepted request round-trips.
 func FuzzAdminRequest(f *testing.F) {
 	f.Add([]byte(`{"op":"transfer","node":"` + someNode + `","partition":3}`))
 	f.Add([]byte(`{"op":"users","document":"user a on"}`))

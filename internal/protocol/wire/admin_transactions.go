@@ -6,7 +6,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
-// TransactionStatus is the part of a ClusterStatus that describes cross-partition transactions.
+// TransactionStatus is the part of a ClusterStatus that describes cross-partition transactions. One
+// node, the coordinator, commits such transactions in batches, using two-phase commit.
 type TransactionStatus struct {
 	// LeadersTogether is set while the coordinator's node is the preferred leader of every
 	// partition that it hosts.
@@ -28,10 +29,12 @@ type PendingStatus struct {
 
 // CrossPartitionRequest describes a command, script or function that writes to several partitions.
 type CrossPartitionRequest struct {
-	Request string   `json:"request"`          // such as "MSET", "script 3f2a9c01" or "function transfer"
-	Writes  uint64   `json:"writes"`           // estimated from samples
-	Keys    []string `json:"keys,omitempty"`   // key patterns, such as "user:*"
-	Tagged  []string `json:"tagged,omitempty"` // Keys with a hash tag that would colocate them
+	Request string   `json:"request"`        // such as "MSET", "script 3f2a9c01" or "function transfer"
+	Writes  uint64   `json:"writes"`         // estimated from samples
+	Keys    []string `json:"keys,omitempty"` // key patterns, such as "user:*"
+	// Tagged holds the patterns in Keys, rewritten with a hash tag that would put them in one
+	// partition.
+	Tagged []string `json:"tagged,omitempty"`
 }
 
 // WithoutKeys returns a copy of s without key patterns, for users who are not allowed to see all

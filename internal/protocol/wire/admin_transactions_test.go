@@ -5,6 +5,9 @@ import (
 	"testing"
 )
 
+// A cluster status reply lists the requests that crossed partitions ("crossings"), along with
+// patterns for their keys. Key names can be sensitive, so AdminReplyWithoutKeys must remove the
+// "keys" and "tagged" fields and leave the rest of the reply intact.
 func TestAdminReplyWithoutKeys_RemovesOnlyKeyPatterns(t *testing.T) {
 	const reply = `{"epoch":7,"transactions":{"crossings":[` +
 		`{"request":"MSET","writes":3,"keys":["salary:*"],"tagged":["{salary}:*"]}]}}`

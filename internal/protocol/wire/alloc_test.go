@@ -2,6 +2,9 @@ package wire
 
 import "testing"
 
+// This file checks that encoding and decoding common messages does not allocate, and benchmarks the
+// same code paths.
+
 // hotPath encodes and decodes the most common messages: GET, PUT and COMMAND requests, and value,
 // error, redirect and batch replies. It returns a checksum of the decoded fields, or -1 if decoding
 // fails.
@@ -24,6 +27,7 @@ func hotPath(buf []byte, lim *Limits) int {
 	FinishCommand(buf, body, 2)
 	FinishFrame(buf, start)
 
+	// Decode the three requests.
 	sum := 0
 	rest := buf
 	for len(rest) > 0 {
@@ -49,6 +53,7 @@ func hotPath(buf []byte, lim *Limits) int {
 		rest = rest[n:]
 	}
 
+	// Reuse the buffer to encode five replies, and then decode them. Reply 4 is a batch.
 	buf = AppendReply(buf[:0], 1, OK, 42, []byte("hello"))
 	buf = AppendReply(buf, 2, NotFound, 0, nil)
 	buf = AppendErrorReply(buf, 3, Busy, 20, "log queue is full")

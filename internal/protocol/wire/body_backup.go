@@ -1,5 +1,10 @@
 package wire
 
+// This file defines the bodies of BACKUP requests and replies. To back up a cluster, a client first
+// sends a request with the BackupAll flag, which fixes one point in time for all partitions and
+// returns a token. With that token, it then reads each partition's snapshot file in chunks.
+// BackupKeep keeps a file open without reading from it, and BackupEnd releases the file.
+
 // BackupBody is the body of a BACKUP request, which reads a partition's snapshot file in chunks. It
 // is encoded as a u32 partition, a u64 token, a u64 offset and a u32 maximum size.
 type BackupBody struct {
@@ -41,7 +46,7 @@ type BackupPiece struct {
 	Size     uint64 `json:"size"`     // total file size, or the partition count for BackupAll
 	Index    uint64 `json:"index"`    // last log index in the snapshot, or the version offset for BackupAll
 	Entries  uint64 `json:"entries"`  // number of entries in the snapshot
-	Timeline uint32 `json:"timeline"` // timeline that Index belongs to
+	Timeline uint32 `json:"timeline"` // timeline (branch of the log's history) that Index belongs to
 	Data     []byte `json:"-"`        // aliases the frame; empty at end of file and for BackupEnd
 }
 

@@ -8,7 +8,8 @@ import (
 )
 
 // FuzzDecodeCount checks that any COUNT body that decodes successfully re-encodes to the same
-// bytes.
+// bytes. With the CountListed flag, a body consists of a list of partitions, optionally followed by
+// one byte that selects a database. Without that byte, it counts the keys in all databases.
 func FuzzDecodeCount(f *testing.F) {
 	f.Add(AppendCountList(nil, []int{0, 300}))
 	f.Add(append(AppendCountList(nil, []int{5}), 3))

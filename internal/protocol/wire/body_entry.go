@@ -2,6 +2,16 @@ package wire
 
 import "github.com/prakashpandey/vegadb/internal/base/database"
 
+// This file encodes and decodes the bodies of the single-key operations. Fields in brackets are
+// present only if the corresponding operation flag is set. The last field has no length prefix,
+// because it extends to the end of the body.
+//
+//	GET, PERSIST   key
+//	PUT            u32 key length | [u64 expiry] | [u64 version] | key | value
+//	DELETE         [u64 version] | key
+//	INCREMENT      i64 delta | [u64 expiry] | key
+//	EXPIRE         u64 expiry | key
+
 // Bytes is the type constraint for keys and values.
 type Bytes interface{ ~string | ~[]byte }
 
@@ -10,7 +20,8 @@ type Bytes interface{ ~string | ~[]byte }
 const maxTTL = 1<<62 - 1
 
 // CheckKey returns ErrKeyTooLarge if key exceeds the size limit, and ErrReservedKey if it is a
-// staging key. It also serves as the decoder for GET and PERSIST, whose body is just the key.
+// staging key, an internal key under which a large value is assembled. It also serves as the
+// decoder for GET and PERSIST, whose body is just the key.
 func CheckKey(key []byte, lim *Limits) error {
 	if uint64(len(key)) > uint64(lim.MaxKey) {
 		return ErrKeyTooLarge

@@ -5,8 +5,9 @@ import (
 	"testing"
 )
 
-// FuzzEvents checks that any events reply that decodes successfully re-encodes to the same bytes.
-// The seed corpus contains every prefix of a valid reply.
+// FuzzEvents checks that any list of keyspace events that decodes successfully re-encodes to the
+// same bytes. The seed corpus contains every prefix of a valid reply body. The prefixes may fail to
+// decode, but the complete body must not.
 func FuzzEvents(f *testing.F) {
 	set := Event{Key: []byte("k"), Name: "set", Class: '$', Version: 7}
 	whole := AppendEvent(AppendEvent(BeginEvents(nil, 99, "KE$"), &set), &Event{})

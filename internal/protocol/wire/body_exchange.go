@@ -5,9 +5,11 @@ import (
 	"slices"
 )
 
-// This file defines the messages that servers (nodes and routers) exchange to implement
-// cluster-wide pub/sub. Each server sends a numbered sequence of records, called its stream.
-// Package server/bus describes the protocol.
+// This file defines the messages that servers (nodes, and the routers that proxy clients to them)
+// exchange to implement cluster-wide pub/sub. Each server produces a numbered sequence of Records,
+// called its stream, which carries published messages and changes to its subscriptions. An Exchange
+// request pushes the sender's own records, or pulls the records of other streams that it has not
+// seen yet. Package server/bus describes the protocol.
 //
 // Every number is encoded as a uvarint, and every string or list is prefixed with its length.
 

@@ -1,7 +1,8 @@
 package wire
 
 // HistoryBody is the body of a HISTORY request, which reads a page of committed changes from a
-// partition's change log. It is encoded as follows:
+// partition's change log, the record of past writes that undo and the change feed use. It is
+// encoded as follows:
 //
 //	 0  u32 partition
 //	 4  u32 how long to wait for the first change, in ms

@@ -122,6 +122,7 @@ func (t *Topology) appendExtensions(dst []byte) []byte {
 func (t *Topology) Decode(b []byte) error {
 	*t = Topology{}
 	r := readFields(b, &t.Epoch, &t.ClusterID)
+	// A node takes at least three u16 string lengths, and a partition at least 3 bytes.
 	t.Nodes = make([]TopologyNode, r.count(3*2))
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
@@ -159,6 +160,7 @@ func (t *Topology) decodeExtensions(r *fieldReader) {
 			r.read(&t.Partitions[i].Term)
 		}
 	}
+	// Firsts may be absent, in which case the standby byte directly follows the terms.
 	onlyRole := slices.Equal(r.rest, []byte{roleStandby})
 	if r.more() && len(t.Partitions) > 0 && !onlyRole {
 		t.Firsts = make([]uint16, len(t.Partitions))

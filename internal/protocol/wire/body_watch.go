@@ -23,6 +23,9 @@ func (p WatchPosition) Before(q WatchPosition) bool {
 //	20  u32 timeline of From, or 0 to accept any timeline
 //	24  key or prefix
 //
+// A timeline identifies one branch of the log's history. It changes when data is restored or recent
+// writes are lost, which lets the server detect a position that is no longer valid.
+//
 // The reply body contains the position to continue from (u64 index, u32 seen), followed by the
 // changes (see Change). The reply's version field holds the timeline of all positions in the reply.
 type WatchBody struct {

@@ -35,6 +35,7 @@ type fieldReader struct {
 	err  error
 }
 
+// readFields decodes fields from the start of b, and returns a reader for the remaining bytes.
 func readFields(b []byte, fields ...any) *fieldReader {
 	r := &fieldReader{rest: b}
 	r.read(fields...)

@@ -2,6 +2,10 @@ package wire
 
 import "encoding/binary"
 
+// This file handles framing. After the handshake, every request and reply is a frame: a u32 length,
+// followed by that many bytes, which hold a fixed header, any optional fields and the body. See
+// Request and Response for their contents.
+
 // le is the byte order of every number in the protocol.
 var le = binary.LittleEndian
 

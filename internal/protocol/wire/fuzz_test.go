@@ -9,8 +9,12 @@ import (
 	"testing"
 )
 
-// seed adds all of the published test vectors, both valid and invalid, to a fuzz target's seed
-// corpus.
+// This file fuzzes the native protocol's decoders, which parse untrusted input from the network.
+// Every target runs under an allocation limit, so that a forged length or count cannot make a
+// decoder allocate a large amount of memory.
+
+// addSeedVectors adds all of the published test vectors, both valid and invalid, to a fuzz target's
+// seed corpus.
 func seed(f *testing.F) {
 	var vectors []vector
 	readVectors(f, "vectors.json", &vectors)
@@ -26,9 +30,9 @@ func seed(f *testing.F) {
 	}
 }
 
-// within fails the test if fn allocates more than ceiling bytes. It measures the whole process, so
-// other goroutines add a little noise. Fuzzing workers do not affect each other, because they run
-// in separate processes.
+// checkAllocLimit fails the test if fn allocates more than limit bytes. It measures the whole
+// process, so other goroutines add a little noise. Fuzzing workers do not affect each other,
+// because they run in separate processes.
 func within(t *testing.T, ceiling uint64, fn func()) {
 	t.Helper()
 	var before, after runtime.MemStats
@@ -40,9 +44,12 @@ func within(t *testing.T, ceiling uint64, fn func()) {
 	}
 }
 
-// noise is the allowance for memory that the runtime and the fuzzer allocate during a measurement.
+// allocSlack is the allowance for memory that the runtime and the fuzzer allocate during a
+// measurement.
 const noise = 256 << 10
 
+// FuzzParseFrame checks that each of ParseFrame's three possible results (an error, an incomplete
+// frame or a complete frame) is consistent with its input.
 func FuzzParseFrame(f *testing.F) {
 	seed(f)
 	f.Fuzz(func(t *testing.T, data []byte) {
@@ -134,6 +141,8 @@ func walkRequest(frame []byte, lim *Limits) (seen int, err error) {
 	return 1, walkBody(r.Op, r.OpFlags, r.Body, lim)
 }
 
+// walkBody decodes the body of a request or batch item. For operations that have no decoder of
+// their own, it treats the whole body as a key.
 func walkBody(op Op, flags uint8, body []byte, lim *Limits) error {
 	switch op {
 	case OpPut:
@@ -232,6 +241,7 @@ func FuzzResponse(f *testing.F) {
 	})
 }
 
+// FuzzTopology checks that every topology that decodes successfully round-trips.
 func FuzzTopology(f *testing.F) {
 	topology := Topology{Epoch: 1, ClusterID: "c", Nodes: []TopologyNode{{ID: "n", Address: "a:1"}},
 		Partitions: []TopologyPartition{{Leader: 0, Replicas: []uint16{0}}, {Leader: NoLeader}}}
@@ -255,6 +265,8 @@ func FuzzTopology(f *testing.F) {
 	})
 }
 
+// FuzzHello checks the messages that open a connection. It tries to decode each payload as both a
+// client hello and a server hello, and checks that it round-trips if it is valid.
 func FuzzHello(f *testing.F) {
 	seed(f)
 	f.Fuzz(func(t *testing.T, data []byte) {

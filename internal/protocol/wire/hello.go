@@ -2,6 +2,11 @@ package wire
 
 import "bytes"
 
+// This file defines the handshake that opens a native protocol connection. The client sends a
+// ClientHello, and the server replies with a ServerHello. Together they authenticate the client and
+// settle the protocol version, features and limits. Each hello is encoded as four magic bytes, a
+// u32 length and a payload.
+
 // magic is the byte sequence that each side sends first on a new connection. No RESP client starts
 // with its first byte, which allows one port to serve both protocols.
 var magic = [4]byte{MagicByte, 'V', 'D', 'B'}
@@ -60,7 +65,7 @@ type ClientHello struct {
 	MaxVersion uint16     `json:"max_version"`
 	Features   Features   `json:"features"`
 	Auth       AuthMethod `json:"auth"`
-	// Username and Password are for AuthPassword; at most 1024 bytes each
+	// Username and Password are used with AuthPassword. Each is at most 1024 bytes long.
 	Username   string `json:"username"`
 	Password   string `json:"password"`
 	ClientName string `json:"client_name"` // shown in the server's connection list; at most 1024 bytes

@@ -178,8 +178,8 @@ const (
 	SnapshotWait uint8 = 1 << 0 // reply when the snapshot is complete instead of when it starts
 	CommandReads uint8 = 1 << 0 // the command is read-only
 	CommandAwait uint8 = 1 << 1 // wait until the command would find data, but do not execute it
-	// CommandUsedKeys asks the server to append the keys that the job used to the reply (see
-	// request.UsedKeys). Proxies set it.
+	// CommandUsedKeys asks the server to append to the reply the keys that the command, script or
+	// transaction used (see request.UsedKeys). Proxies set it.
 	CommandUsedKeys uint8 = 1 << 2
 	// CommandWatch indicates that a VEGA VERSION command is sent on behalf of WATCH, and must
 	// return placeholder versions for missing keys. Proxies set it.
@@ -194,7 +194,8 @@ const (
 	// (see request.MonitorLines). Proxies set it.
 	CommandScriptCalls uint8 = 1 << 6
 	// CommandJob runs the command like a script, and stores its reply even if it only reads.
-	// Proxies set it for commands in a stream.
+	// Proxies set it for commands in a proxy stream, an ordered sequence of writes that are sent
+	// without waiting for replies.
 	CommandJob uint8 = 1 << 7
 	// CommandToAll asks the node to execute a keyless command on all nodes and routers. Routers set
 	// it. It shares its bit with CommandJob.
@@ -238,7 +239,8 @@ const (
 	HistoryUndo uint8 = 1 << 7
 )
 
-// Options for a retention hold. See HistoryUndo.
+// Options for a retention hold, which keeps the change log from being trimmed while an undo is
+// running. See HistoryUndo.
 const (
 	HoldBegin    uint32 = 1 << 0 // begin the hold instead of releasing it
 	HoldReadOnly uint32 = 1 << 1
@@ -255,8 +257,8 @@ func ScanWants(flags, kind uint8) bool {
 	return flags&scanKind == 0 || flags&scanKind == ScanOfKind(kind)
 }
 
-// Consistency is a consistency level for reads. A request specifies the level that it needs, and a
-// receipt reports the level that the server provided.
+// Consistency is a consistency level for reads. A request specifies the level that it needs, and
+// the reply's receipt (see ReplyReceipt) reports the level that the server provided.
 type Consistency uint8
 
 const (

@@ -24,9 +24,10 @@ const (
 	knownFlags = FlagProbe<<1 - 1
 )
 
-// SessionID identifies a native client's session, which can span several connections. It consists
-// of the session's creation time followed by 8 random bytes. The time is a big-endian u64 in Unix
-// ms, based on the client's estimate of the server's clock.
+// SessionID identifies a native client's session, which can span several connections. The server
+// uses the session and a sequence number to recognize a retried write. The ID consists of the
+// session's creation time followed by 8 random bytes. The time is a big-endian u64 in Unix ms,
+// based on the client's estimate of the server's clock.
 type SessionID [16]byte
 
 // Publisher identifies the sender of a PUBLISH request, and gives the message's position among the
@@ -38,8 +39,13 @@ type Publisher struct {
 	Generation uint64 // increases whenever the sending process gives up on a message
 }
 
-// Request is a request frame. An optional field is valid only if the flag named in its comment is
-// set. After Decode, Body aliases the frame.
+// Request is a request frame in the native protocol. It is encoded as follows, in little-endian
+// byte order:
+//
+//	u32 length | u8 Op | u8 OpFlags | u16 Flags | u32 ID | optional fields | Body
+//
+// An optional field is valid only if the flag named in its comment is set, and the fields are
+// encoded in the order of their flag bits. After Decode, Body aliases the frame.
 type Request struct {
 	Op      Op
 	OpFlags uint8

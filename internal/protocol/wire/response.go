@@ -25,8 +25,13 @@ const (
 	KindTopology uint8 = 1
 )
 
-// Response is a frame sent by the server. An optional field is valid only if the flag named in its
-// comment is set. After Decode, Body and Leader alias the frame.
+// Response is a frame sent by the server. It is encoded as follows, in little-endian byte order:
+//
+//	u32 length | u8 Kind | u8 Flags | u16 Status | u32 ID | optional fields | Body
+//
+// An optional field is valid only if the flag named in its comment is set, and the fields are
+// encoded in the order of their flag bits. The receipt fields report the guarantees that the server
+// provided for the request. After Decode, Body and Leader alias the frame.
 type Response struct {
 	Kind   uint8
 	Flags  ReplyFlags

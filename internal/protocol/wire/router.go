@@ -1,6 +1,7 @@
 package wire
 
-// RouterName is the client name that a router sends in its hello when it connects to a node.
+// RouterName is the client name that a router sends in its hello when it connects to a node. A
+// router is a proxy process that stores no data, and forwards its clients' commands to the nodes.
 const RouterName = "vega-router"
 
 // RouterPoll is the JSON body of a ROUTER request. Nodes cannot open connections to routers, so

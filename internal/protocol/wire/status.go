@@ -182,6 +182,8 @@ func FormingText(voters int) string {
 		"advertised peer addresses", voters)
 }
 
+// unknownOutcomePhrase appears in error messages for requests whose outcome is unknown. Clients
+// match it, so it must not change.
 const unknownWords = "may or may not have taken effect"
 
 // ReportsOutage reports whether a RESP error reply means that the cluster failed to serve the

@@ -11,6 +11,11 @@ import (
 	"testing"
 )
 
+// This file checks the package against the protocol's published test vectors: valid messages in
+// testdata/vectors.json, and invalid requests in testdata/refusals.json. The vector types below
+// mirror the JSON format, and their encode and decode functions convert it to and from frames using
+// the package's own API.
+
 // update regenerates the encoded bytes of each test vector from its fields. Review the diff before
 // committing, because a published vector must never change.
 var update = flag.Bool("update", false, "regenerate the hex fields in testdata/vectors.json")
@@ -26,6 +31,8 @@ type vector struct {
 	Hex         string         `json:"hex"`
 }
 
+// vectorRequest is a decoded request: the header fields, followed by the body fields. Only the body
+// fields that Op uses are set.
 type vectorRequest struct {
 	Op             string `json:"op"`
 	OpFlags        uint8  `json:"op_flags,omitempty"`
@@ -62,12 +69,15 @@ type vectorBody struct {
 	Limit     uint32 `json:"limit,omitempty"`
 }
 
+// vectorItem is one write in a WRITEBATCH request.
 type vectorItem struct {
 	Op      string `json:"op"`
 	OpFlags uint8  `json:"op_flags,omitempty"`
 	vectorBody
 }
 
+// vectorReply is a decoded reply. A reply frame does not identify the operation that it responds
+// to, so To and ToOpFlags supply the information needed to interpret its body.
 type vectorReply struct {
 	To           string         `json:"to"` // the request's operation
 	ToOpFlags    uint8          `json:"to_op_flags,omitempty"`
@@ -100,6 +110,7 @@ type vectorReply struct {
 	Piece        *BackupPiece   `json:"piece,omitempty"` // the piece's data is in Value
 }
 
+// vectorResult is one item in the reply to a GETBATCH or WRITEBATCH request.
 type vectorResult struct {
 	Status  string `json:"status"`
 	Version uint64 `json:"version,omitempty"`
@@ -107,6 +118,7 @@ type vectorResult struct {
 	Int     *int64 `json:"int,omitempty"`
 }
 
+// vectorEntry is one entry in the reply to a SCAN request.
 type vectorEntry struct {
 	Key      string `json:"key"`
 	Value    string `json:"value,omitempty"`
@@ -136,6 +148,7 @@ func statusByName(t *testing.T, name string) Status {
 	return 0
 }
 
+// encode appends the body of an op request to dst.
 func (b *vectorBody) encode(op Op, flags uint8, dst []byte) []byte {
 	switch op {
 	case OpGet, OpPersist:
@@ -186,6 +199,7 @@ func decodeBody(op Op, flags uint8, body []byte, lim *Limits) (b vectorBody, err
 	return vectorBody{}, CheckEmpty(body)
 }
 
+// encode returns the request's complete frame.
 func (v *vectorRequest) encode(t *testing.T) []byte {
 	op := opByName(t, v.Op)
 	r := Request{Op: op, OpFlags: v.OpFlags, Flags: v.Flags, ID: v.ID, DeadlineMs: v.DeadlineMs,
@@ -308,6 +322,7 @@ func decodeRequest(frame []byte, lim *Limits) (v vectorRequest, err error) {
 	return v, err
 }
 
+// encode returns the reply's complete frame.
 func (v *vectorReply) encode(t *testing.T) []byte {
 	r := Response{Kind: v.Kind, Status: statusByName(t, v.Status), Flags: v.Flags, ID: v.ID, Version: v.Version, Term: v.Term,
 		Consistency: Consistency(v.Consistency), Acks: Acks(v.Acks), Durability: Durability(v.Durability),
@@ -373,6 +388,7 @@ func (v *vectorReply) decode(frame []byte) (got vectorReply, err error) {
 		Version: r.Version, Term: r.Term, Consistency: uint8(r.Consistency), Acks: uint8(r.Acks), Durability: uint8(r.Durability),
 		QueueNs: r.QueueNs, ApplyNs: r.ApplyNs, SyncNs: r.SyncNs, RetryAfterMs: r.RetryAfterMs, Epoch: r.Epoch,
 		Leader: string(r.Leader), Index: r.Index}
+	// The body of an error reply is the error message.
 	if r.Status >= InvalidArgument {
 		got.Text = string(r.Body)
 		return got, nil
@@ -415,6 +431,7 @@ func (v *vectorReply) decode(frame []byte) (got vectorReply, err error) {
 	return got, nil
 }
 
+// decodeItems decodes the body of a batch reply into got.Items.
 func (v *vectorReply) decodeItems(got *vectorReply, body []byte) error {
 	var items ItemResults
 	if err := items.Decode(body); err != nil {
@@ -440,6 +457,7 @@ func (v *vectorReply) decodeItems(got *vectorReply, body []byte) error {
 	}
 }
 
+// decodePage decodes the body of a SCAN reply into v.
 func (v *vectorReply) decodePage(body []byte) error {
 	var page ScanPage
 	if err := page.Decode(v.ToOpFlags, body); err != nil {
@@ -456,6 +474,7 @@ func (v *vectorReply) decodePage(body []byte) error {
 	}
 }
 
+// readVectors decodes the named JSON file in testdata. Unknown fields fail the test.
 func readVectors(t testing.TB, name string, into any) {
 	t.Helper()
 	data, err := os.ReadFile(filepath.Join("testdata", name))
@@ -489,6 +508,7 @@ func TestVectors_EncodeToTheirBytesAndDecodeToTheirFields(t *testing.T) {
 	}
 }
 
+// check verifies v in both directions. With -update, it first overwrites v.Hex.
 func (v *vector) check(t *testing.T) {
 	var encoded []byte
 	switch {
@@ -519,6 +539,7 @@ func (v *vector) check(t *testing.T) {
 	}
 }
 
+// decode decodes data as the same kind of message as v, and fails the test on any error.
 func (v *vector) decoded(t *testing.T, data []byte) (got vector) {
 	got = vector{Name: v.Name, Hex: v.Hex}
 	lim := DefaultLimits()

@@ -22,7 +22,7 @@ const (
 	// entriesPerMs is an upper bound on the number of entries that a partition can append to its
 	// log in one millisecond.
 	entriesPerMs = 1000
-	// longestAge caps the age passed to Next, so that a wrong clock or a missing timestamp cannot
+	// maxAge caps the age passed to Next, so that a wrong clock or a missing timestamp cannot
 	// inflate the offset without bound.
 	longestAge = 365 * 24 * time.Hour
 	// noIndex is an index that no log entry ever has.

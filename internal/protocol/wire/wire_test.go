@@ -17,6 +17,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
+// This file tests the native protocol's building blocks: status codes, framing, the hello
+// handshake, headers and request bodies. It also checks that the tables and byte examples in
+// docs/protocol.md match the code.
+
 func TestStatusTable_IsSortedAndComplete(t *testing.T) {
 	last := -1
 	names := map[string]bool{}
@@ -75,6 +79,7 @@ func TestDocs_TablesMatchTheCode(t *testing.T) {
 	}
 }
 
+// The byte-by-byte examples in docs/protocol.md must match the test vectors that they illustrate.
 func TestDocs_QuoteTheVectors(t *testing.T) {
 	page, err := os.ReadFile("../../../docs/protocol.md")
 	if err != nil {
@@ -146,6 +151,8 @@ func TestParseFrame_WaitsForTheCompleteFrame(t *testing.T) {
 	}
 }
 
+// A client that speaks another protocol must be rejected at the first wrong byte, without waiting
+// for a complete hello. "*" starts a RESP command, "P" an HTTP POST, and 0x16 a TLS handshake.
 func TestParseHello_RejectsAWrongMagicByteImmediately(t *testing.T) {
 	for _, first := range []string{"*", "P", "\x16", "\xd6X"} {
 		if _, _, err := ParseHello([]byte(first)); err != ErrMagic {
@@ -198,6 +205,8 @@ func TestHello_IgnoresUnknownTrailingFields(t *testing.T) {
 	}
 }
 
+// Negotiate returns 0 if the client's range of versions does not include one that the server
+// supports.
 func TestNegotiate_PicksACommonVersion(t *testing.T) {
 	for _, c := range []struct{ low, high, want uint16 }{{1, 1, 1}, {0, 1, 1}, {1, 9, 1}, {2, 9, 0}, {0, 0, 0}} {
 		h := ClientHello{MinVersion: c.low, MaxVersion: c.high}
@@ -240,6 +249,7 @@ func TestLimits_AreInclusive(t *testing.T) {
 	if err := keys.Decode(body, &lim); err != ErrBatchTooLarge {
 		t.Error(err)
 	}
+	// A SCAN limit that is 0 or too large is replaced with MaxScan instead of being rejected.
 	for asked, want := range map[uint32]uint32{0: 5, 1: 1, 5: 5, 6: 5, math.MaxUint32: 5} {
 		var s ScanBody
 		if err := s.Decode(AppendScan(nil, 0, asked, ""), &lim); err != nil || s.Limit != want {
@@ -248,6 +258,8 @@ func TestLimits_AreInclusive(t *testing.T) {
 	}
 }
 
+// A frame of an unknown kind (here, 9) must decode without an error, whatever its flags, so that
+// later versions can add kinds.
 func TestUnknownKind_DecodesWithoutError(t *testing.T) {
 	r := Response{Kind: 9, Flags: 0xFF, ID: 5, Body: []byte("later")}
 	var got Response
@@ -257,6 +269,7 @@ func TestUnknownKind_DecodesWithoutError(t *testing.T) {
 	}
 }
 
+// The server needs the ID of an invalid request in order to send the error reply.
 func TestDecodeError_KeepsTheRequestID(t *testing.T) {
 	r := Request{Op: 200, ID: 77}
 	frame, _, _ := ParseFrame(r.Append(nil), 1<<20)
@@ -272,6 +285,8 @@ func TestStatus_IsDerivedFromTheError(t *testing.T) {
 	}
 }
 
+// An optional header field is encoded only if its flag is set, so the test draws random flags
+// first, and then fills in the corresponding fields.
 func TestHeaders_RoundTrip(t *testing.T) {
 	known := Ops()
 	property.Check(t, func(t *rapid.T) {
@@ -366,6 +381,7 @@ func TestReplyHeaders_RoundTrip(t *testing.T) {
 		if !reflect.DeepEqual(got, r) {
 			t.Fatalf("decoded reply = %+v, want %+v", got, r)
 		}
+		// Truncating the frame within its optional fields must cause an error.
 		for i := HeaderSize; i < len(frame)-len(r.Body); i++ {
 			if i-HeaderSize < r.Flags.optionalSize() && got.Decode(frame[:i]) == nil {
 				t.Fatalf("Decode accepted %d of %d bytes, want an error", i, len(frame))
@@ -403,6 +419,8 @@ func TestTopology_MissingExtensionsUseDefaults(t *testing.T) {
 	full := Topology{Epoch: 3, Nodes: []TopologyNode{{ID: "a", State: StateDown}, {ID: "b"}},
 		Partitions: []TopologyPartition{{Leader: 1, Replicas: []uint16{0, 1}, Term: 9}}, Firsts: []uint16{5}}
 	encoded := full.Append(nil)
+	// The map is keyed by the number of bytes removed from the end. The first slots occupy 2 bytes,
+	// the terms 8 and the node states 2, so the section boundaries are at 2, 10 and 12.
 	for cut, want := range map[int]bool{0: true, 1: false, 2: true, 3: false, 10: true, 11: false, 12: true} {
 		var got Topology
 		err := got.Decode(encoded[:len(encoded)-cut])
@@ -465,6 +483,8 @@ func TestWriteBodies_RoundTrip(t *testing.T) {
 	})
 }
 
+// KeyOf and KeyOfItem extract a request's key without fully decoding it. They must return the same
+// key as the decoders, and KeyOf must not panic on a truncated body.
 func TestKeyOf_AgreesWithTheBodyDecoders(t *testing.T) {
 	lim := DefaultLimits()
 	property.Check(t, func(t *rapid.T) {

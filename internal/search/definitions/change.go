@@ -8,8 +8,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
-// Client libraries expect Redis's exact wording for these errors, so they do not start with a code
-// such as ERR. The error values are shared and must not be modified.
+// Client libraries expect Redis's exact wording for these errors, which do not start with a code
+// such as ERR. The first word of each message is therefore passed as the code. The error values are
+// shared and must not be modified.
 var (
 	// ErrExists is returned by FT.CREATE if the index name is already in use.
 	ErrExists = resp.NewError("Index", "already exists")
@@ -21,8 +22,8 @@ var (
 	errUnknownAlias  = resp.NewError("Alias", "does not exist")
 )
 
-// MaxIndexes is the maximum number of indexes in a database. It is limited because every write goes
-// through the tracker of each index that covers the key.
+// MaxIndexes is the maximum number of indexes in a database. The limit exists because every index
+// that covers a key adds work to each write of that key.
 const MaxIndexes = 1000
 
 // Check is a permission check. It returns an error if the client is not allowed to use an index
@@ -59,6 +60,8 @@ var changes = map[string]func(s *Set, name string, args []string, check Check) e
 	"ft.drop":      dropCommand("FT.DROP", "KEEPDOCS", ""),
 }
 
+// create implements FT.CREATE. Like the other commands, it modifies s first and then calls
+// Index.Check, which both validates the schema and checks permissions.
 func (s *Set) create(name string, args []string, check Check) error {
 	// As in Redis, a new index may shadow an existing alias. The client must have access to the
 	// alias's index, because it could otherwise hijack another user's searches.
@@ -99,6 +102,7 @@ func (x *Index) Check(check Check) error {
 	return check(parsed)
 }
 
+// alter implements FT.ALTER by appending the new fields to the index's stored FT.CREATE arguments.
 func (s Set) alter(name string, args []string, check Check) error {
 	x := s.Find(name)
 	a := schema.Arguments{Unread: args}
@@ -114,8 +118,8 @@ func (s Set) alter(name string, args []string, check Check) error {
 	if old, err := schema.Parse(x.Args); err == nil && old.JSON {
 		start = []string{"ON", "JSON", "SCHEMA"}
 	}
-	// Validate the added arguments separately. Otherwise, a leading option such as NOINDEX would
-	// modify the index's last existing field.
+	// Validate the added arguments as a schema of their own, behind a minimal header. Otherwise, a
+	// leading option such as NOINDEX would modify the index's last existing field.
 	added, err := schema.Normalize(slices.Concat(start, a.Unread))
 	if err != nil {
 		return err
@@ -132,6 +136,7 @@ func (s *Set) drop(name string, check Check) error {
 	if err := x.Check(check); err != nil {
 		return err
 	}
+	// name may be an alias, so delete by the index's real name.
 	name = x.Name
 	*s = slices.DeleteFunc(*s, func(x Index) bool { return x.Name == name })
 	return nil

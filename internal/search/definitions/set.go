@@ -10,13 +10,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// A Set holds the index definitions of one database, in creation order.
+// A Set holds the search index definitions of one database, in creation order. It is stored as the
+// value of a single reserved key; see the package documentation for the format.
 type Set []Index
 
 // Index is the definition of one index.
 type Index struct {
 	Name    string
-	Args    []string // input for schema.Parse
+	Args    []string // the FT.CREATE arguments, as schema.Parse accepts them
 	Aliases []string
 }
 

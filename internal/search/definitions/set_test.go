@@ -10,8 +10,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
-// change applies a command to encoded definitions and returns the new encoding. Its permission
-// check denies access to indexes with the prefix "secret:".
+// change applies the command in line to the encoded definitions in value, and returns the new
+// encoding. If the command fails, it returns value unchanged. Its permission check fails with the
+// error "refused" for any index on the key prefix "secret:".
 func change(t *testing.T, value []byte, line string) ([]byte, error) {
 	t.Helper()
 	set, err := Decode(value)
@@ -31,6 +32,7 @@ func change(t *testing.T, value []byte, line string) ([]byte, error) {
 	return set.Encode(), nil
 }
 
+// describe formats each index as "name[aliases] arguments".
 func describe(set Set) string {
 	var all []string
 	for _, x := range set {
@@ -39,6 +41,9 @@ func describe(set Set) string {
 	return strings.Join(all, "; ")
 }
 
+// The steps run in order on one set of definitions, which initially contains an index that the
+// client may not access. wantError is a substring of the expected error, or empty if the step must
+// succeed.
 func TestChange_MatchesRedis(t *testing.T) {
 	hidden := Index{Name: "hidden", Args: strings.Fields("PREFIX 1 secret: SCHEMA n TAG"), Aliases: []string{"h"}}
 	value := Set{hidden}.Encode()
@@ -83,6 +88,9 @@ func TestChange_MatchesRedis(t *testing.T) {
 	}
 }
 
+// Arguments are stored in the form that schema.Normalize returns. The options TEMPORARY and
+// INDEXALL are removed, but not where those words are a prefix or a field name. In a JSON index, a
+// path such as $t is rewritten to $.t.
 func TestChange_StoresBackwardCompatibleArguments(t *testing.T) {
 	var value []byte
 	for _, line := range []string{

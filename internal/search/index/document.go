@@ -21,7 +21,8 @@ type Value struct {
 	Bytes []byte
 }
 
-// A Document gives the index access to a hash or a JSON document.
+// A Document gives the index read access to a hash or a JSON document. The caller implements it, so
+// that the index does not depend on how values are stored.
 type Document interface {
 	// Values calls visit with the value of the hash field named path or, for a JSON document, with
 	// each value that matches the JSONPath.

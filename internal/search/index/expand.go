@@ -9,6 +9,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
+// This file expands the leaves of a query into terms, which are the words and tags in the index's
+// dictionaries. A plain word names at most one term, but a stem, a pattern such as "fo*" or a fuzzy
+// word such as "%fox%" can match many. The loops call Meter.Work to account for their cost, and
+// stop when it returns false.
+
+// dictionaryOf returns the dictionary that contains the terms for the leaf n.
 func (s *search) dictionaryOf(n *query.Node) *dictionary {
 	switch f := n.Fields[0]; {
 	case n.Op == query.Missing:
@@ -20,6 +26,7 @@ func (s *search) dictionaryOf(n *query.Node) *dictionary {
 }
 
 // termsOf expands a leaf of the query to the IDs of the terms that it matches, in ascending order.
+// Expansions of patterns and fuzzy words are cached, because both matching and scoring need them.
 func (s *search) termsOf(n *query.Node) []uint32 {
 	d := s.dictionaryOf(n)
 	switch n.Op {
@@ -37,6 +44,7 @@ func (s *search) termsOf(n *query.Node) []uint32 {
 	if n.Op == query.Fuzzy {
 		terms = s.similar(d, n.Text, n.Edits)
 	} else {
+		// n.Text is the pattern's literal prefix, so only that range of the dictionary is scanned.
 		d.sorted.Ascend(n.Text, func(text string, id uint32) bool {
 			if !strings.HasPrefix(text, n.Text) {
 				return false
@@ -73,7 +81,7 @@ func (s *search) similar(d *dictionary, word string, edits int) (terms []uint32)
 		}
 		// The prefix has used up all the allowed edits, so the next letter must match a letter of
 		// the word near this position. Seek to the smallest such letter that sorts after the
-		// current term.
+		// current term. If there is none, "\xff" skips all remaining terms with this prefix.
 		next := "\xff"
 		place := utf8.RuneCountInString(prefix)
 		for i := max(0, place-edits); i <= place+edits && i < len(spelling); i++ {

@@ -9,8 +9,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/vector"
 )
 
-// An Index is an inverted index over the documents of one schema. See the package documentation for
-// its structure and locking rules.
+// An Index is an inverted index over the documents of one schema. It maps each term (a word or a
+// tag) to posting lists, which are the sets of documents that contain the term. Numbers, locations
+// and vectors are stored in per-field columns.
+//
+// An Index supports either concurrent readers or a single writer, and the caller is responsible for
+// locking. See the package documentation for a worked example of the structure.
 type Index struct {
 	schema  *schema.Schema
 	stemmer schema.Stemmer
@@ -38,6 +42,7 @@ type Index struct {
 	reader     reader
 }
 
+// document is the index's record of one indexed key. Its position in Index.docs is the document ID.
 type document struct {
 	key      string
 	sequence []byte // encoded terms and field markers; see appendEncoded
@@ -46,6 +51,7 @@ type document struct {
 	score    float32
 }
 
+// failure records why a document could not be indexed.
 type failure struct {
 	slot   int
 	reason string
@@ -143,6 +149,7 @@ func (x *Index) Delete(key string) {
 	if !found {
 		return
 	}
+	// Reading a nil document removes all of doc's postings and column values.
 	x.reader.read(doc, nil, 0)
 	x.count(int(x.docs.items[doc].slot), Totals{Documents: -1})
 	x.bytes -= x.sizeOf(key)
@@ -202,11 +209,14 @@ func (t Totals) plus(other Totals) Totals {
 	return Totals{t.Documents + other.Documents, t.Length + other.Length}
 }
 
+// addTotals adds change to the totals of both the hash slot and the whole index.
 func (x *Index) count(slot int, change Totals) {
 	x.total = x.total.plus(change)
 	x.bySlot[slot] = x.bySlot[slot].plus(change)
 }
 
+// totalsOf sums the totals of the hash slots for which slots returns true, or of all slots if slots
+// is nil.
 func (x *Index) totalsOf(slots func(slot int) bool) Totals {
 	if slots == nil {
 		return x.total
@@ -223,9 +233,9 @@ func (x *Index) totalsOf(slots func(slot int) bool) Totals {
 // Len returns the number of indexed documents.
 func (x *Index) Len() int { return len(x.ids) }
 
-// Bytes estimates the memory used by the index. Like a table's size, the estimate excludes the
-// space that deleted documents and terms have left free for reuse. This ensures that deleting keys
-// brings a node back below its memory limit.
+// Bytes estimates the memory used by the index. The estimate excludes the space that deleted
+// documents and terms have left free for reuse, so that deleting keys can bring a node back below
+// its memory limit.
 func (x *Index) Bytes() int64 {
 	vectors, _ := x.vectorTotals()
 	tables := columnBytes*len(x.columns) + slotBytes*len(x.bySlot)
@@ -240,7 +250,8 @@ func (x *Index) IsSparse() bool {
 	return x.peak > 4*x.bytes+negligible
 }
 
-// Unlinked returns the number of vectors that Maintain has yet to link into a graph.
+// Unlinked returns the number of vectors that Maintain has yet to link into their field's
+// nearest-neighbor (HNSW) graph.
 func (x *Index) Unlinked() int64 {
 	_, unlinked := x.vectorTotals()
 	return unlinked

@@ -17,6 +17,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
+// hash is a fake Document that maps the fields of a hash to their values.
 type hash map[string]string
 
 func (h hash) Values(path string, visit func(Value)) {
@@ -41,6 +42,7 @@ func (jsonPaths) Fields(func(name, value []byte)) {}
 // tester is implemented by both testing.TB and rapid.T.
 type tester interface{ Fatalf(string, ...any) }
 
+// newIndex returns an empty index for the given FT.CREATE arguments.
 func newIndex(t tester, definition string) *Index {
 	s, err := schema.Parse(strings.Fields(definition))
 	if err != nil {
@@ -49,6 +51,7 @@ func newIndex(t tester, definition string) *Index {
 	return New(s)
 }
 
+// params defines the query parameter $origin as the INT8 vector (0, 0).
 var params = map[string]string{"origin": "\x00\x00"}
 
 func parseQuery(t tester, x *Index, text string) *query.Query {
@@ -67,6 +70,7 @@ func match(t tester, x *Index, q *query.Query, scope *Scope) *Matches {
 	return m
 }
 
+// scoresOf runs q and returns the score of each matching key.
 func scoresOf(t tester, x *Index, q *query.Query, scope *Scope) map[string]float64 {
 	m := match(t, x, q, scope)
 	scores, err := m.Scores()
@@ -80,6 +84,8 @@ func scoresOf(t tester, x *Index, q *query.Query, scope *Scope) map[string]float
 	return byKey
 }
 
+// checkKeys checks that the query text matches exactly the keys in want, which are sorted and
+// separated by spaces.
 func wantKeys(t tester, x *Index, text, want string) {
 	keys := slices.Sorted(maps.Keys(scoresOf(t, x, parseQuery(t, x, text), &Scope{})))
 	if got := strings.Join(keys, " "); got != want {
@@ -100,6 +106,8 @@ func TestStems_AreUpdatedWhenDocumentsChange(t *testing.T) {
 	wantKeys(t, x, "walked", "a")
 }
 
+// The document "unfit" is invalid because its NUMERIC field contains a string. A phrase must not
+// match across array elements, and a null value does not count as missing.
 func TestJSON_IndexesArraysAndOmitsInvalidDocuments(t *testing.T) {
 	x := newIndex(t, "ON JSON SCHEMA $.t AS t TEXT $.g AS g TAG INDEXMISSING $.n AS n NUMERIC")
 	array := []Value{{Array, nil}}
@@ -131,6 +139,9 @@ func TestJSON_IndexesArraysAndOmitsInvalidDocuments(t *testing.T) {
 	}
 }
 
+// Document i has the vector (i, 0), so its squared distance from the origin is i*i. The scope
+// excludes document 1, and only half of the vectors are linked into the graph. Each expected value
+// maps keys to distances.
 func TestKNN_ChoosesAmongTheMatchesInTheScope(t *testing.T) {
 	x := newIndex(t, "SCHEMA g TAG v VECTOR HNSW 6 TYPE INT8 DIM 2 DISTANCE_METRIC L2")
 	hashes := map[string]hash{}
@@ -179,6 +190,8 @@ func corpus(n int) []hash {
 	return hashes
 }
 
+// corpusWord returns a deterministic seven-letter word for a frequency rank. Lower ranks are more
+// common in the corpus.
 func corpusWord(rank uint64) string {
 	var word []byte
 	for bits := (rank + 1) * 0x9E3779B97F4A7C15; len(word) < 7; bits /= 26 {

@@ -13,9 +13,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/vector"
 )
 
-// search holds the state of one query's evaluation. Its methods never modify a bitmap that is
-// passed to them, and may return a bitmap that is owned by the index. Once an error has been
-// recorded, their results are undefined.
+// search holds the state of one query's evaluation. The query tree is evaluated recursively, with
+// bitmaps of document IDs as the intermediate results. Each step receives a set of candidates and
+// returns the subset that matches its clause.
+//
+// The methods never modify a bitmap that is passed to them, and may return a bitmap that is owned
+// by the index. They account for their cost by calling Work (see Meter), which returns false once
+// the search has failed or exceeded a limit. From then on, their results are undefined.
 type search struct {
 	*Scope
 	x        *Index
@@ -37,6 +41,7 @@ func (x *Index) newSearch(q *query.Query, scope *Scope) search {
 	return s
 }
 
+// docsOf returns the document IDs of keys, ignoring keys that are not indexed.
 func (x *Index) docsOf(keys []string) *roaring.Bitmap {
 	docs := roaring.New()
 	for _, key := range keys {
@@ -83,6 +88,7 @@ func (s *search) inScope(docs *roaring.Bitmap) *roaring.Bitmap {
 	return s.filter(docs, func(doc uint32) bool { return s.Slots(int(s.x.docs.items[doc].slot)) })
 }
 
+// filter returns the documents in docs for which keep returns true.
 func (s *search) filter(docs *roaring.Bitmap, keep func(doc uint32) bool) *roaring.Bitmap {
 	if !s.Work(size(docs)) {
 		return docs
@@ -92,6 +98,8 @@ func (s *search) filter(docs *roaring.Bitmap, keep func(doc uint32) bool) *roari
 	})...)
 }
 
+// intersect returns the documents that are in both sets. It avoids a copy if candidates is the set
+// of all documents.
 func (s *search) intersect(docs, candidates *roaring.Bitmap) *roaring.Bitmap {
 	if candidates == s.x.all {
 		return docs
@@ -140,6 +148,7 @@ func (s *search) addMatches(docs *roaring.Bitmap, n *query.Node, candidates *roa
 	}
 }
 
+// matchLeaf returns the candidates that match a clause without children.
 func (s *search) matchLeaf(n *query.Node, candidates *roaring.Bitmap) *roaring.Bitmap {
 	c := s.x.columns[n.Fields[0].Number]
 	switch n.Op {
@@ -149,6 +158,7 @@ func (s *search) matchLeaf(n *query.Node, candidates *roaring.Bitmap) *roaring.B
 		inRange := func(v float64) bool { return n.Min <= v && v <= n.Max }
 		return s.matchNumbers(c.numbers, [][2]float64{{n.Min, n.Max}}, inRange, candidates)
 	case query.Circle:
+		// The geohash ranges cover more than the circle, so each location is also checked exactly.
 		var ranges [][2]float64
 		for _, r := range n.Area.Ranges() {
 			ranges = append(ranges, [2]float64{float64(r.First), float64(r.After)})

@@ -8,7 +8,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
-// Matches is the result of a query. It is valid only until the index is modified.
+// Matches is the result of Index.Match. It holds the IDs of the matching documents, and gives
+// access to the values that the index stores for them, so that results can be sorted without
+// loading the documents. It is valid only until the index is modified.
 type Matches struct {
 	search
 	set  *roaring.Bitmap
@@ -30,7 +32,8 @@ func (m *Matches) Docs() []uint32 {
 // Key returns the key of a document.
 func (m *Matches) Key(doc uint32) string { return m.x.docs.items[doc].key }
 
-// Distance returns doc's distance for the vector clause that yields its distances under name. It
+// Distance returns doc's distance from the query vector of a KNN or VECTOR_RANGE clause. The clause
+// is identified by name, the name that the query gives to its distance (for example with AS). It
 // returns false if that clause did not match doc.
 func (m *Matches) Distance(name string, doc uint32) (float64, bool) {
 	distance, found := m.distances[name][doc]
@@ -68,6 +71,8 @@ func (m *Matches) Ordered(f *schema.Field, descending bool, n int) []uint32 {
 	complete := false
 	stepsLeft := m.Len() / 2
 	walk(func(entry number) bool {
+		// Stop at the first new value after n matches, so that ties are included. A document with
+		// several values is sorted by its first value only.
 		complete = len(docs) >= n && entry.value != last
 		if !complete && m.set.Contains(entry.doc) && entry.value == c.first[entry.doc] {
 			docs = append(docs, entry.doc)

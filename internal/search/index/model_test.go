@@ -18,7 +18,9 @@ import (
 )
 
 // These tests compare the index with a reference model. The model does not use an index, and
-// instead evaluates every clause directly against the text of every document.
+// instead evaluates every clause directly against the text of every document. Documents and queries
+// are generated from a small vocabulary of similar words, so that patterns, fuzzy words and phrases
+// match often.
 
 const modelSchema = "SCHEMA t TEXT u TEXT WEIGHT 3 g TAG INDEXMISSING n NUMERIC p GEO"
 
@@ -28,6 +30,7 @@ var (
 	someFields = rapid.SampledFrom([]string{"t", "u", "t|u"})
 )
 
+// words returns the words in the given fields, whose names are separated by "|".
 func (h hash) words(fields string) (words []string) {
 	for field := range strings.SplitSeq(fields, "|") {
 		words = append(words, strings.Fields(h[field])...)
@@ -35,6 +38,8 @@ func (h hash) words(fields string) (words []string) {
 	return words
 }
 
+// frequency returns the number of occurrences of word. Field u counts three times, because it has
+// WEIGHT 3 in modelSchema.
 func (h hash) frequency(word string) float64 {
 	count := func(field string) int {
 		return len(slices.DeleteFunc(h.words(field), func(w string) bool { return w != word }))
@@ -64,6 +69,7 @@ func randomHash(random *rand.Rand) hash {
 		"n": strconv.Itoa(random.IntN(41) - 20),
 		"p": fmt.Sprint(random.IntN(9)-4, ",", random.IntN(9)-4),
 	}
+	// Each letter is a field name, and "-" deletes nothing.
 	delete(h, string("tugnp-"[random.IntN(6)]))
 	if random.IntN(15) == 0 {
 		h["n"] = "many"
@@ -94,6 +100,7 @@ func newModel(hashes map[string]hash) model {
 	return m
 }
 
+// bm25 is the textbook BM25 formula with k1 = 1.2 and b = 0.75.
 func (m model) bm25(h hash, term string, frequency float64) float64 {
 	idf := math.Log(1 + (float64(len(m.hashes))-m.docCounts[term]+0.5)/(m.docCounts[term]+0.5))
 	return idf * frequency * 2.2 / (frequency + 1.2*(0.25+0.75*h.length()/m.meanLength))
@@ -107,6 +114,8 @@ type clause struct {
 	eval func(h hash) (matches bool, score float64)
 }
 
+// wordClause returns a clause that matches the words for which accepts returns true. As in the
+// index, only the alphabetically first such word in a document contributes to its score.
 func (m model) wordClause(fields, text string, accepts func(word string) bool) clause {
 	accepted := slices.DeleteFunc(slices.Clone(vocabulary), func(word string) bool { return !accepts(word) })
 	slices.Sort(accepted)
@@ -127,6 +136,7 @@ func globOf(pattern string) func(word string) bool {
 	}
 }
 
+// editDistance returns the Levenshtein distance between a and b.
 func distance(a, b []rune) int {
 	switch {
 	case len(a) == 0 || len(b) == 0:
@@ -137,6 +147,8 @@ func distance(a, b []rune) int {
 	return 1 + min(distance(a[1:], b), distance(a, b[1:]), distance(a[1:], b[1:]))
 }
 
+// drawLeaf generates a random leaf clause: a word or affix pattern, a wildcard pattern, a fuzzy
+// word, a phrase, a tag, ismissing, a geographic radius or a numeric range.
 func (m model) drawLeaf(t *rapid.T) clause {
 	word := anyWord.Draw(t, "word")
 	fields := someFields.Draw(t, "fields")
@@ -181,6 +193,8 @@ func (m model) drawLeaf(t *rapid.T) clause {
 	}}
 }
 
+// drawClause generates a random query with at most depth levels of intersection (" "), union ("|"),
+// negation ("-") and optional ("~") operators.
 func (m model) drawClause(t *rapid.T, depth int) clause {
 	operator := rapid.SampledFrom([]string{"", " ", "|", "-", "~"}).Draw(t, "operator")
 	if depth == 0 || operator == "" {

@@ -7,14 +7,17 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// numbers stores the values of a NUMERIC field or the geohashes of a GEO field. It supports both
-// lookups by document and range scans by value.
+// numbers stores the values of a NUMERIC field or the geohashes of a GEO field. It stores each
+// value twice: by document ID, for lookups, and in a B-tree ordered by value, for range scans. Only
+// a JSON document can have several values for one field, so the first value is kept in a dense
+// slice and the rest in a map.
 type numbers struct {
 	first  []float64            // each document's first value, or NaN if it has none
 	others map[uint32][]float64 // remaining values of a JSON array
 	sorted *btree.BTreeG[number]
 }
 
+// number is a B-tree entry. Entries are ordered by value and then by document ID.
 type number struct {
 	value float64
 	doc   uint32
@@ -28,7 +31,8 @@ func newNumbers() *numbers {
 	}
 }
 
-// set replaces a document's values and returns the change in their count.
+// set replaces a document's values, and returns the new number of values minus the old number. An
+// empty slice removes the document.
 func (c *numbers) set(doc uint32, values []float64) int {
 	for int(doc) >= len(c.first) {
 		c.first = append(c.first, math.NaN())

@@ -9,6 +9,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
+// This file implements posting lists. A posting list is the set of documents that contain a term (a
+// word or a tag). Each term has several lists, which together record the fields that it occurs in
+// and how often.
+
 // A listID identifies one of a term's posting lists by field and level. The level 0 list contains
 // the documents in which the term occurs in that field. The higher levels encode the number of
 // additional occurrences in binary: a document is in the level n list if bit n-1 of that number is
@@ -47,15 +51,18 @@ type longList struct {
 	docs roaring.Bitmap // stored inline to save a cache miss on every write
 }
 
+// maxShort is the maximum number of documents in a list that is stored in postings.short.
 const maxShort = 32
 
 func (p *postings) isEmpty() bool { return len(p.short) == 0 && len(p.long) == 0 }
 
+// findLong returns the index of list in p.long, or the index at which to insert it.
 func (p *postings) findLong(list listID) (at int, found bool) {
 	at = sort.Search(len(p.long), func(i int) bool { return p.long[i].id >= list })
 	return at, at < len(p.long) && p.long[at].id == list
 }
 
+// findShort returns the index of the given posting in p.short, or the index at which to insert it.
 func (p *postings) findShort(list listID, doc uint32) int {
 	at, _ := slices.BinarySearch(p.short, newPosting(list, doc))
 	return at
@@ -76,6 +83,7 @@ func (p *postings) add(list listID, doc uint32) {
 	if len(p.short) <= maxShort {
 		return
 	}
+	// If this list has outgrown maxShort, move it to its own bitmap.
 	start := p.findShort(list, 0)
 	end := start + maxShort + 1
 	if end > len(p.short) || p.short[end-1].list() != list {

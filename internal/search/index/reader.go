@@ -10,8 +10,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
-// A reader extracts a document's values and adds them to the index. Each Index reuses a single
-// reader to avoid allocations.
+// A reader extracts a document's values and adds them to the index. It processes one schema field
+// at a time. Numbers, vectors and sort values go into the field's column. Words and tags are
+// appended to the document's sequence, which lists its term IDs in order, with a field marker
+// before each value. Finally, replaceSequence updates the posting lists from the new sequence.
+//
+// Each Index reuses a single reader to avoid allocations.
 type reader struct {
 	x     *Index
 	visit func(Value) // the add method, bound once
@@ -68,6 +72,7 @@ func (r *reader) read(doc uint32, d Document, available int64) (failure string, 
 	}
 	failure = r.failure
 	fits = r.available >= 0
+	// Release the buffers if an unusually large document has grown them.
 	const maxKept = 1 << 16
 	if cap(r.sequence)+cap(r.numbers)+cap(r.sortValue)+cap(r.folded) > maxKept {
 		r.init(x)
@@ -75,12 +80,14 @@ func (r *reader) read(doc uint32, d Document, available int64) (failure string, 
 	return failure, fits
 }
 
-// take deducts bytes from the available memory and reports whether they fit.
+// reserve deducts bytes from the available memory and reports whether they fit.
 func (r *reader) take(bytes int) bool {
 	r.available -= int64(bytes)
 	return r.available >= 0
 }
 
+// readField collects the values of field f from d. If one of them is a JSON array, a second pass
+// reads the array's elements.
 func (r *reader) readField(f *schema.Field, d Document) {
 	r.field = f
 	r.values = 0
@@ -107,6 +114,8 @@ func (r *reader) readField(f *schema.Field, d Document) {
 	}
 }
 
+// storeField writes the numbers, vectors or sort value that readField collected to the field's
+// column.
 func (r *reader) storeField(doc uint32) {
 	x := r.x
 	c := &x.columns[r.field.Number]
@@ -160,6 +169,8 @@ func (r *reader) fail(value []byte) {
 
 func (r *reader) addMarker() { r.sequence = append(r.sequence, marker+uint32(r.field.Number)) }
 
+// addTerm appends a term to the sequence, adding it to d if it is new. Empty text is indexed only
+// if the field has INDEXEMPTY.
 func (r *reader) addTerm(d *dictionary, text []byte) {
 	isIndexed := !r.field.NoIndex && (len(text) > 0 || r.field.IndexEmpty)
 	if isIndexed && r.take(2*postingBytes) { // one sequence entry and one posting
@@ -201,6 +212,7 @@ func (r *reader) addText(text []byte) {
 // rounded in the same way as in Redis.
 func weightOf(f *schema.Field) int { return max(1, int(f.Weight)) }
 
+// addTags splits text at the field's separator and adds each tag.
 func (r *reader) addTags(text []byte) {
 	f := r.field
 	r.recordSortValue(text, !f.CaseSensitive && !r.x.schema.JSON)
@@ -238,6 +250,8 @@ func (r *reader) addLocation(text []byte) {
 	}
 }
 
+// addVector adds v, or records a failure if v could not be parsed (ok is false) or is invalid for
+// the field.
 func (r *reader) addVector(v []float64, ok bool) {
 	if ok && r.field.Vector.Fits(v) {
 		r.vectors = append(r.vectors, v)

@@ -14,9 +14,10 @@ type Scope struct {
 	// cannot, it sets Err.
 	Load func(key string, use func(Document))
 
-	// Yield, if not nil, is called between rows. It may call detach once, which copies the given
-	// number of bytes out of the index. From then on the search accesses documents only through
-	// Load, so the index may be modified.
+	// Yield, if not nil, is called between result rows, so that a long search does not have to
+	// block writers. Yield may call detach once, which copies the data that the search still needs
+	// out of the index. The bytes argument is the size of that copy. From then on, the search
+	// accesses documents only through Load, so the index may be modified.
 	Yield func(bytes int, detach func())
 }
 
@@ -25,7 +26,7 @@ type Scope struct {
 type Meter struct {
 	// Spend is called with the work done, and Charge with the growth in memory usage. An error from
 	// either one aborts the search.
-	Spend  func(work int) error // may be nil
+	Spend  func(work int) error // may be nil, unlike Charge
 	Charge func(bytes int) error
 
 	Err  error
@@ -68,7 +69,8 @@ func (m *Meter) Flush() error {
 	return m.Err
 }
 
-// Hold accounts for bytes of additional memory and reports whether the caller may allocate them.
+// Hold accounts for bytes of additional memory and reports whether the caller may allocate them. It
+// calls Charge only when Used exceeds the amount that has already been charged.
 func (m *Meter) Hold(bytes int) bool {
 	m.Used += bytes
 	if m.Used > m.charged && m.Err == nil {

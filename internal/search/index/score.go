@@ -17,7 +17,11 @@ const (
 	lengthWeight = 0.75 // b
 )
 
-// A scorer accumulates the scores of all matches, processing one term at a time.
+// A scorer computes the BM25 relevance scores of all matches. A document's score is a sum over the
+// query's terms (words and tags). Each term contributes more if it is rare in the corpus, if it is
+// frequent in the document, and if the document is short. The scorer walks the query tree and
+// processes one term at a time, adding its contribution to every matching document that contains
+// it.
 type scorer struct {
 	*Matches
 	statistics    *Statistics
@@ -65,6 +69,8 @@ func (s *scorer) score(n *query.Node, docs *roaring.Bitmap, weight float64) {
 		s.add(docs, weight, nil, n)
 	}
 	s.eachScoredTerm(n, func(name string, terms []uint32) {
+		// Compute the inverse document frequency, preferring the cluster-wide count if there is
+		// one.
 		having := s.union(terms, nil)
 		frequency, known := s.statistics.Frequencies[name]
 		if !known {
@@ -72,6 +78,7 @@ func (s *scorer) score(n *query.Node, docs *roaring.Bitmap, weight float64) {
 		}
 		others := max(0, s.statistics.Documents-frequency)
 		idf := math.Log(1 + (float64(others)+0.5)/(float64(frequency)+0.5))
+		// Tags have no frequencies, which add expects to be signaled by nil.
 		if s.dictionaryOf(n) != s.x.words {
 			terms = nil
 		}
@@ -159,6 +166,8 @@ func toSlice(buffer []uint32, docs *roaring.Bitmap) []uint32 {
 	return *docs.ToExistingArray(&buffer)
 }
 
+// bm25 returns the frequency and length factor of the BM25 formula, multiplied by the document's
+// own score (SCORE or SCORE_FIELD).
 func (s *scorer) bm25(frequency float64, d *document) float64 {
 	relativeLength := 1.0
 	if s.meanLength > 0 {

@@ -8,8 +8,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
-// A sequence lists the term IDs of a document in order. The terms of each value are preceded by a
-// field marker, which is marker plus the field's number. All term IDs are less than marker.
+// A document's sequence lists the IDs of its terms (words and tags) in order. The index uses it to
+// verify phrase matches, and to find the postings to remove when the document changes.
+//
+// The terms of each value are preceded by a field marker, which is marker plus the field's number.
+// All term IDs are less than marker, and fields appear in ascending order.
 const marker = 1<<32 - schema.MaxFields
 
 // appendEncoded appends sequence to dst as varints. Subtracting marker wraps around, which maps the
@@ -22,6 +25,7 @@ func appendEncoded(dst []byte, sequence []uint32) []byte {
 	return dst
 }
 
+// appendDecoded is the inverse of appendEncoded.
 func appendDecoded(dst []uint32, encoded []byte) []uint32 {
 	for len(encoded) > 0 {
 		n, length := binary.Uvarint(encoded)
@@ -65,6 +69,8 @@ func (x *Index) replaceSequence(doc uint32, sequence []uint32) {
 			x.postings += x.changePostings(doc, field, after, (*postings).add)
 		}
 	}
+	// Update the count of distinct terms per document. Unused terms are removed last, because a
+	// term may only have moved to another field.
 	x.countTerms(sequence, func(uint32, int) { x.records++ })
 	x.countTerms(old, func(id uint32, _ int) {
 		x.records--
@@ -80,6 +86,8 @@ func (x *Index) changePostings(
 	doc uint32, field int, values []uint32, change func(*postings, listID, uint32),
 ) (calls int) {
 	x.countTerms(values, func(id uint32, count int) {
+		// Bit n is set if doc belongs to the level n list. Level 0 records the first occurrence,
+		// and the higher levels hold count-1 in binary; see listID.
 		levels := (count-1)<<1 | 1
 		for level := 0; levels>>level != 0; level++ {
 			if levels>>level&1 != 0 {

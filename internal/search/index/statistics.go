@@ -8,8 +8,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/query"
 )
 
-// Statistics holds the corpus-wide figures that a query's scores depend on. Summing them over all
-// nodes gives each document the score that it would have in a single index of the whole cluster.
+// Statistics holds the corpus-wide figures that a query's BM25 scores depend on. Each node indexes
+// only part of the data, so its local figures would give scores that are not comparable between
+// nodes. Summing the figures over all nodes gives each document the score that it would have in a
+// single index of the whole cluster.
 type Statistics struct {
 	Totals
 	Frequencies map[string]int // number of documents that contain each scored term
@@ -98,6 +100,7 @@ func (x *Index) Summary(slots func(slot int) bool) Summary {
 	return s
 }
 
+// counts returns pointers to the numeric fields, in encoding order.
 func (s *Summary) counts() []*int64 {
 	return []*int64{&s.Documents, &s.Failures, &s.Terms, &s.Records, &s.Bytes, &s.VectorBytes, &s.Unlinked}
 }
@@ -110,7 +113,8 @@ func (s *Summary) Append(dst []byte) []byte {
 	return varint.AppendBytes(varint.AppendBytes(dst, s.LastError), s.LastErrorKey)
 }
 
-// Merge decodes another node's summary and adds it to s. The caller must check r.Failed.
+// Merge decodes another node's summary and adds it to s. If s already has a LastError, it is kept.
+// The caller must check r.Failed.
 func (s *Summary) Merge(r *varint.Reader) {
 	for _, n := range s.counts() {
 		*n += int64(r.Number())

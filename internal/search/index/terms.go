@@ -6,7 +6,9 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// A dictionary maps the text of terms to their IDs.
+// A dictionary maps the text of terms to their IDs. An index has one dictionary for the words of
+// all TEXT fields, and one for the tags of each TAG field. Term IDs are indexes into Index.terms,
+// so they are unique across dictionaries.
 type dictionary struct {
 	name   string // prefix for its terms' names in Statistics
 	ids    map[string]uint32
@@ -24,7 +26,8 @@ func (d *dictionary) find(text string) []uint32 {
 	return nil
 }
 
-// A term is a word or a tag.
+// A term is a word or a tag, together with its posting lists (the sets of documents that contain
+// it). It exists only while at least one document contains it.
 type term struct {
 	postings
 	count      int // scratch space for countTerms; otherwise 0
@@ -32,6 +35,7 @@ type term struct {
 	dictionary *dictionary
 }
 
+// without removes an ID from list in place, and returns the shortened slice.
 func without(list []uint32, unwanted uint32) []uint32 {
 	return slices.DeleteFunc(list, func(id uint32) bool { return id == unwanted })
 }
@@ -82,8 +86,9 @@ func (x *Index) removeTerm(id uint32) {
 	x.terms.release(id)
 }
 
-// stemOf returns the stem under which t is listed in Index.stems, if any. As in Redis, short words
-// are not stemmed.
+// stemOf returns the stem under which t is listed in Index.stems, such as "run" for "running". It
+// returns false for a tag, for a word that is its own stem and, as in Redis, for a word shorter
+// than four bytes.
 func (x *Index) stemOf(t *term) (stem string, ok bool) {
 	if t.dictionary != x.words || len(t.text) < 4 {
 		return "", false

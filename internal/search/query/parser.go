@@ -8,8 +8,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
-// parser builds the query tree, following the grammar in the package documentation. Its methods
-// return nil for a clause that should be omitted, such as a stop word.
+// parser is a recursive descent parser that builds the tree for a search query. The grammar is in
+// the package documentation, and the methods are named after its rules. It supports both query
+// dialects that Redis clients use, which differ mainly in operator precedence.
+//
+// The methods return nil for a clause that should be omitted, such as a stop word. They do not
+// return errors. Instead, the embedded scanner records the first error and skips to the end of the
+// text.
 type parser struct {
 	scanner
 	schema  *schema.Schema
@@ -57,6 +62,7 @@ func Parse(text string, s *schema.Schema, options Options) (*Query, error) {
 	return q, p.err
 }
 
+// node returns a new node and counts it toward MaxClauses.
 func (p *parser) node(op Op, fields ...*schema.Field) *Node {
 	p.clauses++
 	if p.clauses > MaxClauses {
@@ -81,6 +87,8 @@ func (p *parser) combine(op Op, clauses ...*Node) *Node {
 	return n
 }
 
+// expression parses unions and intersections. In dialect 1, "|" binds more tightly than a sequence
+// of clauses, and in dialect 2 it binds less tightly.
 func (p *parser) expression() *Node {
 	if p.dialect1 {
 		return p.sequence(p.unionOfClauses, "")
@@ -108,6 +116,7 @@ func (p *parser) sequence(operand func() *Node, stops string) *Node {
 	return p.combine(And, clauses...)
 }
 
+// clause parses an atom with its attributes, or a negated ("-") or optional ("~") clause.
 func (p *parser) clause() *Node {
 	p.depth++
 	defer func() { p.depth-- }()
@@ -126,6 +135,8 @@ func (p *parser) clause() *Node {
 	return n
 }
 
+// unary parses the operand of "-" or "~". In dialect 1, the operand extends to the next "-", "~" or
+// phrase.
 func (p *parser) unary(op Op) *Node {
 	if p.dialect1 {
 		return p.combine(op, p.sequence(p.unionOfClauses, `-~"`))
@@ -168,6 +179,7 @@ func (p *parser) takeWildcard() bool {
 	return isFirst && isLast && p.take("*")
 }
 
+// missing parses the rest of a clause that began with "ismissing(".
 func (p *parser) missing() *Node {
 	p.expect("@")
 	start := p.at
@@ -223,12 +235,16 @@ func (p *parser) fieldClause(start int) *Node {
 	default:
 		return p.textClause(start, names)
 	}
+	// Dialect 1 ignores a tag or range clause on an unknown field. In dialect 2, an error has
+	// already been recorded.
 	if p.schema.Field(name) == nil {
 		return nil
 	}
 	return n
 }
 
+// textClause parses the clause after a prefix such as "@title|body:", restricting its words to the
+// named TEXT fields.
 func (p *parser) textClause(start int, names []string) *Node {
 	outer := p.fields
 	wasInField := p.inField

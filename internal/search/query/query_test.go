@@ -19,8 +19,15 @@ func testSchema(t testing.TB) *schema.Schema {
 
 var params = map[string]string{"w": `A\-b`, "x": "2.5", "q": "\x01\x02"}
 
-// describe formats a tree in prefix notation. A leaf is prefixed with its field name if it has
-// exactly one field.
+// describe formats a tree in prefix notation, as in "(and x (not y))". A leaf is prefixed with its
+// field name if it has exactly one field. Leaves are written as follows:
+//
+//	+run     stem
+//	fo…      pattern, shown by its literal prefix
+//	fox~2    fuzzy word, with its edit distance
+//	[x y]    phrase
+//	1..5     numeric range
+//	x×2      clause with a weight
 func describe(n *Node) string {
 	text := map[Op]string{
 		Nothing: "nothing", All: "*", And: "and", Or: "or", Not: "not", Optional: "optional", Missing: "missing",
@@ -48,8 +55,9 @@ func describe(n *Node) string {
 	return text
 }
 
-// trees lists queries with their expected trees in dialect 2, and in dialect 1 where the result
-// differs.
+// trees lists queries with their expected trees, in the notation of describe. An empty dialect1
+// means that the tree is the same in both dialects, and "error" means that parsing must fail.
+// Children appear in evaluation order, which may differ from their order in the query.
 var trees = []struct{ text, dialect2, dialect1 string }{
 	{"", "nothing", ""},
 	{" * ", "*", ""},
@@ -123,6 +131,8 @@ func TestParse_CompilesWildcardsAndTheirEscapes(t *testing.T) {
 	}
 }
 
+// invalidQueries lists queries that dialect 2 rejects, with the byte offset of the error and a
+// substring of its message.
 var invalidQueries = []struct {
 	text   string
 	offset int

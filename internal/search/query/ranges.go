@@ -11,6 +11,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
+// This file parses the clauses that use square brackets:
+//
+//	@price:[10 (20]                   a numeric range, where "(" excludes a bound
+//	@location:[2.35 48.85 5 km]       a radius around a longitude and latitude
+//	@v:[VECTOR_RANGE 0.5 $vector]     the vectors within a distance
+//	*=>[KNN 10 @v $vector]            the k nearest neighbors
+//
+// The scanner splits the bracketed text into items, which are then read like command arguments.
+// schema.Arguments records the first error, and finish converts it to a syntax error.
+
 var (
 	infinity      = math.Inf(1)
 	metersPerUnit = map[string]float64{"M": 1, "KM": 1000, "MI": 1609.34, "FT": 0.3048}
@@ -50,6 +60,8 @@ func (p *parser) bracketClause(start int, f *schema.Field, list []string) *Node 
 	return n
 }
 
+// readRange reads the bounds of a numeric range into n. Node ranges are inclusive, so an exclusive
+// bound is replaced by the adjacent float64. In dialect 2, a single number serves as both bounds.
 func (p *parser) readRange(n *Node, items *schema.Arguments) {
 	low := items.Next("a range")
 	high := low
@@ -90,8 +102,8 @@ func readNumber(text string, items *schema.Arguments) float64 {
 	return v
 }
 
-// comparison parses a clause such as "@price<=5", starting at the operator. It returns nil if the
-// next token is not a comparison operator.
+// comparison parses a clause such as "@price<=5", starting at the operator, and converts it to the
+// equivalent range. It returns nil if the next token is not a comparison operator.
 func (p *parser) comparison(start int, name string) *Node {
 	comparisons := []string{"==", "!=", "<=", ">=", "<", ">"}
 	i := slices.IndexFunc(comparisons, func(operator string) bool { return !p.dialect1 && p.take(operator) })
@@ -117,6 +129,7 @@ func (p *parser) comparison(start int, name string) *Node {
 	return n
 }
 
+// readBlob reads the binary query vector and checks that its size matches the field.
 func (v *Vector) readBlob(items *schema.Arguments) {
 	v.Blob = []byte(items.Next("the vector"))
 	if want := v.Field.Vector.BlobBytes(); len(v.Blob) != want {
@@ -124,7 +137,7 @@ func (v *Vector) readBlob(items *schema.Arguments) {
 	}
 }
 
-// nearest parses "[KNN …]" and its attributes.
+// nearest parses "[KNN …]" and its attributes, and stores the result in p.query.KNN.
 func (p *parser) nearest() {
 	start := p.at
 	p.expect("[")

@@ -14,8 +14,12 @@ const (
 	end       = 0 // returned by peek at the end of the text
 )
 
-// scanner reads the text of a query. On an error, it records the error and skips to the end of the
-// text, so that parsing terminates without explicit error checks. Only the first error is retained.
+// scanner reads the text of a search query. It does not produce a token stream, because the meaning
+// of a character depends on the type of the field being queried. Instead, the parser calls the
+// method for whatever it expects next.
+//
+// On an error, the scanner records the error and skips to the end of the text, so that parsing
+// terminates without explicit error checks. Only the first error is retained.
 type scanner struct {
 	Options
 	text     string
@@ -86,12 +90,14 @@ func (s *scanner) expect(token string) {
 	}
 }
 
+// skip advances past any bytes that are in set.
 func (s *scanner) skip(set string) { s.at = len(s.text) - len(strings.TrimLeft(s.rest(), set)) }
 
-// number matches a numeric literal. In a query a number is a single word, even though document text
-// is split at the sign and the decimal point.
+// numberPattern matches a numeric literal. In a query, a number is a single word, even though
+// document text is split at the sign and the decimal point.
 var number = regexp.MustCompile(`^-?\d*\.?\d+\b`)
 
+// numberLength returns the length of the number at the current position, or 0 if there is none.
 func (s *scanner) numberLength() int {
 	if s.at == len(s.text) || strings.IndexByte("-.0123456789", s.text[s.at]) < 0 {
 		return 0
@@ -203,7 +209,7 @@ func (s *scanner) finish(offset int, items *schema.Arguments) {
 }
 
 // unescape removes each backslash that precedes punctuation or a space. A backslash before a letter
-// is preserved.
+// or a digit is preserved.
 func unescape(text string) string {
 	if !strings.Contains(text, `\`) {
 		return text

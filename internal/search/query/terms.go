@@ -8,7 +8,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
-// words parses a word, a pattern or a phrase.
+// This file parses the text leaves of a query: words (fox), patterns (fo*, *ox, w'f?x'), fuzzy
+// words (%fox%), phrases ("red fox") and tag lists ({red | blue}).
+
+// words parses a word, a pattern, a fuzzy word or a phrase. It returns nil for a stop word, unless
+// the word is the value of a parameter.
 func (p *parser) words() *Node {
 	start := p.at
 	switch {
@@ -31,7 +35,8 @@ func (p *parser) isStopWord(word []byte) bool {
 	return !p.NoStopWords && p.schema.IsStopWord(word)
 }
 
-// term parses a word or a tag, or a pattern that matches words or tags.
+// term parses a word or a tag, or a pattern that matches words or tags. The read function reads the
+// literal text, and fold normalizes its case.
 func (p *parser) term(fields []*schema.Field, read func() string, fold func(string) string) *Node {
 	n := p.node(Pattern, fields...)
 	start := p.at
@@ -87,6 +92,7 @@ func (p *parser) compile(start int, n *Node, pattern string) {
 		p.failAt(start, "the pattern is not valid UTF-8")
 		return
 	}
+	// The literal prefix lets the index scan only part of its dictionary.
 	n.Text = pattern[:strings.IndexAny(pattern+"*", `\*?`)]
 	n.Accepts = compiled.MatchString
 }
@@ -99,6 +105,7 @@ func (p *parser) withStems(word *Node) *Node {
 	isNoStem := func(f *schema.Field) bool { return f.NoStem }
 	if slices.ContainsFunc(stemmed, isNoStem) {
 		stemmed = slices.DeleteFunc(slices.Clone(stemmed), isNoStem)
+		// Count the copied field list toward the query's size limit.
 		p.clauses += len(stemmed) / 16
 	}
 	if p.Verbatim || len(stemmed) == 0 {
@@ -118,6 +125,8 @@ func (p *parser) withStems(word *Node) *Node {
 	return p.combine(Or, clauses...)
 }
 
+// fuzzy parses a fuzzy word whose first "%" has been consumed. The number of percent signs on each
+// side, from one to three, is the maximum edit distance.
 func (p *parser) fuzzy(start int) *Node {
 	n := p.node(Fuzzy, p.fields...)
 	n.Edits = 1

@@ -8,6 +8,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
+// This file lets a long search detach from its index. A search normally reads keys and sort values
+// directly from the index, which must not be modified in the meantime. Between rows, the search
+// therefore calls Scope.Yield, and the caller may respond by having it copy everything that it
+// still needs. The search then continues from the copy, and writers can proceed.
+
 // detached holds the keys and values that a search has copied out of its index, so that the search
 // can continue while the index is modified. The slices are parallel to execution.docs. The strings
 // share their bytes with the index, which is safe because the index never modifies them.
@@ -18,8 +23,8 @@ type detached struct {
 }
 
 // newYield returns a function that calls Scope.Yield to offer to detach the search from its index.
-// All parts of the request are detached together, and from then on the returned function does
-// nothing.
+// parts holds one execution, or two for FT.HYBRID. They are all detached together, and from then on
+// the returned function does nothing.
 func newYield(scope *index.Scope, parts []*execution) func() {
 	const stringBytes = 16
 	bytes := 0

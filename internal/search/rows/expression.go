@@ -6,13 +6,16 @@ import (
 	"strings"
 )
 
-// An expression is the compiled form of an APPLY or FILTER expression, or of a part of one. It
-// computes a value for the current row, and reports errors through e.Failf.
+// An expression is the compiled form of an APPLY or FILTER expression in FT.AGGREGATE, such as
+// "@price * 2". The parser compiles each operator and function call to a closure that calls the
+// closures of its operands. An expression computes a value for the current row, e.row, and reports
+// errors through e.Failf.
 type expression func(e *execution) value
 
 func constant(v value) expression { return func(*execution) value { return v } }
 
-// conditional returns the expression for the case function. Only the selected branch is evaluated.
+// conditional returns the expression for the built-in function case(condition, ifTrue, ifFalse).
+// Only the selected branch is evaluated.
 func conditional(condition, ifTrue, ifFalse expression) expression {
 	return func(e *execution) value {
 		if condition(e).isTrue() {
@@ -22,7 +25,7 @@ func conditional(condition, ifTrue, ifFalse expression) expression {
 	}
 }
 
-// application returns an expression that evaluates args and passes them to f. Before the call, it
+// functionCall returns an expression that evaluates args and passes them to f. Before the call, it
 // charges the command for the memory and work that f may need.
 func application(f function, args []expression) expression {
 	return func(e *execution) value {
@@ -46,7 +49,7 @@ var arithmetic = map[string]func(a, b float64) float64{
 	"^": math.Pow,
 }
 
-// operation returns an expression that applies a binary operator to left and right.
+// binaryOp returns an expression that applies a binary operator to left and right.
 func operation(operator string, left, right expression) expression {
 	if compute := arithmetic[operator]; compute != nil {
 		return func(e *execution) value { return numberOf(compute(e.number(left(e)), e.number(right(e)))) }

@@ -29,13 +29,17 @@ var operators = [][]string{
 const comparisonLevel = 2
 
 // expressionParser is a recursive descent parser that compiles the source of an APPLY or FILTER
-// expression.
+// expression, such as "floor(@price) > 2", to a tree of closures. rest is the part of source that
+// has not been consumed yet. Errors are recorded in the embedded parser, and the resulting
+// expression must then not be evaluated.
 type expressionParser struct {
 	*parser
 	source, rest string
 	depth        int
 }
 
+// parseFormula compiles the source of one APPLY or FILTER step. The cost of evaluating it for a row
+// is estimated from the length of the source.
 func (p *parser) parseFormula(source string) formula {
 	p.expressionBytes += len(source)
 	if p.expressionBytes > maxExpressionBytes {
@@ -99,6 +103,8 @@ func (x *expressionParser) parseLevel(level int) expression {
 	return left
 }
 
+// parseOperand parses a parenthesized expression, a prefix operator with its operand, a literal, a
+// property or a function call.
 func (x *expressionParser) parseOperand() expression {
 	switch {
 	case x.take("("):
@@ -125,7 +131,8 @@ func (x *expressionParser) parseOperand() expression {
 	return x.parseCall(strings.ToLower(x.parseName()))
 }
 
-// parseProperty parses the property name that follows an "@".
+// parseProperty parses the name that follows an "@". A property is a named column of the row, such
+// as a document field or the result of an earlier APPLY.
 func (x *expressionParser) parseProperty() expression {
 	name := x.parseName()
 	i := x.property(name)
@@ -177,7 +184,7 @@ func (x *expressionParser) parseCall(name string) expression {
 		return constant(value{kind: null})
 	}
 	x.expect("(")
-	// The argument of exists must not be evaluated, because evaluating an absent property is an
+	// The argument of exists() must not be evaluated, because evaluating an absent property is an
 	// error.
 	if name == "exists" {
 		x.expect("@")

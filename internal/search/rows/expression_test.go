@@ -7,8 +7,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// expressions maps each expression to its expected value for the "apple" document, or to a prefix
-// of the expected error.
+// expressions maps each APPLY expression to its expected value, or to a prefix of the expected
+// error. The expressions are evaluated for a document whose name is "apple" and whose price is
+// 1.50. Booleans are 1 and 0, and null is "nil".
 var expressions = map[string]string{
 	"1+2*3-4/2":                   "5",
 	"10-2-3":                      "5",
@@ -62,6 +63,8 @@ var expressions = map[string]string{
 	strings.Repeat("1+", 40_000) + "1": "ERR the expressions of a query can have at most",
 }
 
+// apply returns an FT.AGGREGATE command that evaluates source for the "apple" document and names
+// the value "result".
 func apply(source string) [][]byte {
 	return resp.Args("AGGREGATE", "apple", "APPLY", source, "AS", "result")
 }

@@ -8,14 +8,19 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/geohash"
 )
 
-// A function is a built-in function that can be called from an expression. The parser handles
-// exists and case specially, because they do not evaluate all of their arguments.
+// A function is a built-in function that can be called from an APPLY or FILTER expression in
+// FT.AGGREGATE. The parser handles exists() and case() specially, because they do not evaluate all
+// of their arguments.
 type function struct {
 	minArgs, maxArgs int // number of arguments
-	growth           int // maximum ratio of result size to argument size
-	call             func(e *execution, args []value) value
+	// growth is the maximum ratio of the result's size to the arguments' size. It is used to charge
+	// the command for memory before the call.
+	growth int
+	call   func(e *execution, args []value) value
 }
 
+// functions maps each name to its implementation. Times are Unix timestamps in seconds, and are
+// interpreted in UTC. The results of dayofyear and monthofyear start at 0.
 var functions = map[string]function{
 	"abs":       ofNumber(math.Abs),
 	"ceil":      ofNumber(math.Ceil),
@@ -58,12 +63,12 @@ var functions = map[string]function{
 	"case":        {minArgs: 3, maxArgs: 3},
 }
 
-// ofNumber adapts f to a built-in function with one numeric argument.
+// numberFunc adapts f to a built-in function with one numeric argument.
 func ofNumber(f func(float64) float64) function {
 	return function{1, 1, 0, func(e *execution, args []value) value { return numberOf(f(e.number(args[0]))) }}
 }
 
-// ofText adapts f to a built-in function with one string argument. A null or absent argument is
+// textFunc adapts f to a built-in function with one string argument. A null or absent argument is
 // returned unchanged.
 func ofText(f func(string) string) function {
 	return function{1, 1, 3, func(_ *execution, args []value) value {
@@ -74,7 +79,7 @@ func ofText(f func(string) string) function {
 	}}
 }
 
-// ofTime adapts f to a built-in function whose argument is a Unix time in seconds.
+// timeFunc adapts f to a built-in function whose argument is a Unix time in seconds.
 func ofTime[T ~int | ~int64](f func(time.Time) T) function {
 	return ofNumber(func(seconds float64) float64 { return float64(f(timeAt(seconds))) })
 }
@@ -123,6 +128,7 @@ func (e *execution) expandFormat(format string, replace func(letter byte) (s str
 	}
 }
 
+// format implements format(template, args...). The only specifier is %s.
 func format(e *execution, args []value) value {
 	return textOf(e.expandFormat(args[0].String(), func(letter byte) (string, bool) {
 		args = args[1:]
@@ -136,8 +142,8 @@ func format(e *execution, args []value) value {
 	}))
 }
 
-// split implements split(text, separators, characters to trim). Empty parts are omitted from the
-// result.
+// split implements split(text, separators, characters to trim). By default, it splits at commas and
+// trims spaces. Empty parts are omitted from the result.
 func split(e *execution, args []value) value {
 	options := [3]string{"", ",", " "}
 	for i, arg := range args {
@@ -164,6 +170,8 @@ var timeLayouts = map[byte]string{
 	'Z': "MST", 'F': time.DateOnly, 'T': time.TimeOnly, 'D': "01/02/06", 'R': "15:04", 'c': time.ANSIC,
 }
 
+// formatTime implements timefmt(seconds, format). The format uses strftime specifiers, and defaults
+// to ISO 8601.
 func formatTime(e *execution, args []value) value {
 	t := timeAt(e.number(args[0]))
 	args = append(args, textOf("%FT%TZ"))

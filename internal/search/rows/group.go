@@ -8,10 +8,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
-// grouping is the plan for a GROUPBY step. Each reducer is split into one or more folds, which
-// accumulate the rows of a group, and a formula that computes the final result in the next stage.
-// For example, AVG folds a sum and a count, and its formula divides the sum by the count. This
-// split allows each node to group its own documents before the results are merged.
+// grouping is the plan for a GROUPBY step of FT.AGGREGATE. Each reducer is split into one or more
+// folds, which accumulate the rows of a group, and a formula that computes the final result in the
+// next stage of the pipeline. For example, AVG folds a sum and a count, and its formula divides the
+// sum by the count. This split allows each node to group its own documents before the results are
+// merged.
 type grouping struct {
 	keys  []groupKey
 	folds []fold
@@ -46,8 +47,9 @@ func (p *parser) parseReduction() reduction {
 	return r
 }
 
-// planGroups ends the open stage with a GROUPBY and opens a stage that computes the results of the
-// reducers. From here on, only the group keys and those results are visible.
+// planGroups ends the stage under construction (p.open) with a GROUPBY, and starts a stage that
+// computes the results of the reducers. Later steps can refer only to the group keys and those
+// results.
 func (p *parser) planGroups(keys []string, reductions []reduction) {
 	g := &grouping{}
 	p.open.group = g
@@ -189,6 +191,7 @@ func (p *parser) planFirstValue(column int, by order) expression {
 	}
 }
 
+// addNumber is the combiner that sums its inputs.
 func addNumber(_ *execution, state *value, input value) {
 	state.kind = number
 	state.number += input.number
@@ -204,6 +207,8 @@ func keepExtreme(sign int) combiner {
 	}
 }
 
+// appendValue is the combiner that collects its inputs in a list. An input that is itself a list is
+// flattened.
 func appendValue(e *execution, state *value, input value) {
 	if e.Hold(sizeOf(input)) {
 		*state = listOf(append(state.list, elements(input)...)...)
@@ -272,6 +277,7 @@ func (t *groupTable) expand(e *execution, n int, key []byte) {
 		return
 	}
 	for _, v := range elements(e.row.values[t.keys[n].from]) {
+		// Rows without the property are grouped under null.
 		v.kind = max(v.kind, null)
 		e.row.values[t.keys[n].to] = v
 		if e.Work(1 + len(t.folds)/16 + len(v.text)/bytesPerWork) {

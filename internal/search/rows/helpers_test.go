@@ -30,8 +30,9 @@ func (h hash) Fields(visit func(name, value []byte)) {
 	}
 }
 
-// cluster simulates several nodes as a set of indexes that share a schema. Tests search it in the
-// same way as the engine does.
+// cluster simulates several nodes as a set of indexes that share a schema. Its execute method plays
+// the role of the server, by running a command on every index and merging the results. It also
+// counts the documents loaded, the work done and the memory charged, and can limit the last two.
 type cluster struct {
 	schema    *schema.Schema
 	nodes     []*index.Index
@@ -46,6 +47,7 @@ var (
 	errMemory = resp.Err("too much memory")
 )
 
+// splitArgs splits a command line into arguments, honoring quotes.
 func words(t testing.TB, line string) [][]byte {
 	t.Helper()
 	args, ok := resp.SplitWords([]byte(line))
@@ -136,6 +138,7 @@ func (c *cluster) execute(w *resp.Writer, args [][]byte) error {
 			message := result.Append(nil)
 			result = r.DecodeResult(message, scope)
 			err = scope.Err
+			// The decoded result must not refer to the message.
 			clear(message)
 		}
 		if err != nil {
@@ -160,6 +163,8 @@ func (c *cluster) do(t testing.TB, line string) string {
 	return describe(t, w.Buf)
 }
 
+// describe formats a RESP reply as text, with arrays, maps and sets in square brackets. It fails
+// the test unless reply contains exactly one value.
 func describe(t testing.TB, reply []byte) string {
 	t.Helper()
 	reader := resp.NewReplyReader(bytes.NewReader(reply))

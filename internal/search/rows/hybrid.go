@@ -13,8 +13,13 @@ import (
 )
 
 // fusion is the plan for the first part of FT.HYBRID, which runs a text search and a vector search
-// and combines their rankings into one. The fused rows then pass through the same steps as in
-// FT.AGGREGATE.
+// and combines their rankings into one:
+//
+//	FT.HYBRID index SEARCH query VSIM @field vector [COMBINE RRF|LINEAR ...]
+//
+// Every node runs both searches and returns its best rows for each. The node that the client is
+// connected to ranks each search's rows across all nodes, and then fuses the two rankings. The
+// fused rows pass through the same steps as in FT.AGGREGATE.
 type fusion struct {
 	text, similar side
 	window        int // maximum number of rows from each side
@@ -91,6 +96,7 @@ func (p *parser) parseCounted(clause string, parse func(option string, a *schema
 	}
 }
 
+// parseSimilar parses the VSIM clause, which describes the vector search.
 func (p *parser) parseSimilar() {
 	f := p.fusion
 	f.field = strings.TrimPrefix(p.Next("VSIM"), "@")
@@ -115,6 +121,7 @@ func (p *parser) parseSimilar() {
 func (p *parser) parseVectorFilter() {
 	f := p.fusion
 	f.filter = p.Next("FILTER")
+	// The count covers the query and up to two hints with their values.
 	if slices.Contains([]string{"1", "3", "5"}, f.filter) {
 		f.filter = p.Next("FILTER")
 	}
@@ -225,6 +232,7 @@ func (p *parser) planFusion() {
 	}
 }
 
+// planSimilar builds the query and the stage for the vector search.
 func (p *parser) planSimilar() {
 	f := p.fusion
 	v := &f.vector

@@ -5,8 +5,12 @@ import (
 	"testing"
 )
 
+// origin defines the parameter $q as the FLOAT32 vector (0, 0).
 const origin = ` PARAMS 2 q "\x00\x00\x00\x00\x00\x00\x00\x00"`
 
+// FT.HYBRID combines the rankings of a text search and a vector search. The ranks must be computed
+// over the whole cluster rather than per node, so the same documents must produce the same reply on
+// five nodes as on one.
 func TestHybrid_RanksAfterMergingTheNodes(t *testing.T) {
 	one, five := randomCluster(t, 1, 300), randomCluster(t, 5, 300)
 	for _, options := range []string{
@@ -22,6 +26,10 @@ func TestHybrid_RanksAfterMergingTheNodes(t *testing.T) {
 	}
 }
 
+// The text query "red" matches only document a. The query vector is (1, 0), so the vector search
+// ranks b first (similarity 1) and a second (0.5). With reciprocal rank fusion and CONSTANT 0, a
+// therefore scores 1/1 + 1/2, and b scores 1/1. Each case maps the arguments after VSIM to a
+// substring of the expected reply or error.
 func TestHybrid_HonorsOrRejectsEachOption(t *testing.T) {
 	c := newCluster(t, 2, "SCHEMA t TEXT v VECTOR FLAT 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC COSINE")
 	c.add("a", "t", "red", "v", vectorOf(0, 1))

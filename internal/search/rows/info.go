@@ -82,6 +82,8 @@ func WriteInfo(w *resp.Writer, name string, s *schema.Schema, summary index.Summ
 	w.Pairs(fields...)
 }
 
+// writeAttribute writes one element of the "attributes" list, which describes a schema field. The
+// field's flags are a nested list in RESP3, and are appended to the name-value pairs in RESP2.
 func writeAttribute(w *resp.Writer, f schema.Field) {
 	pairs := []any{"identifier", f.Path, "attribute", f.Name, "type", f.Kind}
 	switch v := f.Vector; f.Kind {

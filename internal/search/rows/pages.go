@@ -11,13 +11,22 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
+// This file implements FT.AGGREGATE WITHCURSOR, which returns its rows one page at a time. The
+// query runs only once, but only the rows on the first page are fully loaded. FirstPage returns the
+// other rows in a compact saved form, which holds just their keys, scores and distances. For each
+// later page, the caller runs the request returned by Reloading to read that page's documents, and
+// NextPage recomputes the rows from them.
+//
+// Rows that represent groups cannot be recomputed, so they are saved in full. Request.complete is 0
+// in that case. Otherwise, it is the index of a column that marks the fully loaded rows.
+
 // CursorOptions holds the options of WITHCURSOR.
 type CursorOptions struct {
 	Count   int // rows per page, or 0 if there is no cursor
 	MaxIdle time.Duration
 }
 
-// These values match Redis.
+// These are the default page size and the maximum idle time of a cursor. Both match Redis.
 const (
 	defaultPageRows = 1000
 	maxIdle         = 5 * time.Minute
@@ -83,6 +92,7 @@ func (e *execution) completeFirstPage(rows []row) {
 			e.read(true)
 			e.evaluate(first.formulas)
 			e.read(false)
+			// Any value other than absent marks the row as fully loaded.
 			e.row.values[e.complete] = value{kind: null}
 		}
 	}

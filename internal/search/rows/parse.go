@@ -31,8 +31,11 @@ const (
 	TagValues
 )
 
-// Parse compiles a command into a Request. args holds the arguments that follow the index name. Any
-// error is of type *resp.Error.
+// Parse compiles a search command into a Request. args holds the arguments that follow the index
+// name. Any error is of type *resp.Error.
+//
+// Parse works in three phases. It reads the options, then parses the query text, which depends on
+// options such as PARAMS and DIALECT, and finally plans the columns and stages of the pipeline.
 func Parse(command Command, args []string, s *schema.Schema) (*Request, error) {
 	p := parseOptions(command, args)
 	p.schema = s
@@ -93,6 +96,7 @@ func parseOptions(command Command, args []string) *parser {
 	return p
 }
 
+// parseCommonOption parses an option that FT.SEARCH, FT.AGGREGATE and FT.HYBRID all accept.
 func (p *parser) parseCommonOption(option string) {
 	switch option {
 	case "DIALECT":
@@ -184,6 +188,8 @@ func (p *parser) parseSearchOption(option string) {
 	}
 }
 
+// parseAggregateOption parses an option or a pipeline step of FT.AGGREGATE or FT.HYBRID. A step
+// cannot be planned until the query has been parsed, so it is queued as a function in p.steps.
 func (p *parser) parseAggregateOption(option string) {
 	later := func(step func()) { p.steps = append(p.steps, step) }
 	switch option {

@@ -17,8 +17,12 @@ const (
 	unlimited    = math.MaxInt32
 )
 
-// A Request is a command compiled into a plan. It is immutable, and therefore safe for concurrent
-// use.
+// A Request is a search command compiled into a plan, which consists of a list of columns and a
+// pipeline of stages. Each matching document becomes a row with one value per column. Every node
+// runs the first stage on its own documents. The node that the client is connected to then merges
+// their rows and runs the remaining stages.
+//
+// A Request is immutable, and therefore safe for concurrent use.
 type Request struct {
 	Query  *query.Query
 	Cursor CursorOptions
@@ -140,8 +144,8 @@ func (p *parser) addColumn(c column) int {
 	return len(p.columns) - 1
 }
 
-// show adds a visible column and returns its index. The new column shadows any earlier column with
-// the same name.
+// addVisibleColumn adds a column that later steps can refer to by name, and returns its index. The
+// new column shadows any earlier column with the same name.
 func (p *parser) show(name string, c column) int {
 	c.name = name
 	p.visible[name] = p.addColumn(c)
@@ -209,6 +213,7 @@ func (p *parser) source(name string, asStored bool) (c column, isKnown bool) {
 // applies to the SCORE_FIELD.
 func (r *Request) isHidden(name string) bool { return name != "" && name == r.schema.ScoreField }
 
+// optional returns n as a value if ok is true, and an absent value otherwise.
 func optional(n float64, ok bool) value {
 	if ok {
 		return numberOf(n)
@@ -305,6 +310,8 @@ func (p *parser) plan() {
 	}
 }
 
+// planSearch plans FT.SEARCH, which sorts by SORTBY if it is given, and otherwise by distance for a
+// KNN query or by score for any other query.
 func (p *parser) planSearch() {
 	isRanked := p.sortBy == nil && p.Query.KNN == nil
 	if p.limit > 0 && (isRanked || p.withScores) {

@@ -11,7 +11,7 @@ import (
 
 // Reply merges the results from all nodes, runs the rest of the pipeline and writes the reply to w.
 // If it returns an error, nothing has been written. elapsed is the time that the command has taken
-// so far.
+// so far, which FT.HYBRID includes in its reply.
 //
 // Reply modifies the results, so they cannot be reused. If Cursor.Count is set, use FirstPage
 // instead.
@@ -34,6 +34,9 @@ func (r *Request) Reply(w *resp.Writer, results []*Result, scope *index.Scope, e
 
 // WritePage writes page as the reply to FT.SEARCH, FT.AGGREGATE or FT.CURSOR READ. cursor is the
 // cursor's ID, or 0 if this is the last page.
+//
+// In RESP3, the reply is a map, and so is each row. In RESP2, it is a flat array that holds the
+// total followed by the elements of every row.
 func (r *Request) WritePage(w *resp.Writer, page Page, cursor int64) {
 	total, rows := page.total, page.rows
 	if r.withCursor {
@@ -69,6 +72,7 @@ func (r *Request) parts() []string {
 		flag{"extra_attributes", !r.noContent})
 }
 
+// flag is a name that namesIf includes only if isSet is true.
 type flag struct {
 	name  string
 	isSet bool
@@ -147,6 +151,8 @@ func writeValues(w *resp.Writer, values []value) {
 	}
 }
 
+// writeSortKey writes the value for WITHSORTKEYS, which has the prefix "#" for a number and "$" for
+// a string.
 func writeSortKey(w *resp.Writer, v value) {
 	switch v.kind {
 	case number:

@@ -24,6 +24,8 @@ func fruit(t testing.TB, nodes int) *cluster {
 	return c
 }
 
+// examples lists commands for the fruit cluster, without the "FT." prefix and the index name. Each
+// expected reply is in RESP2 form: the total number of results, followed by the rows.
 var examples = []struct{ command, want string }{
 	{"SEARCH * NOCONTENT SORTBY price", "[5 b a c d e]"},
 	{"SEARCH * NOCONTENT SORTBY price DESC", "[5 d c a b e]"},
@@ -97,6 +99,7 @@ func TestRequest_RejectsInvalidAndUnsupportedOptions(t *testing.T) {
 	}
 }
 
+// vectorOf encodes (x, y) as a FLOAT32 vector.
 func vectorOf(x, y int) string {
 	blob := binary.LittleEndian.AppendUint32(nil, math.Float32bits(float32(x)))
 	return string(binary.LittleEndian.AppendUint32(blob, math.Float32bits(float32(y))))
@@ -180,6 +183,8 @@ func TestRun_FindsTheSamePagesAsAFullSort(t *testing.T) {
 	}
 }
 
+// Each command maps to the number of documents that it should load. Values that the index stores,
+// such as those of the NUMERIC field n, must not cause a load.
 func TestRun_LoadsOnlyTheRowsInTheReply(t *testing.T) {
 	c := randomCluster(t, 1, 3000)
 	for command, loads := range map[string]int{

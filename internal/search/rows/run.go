@@ -9,6 +9,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/index"
 )
 
+// This file executes a Request. On every node, Run finds the matching documents and passes them
+// through the first stage of the pipeline, which filters them and then either groups them or keeps
+// the best rows. The node that the client is connected to then merges these Results and runs the
+// remaining stages.
+//
+// To avoid loading documents needlessly, columns are read in two passes. The early columns, which
+// the first stage needs, are read for every match. The others are read only for the rows that the
+// stage keeps.
+
 // A Result holds the rows that the first stage of a Request produced on one node.
 type Result struct {
 	total int // the number of rows that passed the stage's filters
@@ -87,11 +96,13 @@ func (e *execution) match(x *index.Index) {
 	if r.NeedsStatistics() {
 		e.scores, e.Err = matches.Scores()
 	}
-	// The zero value refers to column 0, whose field is nil.
+	// If the stage has no sort key, by refers to column 0, whose field is nil.
 	var by sortKey
 	if len(first.order.keys) > 0 && first.group == nil {
 		by = first.order.keys[0]
 	}
+	// Without filters, a stage that sorts by a NUMERIC field or by score needs only the best
+	// matches.
 	if numeric := r.columns[by.column].field; numeric != nil && isUnfiltered && !r.NeedsStatistics() {
 		e.docs = matches.Ordered(numeric, by.descending, needed)
 	} else {
@@ -159,6 +170,8 @@ type execution struct {
 	detached *detached // nil until the caller accepts that offer
 }
 
+// workOnRow accounts for the work of processing one row, and reports whether the command may
+// continue.
 func (e *execution) workOnRow() bool { return e.Work(1 + len(e.columns)/16) }
 
 // bytesPerWork is the number of bytes of text that count as one unit of work. Processing that much

@@ -29,6 +29,7 @@ func (o *order) compare(a, b row) int {
 	return strings.Compare(a.key, b.key)
 }
 
+// compareColumns compares two rows by their sort columns only, without breaking ties.
 func (o *order) compareColumns(a, b []value) int {
 	for _, key := range o.keys {
 		x, y := &a[key.column], &b[key.column]
@@ -94,6 +95,8 @@ func bestScored(docs []uint32, scores []float64, n int) ([]uint32, []float64) {
 	if n >= len(docs) {
 		return docs, scores
 	}
+	// Find the nth highest score, using the same method as topRows. After each prune, it is
+	// best[0].
 	best := slices.Clone(scores[:n])
 	prune := func() {
 		slices.Sort(best)

@@ -8,8 +8,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/schema"
 )
 
-// planTagValues returns the Request for FT.TAGVALS on the field f. The request produces one row per
-// tag, with the tag as the row's key.
+// planTagValues returns the Request for FT.TAGVALS, which lists the distinct values of the TAG
+// field f. A nil f means that the field does not exist. The request produces one row per tag, with
+// the tag as the row's key, so that the usual merge step sorts the tags from all nodes.
 func planTagValues(f *schema.Field) (*Request, error) {
 	switch {
 	case f == nil:
@@ -20,6 +21,8 @@ func planTagValues(f *schema.Field) (*Request, error) {
 	return &Request{command: TagValues, tags: f, columns: make([]column, 1), stages: []*stage{{limit: unlimited}}}, nil
 }
 
+// listTags implements Run for FT.TAGVALS. The rows have no values of their own, so they all share
+// one slice.
 func (r *Request) listTags(x *index.Index, scope *index.Scope) (*Result, error) {
 	result := &Result{}
 	values := make([]value, len(r.columns))

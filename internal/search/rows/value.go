@@ -22,7 +22,8 @@ const (
 	list
 )
 
-// A value is one cell of a row.
+// A value is one cell of a result row: a document field, or the result of an expression or a
+// reducer. Its kind determines which of the other fields is set.
 type value struct {
 	kind   kind
 	number float64
@@ -45,6 +46,7 @@ func numberOf(n float64) value { return value{kind: number, number: n + 0} }
 func textOf(s string) value   { return value{kind: text, text: s} }
 func listOf(l ...value) value { return value{kind: list, list: l} }
 
+// truthOf returns 1 for true and 0 for false. There is no boolean kind.
 func truthOf(b bool) value {
 	if b {
 		return numberOf(1)
@@ -52,6 +54,7 @@ func truthOf(b bool) value {
 	return numberOf(0)
 }
 
+// isEmpty reports whether v is absent or null. An empty string does not count.
 func (v *value) isEmpty() bool { return v.kind <= null }
 func (v value) isTrue() bool   { return v.number != 0 || v.text != "" || len(v.list) > 0 }
 
@@ -99,6 +102,8 @@ func sizeOf(values ...value) (bytes int) {
 	return bytes
 }
 
+// appendValues appends the wire encoding of values to dst. Each value is a kind byte followed by
+// its contents.
 func appendValues(dst []byte, values ...value) []byte {
 	for _, v := range values {
 		dst = append(dst, byte(v.kind))
@@ -114,7 +119,8 @@ func appendValues(dst []byte, values ...value) []byte {
 	return dst
 }
 
-// decodeValues decodes n values from r and charges the command for their memory.
+// decodeValues decodes n values that appendValues encoded, and charges the command for their
+// memory. depth is the number of enclosing lists. The caller must check r.Failed.
 func (e *execution) decodeValues(r *varint.Reader, n, depth int) []value {
 	if depth > maxListDepth || !e.Hold(n*valueBytes) {
 		r.Fail()

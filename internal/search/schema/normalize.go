@@ -5,12 +5,16 @@ import (
 )
 
 // A rewrite describes a run of FT.CREATE arguments that Normalize replaces before the definition is
-// stored.
+// stored. Parse records rewrites as it reads the arguments. It knows only how many arguments are
+// still unread, so the position of the run is counted from the end.
 type rewrite struct {
 	count     int // number of arguments to replace
 	following int // number of arguments that follow them
-	with      []string
-	onlyJSON  bool
+	// replacement holds the new arguments, or nil to remove the old ones.
+	with []string
+	// onlyJSON restricts the rewrite to indexes on JSON. It is checked at the end, because ON JSON
+	// may follow the rewritten option.
+	onlyJSON bool
 }
 
 // rewrite records that r applies to the arguments that were just read from a.

@@ -8,8 +8,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/vector"
 )
 
-// Parse parses the FT.CREATE arguments that follow the index name. Any error is of type
-// *resp.Error.
+// Parse parses the FT.CREATE arguments that follow the index name, which have this form:
+//
+//	[option ...] SCHEMA field [AS name] type [field option ...] ...
+//
+// Any error is of type *resp.Error. The helper functions below record errors in their Arguments
+// instead of returning them.
 func Parse(args []string) (*Schema, error) {
 	a := &Arguments{Unread: args}
 	s := &Schema{Language: "english", Score: 1, byName: map[string]int{}, stopWords: map[string]bool{}}
@@ -41,6 +45,7 @@ func Parse(args []string) (*Schema, error) {
 	return s, nil
 }
 
+// parseOption parses one of the index options that precede SCHEMA.
 func (s *Schema) parseOption(a *Arguments) {
 	switch option := a.Keyword("FT.CREATE"); option {
 	case "ON":
@@ -77,7 +82,8 @@ func (s *Schema) parseOption(a *Arguments) {
 	}
 }
 
-// oneOf returns the next argument, which must be one of the choices.
+// oneOf returns the next argument in uppercase, which must be one of the choices. Two choices that
+// only Redis implements are reported as unsupported rather than invalid.
 func oneOf(a *Arguments, option string, choices ...string) string {
 	choice := a.Keyword(option)
 	if choice == "GEOSHAPE" || choice == "SVS-VAMANA" {
@@ -111,6 +117,7 @@ func (s *Schema) parseField(a *Arguments) {
 	}
 	for f.parseOption(a) {
 	}
+	// NOINDEX may appear before or after SORTABLE.
 	f.NoIndex = a.Accept("NOINDEX")
 	f.Sortable = f.Kind != Vector && a.Accept("SORTABLE")
 	f.Unnormalized = f.Sortable && a.Accept("UNF")
@@ -159,6 +166,8 @@ func (f *Field) parseOption(a *Arguments) bool {
 	return true
 }
 
+// parseVector parses the definition of a VECTOR field: the algorithm, an argument count, and that
+// many arguments.
 func parseVector(outer *Arguments) vector.Options {
 	v := vector.Options{Algorithm: oneOf(outer, "the algorithm of a VECTOR field", "FLAT", "HNSW")}
 	isGraph := v.Algorithm == "HNSW"

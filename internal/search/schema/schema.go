@@ -15,7 +15,8 @@ const (
 	maxStopWords = 1024
 )
 
-// A Schema is the parsed definition of an index.
+// A Schema is the parsed form of an FT.CREATE command. It defines which keys a search index covers
+// and how each field is indexed. It is created by Parse, and is immutable afterward.
 type Schema struct {
 	JSON     bool     // documents are JSON values rather than hashes
 	Prefixes []string // key prefixes; never empty, and "" matches all keys

@@ -43,6 +43,8 @@ func TestParse_ReadsOptionsAndFields(t *testing.T) {
 	}
 }
 
+// WEIGHT is an option of TEXT fields, but it cannot follow SORTABLE. In that position, "weight" is
+// the name of the next field.
 func TestParse_OptionsEndAtSortable(t *testing.T) {
 	s, err := parse("SCHEMA title TEXT SORTABLE weight NUMERIC")
 	if err != nil || s.Field("weight") == nil {
@@ -50,6 +52,7 @@ func TestParse_OptionsEndAtSortable(t *testing.T) {
 	}
 }
 
+// badDefinitions maps invalid FT.CREATE arguments to a substring of the expected error.
 var badDefinitions = map[string]string{
 	"":                                    "at least one field",
 	"PREFIX 9 a SCHEMA t TEXT":            "the count of PREFIX",

@@ -27,6 +27,9 @@ import (
 	"github.com/blevesearch/snowballstem/turkish"
 )
 
+// This file defines how text is split into words, lowercased and stemmed. Documents and queries
+// must be processed in the same way, or their words would not match.
+
 const defaultStopWords = "a an and are as at be but by for if in into is it no not of on or such " +
 	"that the their then there these they this to was will with"
 
@@ -47,6 +50,7 @@ func Words(text []byte) iter.Seq[[]byte] {
 			word = word[:0]
 			start := i
 			for ; i < len(text) && (IsWordByte(text[i]) || text[i] == '\\'); i++ {
+				// Omit the backslash, and step over the character that it escapes.
 				if text[i] == '\\' {
 					word = AppendFolded(word, text[start:i])
 					start = i + 1

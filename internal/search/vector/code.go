@@ -4,6 +4,10 @@ import "math"
 
 // A code is a quantized vector with one byte per component. The original vector is approximately
 // scale × bytes. For the Cosine metric, the code represents the unit vector in the same direction.
+//
+// Codes are small and fast to compare, but give only approximate distances. Each code therefore
+// records its rounding error, which lets a search compute a lower bound on the true distance and
+// skip most vectors without loading them.
 type code struct {
 	bytes  []int8 // zero-padded to a multiple of 16 for the SIMD kernels
 	scale  float64
@@ -28,6 +32,7 @@ func (o *Options) encode(v []float64) code {
 		return c
 	}
 
+	// Choose the step so that the largest component maps to ±127.
 	step := largest / math.MaxInt8
 	var squaredLength, squaredError float64 // in units of step
 	for i, component := range v {
@@ -67,6 +72,7 @@ func (x *Index) lowerBound(a, b *code, dot int32) float64 {
 	if gap < 0 {
 		return 0
 	}
+	// For unit vectors, the cosine distance is half the squared Euclidean distance.
 	if x.Metric == Cosine {
 		return gap * gap / 2
 	}

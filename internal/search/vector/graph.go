@@ -10,6 +10,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/prefetch"
 )
 
+// This file implements the proximity graph that speeds up nearest-neighbor search. It is the bottom
+// layer of HNSW (Hierarchical Navigable Small World graphs). Each vector is a node with links to
+// nearby nodes, and a search walks the links toward the query.
+//
+// A node is identified by its slot, which is its index in Index.nodes. Distances are estimated from
+// codes, which are vectors quantized to one byte per component. Index.Set only marks slots as
+// pending, and Link updates the graph later.
+
 // A candidate packs an estimated distance and a slot into a single integer, so that candidates can
 // be sorted quickly.
 //
@@ -28,6 +36,8 @@ func newCandidate(estimate float64, slot uint32) candidate {
 }
 
 func (c candidate) slot() uint32 { return uint32(c) >> 1 }
+
+// distanceKey returns an integer that sorts like the candidate's estimated distance.
 func (c candidate) rank() uint32 { return uint32(c >> 32) }
 
 // scratch holds reusable buffers for one goroutine. A slice taken from it is valid only until the
@@ -83,6 +93,7 @@ func (x *Index) unlinked(slot uint32) bool { return !x.nodes[slot].linked }
 // walk performs a best-first search of the graph for target. It returns up to ef of the nearest
 // nodes that it found, nearest first.
 func (x *Index) walk(s *scratch, target *code, ef int) []candidate {
+	// Starting a new epoch marks every slot as unvisited without clearing the slice.
 	s.epoch++
 	if s.epoch == 0 || len(s.visited) < len(x.nodes) {
 		s.visited = make([]uint8, len(x.nodes)*9/8)
@@ -101,6 +112,8 @@ func (x *Index) walk(s *scratch, target *code, ef int) []candidate {
 		}
 	}
 
+	// Keep the ef nearest nodes in sorted order, and repeatedly follow the links of the nearest one
+	// that has not been expanded.
 	best := s.best[:0]
 	next := 0 // all candidates before this index are expanded
 	for {

@@ -8,9 +8,14 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 )
 
-// An Index holds the vectors of one field. Each vector occupies a slot, which is its position in
-// nodes and extras, and the slots of a document's vectors form a linked list. See the package
-// documentation for the search algorithm and the concurrency rules.
+// An Index holds the vectors of one VECTOR field and supports nearest-neighbor searches on them. It
+// stores each vector as a code (a compact approximation), and optionally links the vectors into an
+// HNSW graph. Set does not update the graph; the owner does that by calling Link.
+//
+// Each vector occupies a slot, which is its position in nodes and extras. A document may have
+// several vectors, whose slots form a linked list.
+//
+// Searches may run concurrently, but Set and Link require exclusive access.
 type Index struct {
 	Options
 	innerProduct bool
@@ -84,6 +89,8 @@ func (x *Index) Set(doc uint32, vectors ...[]float64) {
 	for _, v := range vectors {
 		c := x.encode(v)
 		slot := old
+		// Reuse the next old slot if its code is unchanged. Old slots that are not reused are
+		// deleted below.
 		if n := &x.nodes[old]; n.scale == c.scale && slices.Equal(n.bytes, c.bytes) {
 			old = n.next
 		} else {
@@ -104,6 +111,7 @@ func (x *Index) Set(doc uint32, vectors ...[]float64) {
 	}
 }
 
+// allocate returns an unused slot and, if the index has a graph, queues it for Link.
 func (x *Index) allocate() uint32 {
 	slot := uint32(len(x.nodes))
 	if n := len(x.free); n > 0 {
@@ -142,6 +150,7 @@ func (x *Index) delete(slot uint32) {
 	x.release(slot)
 }
 
+// release clears a slot and makes it available for reuse.
 func (x *Index) release(slot uint32) {
 	x.nodes[slot] = node{}
 	x.extras[slot] = extra{}

@@ -46,7 +46,7 @@ const (
 )
 
 // MaxDimension is the maximum number of components in a vector. It ensures that the dot product of
-// two codes fits in an int32.
+// two quantized vectors (see code) fits in an int32.
 const MaxDimension = 32768
 
 // Options describe a vector field.
@@ -62,7 +62,8 @@ type Options struct {
 	// EFConstruction is the HNSW parameter that trades build time for graph quality. Higher values
 	// build a better graph more slowly.
 	EFConstruction int
-	// EFRuntime is the default for Query.EF. Zero means defaultEF.
+	// EFRuntime is the default for Query.EF, the number of candidates that a graph search keeps.
+	// Zero means defaultEF.
 	EFRuntime int
 	// KeepVectors makes the index store a full copy of each vector, so that searches do not need
 	// Query.Load. It is used for JSON documents, where parsing the numbers of every candidate would
@@ -125,6 +126,7 @@ func (o *Options) copyType() Type {
 	return Float32
 }
 
+// copyOf encodes v in the format given by copyType.
 func (o *Options) copyOf(v []float64) []byte {
 	blob := make([]byte, 0, len(v)*o.copyType().Size())
 	for _, c := range v {
@@ -150,7 +152,8 @@ func (o *Options) enlarge(v []float64) {
 	}
 }
 
-// distance returns the exact distance between two vectors.
+// distance returns the exact distance between two vectors under o.Metric. The float64 conversions
+// prevent fused multiply-add, so that the result is the same on every processor.
 func (o *Options) distance(a, b []float64) float64 {
 	var difference, dot, aa, bb float64
 	for i, c := range a {

@@ -64,9 +64,11 @@ func (x *Index) Within(q Query, radius float64) []Hit {
 	return s.result()
 }
 
-// search holds the state of one call to Nearest or Within. A graph walk or a scan offers it slots,
-// which it compares with the query in batches. Slots whose lower bound is within limit are
-// re-ranked using their full vectors, and limit shrinks as the k nearest hits improve.
+// search holds the state of one call to Nearest or Within. A search has two steps. First, a graph
+// walk or a scan offers it slots (positions in Index.nodes). It compares their codes, which are
+// quantized vectors, with the query to get a lower bound on each distance. Second, it re-ranks each
+// slot whose bound is within limit, by loading the full vector and computing the exact distance.
+// The limit shrinks as the k nearest hits improve, so most full vectors are never loaded.
 type search struct {
 	Query
 	*scratch
@@ -80,12 +82,13 @@ type search struct {
 	trimAt  int  // length at which hits is next sorted and truncated to k
 	stopped bool // set once Spend has returned false
 
-	// postpones makes flush collect candidates in scratch.postponed instead of re-ranking them
-	// immediately.
+	// postponing makes flush collect candidates in scratch.postponed instead of re-ranking them
+	// immediately. It is set at the start of a scan, when there is no limit yet to rule out
+	// candidates; see rankPostponed.
 	postpones bool
 }
 
-// bounded pairs a slot with a lower bound on its distance from the query.
+// boundedSlot pairs a slot with a lower bound on its distance from the query.
 type bounded struct {
 	slot  uint32
 	bound float64
@@ -145,7 +148,7 @@ func (s *search) useGraph() bool {
 	return true
 }
 
-// endsInCopies reports whether the farther half of a walk's result consists of duplicates of a
+// endsInDuplicates reports whether the farther half of a walk's result consists of duplicates of a
 // single vector. If so, the duplicates have displaced candidates that might have led the walk to
 // nearer nodes.
 func (s *search) endsInCopies(found []candidate) bool {

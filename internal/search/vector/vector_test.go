@@ -49,7 +49,7 @@ func plainQuery(v []float64) Query {
 	return Query{Vector: v, Spend: func(int) bool { return true }, Order: cmp.Compare[uint32]}
 }
 
-// all returns every allowed document, nearest first.
+// bruteForce returns every allowed document, nearest first.
 func (m *model) all(q Query) (hits []Hit) {
 	for doc, vectors := range m.docs {
 		if q.Allowed != nil && !q.Allowed.Contains(doc) {
@@ -105,6 +105,8 @@ func around(r *rand.Rand, center []float64, spread float64) []float64 {
 	return v
 }
 
+// Without a graph, results must be exact even though the index stores quantized vectors. Most of
+// the shapes are chosen so that quantization loses a lot of precision.
 func TestIndex_WithoutAGraphEqualsBruteForce(t *testing.T) {
 	shapes := map[string]struct {
 		centre []float64
@@ -266,6 +268,7 @@ func TestGraph_KeepsItsRecallOnHardData(t *testing.T) {
 func TestGraph_KeepsItsRecallAmongPlaceholders(t *testing.T) {
 	const size, dimension = 3000, 64
 	for _, c := range []struct {
+		// One document in every c.every is the placeholder, whose components all equal c.component.
 		component      float64
 		every, maxWork int
 	}{{0, 20, size / 4}, {0, size, size / 4}, {1.0 / 64, 20, size}, {0.5, 20, size / 4}} {
@@ -294,7 +297,8 @@ func TestGraph_KeepsItsRecallAmongPlaceholders(t *testing.T) {
 	}
 }
 
-// The digest must be the same on arm64, with GOAMD64=v3, and with SIMD_DISABLE=all.
+// This test hashes the search results and the links of a fixed graph. The digest must be the same
+// on arm64, with GOAMD64=v3, and with SIMD_DISABLE=all.
 func TestGraph_IsTheSameOnAllProcessors(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
 	digest := fnv.New32a()

@@ -58,6 +58,8 @@ func durabilityText(f *stats.Facts) string {
 	return fmt.Sprintf("when %d of %s %s", replicas/2+1, countOf(replicas, "replica"), on)
 }
 
+// groupsText summarizes the node's roles in its Raft groups. There is one group per partition, plus
+// the meta group, which stores the cluster's configuration.
 func groupsText(r *stats.Raft) string {
 	text := fmt.Sprintf("leader in %d of %s (partitions and meta group); follower in %d",
 		r.Leaders, countOf(r.Leaders+r.Followers+r.Learners+r.Leaderless, "group"), r.Followers)
@@ -78,6 +80,8 @@ func countOf[N status.Integer](n N, noun string) string {
 	return thousands(n) + " " + status.NounOf(int(n), noun)
 }
 
+// standaloneDurabilityText describes when a single node with the given durability setting
+// acknowledges a write.
 func standaloneDurabilityText(durability string) string {
 	switch durability {
 	case "always":
@@ -91,6 +95,7 @@ func standaloneDurabilityText(durability string) string {
 	}
 }
 
+// lastSnapshotText describes the running or most recent snapshot, and the last error, if any.
 func lastSnapshot(s stats.Snapshot, now time.Time) string {
 	var text string
 	switch {
@@ -107,6 +112,7 @@ func lastSnapshot(s stats.Snapshot, now time.Time) string {
 	return text
 }
 
+// humanBytes formats n with a binary unit, such as "1.5 MiB".
 func humanBytes(n int64) string {
 	if n < 1024 {
 		return strconv.FormatInt(n, 10) + " B"
@@ -119,6 +125,8 @@ func humanBytes(n int64) string {
 	return fmt.Sprintf("%.1f %ciB", value, "KMGTP"[unit])
 }
 
+// humanSeconds formats s as a duration. Zero means that nothing was measured, and is shown as a
+// dash.
 func humanSeconds(s float64) string {
 	if s == 0 {
 		return "–"

@@ -65,6 +65,8 @@ func (s Scrape) Histogram(name, help string, h stats.Histogram, labels ...string
 	s.ch <- prometheus.MustNewConstHistogram(s.describe(name, help, labels), h.Count(), h.SumSeconds, buckets)
 }
 
+// describe builds the descriptor for one value of a metric. It reuses the first help text given for
+// name, because Prometheus requires all values of a metric to have the same text.
 func (s Scrape) describe(name, help string, labels []string) *prometheus.Desc {
 	values := prometheus.Labels{}
 	for i := 0; i < len(labels); i += 2 {
@@ -91,6 +93,7 @@ func (s Scrape) walk(v reflect.Value, name, help string, labels []string) {
 			s.walk(element, name, help, labels)
 		}
 	case kind == reflect.Map:
+		// The field's tag ended with a label name, and each map key supplies a value for it.
 		for key, element := range v.Seq2() {
 			s.walk(element, name, help, append(labels, key.String()))
 		}
@@ -101,6 +104,7 @@ func (s Scrape) walk(v reflect.Value, name, help string, labels []string) {
 			if label := field.Tag.Get("label"); label != "" {
 				labels = append(labels, label, fmt.Sprint(value))
 			} else if field.IsExported() {
+				// The tag holds the metric name followed by its labels, as in "name label=value".
 				words := strings.Split(strings.ReplaceAll(field.Tag.Get("metric"), "=", " "), " ")
 				s.walk(value, words[0], field.Tag.Get("help"), slices.Concat(labels, words[1:]))
 			}
@@ -108,6 +112,8 @@ func (s Scrape) walk(v reflect.Value, name, help string, labels []string) {
 	}
 }
 
+// reportValue reports a single field. Histograms are recognized by their type. Any other field is a
+// counter if name ends in "_total", and a gauge otherwise.
 func (s Scrape) value(v reflect.Value, name, help string, labels []string) {
 	report := s.Gauge
 	if strings.HasSuffix(name, "_total") {
@@ -125,7 +131,7 @@ func (s Scrape) value(v reflect.Value, name, help string, labels []string) {
 	}
 }
 
-// Truth converts b to a gauge value, 1 for true and 0 for false.
+// BoolValue converts b to a gauge value, 1 for true and 0 for false.
 func Truth(b bool) float64 {
 	if b {
 		return 1

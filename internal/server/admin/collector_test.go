@@ -39,6 +39,7 @@ func TestMetrics_AreConsistentAndPrefixed(t *testing.T) {
 	}
 }
 
+// The expected values are those that busyNode sets, in the Prometheus text format.
 func TestMetrics_ReportTheNodeStatistics(t *testing.T) {
 	w := get(t, newHandler(options(busyNode())), "/metrics", "", "")
 	wantContains(t, w.Body.String(),
@@ -84,6 +85,9 @@ func TestMetrics_WorkWithAnEmptySource(t *testing.T) {
 	}
 }
 
+// Interpolation is linear in the first bucket and geometric in the others, so the middle of the
+// bucket from 1 to 2 (q = 0.7) is the square root of 2. The last count is the overflow bucket, for
+// which Quantile returns the highest bound.
 func TestQuantile_IsInterpolatedWithinItsBucket(t *testing.T) {
 	h := stats.Histogram{BoundsSeconds: []float64{1, 2, 4}, Counts: []uint64{50, 40, 9, 1}}
 	for q, want := range map[float64]float64{.25: .5, .5: 1, .7: math.Sqrt2, .9: 2, .99: 4, .999: 4, 1: 4} {

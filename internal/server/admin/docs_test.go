@@ -47,6 +47,7 @@ func TestMetrics_ReferencedInDocsAndDashboardsExist(t *testing.T) {
 	}
 }
 
+// metricsHead is the fixed text of docs/metrics.md that precedes the generated table rows.
 const metricsHead = `# Metrics
 
 <!-- Generated from what /metrics says: change the texts in internal/protocol/stats, then run
@@ -111,6 +112,8 @@ func metricsTable(t *testing.T, text string) string {
 	return b.String()
 }
 
+// docs/metrics.md is generated from a scrape. This test fails if the file is out of date, and
+// rewrites it when run with -update.
 func TestMetrics_AreAllDocumented(t *testing.T) {
 	want := metricsHead + metricsTable(t, get(t, newHandler(options(busyNode())), "/metrics", "", "").Body.String())
 	name := filepath.Join("..", "..", "..", "docs", "metrics.md")

@@ -15,7 +15,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// fake is a Source that returns statistics set by the test.
+// fakeSource is a Source that returns statistics set by the test.
 type fake struct{ facts stats.Facts }
 
 func (f *fake) Facts() stats.Facts { return f.facts }
@@ -68,7 +68,7 @@ func busyCluster() *stats.Cluster {
 }
 
 // get sends a GET request for path to the handler. It uses basic authentication unless name is
-// empty.
+// empty. header holds alternating header names and values.
 func get(t *testing.T, h http.Handler, path, name, password string, header ...string) *httptest.ResponseRecorder {
 	t.Helper()
 	r := httptest.NewRequest(http.MethodGet, path, nil)
@@ -84,6 +84,7 @@ func get(t *testing.T, h http.Handler, path, name, password string, header ...st
 	return w
 }
 
+// options returns Options that serve the statistics of s, without authentication or a console.
 func options(s Source) Options {
 	return Options{State: s.State, Stats: func() any { return s.Facts() }, Metrics: NodeMetrics(s), Logger: slog.New(slog.DiscardHandler)}
 }

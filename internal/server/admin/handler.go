@@ -70,13 +70,13 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.mux.ServeHTTP(w, r)
 }
 
-// guarded wraps next so that it serves only requests that use an allowed host name and come from a
+// guard wraps next so that it serves only requests that use an allowed host name and come from a
 // user who may perform action.
 func (h *handler) guarded(action auth.Action, next http.HandlerFunc) http.Handler {
 	return h.guardedFor(action, func(w http.ResponseWriter, r *http.Request, _ *auth.User) { next(w, r) })
 }
 
-// guardedFor is like guarded, but also passes the authenticated user to next.
+// guardWithUser is like guard, but also passes the authenticated user to next.
 func (h *handler) guardedFor(
 	action auth.Action, next func(http.ResponseWriter, *http.Request, *auth.User),
 ) http.Handler {
@@ -97,6 +97,7 @@ func (h *handler) guardedFor(
 		case err == nil:
 			http.Error(w, user.Deny(r.URL.EscapedPath(), action).Error(), http.StatusForbidden)
 		case err == auth.ErrLoading && h.opts.State().Reason == wire.RemovedText:
+			// The node was removed from its cluster, so it will never finish loading the users.
 			http.Error(w, wire.RemovedText, http.StatusServiceUnavailable)
 		case err == auth.ErrLoading:
 			http.Error(w, auth.ErrLoading.Text, http.StatusServiceUnavailable)

@@ -36,6 +36,8 @@ func TestReadyz_Returns503WithProgressUntilReady(t *testing.T) {
 			t.Errorf("in state %+v, Retry-After = %q, want it set only with status 503",
 				tc.state, w.Header().Get("Retry-After"))
 		}
+		// JSON can be requested in the URL or in the Accept header. Each pair holds a URL and a
+		// header value.
 		for _, ask := range [][2]string{{"/readyz?format=json", "*/*"}, {"/readyz", "application/json"}} {
 			w := get(t, h, ask[0], "", "", "Accept", ask[1])
 			var got struct {
@@ -83,7 +85,7 @@ func TestAbout_DescribesANode(t *testing.T) {
 	wantContains(t, text(stats.Facts{}), "none since startup")
 }
 
-// greeter is a Console that echoes the request's method, path and user name.
+// echoConsole is a Console that echoes the request's method, path and user name.
 type greeter struct{}
 
 func (greeter) ServeUser(w http.ResponseWriter, r *http.Request, user *auth.User) {
@@ -122,6 +124,8 @@ func TestHandler_RejectsUnknownPathsAndMethods(t *testing.T) {
 	}
 }
 
+// Each case maps a user name to the expected status code. The user "rea" is read-only, "wes" may
+// also write, and "ann" is an administrator (see threeUsers).
 func TestHandler_RequiresAuthenticationExceptForHealthChecks(t *testing.T) {
 	o := options(busyNode())
 	o.Users = threeUsers(t)
@@ -157,6 +161,8 @@ func TestHandler_RequiresAuthenticationExceptForHealthChecks(t *testing.T) {
 	}
 }
 
+// The limiter allows two failed logins, and its clock is frozen so that the lockout never ends. The
+// lockout must reject even the correct password, but must not affect health checks.
 func TestHandler_FailedLoginsAreLimited(t *testing.T) {
 	o := options(busyNode())
 	o.Users = threeUsers(t)
@@ -182,6 +188,8 @@ func TestHandler_FailedLoginsAreLimited(t *testing.T) {
 	}
 }
 
+// The Host check protects against DNS rebinding. IP addresses, "localhost" and the configured names
+// are allowed, and the health checks accept any host.
 func TestHandler_UnknownHostNamesAreRejected(t *testing.T) {
 	o := options(busyNode())
 	o.Hosts = []string{"db1.example.com"}

@@ -11,6 +11,7 @@ import (
 	"go.uber.org/goleak"
 )
 
+// serve starts an admin server on a free local port, and returns the server and its address.
 func serve(t *testing.T, o Options) (*HTTP, string) {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -44,6 +45,8 @@ func TestServe_RespondsUntilClosedAndDoesNotLeakGoroutines(t *testing.T) {
 	}
 }
 
+// The client sends an incomplete request and then stalls. Close must close that connection when its
+// context expires.
 func TestClose_DoesNotWaitForeverForASilentPeer(t *testing.T) {
 	h, addr := serve(t, options(busyNode()))
 	conn, err := net.Dial("tcp", addr)

@@ -81,8 +81,16 @@ type Options struct {
 // an arbitrary goroutine, and must not block or call back into the bus.
 type Done func(receivers int64, err error)
 
-// A Bus is one server's endpoint of the cluster-wide message bus. It is safe for concurrent use.
-// The package documentation describes the protocol and defines its terms.
+// A Bus is one server's endpoint of the cluster-wide pub/sub bus, where a server is a node or a
+// router. It is safe for concurrent use.
+//
+// Messages travel in numbered records, which every server delivers in causal order. A record is
+// complete once enough nodes have acknowledged it, and a server is in sync when it has delivered
+// every complete record. A fence is an empty record that a server sends to learn what a majority
+// has delivered. Timeouts use running time, a clock that mostly ignores process pauses. The package
+// documentation describes the protocol in full.
+//
+// This file contains the main loop, which calls step whenever there may be work to do.
 type Bus struct {
 	o      Options
 	server uint64 // random ID for this run of the process
@@ -94,8 +102,8 @@ type Bus struct {
 
 	inbox  inbox
 	tables tables
-	// followed is set while some router has subscriptions, and for a while afterward. A standalone
-	// node records its messages only during that time.
+	// hasRouterSubs is set while some router has subscriptions, and for a while afterward. A
+	// standalone node records its messages only during that time.
 	followed atomic.Bool
 
 	mu       sync.Mutex
@@ -107,7 +115,8 @@ type Bus struct {
 	// The server sends heartbeats until activeUntil. It needs to receive every message from
 	// listenSince until listenUntil.
 	activeUntil, listenSince, listenUntil time.Duration
-	followedAt                            time.Time
+	// routerSubsAt is the last time that a router with subscriptions contacted this node.
+	followedAt time.Time
 	// open is set once a listening server is in sync for the first time, and is cleared if it may
 	// have missed a message or stops listening. Subscriptions are confirmed only while the server
 	// is open.
@@ -135,8 +144,9 @@ type Bus struct {
 // and the request finishes when that fence is complete.
 type waiter struct {
 	ready func() bool
-	// If a record in the outbox carries this mark, the request finishes with that record and does
-	// not need a fence.
+	// mark identifies the commit that the request is waiting for (see logged.go), or is zero. If a
+	// record in the outbox carries this mark, the request finishes with that record and does not
+	// need a fence.
 	mark     uint64
 	deadline time.Duration
 	done     Done
@@ -159,6 +169,7 @@ func New(o Options) *Bus {
 	return b
 }
 
+// newID returns a random ID that is never zero.
 func newID() uint64 { return rand.Uint64() | 1 }
 
 // Leave is called during shutdown. It waits briefly for the nodes to learn that this server's
@@ -176,6 +187,7 @@ func (b *Bus) Leave(ctx context.Context) {
 
 // Close fails all pending requests and waits for the bus's goroutines to exit.
 func (b *Bus) Close() {
+	// Use up the Once, so that a later wake cannot start the goroutine.
 	b.start.Do(func() {})
 	b.cancel()
 	b.work.Wait()
@@ -204,6 +216,7 @@ func (b *Bus) unlock() {
 	b.wake()
 }
 
+// wake schedules a step, starting the bus's goroutine on first use.
 func (b *Bus) wake() {
 	b.start.Do(func() { b.work.Go(b.run) })
 	select {
@@ -235,6 +248,7 @@ func (b *Bus) tick() {
 	}
 }
 
+// run is the bus's main loop. It ignores the ticker while the bus is idle.
 func (b *Bus) run() {
 	ticker := time.NewTicker(tickInterval)
 	defer ticker.Stop()
@@ -310,8 +324,8 @@ func (b *Bus) mayHaveGap() bool {
 	return b.needsAll() && (b.syncedAt < b.resumedAt || b.now-b.syncedAt > staleTimeout)
 }
 
-// lose is called when the server may have missed a message. It disconnects the subscribers and
-// starts over.
+// handleLoss is called when the server may have missed a message. It disconnects the subscribers
+// and starts over.
 func (b *Bus) lose() {
 	if len(b.own.counts) > 0 {
 		b.o.Disconnect()
@@ -319,7 +333,7 @@ func (b *Bus) lose() {
 	b.reopen()
 }
 
-// reopen marks the server as not open, so that it must get back in sync before it confirms another
+// resync clears b.open, so that the server must get back in sync before it confirms another
 // subscription.
 func (b *Bus) reopen() {
 	b.open = false
@@ -387,5 +401,5 @@ func Wait(ctx context.Context, start func(Done)) (receivers int64, err error) {
 func (b *Bus) limit() int { return int(min(maxQueueBytes, b.o.Buffers.Capacity()/8)) }
 
 // transferTime returns the extra time to allow for sending the given number of bytes over a slow
-// network.
+// network, assuming 32 MiB/s.
 func transferTime(bytes int) time.Duration { return time.Duration(bytes) * time.Second / (32 << 20) }

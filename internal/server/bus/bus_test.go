@@ -17,7 +17,9 @@ import (
 )
 
 // cluster connects several buses through a simulated network that delays and reorders requests, and
-// whose links can be cut.
+// whose links can be cut. Servers are identified by their index, so in newCluster(t, seed, 3, 1),
+// servers 0 to 2 are nodes and server 3 is a router. Node 0 leads every partition unless a test
+// changes leaders. The tests run under synctest, so their sleeps take no real time.
 type cluster struct {
 	t     *testing.T
 	nodes int // servers with an index below this are nodes; the rest are routers
@@ -46,6 +48,7 @@ func newCluster(t *testing.T, seed uint64, nodes, routers int) *cluster {
 	return c
 }
 
+// locked calls f with c.mu held and returns its result.
 func locked[T any](c *cluster, f func() T) T {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -115,7 +118,7 @@ func (c *cluster) travel(ctx context.Context, from, to int) error {
 	return ctx.Err()
 }
 
-// isolate cuts the links between one server and the others, waits for d, and then restores them.
+// isolate cuts the links between target and the others, waits for d, and then restores all links.
 func (c *cluster) isolate(d time.Duration, one int, others ...int) {
 	c.mu.Lock()
 	for _, other := range others {
@@ -129,6 +132,8 @@ func (c *cluster) isolate(d time.Duration, one int, others ...int) {
 	c.mu.Unlock()
 }
 
+// subscribe adds a subscriber to channel "c" on each of the given servers, and waits for
+// confirmation.
 func (c *cluster) subscribe(servers ...int) {
 	for _, i := range servers {
 		c.servers[i].Subscribe(wire.KindChannel, "c")
@@ -146,7 +151,9 @@ func (c *cluster) publish(at int, payload string) (int64, error) {
 	return Wait(c.t.Context(), func(done Done) { c.server(at).Publish(message(payload), done) })
 }
 
-// apply applies a log entry with a single message on the given nodes.
+// apply applies a log entry with a single message on the given nodes. a.Token identifies the
+// commit, and a.Parts is the number of partitions that it spans. Tests use multiples of 1<<20 as
+// tokens, because the bus derives further IDs by adding to a token.
 func (c *cluster) apply(partition int, index uint64, a wire.Announcement, payload string, nodes ...int) {
 	a.Messages = []wire.Message{message(payload)}
 	for _, i := range nodes {
@@ -346,6 +353,8 @@ func TestApplied_FollowersSendMessagesIfTheLeaderDoesNot(t *testing.T) {
 	})
 }
 
+// The leader, node 0, never applies entry 7, as if it had installed a snapshot. It must hold back
+// entry 9 until node 1 has sent the earlier message.
 func TestApplied_ALeaderWaitsForTheMessagesThatItsSnapshotSkipped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, 3, 0)
@@ -382,6 +391,8 @@ func TestSplit_TheNewPartitionFollowsTheMessagesOfItsParent(t *testing.T) {
 	})
 }
 
+// The link between nodes 0 and 2 is cut, so node 2 misses two confirmed messages. A message that
+// node 2 announces afterward must still be delivered after them.
 func TestAnnounce_FollowsAMessageThatItsNodeHasMissed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, 3, 0)

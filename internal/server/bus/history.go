@@ -8,6 +8,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file implements the receiving side of the bus. A server delivers each record (a numbered
+// group of messages from one sender's stream) after the records that it depends on. Nodes also
+// retain recent records, so that routers and lagging nodes can pull the ones that they missed. See
+// the package documentation for the protocol.
+
 const (
 	// historyAge is how long a node retains a record for servers that have fallen behind.
 	historyAge = 15 * time.Second
@@ -60,7 +65,7 @@ type stream struct {
 	at                 time.Time // time of the last record
 }
 
-// stored is a delivered record that is retained in the history.
+// storedRecord is a delivered record that is retained in the history.
 type stored struct {
 	wire.Record
 	bytes int
@@ -87,6 +92,7 @@ func (v vector) list() (positions []wire.Position) {
 	return positions
 }
 
+// seqOf returns the sequence number that positions lists for stream, or 0 if it is not listed.
 func seqOf(positions []wire.Position, stream uint64) uint64 {
 	if i := slices.IndexFunc(positions, func(p wire.Position) bool { return p.Stream == stream }); i >= 0 {
 		return positions[i].Seq
@@ -94,6 +100,7 @@ func seqOf(positions []wire.Position, stream uint64) uint64 {
 	return 0
 }
 
+// sizeOf estimates the memory that r uses, in bytes.
 func sizeOf(r *wire.Record) int {
 	size := 256 + 24*len(r.After)
 	for i := range r.Messages {
@@ -123,14 +130,14 @@ func (h *history) covers(positions ...wire.Position) bool {
 	return true
 }
 
-// precedes reports whether all of r's dependencies have been delivered, including the previous
-// record in its own stream.
+// hasDependencies reports whether all of r's dependencies have been delivered, including the
+// previous record in its own stream.
 func (h *history) precedes(r *wire.Record) bool {
 	return h.covers(wire.Position{Stream: r.Stream, Seq: r.Seq - 1}) && h.covers(r.After...)
 }
 
-// have returns the last delivered position of each stream that has advanced within the given
-// duration.
+// deliveredPositions returns the last delivered position of each stream that has advanced within
+// the given duration.
 func (b *Bus) have(within time.Duration) (positions []wire.Position) {
 	for id, s := range b.history.streams {
 		if age := b.lastTick.Sub(s.at); age < within {
@@ -181,6 +188,7 @@ func (b *Bus) accept(r *wire.Record, silently bool) {
 		}
 		h.marks[r.Mark] = true
 	}
+	// The sender discarded earlier messages because its queue overflowed.
 	if r.Flags&wire.RecordAfterLoss != 0 && !isDuplicate {
 		b.lose()
 	}
@@ -206,6 +214,7 @@ func (b *Bus) accept(r *wire.Record, silently bool) {
 	b.o.Buffers.Add(s.bytes)
 }
 
+// dropOldest evicts the oldest record from the history and releases its memory.
 func (b *Bus) dropOldest() {
 	h := &b.history
 	r := h.records[0]
@@ -279,8 +288,12 @@ func (b *Bus) Record(m wire.Message, position uint64) (receivers int) {
 	return b.tables.receivers(&m, false)
 }
 
-// Serve handles a request from another server and returns the encoded reply. It retains body. On a
-// standalone node, the caller must not send the reply until the log is durable up to position.
+// Serve handles a request from another server and returns the encoded reply. It delivers the
+// records that the request pushes, adds the missing records if the request is a pull, and always
+// reports how far this node has delivered each stream.
+//
+// Serve retains body. On a standalone node, the caller must not send the reply until the log is
+// durable up to position.
 func (b *Bus) Serve(ctx context.Context, body []byte) (reply []byte, position uint64, err error) {
 	var in wire.Exchange
 	if err := in.Decode(body); err != nil {
@@ -371,6 +384,8 @@ func (b *Bus) servePull(ctx context.Context, in, out *wire.Exchange) (position u
 			if r.Seq <= have[r.Stream] {
 				continue
 			}
+			// Records that the filter excludes still advance through, so that the requester does
+			// not ask for them again.
 			if in.Flags&wire.ExchangeFilter == 0 || b.tables.mayWant(in, &r.Record) {
 				if size > 0 && size+r.bytes > maxSize {
 					break
@@ -402,6 +417,7 @@ func (b *Bus) since(have vector) (records []*stored, complete bool) {
 		}
 		missing += s.last - have[id]
 	}
+	// Scan backward until all missing records have been passed.
 	first := len(h.records)
 	for missing > 0 && first > 0 {
 		first--

@@ -41,6 +41,7 @@ type inbox struct {
 	entries []applied
 }
 
+// An inboxEntry is either the messages of an applied log entry or a notice of a partition split.
 type applied struct {
 	partition int
 	index     uint64
@@ -59,11 +60,13 @@ type queues struct {
 	expected map[uint64]uint64
 }
 
+// A queue holds one partition's undelivered chunks in log order.
 type queue struct {
 	chunks []*chunk
 	sent   int // number of leading chunks that are in the outbox
 	// dropped is the Entry.Seq of the last chunk that was discarded because the queues were full.
-	dropped    uint64
+	dropped uint64
+	// progressAt is the time at which a chunk last left the queue.
 	progressAt time.Duration
 	// follows is the last chunk that the parent partition had queued at the time of the split, or
 	// nil. This queue's chunks are sent after it.
@@ -75,8 +78,9 @@ type chunk struct {
 	record wire.Record
 	bytes  int
 	at     time.Duration
-	// fence is the number of the first fence that started after the client sent its request. The
-	// chunk is not sent until that fence is complete.
+	// fence is the number of the first fence (see Bus.fence) that started after the client sent its
+	// request. The chunk is not sent until that fence is complete, which orders it after the
+	// client's earlier messages.
 	fence uint64
 	// ownMark and allMarks are set only on the first chunk of a cross-partition commit. They are
 	// the mark of this partition and the marks of all partitions in the commit.
@@ -164,8 +168,9 @@ func (b *Bus) takeInbox() {
 	}
 }
 
-// divide splits a commit's messages into records of about pushBytes each. The last record's mark is
-// the token itself.
+// splitMessages splits a commit's messages into records of about pushBytes each. token is the
+// commit's unique ID, from which the records' marks are derived. The last record's mark is the
+// token itself, so seeing that mark means that the whole commit has been delivered.
 func divide(token uint64, messages []wire.Message) (records []wire.Record) {
 	for len(messages) > 0 {
 		n := 1
@@ -181,6 +186,9 @@ func divide(token uint64, messages []wire.Message) (records []wire.Record) {
 	return records
 }
 
+// enqueue splits a's messages into chunks and appends them to the partition's queue. If the queues
+// are full, it first discards that partition's oldest chunks. For a partition split, it only
+// records which of the parent's chunks must be sent first.
 func (b *Bus) enqueue(a *applied) {
 	qs := &b.queues
 	q := qs.byPartition[a.partition]
@@ -219,6 +227,7 @@ func (b *Bus) enqueue(a *applied) {
 	qs.usedAt = b.now
 }
 
+// dequeue removes the first chunk of q and releases its memory.
 func (b *Bus) dequeue(q *queue) {
 	c := q.chunks[0]
 	b.queues.bytes -= c.bytes
@@ -249,6 +258,7 @@ func (qs *queues) rewind() {
 	}
 }
 
+// hasMark reports whether a record with the given mark has been delivered or is in the outbox.
 func (b *Bus) hasMark(mark uint64) bool {
 	return b.history.hasMark(mark) || b.outbox.marks[mark] != nil
 }
@@ -307,6 +317,7 @@ func (b *Bus) sendChunk(partition int, q *queue) bool {
 	} else if mayWait && slices.ContainsFunc(c.allMarks, func(mark uint64) bool { return !b.hasMark(mark) }) {
 		return false
 	}
+	// Discarded chunks were never delivered, so tell the receivers that they missed messages.
 	if q.dropped > b.history.entries[uint64(partition)] && q.sent == 0 {
 		r.Flags |= wire.RecordAfterLoss
 	}

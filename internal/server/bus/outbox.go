@@ -11,9 +11,13 @@ import (
 // as lagging.
 const lagTimeout = 800 * time.Millisecond
 
-// outbox holds the records that this server has sent or is about to send, and that are not complete
-// yet. A record is complete once a majority of the nodes, including every node that is not lagging,
-// has acknowledged it.
+// outbox is the sending side of the bus. It holds the records that this server has sent or is about
+// to send, and that are not complete yet. The records are numbered consecutively within a stream. A
+// record is complete once a majority of the nodes, including every node that is not lagging, has
+// acknowledged it, and only then does its publisher receive a reply.
+//
+// If the oldest record makes no progress for requestTimeout, the outbox fails: it abandons its
+// records and rejects new messages until a majority responds again.
 type outbox struct {
 	stream uint64
 	last   uint64    // sequence number of the newest record
@@ -21,7 +25,7 @@ type outbox struct {
 	// required holds positions that the next record must be ordered after, even though this server
 	// may not have delivered them yet. They come from the replies to a fence.
 	required vector
-	// named holds the dependencies that earlier records in the stream have already listed, so that
+	// listed holds the dependencies that earlier records in the stream have already listed, so that
 	// later records can omit them.
 	named vector
 
@@ -33,9 +37,9 @@ type outbox struct {
 	// isolated is set when the outbox fails, and is cleared once a majority responds again.
 	isolated bool
 	failedAt time.Duration
-	// Fences are numbered from 1. fences is the number of the newest fence, and fenced is the
-	// number of the last complete one. wanted is the highest number that any queued chunk is
-	// waiting for.
+	// Fences (see Bus.fence) are numbered from 1. fences is the number of the newest fence, and
+	// fenced is the number of the last complete one. neededFence is the highest number that any
+	// queued message from a log entry is waiting for.
 	fences, fenced, wanted uint64
 }
 
@@ -70,6 +74,7 @@ func (o *outbox) restart() {
 // completed returns the sequence number of the last complete record.
 func (o *outbox) completed() uint64 { return o.last - uint64(len(o.records)) }
 
+// restartStream starts a new stream and resets every peer's progress.
 func (b *Bus) restartStream() {
 	b.outbox.restart()
 	for _, p := range b.peers.all {
@@ -236,6 +241,8 @@ func (b *Bus) complete() {
 		var acks, awaited int
 		due := r.at + transferTime(r.bytes)
 		progressAt := due
+		// Each node has either acknowledged r, is lagging and can be skipped, or must still be
+		// waited for.
 		check := func(p *progress) {
 			switch {
 			case p.acked >= r.Seq:
@@ -269,6 +276,7 @@ func (b *Bus) complete() {
 	}
 }
 
+// finishOldest removes the oldest record from the outbox and passes err to its callbacks.
 func (b *Bus) finishOldest(err error) {
 	o := &b.outbox
 	r := o.records[0]

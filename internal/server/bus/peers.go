@@ -8,6 +8,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file contains the requests that a server sends to the nodes. A push sends records from the
+// outbox. A heartbeat asks a node how far it has delivered each stream. A pull fetches records that
+// this server has missed, and is also how a router receives all of its messages. From the replies,
+// checkSync decides whether the server is in sync, meaning that it has not missed any confirmed
+// message. See the package documentation for the protocol.
+
 const (
 	// heartbeatInterval is the time between status requests to a node, and between calls to
 	// Options.Peers.
@@ -48,6 +54,8 @@ type peer struct {
 	queued   []wire.Position // wire.Exchange.Queued from the last reply
 
 	progress
+	// sent is the sequence number of the last record pushed to the node, and pushes is the number
+	// of pushes in flight.
 	sent   uint64
 	pushes int
 	// rewind is set when a push was not fully accepted. The records are sent again once the other
@@ -70,7 +78,7 @@ type peer struct {
 	syncedAt time.Duration
 }
 
-// nodes returns the number of nodes in the cluster.
+// nodeCount returns the number of nodes in the cluster.
 func (b *Bus) nodes() int {
 	if b.o.Router {
 		return len(b.peers.all)
@@ -128,8 +136,9 @@ func (b *Bus) refreshPeers() {
 	})
 }
 
-// checkSync updates syncedAt from the nodes' status replies. It opens the server once it is in
-// sync, and disconnects the subscribers if it has been out of sync for lossTimeout.
+// checkSync updates syncedAt from the nodes' status replies. Once the server is in sync, checkSync
+// sets b.open so that subscriptions can be confirmed. It disconnects the subscribers if the server
+// has been out of sync for lossTimeout.
 func (b *Bus) checkSync() {
 	for _, p := range b.peers.all {
 		if p.status != nil && b.history.covers(p.status.Have...) {
@@ -138,8 +147,9 @@ func (b *Bus) checkSync() {
 			p.status = nil
 		}
 	}
-	// Any set of quorum nodes intersects every majority. A node that has just joined is counted
-	// only after the existing nodes have confirmed that nothing from before its arrival is missing.
+	// quorum is the smallest number of nodes that overlaps every majority. A node that has just
+	// joined is counted only after the existing nodes have confirmed that nothing from before its
+	// arrival is missing.
 	established := b.countNodes(func(p *peer) bool { return !b.open || p.joinedAt <= b.syncedAt })
 	quorum := (established + 1) / 2
 	syncedAt := b.syncedAt
@@ -152,6 +162,7 @@ func (b *Bus) checkSync() {
 			syncedAt = max(syncedAt, at)
 		}
 	}
+	// Find the latest time at which the server was in sync with a quorum.
 	inSyncAt(b.now)
 	for _, p := range b.peers.all {
 		inSyncAt(p.syncedAt)
@@ -270,7 +281,7 @@ func (b *Bus) poll(p *peer, flags uint64) {
 	})
 }
 
-// follow starts the long poll through which a router receives its messages.
+// startLongPoll starts the long poll through which a router receives its messages.
 func (b *Bus) follow() {
 	ps := &b.peers
 	for range ps.all {
@@ -364,6 +375,8 @@ func (b *Bus) request(p *peer, request *wire.Exchange, size int, done func(reply
 		p.server = reply.Server
 		p.heardAt = b.now
 		p.queued = reply.Queued
+		// The node stops lagging once it has every record that was complete when the request was
+		// sent.
 		if seqOf(reply.Have, complete.Stream) >= complete.Seq || b.lastTick.Sub(o.lastAt) > retireAge {
 			p.lagging = false
 		}

@@ -9,6 +9,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file replicates subscription counts, so that any node can tell a publisher how many
+// subscribers a message reaches without querying the network. Each server broadcasts the changes to
+// its own subscriptions (ownTable), and each node maintains a copy for every other server (tables).
+// If a node misses a change, the server resends its whole table.
+
 // topicBytes is the approximate memory used by a topic in a table, excluding its name.
 const topicBytes = 96
 
@@ -55,6 +60,7 @@ func (b *Bus) Unsubscribe(kind uint64, name string) {
 	b.markChanged(t)
 }
 
+// markChanged records that the count for t must be sent to the nodes.
 func (b *Bus) markChanged(t topic) {
 	const slack = 1024
 	own := &b.own
@@ -192,6 +198,7 @@ func (t *table) usable() *table {
 	return t.previous
 }
 
+// receivers returns the number of subscriptions in t that match m, by name or by pattern.
 func (t *table) receivers(m *wire.Message) int {
 	n := t.topics[topic{m.Kind, string(m.Channel)}]
 	if m.Kind == wire.KindChannel {
@@ -267,12 +274,14 @@ func (ts *tables) apply(r *wire.Record, now time.Duration) {
 	}
 }
 
+// free returns the memory of t and its previous versions to the budget.
 func (ts *tables) free(t *table) {
 	for ; t != nil; t = t.previous {
 		ts.buffers.Pool.Give(t.bytes)
 	}
 }
 
+// drop removes the tables for which shouldDrop returns true.
 func (ts *tables) drop(which func(*table) bool) {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
@@ -311,6 +320,7 @@ func (ts *tables) mayWant(in *wire.Exchange, r *wire.Record) bool {
 	return false
 }
 
+// receivers returns the number of subscribers that m reaches on other servers, or only on routers.
 func (ts *tables) receivers(m *wire.Message, onlyRouters bool) (n int) {
 	ts.mu.RLock()
 	defer ts.mu.RUnlock()

@@ -42,7 +42,7 @@ func (c *Console) backup(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// slowResponse is a writer for a response that may take arbitrarily long. It extends the write
+// streamingWriter is a writer for a response that may take arbitrarily long. It extends the write
 // deadline before every write, so the response continues as long as the browser keeps reading.
 type slowResponse struct{ w http.ResponseWriter }
 

@@ -13,8 +13,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
-// readAdmin decodes and authorizes an admin request. If the request is invalid or not allowed,
-// readAdmin writes an error response and returns false.
+// This file serves the console's cluster administration, such as draining or removing a node. A
+// change takes two requests. The page first posts it to /console/consequences to get the text for a
+// confirmation dialog, and then posts it to /console/admin if the user confirms.
+
+// readAdmin decodes an admin request into request and authorizes it. If the request is invalid or
+// not allowed, readAdmin writes an error response and returns false.
 func (c *Console) readAdmin(w http.ResponseWriter, r *http.Request, to *wire.AdminRequest) bool {
 	if !readJSON(w, r, to, wire.MaxAdminRequest) {
 		return false

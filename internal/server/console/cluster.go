@@ -24,7 +24,8 @@ const (
 	maxMoves      = 100
 )
 
-// Cluster is the reply to /console/cluster.
+// Cluster is the reply to /console/cluster. It describes the cluster's health, its nodes, the
+// placement of its partitions, and the replicas that are being moved between nodes.
 type Cluster struct {
 	Alone         bool                `json:"alone"` // no peers; only the problem fields are set
 	Now           int64               `json:"now"`   // Unix time in milliseconds
@@ -160,7 +161,7 @@ func describe(v *status.View) *Cluster {
 			Link:       link(&n),
 		})
 	}
-	rest := []Partition{} // healthy partitions, listed last
+	rest := []Partition{} // listed last if the list must be truncated
 	for _, partition := range st.Partitions {
 		out.Keys += partition.Keys
 		p := partitionOf(v, &partition, place)
@@ -174,6 +175,8 @@ func describe(v *status.View) *Cluster {
 	return out
 }
 
+// partitionOf converts a partition's status for the page. nodeIndex maps node IDs to indexes in
+// Cluster.Nodes. Replicas on removed nodes are omitted.
 func partitionOf(v *status.View, p *wire.PartitionStatus, place map[string]int) Partition {
 	text, verdict := v.PartitionState(p)
 	if text == "ok" {
@@ -196,8 +199,8 @@ func partitionOf(v *status.View, p *wire.PartitionStatus, place map[string]int) 
 	return out
 }
 
-// link returns the URL of a node's console, or "" if the node's admin address is not usable from
-// other machines.
+// consoleURL returns the URL of a node's console, or "" if the node's admin address is not usable
+// from other machines.
 func link(n *wire.NodeStatus) string {
 	host, _, err := net.SplitHostPort(n.AdminAddr)
 	if err != nil || net.ParseIP(host).IsUnspecified() {

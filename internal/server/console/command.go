@@ -41,7 +41,7 @@ func needsSession(spec *command.Spec) bool {
 }
 
 // checkCommand returns an error if the console must not execute a command. The node checks the
-// user's permissions again when it runs the command. withOthers is true if the command shares its
+// user's permissions again when it runs the command. pipelined is true if the command shares its
 // connection with other commands.
 func (c *Console) checkCommand(user *auth.User, db int, args [][]byte, withOthers bool) error {
 	if c.opts.Access() == config.ConsoleNone {
@@ -57,6 +57,7 @@ func (c *Console) checkCommand(user *auth.User, db int, args [][]byte, withOther
 	if db < 0 || db >= database.Count {
 		db = 0 // the node will reject the invalid number
 	}
+	// Authorize expects the keys in their stored form, which encodes the database.
 	stored := slices.Clone(args)
 	keyspace := request.Keyspace{Database: db}
 	keyspace.StoreKeys(spec, stored)
@@ -80,6 +81,7 @@ type commandRequest struct {
 	Line     string `json:"line"`
 }
 
+// parse splits the line into arguments, using the quoting rules for inline RESP commands.
 func (r *commandRequest) words() ([][]byte, error) {
 	parser := resp.Parser{Limits: resp.DefaultLimits()}
 	args, n, err := parser.Next([]byte(r.Line+"\n"), nil)
@@ -125,7 +127,7 @@ var errPipeline = fmt.Errorf("a pipeline must have at most %d commands, and none
 	pipelineCommands)
 
 // pipeline serves /console/pipeline. It executes the commands that the page uses to read and edit
-// values. If any command is not permitted, none are executed. See plain for the format of the
+// values. If any command is not permitted, none are executed. See jsonValue for the format of the
 // replies.
 func (c *Console) pipeline(w http.ResponseWriter, r *http.Request) {
 	var request struct {

@@ -69,6 +69,7 @@ func (c *Console) respondWith(w http.ResponseWriter, r *http.Request, db int, wo
 	respond(w, result, err)
 }
 
+// close closes the connection and releases its share of maxConnections.
 func (cn *connection) close() {
 	cn.conn.Close()
 	<-cn.console.running
@@ -90,7 +91,7 @@ func (cn *connection) call(args ...[]byte) (reply, error) {
 	return answer, cmp.Or(err, answer.Err())
 }
 
-// all executes commands as a pipeline and returns their replies.
+// pipeline sends all commands at once and returns their replies in order.
 func (cn *connection) all(commands [][][]byte) ([]reply, error) {
 	var request []byte
 	for _, args := range commands {

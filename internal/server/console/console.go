@@ -48,7 +48,7 @@ type Options struct {
 	// History returns the most recent changes to a key, as a value that can be encoded as JSON. It
 	// does not check permissions.
 	History func(ctx context.Context, database int, key []byte) (any, error)
-	// AskPeers sends a request to [Console.Report] on every other node and returns the replies,
+	// QueryPeers sends a request to [Console.Report] on every other node and returns the replies,
 	// keyed by node ID. It may be nil.
 	AskPeers func(ctx context.Context, request []byte) map[string][]byte
 	// ScanMemory scans the keys that user may read. It calls send periodically with a partial
@@ -67,7 +67,8 @@ type Options struct {
 	Clock        func() time.Time // defaults to time.Now
 }
 
-// A Console serves the web console's static files and API.
+// A Console serves the web console's static files and the JSON API that its page calls. The package
+// documentation lists the endpoints and explains access control.
 type Console struct {
 	opts     Options
 	mux      http.ServeMux
@@ -146,6 +147,7 @@ func (c *Console) Close() {
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; " +
 	"connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 
+// userKey is the context key for a request's authenticated user.
 type userKey struct{}
 
 // ServeUser handles a request from an authenticated user. It implements admin.Console.
@@ -185,6 +187,8 @@ type Permissions struct {
 	Backup        bool   `json:"backup"`
 }
 
+// permissions combines the user's ACL rules with the "console" setting, which can restrict them
+// further.
 func (c *Console) permissions(user *auth.User) Permissions {
 	access := c.opts.Access()
 	return Permissions{
@@ -231,7 +235,7 @@ func (c *Console) live(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, reply)
 }
 
-// readJSON decodes a JSON request body of at most maxBytes bytes into to. On failure, it writes an
+// readJSON decodes a JSON request body of at most maxBytes bytes into dst. On failure, it writes an
 // error response and returns false.
 //
 // Requiring the JSON content type also defends against cross-site request forgery in browsers that

@@ -10,7 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
-// Kinds of events, in addition to "command".
+// Kinds of events shown in the console. The kind "command", for an action taken by a user, is
+// recorded elsewhere.
 const (
 	eventStart    = "start"
 	eventElection = "election"
@@ -68,6 +69,7 @@ func (e *eventFinder) detect(f *stats.Facts, now time.Time) {
 		}
 		members[m.ID] = m
 		switch before, known := e.members[m.ID]; {
+		// The first sample only establishes the initial state.
 		case e.members == nil || m.State == before.State:
 		case m.State == wire.NodeDown:
 			add(eventDown, "node %s is down", m.Name)

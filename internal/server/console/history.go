@@ -20,8 +20,9 @@ type historyRequest struct {
 	Key      []byte `json:"key"`
 }
 
-// history serves /console/history. It lists the changes to a key. Only one search runs at a time,
-// and a search stops when the browser cancels its request.
+// history serves /console/history. It lists the changes to a key by searching the change log, the
+// on-disk record of recent writes. Only one search runs at a time, and a search stops when the
+// browser cancels its request.
 func (c *Console) history(w http.ResponseWriter, r *http.Request) {
 	user := userOf(r)
 	denial := request.AuthorizeHistory(user)

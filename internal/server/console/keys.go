@@ -114,7 +114,8 @@ func (c *Console) search(cn *connection, r *keysRequest) (found [][]byte, cursor
 	}
 }
 
-// describe looks up the type, TTL and size of each key.
+// describe looks up the type, TTL and size of each key, omitting keys that no longer exist. It
+// needs two round trips, because the command that returns the size depends on the type.
 func (cn *connection) describe(found [][]byte) ([]Key, error) {
 	var commands [][][]byte
 	for _, key := range found {

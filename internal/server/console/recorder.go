@@ -15,16 +15,16 @@ import (
 )
 
 const (
-	// watchedEvery is the sampling interval while a page is open, and idleEvery is the interval at
-	// other times.
+	// watchedInterval is the sampling interval while a console page is open in a browser, and
+	// idleInterval is the interval at other times.
 	watchedEvery = time.Second
 	idleEvery    = 5 * time.Second
-	// watchedFor is how long a page is considered open after its last request.
+	// watchTimeout is how long a page is considered open after its last request.
 	watchedFor = 10 * time.Second
-	// operationsKept is the number of commands that a sample lists individually. Less frequent
+	// maxOperations is the number of commands that a sample lists individually. Less frequent
 	// commands are summed under Others.
 	operationsKept = 12
-	// samplesKept is the number of samples retained for the charts. It covers 15 minutes while a
+	// maxSamples is the number of samples retained for the charts. It covers 15 minutes while a
 	// page is open, and 75 minutes otherwise.
 	samplesKept = 900
 )
@@ -112,7 +112,7 @@ func (r *Recorder) run(ctx context.Context) {
 	}
 }
 
-// pause returns the time until the next sample.
+// interval returns the time until the next sample.
 func (r *Recorder) pause() time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -134,8 +134,8 @@ func (r *Recorder) watch() {
 	}
 }
 
-// take records a new sample. The first call only initializes the counters, because rates need two
-// readings.
+// takeSample records a new sample. The first call only initializes the counters, because rates need
+// two readings.
 func (r *Recorder) take() {
 	now := r.clock()
 	f := r.source.Facts()
@@ -242,8 +242,8 @@ func compare(old, now *stats.Facts, seconds float64) (Sample, []Command) {
 	return s, commands
 }
 
-// largest sorts commands in place by rate and returns the highest rates, keyed by command name. The
-// remaining rates are summed under Others.
+// topRates sorts commands in place by rate and returns the highest rates, keyed by command name.
+// The remaining rates are summed under Others.
 func largest(commands []Command, rate func(Command) float64) map[string]float64 {
 	slices.SortStableFunc(commands, func(a, b Command) int { return cmp.Compare(rate(b), rate(a)) })
 	rates := map[string]float64{}
@@ -280,6 +280,7 @@ func sum(a, b stats.Histogram) stats.Histogram {
 	return a
 }
 
+// quantiles returns the p50 and p99 of h.
 func quantiles(h stats.Histogram) [2]float64 {
 	return [2]float64{round(h.Quantile(.5)), round(h.Quantile(.99))}
 }

@@ -9,7 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
-// source is a fake node whose statistics and clock are set by the test.
+// fakeSource is a fake node whose statistics and clock are set by the test. Tests poll it by
+// calling takeSample directly instead of running the recorder's goroutine.
 type source struct {
 	facts stats.Facts
 	now   time.Time
@@ -19,6 +20,8 @@ func (s *source) Facts() stats.Facts { return s.facts }
 func (s *source) State() stats.State { return s.facts.State }
 func (s *source) clock() time.Time   { return s.now }
 
+// latency returns a histogram with the given counts for the buckets up to 1, 4 and 16 µs, followed
+// by the overflow bucket.
 func latency(counts ...uint64) stats.Histogram {
 	return stats.Histogram{BoundsSeconds: []float64{1e-6, 4e-6, 16e-6}, Counts: counts}
 }
@@ -129,6 +132,8 @@ func TestRecorder_QuantilesFallWithinTheirBucket(t *testing.T) {
 	}
 }
 
+// Command "c0" is called once, "c1" twice, and so on. The three least frequent commands do not fit
+// in the sample, so their rates (1+2+3) are summed under Others.
 func TestRecorder_RareCommandsShareAnEntry(t *testing.T) {
 	s := &source{now: time.UnixMilli(1_000_000)}
 	r := newRecorder(s, s.clock)

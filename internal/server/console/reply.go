@@ -23,7 +23,7 @@ var errReply = errors.New("unexpected reply format from the node")
 // reply is a RESP reply from the node.
 type reply = resp.Value
 
-// number returns the value of an integer reply, or -1 for any other kind of reply.
+// intValue returns the value of an integer reply, or -1 for any other kind of reply.
 func number(r *reply) int64 {
 	if r.Kind != ':' {
 		return -1
@@ -40,8 +40,8 @@ func readReply(in *resp.ReplyReader) (reply, error) {
 	return v, err
 }
 
-// plain converts a reply to a value that encodes as JSON. The result is null, a number, a base64
-// string, an array, or {"error": text}.
+// jsonValue converts a reply to a value that encodes as JSON. The result is null, a number, a
+// base64 string, an array, or {"error": text}.
 func plain(r *reply) any {
 	switch {
 	case r.Null:

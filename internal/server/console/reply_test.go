@@ -8,6 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
+// parseReply reads one RESP reply from text, with a size limit of budget bytes.
 func parseReply(text string, budget int64) (reply, error) {
 	in := resp.NewReplyReader(strings.NewReader(text))
 	in.SetBudget(budget)
@@ -38,6 +39,7 @@ func TestReplies_AreLimited(t *testing.T) {
 	}
 }
 
+// FuzzReply checks that arbitrary input neither panics nor expands into an unreasonably large text.
 func FuzzReply(f *testing.F) {
 	f.Add([]byte("*2\r\n$1\r\na\r\n:1\r\n"))
 	f.Add([]byte("$-1\r\n"))

@@ -35,7 +35,7 @@ type Report struct {
 	Hot      []HotKey            `json:"hot,omitempty"`
 }
 
-// Report handles a request that another node sent through [Options.AskPeers]. The reply is
+// Report handles a request that another node sent through [Options.QueryPeers]. The reply is
 // unfiltered, and the requesting node removes anything that its user is not allowed to see.
 func (c *Console) Report(body []byte) ([]byte, error) {
 	var request reportRequest
@@ -45,6 +45,8 @@ func (c *Console) Report(body []byte) ([]byte, error) {
 	return json.Marshal(c.report(&request))
 }
 
+// report builds this node's unfiltered report. A request for samples also tells the recorder that a
+// page is open, so that it samples more often.
 func (c *Console) report(request *reportRequest) *Report {
 	out := &Report{Now: c.opts.Clock().UnixMilli()}
 	if request.Activity {

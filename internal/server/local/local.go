@@ -50,7 +50,8 @@ type TopologySource interface {
 	KeyspaceEvents() string
 }
 
-// New returns implementations of the nodeapi interfaces that are backed by n.
+// New returns implementations of the nodeapi interfaces that are backed by n. The server's front
+// end uses them to reach the node in the same process without importing package node.
 func New(n Node, leadership Leadership, topology TopologySource) nodeapi.Local {
 	set := n.PartitionSet()
 	limiter := set.Limiter
@@ -102,10 +103,13 @@ func (p *partitions) HasReplica(partition int) bool { return p.leadership.HasRep
 
 func (p *partitions) AppliedIndex(partition int) uint64 { return p.all[partition].AppliedIndex() }
 
+// LogPosition returns the log position that must be safe before a reply may reveal the given
+// version.
 func (p *partitions) LogPosition(partition int, version uint64) uint64 {
 	return p.all[partition].Found(version)
 }
 
+// Latest returns the highest log position that any partition has written.
 func (p *partitions) Latest() (pos uint64) {
 	for _, partition := range p.all {
 		pos = max(pos, partition.Latest())
@@ -119,6 +123,7 @@ type admin struct {
 	node         Node
 }
 
+// Execute runs an encoded admin request, and attaches a wire status to any error.
 func (a admin) Execute(ctx context.Context, request []byte) ([]byte, error) {
 	reply, err := a.node.Admin(ctx, request)
 	return reply, partition.WithStatus(err)

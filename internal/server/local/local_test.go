@@ -10,6 +10,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// An in-memory standalone node supports neither snapshots nor cluster administration. Each
+// resulting error must match its nodeapi sentinel, and must also carry a wire status that can be
+// sent to a client.
 func TestLocal_ErrorsMatchTheirCauseAndHaveAStatus(t *testing.T) {
 	n, err := node.Open(node.Options{Commands: types.Table(), Partitions: 2})
 	if err != nil {

@@ -24,7 +24,8 @@ type CommandTally struct {
 type Run struct {
 	Command       *Calls
 	Calls, Errors uint64
-	// Late is set if one of the replies is waiting for the log. Only the native protocol uses it.
+	// Late is set if one of the replies is being held until the write-ahead log is synced. Only the
+	// native protocol uses it.
 	Late bool
 }
 
@@ -76,7 +77,7 @@ func (b *CommandTally) find(st *Calls) *Run {
 	return b.lastRun
 }
 
-// flush moves the accumulated counts to the shared counters, recording a latency of each for every
+// flush moves the accumulated counts to the shared counters, recording the same latency for every
 // call.
 func (b *CommandTally) flush(each time.Duration) {
 	for i := range b.runs[:b.n] {
@@ -106,13 +107,13 @@ func (b *CommandTally) MarkLate() {
 // them in order to add them itself later.
 func (b *CommandTally) Runs() []Run { return b.runs[:b.n] }
 
-// PerCommand returns the average time per command, given that the whole batch ran for took.
+// PerCommand returns the average time per command, given the elapsed time of the whole batch.
 func (b *CommandTally) PerCommand(took time.Duration) time.Duration {
 	return took / time.Duration(max(b.calls, 1))
 }
 
-// End finishes the batch and adds its counts to the shared counters. Every call is recorded with a
-// latency of each.
+// End finishes the batch and adds its counts to the shared counters. Every call is recorded with
+// the given latency.
 func (b *CommandTally) End(c *Counters, each time.Duration) {
 	b.flush(each)
 	b.calls = 0

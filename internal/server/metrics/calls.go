@@ -17,7 +17,7 @@ type Calls struct {
 	texts                errorTexts
 }
 
-// Observe records one call. took is the time between the request's arrival and its reply.
+// Observe records one call. latency is the time between the request's arrival and its reply.
 func (c *Calls) Observe(took time.Duration, failed bool) {
 	c.Add(1, took)
 	if failed {
@@ -25,8 +25,8 @@ func (c *Calls) Observe(took time.Duration, failed bool) {
 	}
 }
 
-// Add records several calls that all have the same latency. If each is zero, the calls are counted
-// as untimed.
+// Add records several calls that all have the same latency. If latency is zero, the calls are
+// counted as untimed.
 func (c *Calls) Add(calls uint64, each time.Duration) {
 	c.calls.Add(calls)
 	if each == 0 {

@@ -6,6 +6,8 @@ import (
 	"time"
 )
 
+// Bounds are inclusive: a latency equal to a bound falls into that bucket, and one nanosecond more
+// falls into the next.
 func TestLatencyBuckets_MatchTheirBounds(t *testing.T) {
 	bounds := LatencyBounds()
 	if len(bounds) != latencyBuckets-1 {

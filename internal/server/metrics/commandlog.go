@@ -27,8 +27,8 @@ type SlowLog struct {
 	// Forwarded holds the slow requests that this node executed on behalf of other servers. They
 	// are stored separately because they appear in the SLOWLOG of the server that forwarded them.
 	Forwarded CommandLog
-	// Forgotten is the ID of the newest command that LATENCY RESET has cleared. LATENCY reports
-	// only later commands.
+	// LatencyResetID is the ID of the newest command that LATENCY RESET has cleared. LATENCY
+	// reports only later commands.
 	Forgotten atomic.Int64
 }
 
@@ -38,7 +38,7 @@ type CommandLog struct {
 	mu   sync.Mutex
 	id   int64           // most recently assigned ID; guarded by mu
 	kept []LoggedCommand // guarded by mu; oldest first
-	// account tracks the memory used by kept.
+	// account tracks the memory used by entries.
 	account budget.Account
 }
 
@@ -128,7 +128,7 @@ func (c *LoggedCommand) size() int {
 	return n
 }
 
-// Keep adds a command to the log and returns its ID. It then evicts entries until the log holds at
+// Add adds a command to the log and returns its ID. It then evicts entries until the log holds at
 // most maxEntries commands and maxBytes bytes. Recent commands that were merely delayed by other
 // commands are evicted first (see blame), followed by the oldest commands.
 func (l *CommandLog) Keep(c LoggedCommand, maxEntries int, maxBytes int64) (id int64) {
@@ -205,6 +205,7 @@ func SlowWords(spec *command.Spec, args [][]byte) []string {
 		if i == maxSlowWords-1 && len(args) > maxSlowWords {
 			return append(words, fmt.Sprintf("... (%d more arguments)", len(args)-i))
 		}
+		// Show keys as the client sent them, without the internal database prefix.
 		if place < keys.Len() && keys.Position(place) == i {
 			_, arg = database.Split(arg)
 			place++
@@ -224,12 +225,13 @@ func SlowWords(spec *command.Spec, args [][]byte) []string {
 // redacted replaces an argument that may be a password.
 const redacted = "(redacted)"
 
-// WithoutLogin returns args with any credentials for another server redacted. Only MIGRATE carries
-// such credentials, in its AUTH and AUTH2 options. The original slice is not modified.
+// RedactCredentials returns args with any credentials for another server redacted. Only MIGRATE
+// carries such credentials, in its AUTH and AUTH2 options. The original slice is not modified.
 func WithoutLogin(spec *command.Spec, args [][]byte) [][]byte {
 	if spec.Tag != command.TagMigrate {
 		return args
 	}
+	// The options follow "MIGRATE host port key db timeout".
 	const firstOption = 6
 	args = slices.Clone(args)
 	hide := 0

@@ -11,7 +11,9 @@ const (
 	Protocols // number of protocols
 )
 
-// ProtocolOf returns the protocol of a connection whose first byte is first.
+// ProtocolOf returns the protocol of a connection, given the first byte that the client sent. RESP
+// starts with an ASCII character, whereas the native handshake starts with a byte that has its high
+// bit set.
 func ProtocolOf(first byte) Protocol {
 	if first >= 0x80 {
 		return ProtocolNative

@@ -101,11 +101,11 @@ type Rates struct {
 	Calls, KBIn, KBOut atomic.Int64 // per second
 }
 
-// ratesEvery is the minimum interval over which a rate is measured.
+// rateInterval is the minimum interval over which a rate is measured.
 const ratesEvery = time.Second
 
 // Update recomputes the rates from the change in c since the previous measurement. It does nothing
-// if that measurement is more recent than ratesEvery. Update must not be called concurrently.
+// if that measurement is more recent than rateInterval. Update must not be called concurrently.
 func (r *Rates) Update(c *Counters) {
 	now := time.Now()
 	took := now.Sub(r.at).Seconds()

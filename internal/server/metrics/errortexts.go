@@ -34,7 +34,7 @@ func (e *errorTexts) reset() {
 	e.latest = nil
 }
 
-// NoteError records the message of a RESP error reply for display in the console. It does not
+// RecordError records the message of a RESP error reply for display in the console. It does not
 // increment the error count; use Fail for that. It allocates only if the message is not already
 // recorded.
 func (c *Calls) NoteError(reply []byte) {

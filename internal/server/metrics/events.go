@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// eventsKept is the number of events that Events retains.
+// maxEvents is the number of events that Events retains.
 const eventsKept = 200
 
 // Event describes an infrequent occurrence that is of interest to operators, such as an election or

@@ -11,12 +11,12 @@ import (
 )
 
 const (
-	// hotEvery is the sampling ratio. On average, one in hotEvery commands is sampled.
+	// hotSampleRatio is the sampling ratio. On average, one in hotSampleRatio commands is sampled.
 	hotEvery = 16
 	// hotWindow is the length of one counting window. Results cover the previous window and the
 	// current one.
 	hotWindow = 10 * time.Second
-	// hotFor is how long sampling stays enabled after the last call to Top.
+	// hotIdleTimeout is how long sampling stays enabled after the last call to Top.
 	hotFor = 30 * time.Second
 )
 
@@ -39,8 +39,8 @@ type hotWindowCounts struct {
 // Sampling reports whether sampling is currently enabled.
 func (h *HotKeys) Sampling() bool { return h.until.Load() != 0 }
 
-// NoteCommand considers a RESP command for sampling. If the command is selected, one of its keys is
-// chosen at random and counted with a weight equal to the number of keys.
+// SampleCommand considers a RESP command for sampling. If the command is selected, one of its keys
+// is chosen at random and counted with a weight equal to the number of keys.
 func (h *HotKeys) NoteCommand(spec *command.Spec, args [][]byte, now int64) {
 	if rand.Uint32()%hotEvery == 0 {
 		if keys := spec.KeysOf(args); keys.Len() > 0 {
@@ -49,7 +49,7 @@ func (h *HotKeys) NoteCommand(spec *command.Spec, args [][]byte, now int64) {
 	}
 }
 
-// NoteRequest is like NoteCommand, but for single-key native requests. GETBATCH and WRITEBATCH
+// SampleRequest is like SampleCommand, but for single-key native requests. GETBATCH and WRITEBATCH
 // requests are not counted.
 func (h *HotKeys) NoteRequest(req *wire.Request, now int64) {
 	if rand.Uint32()%hotEvery == 0 {
@@ -59,6 +59,8 @@ func (h *HotKeys) NoteRequest(req *wire.Request, now int64) {
 	}
 }
 
+// record counts one sampled access to key. If Top has not been called recently, it turns sampling
+// off instead.
 func (h *HotKeys) note(key []byte, now int64, write bool, uses float64) {
 	if now > h.until.Load() {
 		h.until.Store(0)
@@ -93,6 +95,7 @@ func (h *HotKeys) Top(now int64) []HotKey {
 	if h.previous.keys != nil {
 		began = h.previous.began
 	}
+	// Convert sample counts to estimated calls per second.
 	scale := hotEvery / max(float64(now-began)/1000, 1)
 	found := KeyCounts{}
 	for _, round := range []hotWindowCounts{h.previous, h.current} {

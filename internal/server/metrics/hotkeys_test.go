@@ -7,6 +7,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// One hot key is interleaved with 10,000 keys that are used once. The table must stay within its
+// limit without evicting the hot key. The first call to Top turns sampling on.
 func TestHotKeys_MemoryIsBounded(t *testing.T) {
 	var h HotKeys
 	const now = 1_000_000

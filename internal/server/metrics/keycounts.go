@@ -6,12 +6,12 @@ import (
 )
 
 const (
-	// hotTracked is the maximum number of keys tracked at a time.
+	// maxTrackedKeys is the maximum number of keys tracked at a time.
 	hotTracked = 256
-	// hotCompared is the number of candidates examined when a key has to be evicted. The candidate
-	// with the lowest count is evicted.
+	// evictionSamples is the number of candidates examined when a key has to be evicted. The
+	// candidate with the lowest count is evicted.
 	hotCompared = 8
-	// hotKeyBytes is the maximum length of a tracked key, which bounds memory usage.
+	// maxHotKeyBytes is the maximum length of a tracked key, which bounds memory usage.
 	hotKeyBytes = 1 << 10
 )
 

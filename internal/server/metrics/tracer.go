@@ -36,8 +36,8 @@ type Traced struct {
 	Parent *otlp.Parent
 }
 
-// Wants reports whether the caller should emit a span for a group of calls that ran for took. If
-// the client supplied a trace context, its sampling decision takes precedence.
+// ShouldTrace reports whether the caller should emit a span for a group of calls, given their
+// elapsed time. If the client supplied a trace context, its sampling decision takes precedence.
 func (t *Tracer) Wants(parent *otlp.Parent, calls uint64, took time.Duration) bool {
 	if t == nil {
 		return false
@@ -45,6 +45,7 @@ func (t *Tracer) Wants(parent *otlp.Parent, calls uint64, took time.Duration) bo
 	if took > SlowAfter || parent != nil {
 		return parent == nil || parent.Sampled
 	}
+	// Sample the group if it takes the running total to or past a multiple of the ratio.
 	now := t.calls.Add(calls)
 	return t.every > 0 && now/t.every != (now-calls)/t.every
 }

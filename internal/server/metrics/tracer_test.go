@@ -4,6 +4,8 @@ import (
 	"testing"
 )
 
+// The test submits 100 calls in groups of 1 and 3. Sampling counts calls rather than groups, so a
+// ratio of 10 must produce 10 spans.
 func TestTracer_SamplesAtTheConfiguredRatio(t *testing.T) {
 	tr := Tracer{every: 10}
 	traced := 0

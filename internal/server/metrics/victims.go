@@ -25,11 +25,11 @@ const (
 	repeatedVictim              // waited behind the same command or script
 )
 
-// recentCommands limits how many entries Keep examines, so that its cost does not grow with the
-// size of the log.
+// recentCommands limits how many entries Add examines, so that its cost does not grow with the size
+// of the log.
 const recentCommands = 256
 
-// recentStart returns the index of the oldest entry that Keep examines. The caller must hold l.mu.
+// recentStart returns the index of the oldest entry that Add examines. The caller must hold l.mu.
 func (l *CommandLog) recentStart() int { return max(0, len(l.kept)-recentCommands) }
 
 // markVictims compares the new command c with each logged command that overlaps it in time, and
@@ -57,7 +57,9 @@ func (c *LoggedCommand) markBehind(first *LoggedCommand) {
 	}
 }
 
-// leastNotable returns the index of the next command to evict. The caller must hold l.mu.
+// nextToEvict returns the index of the next command to evict. This is the recent entry that is
+// least likely to have caused a stall, or the oldest entry if none is less likely than it. The
+// caller must hold l.mu.
 func (l *CommandLog) leastNotable() (index int) {
 	for i := l.recentStart(); i < len(l.kept); i++ {
 		if l.kept[i].blame > l.kept[index].blame {

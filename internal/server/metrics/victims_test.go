@@ -12,9 +12,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// The test logs 12 stalls, each consisting of one cause and 200 victims, with the cause logged at a
-// random position among its victims. Every cause must survive, even in a log that holds only 16
-// commands.
+// When one slow command stalls the server, the commands that wait behind it (its victims) are
+// logged as slow too, and must not push the cause out of the log. The test logs 12 stalls, each
+// consisting of one cause and 200 victims, with the cause logged at a random position among its
+// victims. Every cause must survive, even in a log that holds only 16 commands.
 func TestSlowLog_KeepsTheCauseOfEveryStallInAnyOrder(t *testing.T) {
 	random := rand.New(rand.NewPCG(suite.Seed(t), 0))
 	const stalls, victims = 12, 200
@@ -46,6 +47,8 @@ func TestSlowLog_KeepsTheCauseOfEveryStallInAnyOrder(t *testing.T) {
 	}
 }
 
+// A pipeline's entry normally lists only its first eight keys. A script is the most likely cause of
+// a stall, so the script in the last request and its key ("99") must be listed anyway.
 func TestSlowLog_NamesAScriptAtTheEndOfALongPipeline(t *testing.T) {
 	var log CommandLog
 	log.Init(budget.New(func() int64 { return 1 << 30 }))

@@ -22,6 +22,7 @@ func serveAdmin(s *frontEnd, req *wire.Request) error {
 	if user == nil {
 		return request.ErrUserRemoved
 	}
+	// The reply may contain key names, which are removed unless the user may list all keys.
 	seesKeys := user.MayOnPrefix(auth.Scan, nil)
 	s.async(func(ctx context.Context, w *resp.Writer) (err error) {
 		w.Buf, err = s.shared.Admin(ctx, user, body)
@@ -62,6 +63,7 @@ func serveRouter(s *frontEnd, req *wire.Request) error {
 	return nil
 }
 
+// serveStats handles a STATS request by replying with this server's statistics as JSON.
 func serveStats(s *frontEnd, req *wire.Request) error {
 	if err := wire.CheckEmpty(req.Body); err != nil {
 		return err

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// backupPiece is the maximum number of file bytes in one BACKUP reply.
+	// maxBackupPiece is the maximum number of file bytes in one BACKUP reply.
 	backupPiece = 1 << 20
 	// backupsPerSession limits the concurrent BACKUP requests on a connection, because each of them
 	// buffers one piece in memory.
@@ -21,17 +21,20 @@ const (
 
 var errNoPartition = wire.NewError(wire.InvalidArgument, "no partition with this number exists")
 
-// errNotHereYet is returned for a partition that a recent split may have created. Its status tells
-// the client to retry.
+// errPartitionUnknown is returned for a partition that a recent split may have created. Its status
+// tells the client to retry.
 var errNotHereYet = wire.NewError(wire.Unavailable, "this node has not learned about the partition yet")
 
-// serveBackup handles a BACKUP request. It runs on a separate goroutine, because the request may
-// have to write a partition to disk and because reads are rate-limited.
+// serveBackup handles a BACKUP request. A client backs up a partition with a series of these
+// requests, which share a token and each read one piece of the partition's backup file. The work
+// runs on a separate goroutine, because the request may have to write a partition to disk and
+// because reads are rate-limited.
 func serveBackup(s *frontEnd, req *wire.Request) error {
 	var body wire.BackupBody
 	if err := body.Decode(req.OpFlags, req.Body); err != nil {
 		return err
 	}
+	// A number just past the last known partition may be the result of a recent split.
 	switch beyond := int(body.Partition) - s.shared.PartitionCount(); {
 	case beyond >= 0 && beyond < 2 && s.shared.HasProxy():
 		return errNotHereYet
@@ -89,6 +92,7 @@ func (s *Service) backUp(ctx context.Context, w *resp.Writer, body *wire.BackupB
 	default:
 		var partitions int
 		piece.Token, partitions, err = s.Local.Backups.BeginAll(ctx, body.Token)
+		// This reply reuses Size for the partition count and Index for the version offset.
 		piece.Size = uint64(partitions)
 		piece.Index = uint64(s.Local.State.VersionOffset())
 	}

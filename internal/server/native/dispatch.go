@@ -194,7 +194,8 @@ func (s *frontEnd) async(work func(ctx context.Context, w *resp.Writer) error) *
 	return w
 }
 
-// prefetched holds a group of ops whose keys are prefetched together.
+// prefetched holds a group of pipelined operations whose keys are loaded into the CPU cache
+// together, before any of them is executed.
 type prefetched struct {
 	ops  [request.PrefetchCommands]request.Op
 	ends [request.PrefetchCommands]int // input offset at which each op's frame ends
@@ -251,8 +252,9 @@ func (s *frontEnd) decodeForPrefetch(op *request.Op, frame []byte) {
 	}
 }
 
-// servePing echoes the request body. If a bulk job may be delaying requests on this node, the reply
-// also tells proxies how much longer than usual to wait.
+// servePing echoes the request body. If a bulk job (a long-running command on a large amount of
+// data) may be delaying requests on this node, the reply also tells proxies how much longer than
+// usual to wait.
 func (s *frontEnd) servePing(req *wire.Request) {
 	var head wire.Response
 	if s.conn.Ready && s.shared.Engine != nil {

@@ -32,9 +32,9 @@ func (s *frontEnd) requestCost(req *wire.Request) int {
 	return cost
 }
 
-// reserveForRequest charges a request's memory to the connection. It returns an error if the memory
-// is not available. A small request is always admitted if the connection has nothing else in
-// flight.
+// reserveForRequest charges a request's memory to the server's buffer budget on behalf of this
+// connection. It returns an error if the memory is not available. A small request is always
+// admitted if the connection has nothing else in flight.
 func (s *frontEnd) reserveForRequest(req *wire.Request) error {
 	memory := &s.conn.Memory
 	memory.Request = s.requestCost(req)

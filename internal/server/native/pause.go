@@ -5,8 +5,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// isPaused reports whether req must wait because CLIENT PAUSE is in effect. Admin requests, backups
-// and the change feed are never paused, because an operator may need them during the pause.
+// isPaused reports whether req must wait because CLIENT PAUSE is in effect. CLIENT PAUSE WRITE
+// affects only requests that may write, and CLIENT PAUSE ALL affects reads too. Admin requests,
+// backups and the change feed are never paused, because an operator may need them during the pause.
+// Forwarded requests are not paused either.
 func (s *frontEnd) isPaused(req *wire.Request) bool {
 	active, all := s.shared.Pause.State()
 	if !active || s.conn.IsForwarder() {

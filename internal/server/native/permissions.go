@@ -62,10 +62,10 @@ func (s *frontEnd) authorizeOp(op wire.Op) error {
 	return nil
 }
 
-// authorizeGuest checks a request from an unauthenticated client that connected while the node was
-// starting and had not yet learned the cluster's current users. It returns auth.ErrLoading for
-// almost everything. The exceptions are PING, STATS and TOPOLOGY and, if the node cannot reach a
-// majority, read-only admin requests and reads at the local consistency level.
+// authorizeDuringStartup checks a request from an unauthenticated client that connected while the
+// node was starting and had not yet learned the cluster's current users. It returns auth.ErrLoading
+// for almost everything. The exceptions are PING, STATS and TOPOLOGY and, if the node cannot reach
+// a majority, read-only admin requests and reads at the "local" consistency level.
 func (s *frontEnd) authorizeGuest(req *wire.Request) error {
 	local := req.Flags&wire.FlagConsistency != 0 && req.Consistency == wire.Local
 	allowed := false

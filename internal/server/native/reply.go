@@ -19,8 +19,8 @@ type frameID struct {
 	// command is set for a COMMAND request, reads if that command is read-only, and retryable if
 	// the request carries an idempotency key.
 	command, reads, retryable bool
-	// searches is set for a HISTORY request. The client tries several nodes until it finds one that
-	// holds the data, so a miss is not counted as a failure.
+	// isHistory is set for a HISTORY request. The client tries several nodes until it finds one
+	// that holds the data, so a miss is not counted as a failure.
 	searches bool
 	// withPartitions is set if the reply must include the partition count (wire.ReplyPartitions).
 	withPartitions bool
@@ -36,8 +36,9 @@ func frameIDOf(w *session.PendingReply) *frameID {
 	return id
 }
 
-// identify builds the frameID for a request. It also consumes the request's epoch, and clears
-// wire.FlagEpoch.
+// identify builds the frameID for a request. If the request carries the epoch (the version) of the
+// client's topology and that epoch is outdated, the reply will include the current one, so that the
+// client refreshes its topology. identify then clears wire.FlagEpoch.
 func (s *frontEnd) identify(frame *wire.Request) frameID {
 	id := frameID{id: frame.ID, command: frame.Op == wire.OpCommand, retryable: frame.Flags&wire.FlagSession != 0}
 	id.searches = frame.Op == wire.OpHistory
@@ -99,6 +100,7 @@ func (s *frontEnd) finishFrame(id *frameID, head *wire.Response, start int) (fai
 		failed = true
 		s.lastFailure = []byte(head.Status.String())
 	}
+	// Grow the buffer, move the body back, and put the header in front of it.
 	buf := append(s.out.Buf, header...)
 	copy(buf[start+len(header):], buf[start:start+size])
 	copy(buf[start:], header)

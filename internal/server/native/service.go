@@ -20,7 +20,7 @@ type Broadcaster interface {
 	// Broadcast executes a command on all nodes and routers if toAll is set, and otherwise only on
 	// this node.
 	Broadcast(ctx context.Context, w *resp.Writer, user *auth.User, spec *command.Spec, args [][]byte, toAll bool)
-	// AnswerRouter handles a ROUTER request received on conn. It blocks while it waits for a
+	// ServeRouterPoll handles a ROUTER request received on conn. It blocks while it waits for a
 	// command to send to that router.
 	AnswerRouter(ctx context.Context, conn *session.Session, poll *wire.RouterPoll) ([]byte, error)
 }

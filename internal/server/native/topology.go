@@ -12,6 +12,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
+// This file keeps native clients informed of the topology, which lists the nodes and each
+// partition's leader. A client can fetch it with a TOPOLOGY request, or subscribe to pushes during
+// the handshake. One goroutine, RunPusher, watches for changes and signals each subscribed session,
+// which then sends the topology from its own goroutine.
+
+// serveTopology handles a TOPOLOGY request. It records the version that it sent, so that the same
+// topology is not pushed as well.
 func serveTopology(s *frontEnd, req *wire.Request) error {
 	if err := wire.CheckEmpty(req.Body); err != nil {
 		return err
@@ -31,7 +38,7 @@ type push struct {
 	version atomic.Uint64        // version of the last topology sent to the client
 }
 
-// wantPushes subscribes the session to topologies newer than version.
+// enablePushes subscribes the session to topologies newer than version.
 func (s *frontEnd) wantPushes(version uint64) {
 	p := &push{}
 	p.w = s.conn.NewSignal(func() { s.pushTopology(p) })
@@ -39,15 +46,15 @@ func (s *frontEnd) wantPushes(version uint64) {
 	s.push.Store(p)
 }
 
-// pushEvery is the minimum interval between two pushes to the same client.
+// pushInterval is the minimum interval between two pushes to the same client.
 const pushEvery = 100 * time.Millisecond
 
-// manyNodes is the cluster size above which pushes are spread out by pushPause.
+// manyNodes is the cluster size above which pushes are spread out by pushDelay.
 const manyNodes = 12
 
-// pushPause returns an additional delay between two pushes, on top of pushEvery. A client receives
-// pushes from every node that it is connected to, so the delay grows with the size of the cluster.
-// The delay is random, which makes it likely that at least one node pushes soon.
+// pushDelay returns an additional delay between two pushes, on top of pushInterval. A client
+// receives pushes from every node that it is connected to, so the delay grows with the size of the
+// cluster. The delay is random, which makes it likely that at least one node pushes soon.
 func pushPause(nodes int) time.Duration {
 	if nodes <= manyNodes {
 		return 0
@@ -68,6 +75,7 @@ func (s *Service) RunPusher() {
 			case <-s.topologyChanged:
 			}
 		}
+		// If it is too early to push, only update this server's own view, and try again later.
 		if time.Now().Before(next) {
 			s.RefreshEpoch()
 			s.onTopology()

@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// acceptPause is the backoff after a failed accept. The usual cause is that the process is out of
+// acceptBackoff is the delay after a failed accept. The usual cause is that the process is out of
 // file descriptors, so an immediate retry would only waste CPU time.
 const acceptPause = 10 * time.Millisecond
 
@@ -48,7 +48,7 @@ func acceptAll(ctx context.Context, ln net.Listener, logger *slog.Logger,
 // replies.
 const StopTimeout = time.Second
 
-// waitEnded waits during shutdown until all connections have sent their remaining replies and
+// waitClosed waits during shutdown until all connections have sent their remaining replies and
 // closed. Every StopTimeout, it calls closeStalled to close the connections whose clients have read
 // nothing in that period. If ctx is canceled first, it calls closeAll to close every connection,
 // and returns the context's error.
@@ -114,6 +114,7 @@ func lingerUntilClosed(conn, raw net.Conn) {
 	if (conn != raw && !closeWrite(conn)) || !closeWrite(raw) {
 		return
 	}
+	// Keep waiting as long as the number of unacknowledged bytes is shrinking.
 	for left, before := unackedOf(raw), math.MaxInt; left < before; left, before = unackedOf(raw), left {
 		raw.SetReadDeadline(time.Now().Add(lingerTime))
 		if _, err := io.Copy(io.Discard, raw); !errors.Is(err, os.ErrDeadlineExceeded) {
@@ -122,6 +123,7 @@ func lingerUntilClosed(conn, raw net.Conn) {
 	}
 }
 
+// closeWrite shuts down the sending side of c and reports whether it succeeded.
 func closeWrite(c net.Conn) bool {
 	half, ok := c.(interface{ CloseWrite() error })
 	return ok && half.CloseWrite() == nil

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// listener is a fake net.Listener. Accept fails the given number of times, then returns conn once,
-// and after that reports that the listener is closed.
+// fakeListener is a net.Listener whose Accept fails the given number of times, then returns conn
+// once, and after that reports that the listener is closed.
 type listener struct {
 	net.Listener
 	failures int
@@ -32,13 +32,15 @@ func (l *listener) Accept() (net.Conn, error) {
 	return nil, net.ErrClosed
 }
 
-// addressed is a fake net.Conn with configurable addresses.
+// fakeConn is a net.Conn with configurable addresses that records whether it was closed.
 type addressed struct {
 	net.Conn
 	local, remote net.Addr
 	closed        bool
 }
 
+// acceptAll must survive failed Accept calls, convert an IPv4-mapped IPv6 address to plain IPv4,
+// and close a connection that does not have TCP addresses.
 func TestAccept_ContinuesAfterAFailure(t *testing.T) {
 	conn := &addressed{
 		local:  &net.TCPAddr{IP: net.ParseIP("::ffff:10.0.0.1"), Port: 1},
@@ -73,6 +75,9 @@ func TestAccept_StoppingServerWithoutDescriptorsDoesNotSpin(t *testing.T) {
 	}
 }
 
+// waitEnded waits for a driver's connections during shutdown. It calls its first callback every
+// StopTimeout to close stalled connections, and its second callback to close all connections if the
+// context is canceled. The WaitGroups represent the open connections.
 func TestStop_ClosesStalledConnectionsAndHonorsCancellation(t *testing.T) {
 	var none sync.WaitGroup
 	fail := func() { t.Error("waitEnded called a close function that should not have been needed") }

@@ -64,10 +64,10 @@ func (r *outputAllowance) nextCheck() time.Duration {
 	return firstCheckDelay * time.Duration(r.size()/PauseOutput)
 }
 
-// check is called periodically for a client that has reached its limit. taken is the total number
-// of bytes that the client's kernel has received. If that number has not changed since the previous
-// check, check raises the limit or starts the grace period. It returns an error when the grace
-// period is over, and the caller must then close the connection.
+// check is called periodically for a client that has reached its limit. received is the total
+// number of bytes that the client's kernel has received. If that number has not changed since the
+// previous check, check raises the limit or starts the grace period. It returns an error when the
+// grace period is over, and the caller must then close the connection.
 func (r *outputAllowance) check(o *Options, taken int64) (Failure, error) {
 	silent := taken == r.taken
 	r.taken = taken

@@ -7,9 +7,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 )
 
-// A slow reader keeps the initial allowance. A client that reads nothing sees its allowance double
-// up to output-limit, and then fails. When buffer memory is scarce, the allowance does not grow at
-// all.
+// A connection's output allowance is the amount of unsent output that may accumulate before the
+// server stops processing its requests. The second argument of check is the total number of bytes
+// that the client has read, so repeating a value simulates a client that has stopped reading.
+//
+// A slow reader keeps the initial allowance, PauseOutput. For a client that reads nothing, the
+// allowance doubles up to output-limit, and then the connection fails. When buffer memory is
+// scarce, the allowance does not grow at all.
 func TestOutput_AllowanceGrowsOnlyForAClientThatReadsNothing(t *testing.T) {
 	settings := config.Default()
 	settings.OutputLimit = 8 << 20

@@ -3,9 +3,11 @@ package netloop
 // Descriptors describes how the process's file descriptor limit is divided up. Client connections
 // must leave enough descriptors for the log, snapshots, peers and the admin port.
 type Descriptors struct {
-	Limit     int // 0 if unknown, which means no limit
-	Clients   int // maximum number of client connections
-	Lingering int // maximum number of lingering sockets; see lingerTime
+	Limit   int // 0 if unknown, which means no limit
+	Clients int // maximum number of client connections
+	// Lingering is the maximum number of sockets that may stay open after their session has ended,
+	// so that the client can read its last replies. See lingerTime.
+	Lingering int
 }
 
 // One eighth of the descriptors is reserved for the rest of the process. The reserve is clamped to

@@ -4,6 +4,9 @@ import (
 	"testing"
 )
 
+// The table maps the process's file descriptor limit (0 if unknown) to the expected division: the
+// limit itself, the maximum number of clients, and the maximum number of lingering sockets, which
+// are being closed. The remaining descriptors are reserved for the rest of the process.
 func TestDivideDescriptors_LeavesDescriptorsToTheRestOfTheProcess(t *testing.T) {
 	for limit, want := range map[int]Descriptors{
 		0:         {Lingering: maxLingering},

@@ -19,22 +19,24 @@ import (
 )
 
 // loopDriver is the Driver that serves connections from epoll event loops. Each loop runs on one
-// goroutine and each connection belongs to one loop, so sessions do not require locking.
+// goroutine and each connection belongs to one loop, so sessions do not require locking. Other
+// goroutines reach a loop through its mailbox (see mailbox_linux.go).
 //
 // In each iteration, a loop reads from every connection that has input and executes the commands.
-// It then flushes all new log entries together, and only after that sends the replies. Because the
-// connections share the fixed cost of an iteration, the CPU time per request goes down as the load
-// goes up.
+// It then flushes all new write-ahead log entries together, and only after that sends the replies.
+// A reply whose write could still be lost is held until the log reports that it is safe. Because
+// the connections share the fixed cost of an iteration, the CPU time per request goes down as the
+// load goes up.
 //
 // Invariants:
 //
 //   - A descriptor is listed in a loop exactly as long as it is open and owned by that loop. It is
 //     in loop.conns while its connection is active, and in loop.lingering afterward.
-//   - Posted functions and delivered results refer to a *conn and check conn.ended. They never look
-//     up a descriptor number, because the number of a closed descriptor may already have been
+//   - Posted functions and delivered results refer to a *conn and check conn.closed. They never
+//     look up a descriptor number, because the number of a closed descriptor may already have been
 //     reused.
 //   - An output buffer is either in loop.spare, lent to exactly one session, or freed.
-//   - Nothing writes to loop.wakeup after loop.ended is set, because that descriptor number may
+//   - Nothing writes to loop.wakeup after loop.exited is set, because that descriptor number may
 //     have been reused too.
 type loopDriver struct {
 	loops []*loop
@@ -167,6 +169,7 @@ func closeDescriptor(fd *int) {
 	}
 }
 
+// open creates the loop's epoll instance and the eventfd that wakes it.
 func (l *loop) open() (err error) {
 	l.epoll, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC)
 	if err != nil {
@@ -227,7 +230,8 @@ func (l *loop) closeStalled() {
 	}
 }
 
-// end tells the loop to exit without waiting for clients. It may be called from any goroutine.
+// requestStop tells the loop to exit without waiting for clients. It may be called from any
+// goroutine.
 func (l *loop) end() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -291,7 +295,7 @@ func (l *loop) finishIteration() {
 	l.touched = l.previous[:0] // sending may touch a connection again
 
 	// Step 1: resume. If a session runs for so long that another goroutine takes over the loop,
-	// that goroutine finds the list in l.rest.
+	// that goroutine finds the list in l.unfinished.
 	var needed uint64 // highest log position that any reply depends on
 	l.rest.touched = touched
 	for _, c := range touched {
@@ -367,7 +371,7 @@ func (l *loop) release() {
 	l.holding = l.holding[:0]
 }
 
-// shut sends any output that is ready, and then closes all connections and the loop's own
+// shutdown sends any output that is ready, and then closes all connections and the loop's own
 // descriptors.
 func (l *loop) shut() {
 	l.draining = true

@@ -18,7 +18,7 @@ func startLoop(t *testing.T) (l *loop, addr netip.AddrPort) {
 	return d.(*loopDriver).loops[0], start(t, d)
 }
 
-// on runs f on the loop's goroutine and waits for it to return.
+// runOnLoop runs f on the loop's goroutine and waits for it to return.
 func on(l *loop, f func()) {
 	done := make(chan struct{})
 	l.post(func() {
@@ -28,9 +28,10 @@ func on(l *loop, f func()) {
 	<-done
 }
 
-// Connections can remain in loop.holding with nothing held. This happens if the loop wants to sync,
-// finds that the log's goroutine is already syncing, and has sent all held replies by then. The
-// loop must not register a log callback in that state.
+// A reply is held until the write-ahead log has made its write durable, and loop.holding lists the
+// connections that have such replies. A connection can remain in that list after its replies have
+// been sent. This happens if the loop wants to sync but finds that the log's goroutine is already
+// syncing. The loop must not register a log callback in that state.
 func TestEventLoop_DoesNotAwaitTheLogWithoutHeldReplies(t *testing.T) {
 	l, addr := startLoop(t)
 	echoes(t, dial(t, addr))
@@ -88,9 +89,10 @@ func TestEventLoop_StoppedLoopIgnoresLateCalls(t *testing.T) {
 	}
 }
 
-// A closed connection's session blocks while completing a result, which triggers a takeover.
-// Detaching it must not remove its old descriptor number from epoll, because a live connection now
-// uses that number.
+// When a session blocks the event loop, another goroutine takes over the loop and removes that
+// session's descriptor from epoll. Here the blocking session belongs to a connection that is
+// already closed, and a live connection has reused its descriptor number. The descriptor must stay
+// in epoll, so that the live connection is still served.
 func TestEventLoop_LeavesTheDescriptorOfAnEndedSessionAlone(t *testing.T) {
 	l, addr := startLoop(t)
 	client := dial(t, addr)

@@ -76,8 +76,8 @@ func (c *conn) finishHandshake(err error) {
 	t.handshake.timeout.Stop()
 	t.handshake = nil
 	// Requests may have arrived together with the last handshake message. Leave them for resume to
-	// decrypt. A posted function must not run the session, because a takeover at that point would
-	// lose the rest of the mailbox.
+	// decrypt. A posted function must not run the session, because if a slow command caused another
+	// goroutine to take over the loop, the remaining posted functions would be lost.
 	t.early = true
 	c.touch()
 }

@@ -6,9 +6,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// lingeringSocket is the socket of a finished connection whose output has all been written. The
-// loop discards further input until the client closes its side or lingerTime expires, so that a TCP
-// reset cannot destroy unread replies.
+// lingeringSocket is the socket of a finished connection whose output has all been written. Closing
+// a socket that has unread input causes a TCP reset, which can destroy replies that the client has
+// not read yet. The loop therefore keeps the socket open and discards further input, until the
+// client closes its side or lingerTime expires.
 type lingeringSocket struct {
 	fd      int32
 	closed  bool

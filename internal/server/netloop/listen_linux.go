@@ -83,7 +83,7 @@ func (l *loop) accept() {
 	}
 }
 
-// acceptAgain is the backoff after a failed accept.
+// loopAcceptBackoff is how long a loop stops accepting after a failed accept.
 const acceptAgain = 100 * time.Millisecond
 
 // pauseAccepting stops accepting for a short time, leaving new connections in the kernel's queue.
@@ -149,6 +149,7 @@ func (l *loop) adopt(fd int) {
 	}
 }
 
+// endpoint converts the results of Getpeername or Getsockname to a netip.AddrPort.
 func endpoint(sa unix.Sockaddr, err error) (netip.AddrPort, error) {
 	if err != nil {
 		return netip.AddrPort{}, err

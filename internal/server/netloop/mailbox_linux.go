@@ -50,6 +50,8 @@ func (l *loop) readMail() (stop bool) {
 	l.awake = false
 	stop = l.stopping
 	l.mu.Unlock()
+	// Consecutive results for one connection are passed in a single call. The remaining work is
+	// recorded first, in case the call is so slow that another goroutine takes over the loop.
 	l.rest.posted = posted
 	for rest := delivered; len(rest) > 0; {
 		c := rest[0].to

@@ -87,6 +87,7 @@ type Host interface {
 // Log is the driver's view of the write-ahead log. A log position is safe once the replies that
 // depend on it may be sent.
 type Log interface {
+	// Safe reports whether the replies that depend on pos may be sent.
 	Safe(pos uint64) bool
 	// FlushLog starts making pos safe. If it returns an error, pos will never become safe.
 	FlushLog(pos uint64) error

@@ -60,6 +60,8 @@ func (p *parker) wait(events []unix.EpollEvent) (n int, ok bool) {
 	return p.n, true
 }
 
+// check is the callback for RawConn.Read. Returning false makes Go's poller wait until fd is
+// readable and then call it again.
 func (p *parker) check(fd uintptr) (done bool) {
 	p.n, p.errno = rawEpoll(int(fd), p.events)
 	return p.n > 0 || p.errno != 0
@@ -72,9 +74,9 @@ func rawEpoll(epoll int, events []unix.EpollEvent) (int, unix.Errno) {
 	return int(n), errno
 }
 
-// parks reports whether the loop should wait in Go's poller. If there are several loops, they park
-// only during startup. Such a server has processors to spare, and a long command on one parked loop
-// would delay the other loops (docs/decisions/0044).
+// shouldPark reports whether the loop should wait in Go's poller. If there are several loops, they
+// park only during startup. Such a server has processors to spare, and a long command on one parked
+// loop would delay the other loops (docs/decisions/0044).
 func (l *loop) parks() bool {
 	loading, perRequest := l.opts.Host.Background()
 	return loading || (perRequest && len(l.driver.loops) == 1)
@@ -82,6 +84,8 @@ func (l *loop) parks() bool {
 
 // await blocks until events are ready, with no timeout.
 func (l *loop) await(events []unix.EpollEvent) (int, error) {
+	// A busy loop reconsiders how to wait only every few calls, to avoid reading the clock each
+	// time.
 	if l.yielder.skip > 0 {
 		l.yielder.skip--
 	} else {

@@ -2,6 +2,9 @@ package netloop
 
 import "testing"
 
+// spareBuffers is an event loop's pool of reusable output buffers. When it is offered far more
+// large buffers than it may hold, it must retain exactly largeSpareBytes, and return each buffer
+// empty.
 func TestEventLoop_KeepsTheLargeBuffersOfSeveralConnectionsWithinALimit(t *testing.T) {
 	const size = 2 * smallSpareBytes
 	var spare spareBuffers

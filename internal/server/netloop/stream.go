@@ -78,6 +78,7 @@ func (d *Streams) acceptFrom(ln net.Listener) {
 	d.wg.Go(func() { acceptAll(d.accepting, ln, d.opts.Logger, d.serve) })
 }
 
+// serve sets up a newly accepted connection, and then starts or rejects it as the host decides.
 func (d *Streams) serve(raw net.Conn, remote, local netip.AddrPort) {
 	if tcp, ok := raw.(*net.TCPConn); ok {
 		idle := d.opts.Settings.Current().TCPKeepalive

@@ -18,8 +18,9 @@ func (s completingSession) Complete(results ...any) {
 }
 
 // After a connection has closed, Deliver completes results on the caller's goroutine. If the
-// session delivers another result from within Complete, the nested call must not deadlock, because
-// the caller may be a lane that all connections share.
+// session delivers another result from within Complete, the nested call must not deadlock. The
+// caller may be a lane, a worker goroutine that executes requests for all connections, so a
+// deadlock would stall other clients too.
 func TestStream_SessionOfAClosedConnectionMayDeliverWhileItCompletes(t *testing.T) {
 	conn := &streamConn{ended: true}
 	done := make(chan struct{})

@@ -9,6 +9,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
+// This file implements the writer goroutine of a streamConn. Each time it is woken, it collects the
+// replies that are ready while holding the connection's lock, and then writes them to the socket
+// without the lock, so that a slow client does not block the reader.
+
 // write is the writer goroutine. It sends the session's output, and closes the connection when
 // there is none left.
 func (l *streamConn) write() {
@@ -53,9 +57,9 @@ func (l *streamConn) linger() {
 	}
 }
 
-// take passes delivered results to the session, resumes it, and returns the next output to send. If
-// that output is the session's own buffer, the session receives spare as a replacement. last is
-// true if no more output will follow.
+// nextOutput passes delivered results to the session, resumes it, and returns the next output to
+// send. If that output is the session's own buffer, the session receives spare as a replacement.
+// last is true if no more output will follow.
 func (l *streamConn) take(spare []byte, readerGone bool) (out []byte, last bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -64,6 +68,8 @@ func (l *streamConn) take(spare []byte, readerGone bool) (out []byte, last bool)
 		l.ses.Resume()
 	}
 	l.flushLog()
+	// Without a backlog, take the session's output directly. The client has caught up, so its
+	// allowance returns to the default.
 	if l.unsent.len() == 0 {
 		out, _ = l.output(true)
 		l.ses.Lend(spare[:0])
@@ -138,8 +144,8 @@ func (l *streamConn) fail() {
 	timeutil.Signal(l.more)
 }
 
-// end closes the connection, waits for the reader to exit, and then removes the session from the
-// host and closes it.
+// teardown closes the connection, waits for the reader to exit, and then removes the session from
+// the host and closes it.
 func (l *streamConn) end() {
 	l.currentConn().Close()
 	l.markBroken()

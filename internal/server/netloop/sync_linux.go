@@ -26,23 +26,27 @@ import (
 type syncer struct {
 	wanted bool // held replies are waiting for the loop to sync
 
-	held         float64 // moving average of the fraction of connections that had to wait
-	usualClients int     // decaying peak of the number of connections per sync
-	waiting      int     // number of connections waiting now
-	first, last  time.Time
+	// heldRatio is a moving average of the fraction of connections whose replies had to wait for
+	// the log.
+	held         float64
+	usualClients int // decaying peak of the number of connections per sync
+	waiting      int // number of connections waiting now
+	// first is when the wait for clients began, and last is when waiting last changed.
+	first, last time.Time
 
 	disk *watchdog.Watchdog
 }
 
 const (
-	syncQuiet   = 50 * time.Microsecond  // maximum expected gap between clients in lockstep
-	syncWait    = 500 * time.Microsecond // maximum time to wait for clients
-	syncShort   = 2 * time.Millisecond   // slower syncs are left to the log's goroutine
+	syncQuiet = 50 * time.Microsecond  // maximum expected gap between clients in lockstep
+	syncWait  = 500 * time.Microsecond // maximum time to wait for clients
+	syncShort = 2 * time.Millisecond   // slower syncs are left to the log's goroutine
+	// syncTimeout is how long a sync may block before another goroutine takes over the loop.
 	syncTimeout = 2 * time.Millisecond
 	syncDecay   = 8 // each sync moves usualClients 1/8 of the way down
 )
 
-// note records that a connection was served, and whether its reply had to wait for the log.
+// observe records that a connection was served, and whether its reply had to wait for the log.
 func (s *syncer) note(held bool) {
 	now := 0.0
 	if held {
@@ -51,12 +55,12 @@ func (s *syncer) note(held bool) {
 	s.held += (now - s.held) / 64
 }
 
-// onLoop reports whether the loop should sync the log itself. usual is the typical duration of a
-// sync.
+// shouldSyncOnLoop reports whether the loop should sync the log itself. syncTime is the typical
+// duration of a sync.
 func (s *syncer) onLoop(usual time.Duration) bool { return s.held > 0.9 && usual < syncShort }
 
-// more reports whether the loop should wait for more clients before it syncs. waiting is the number
-// of connections that are already waiting for the sync.
+// shouldWait reports whether the loop should wait for more clients before it syncs. waiting is the
+// number of connections that are already waiting for the sync.
 func (s *syncer) more(waiting int) bool {
 	if waiting*10 >= s.usualClients*9 {
 		return false

@@ -5,8 +5,12 @@ import (
 	"time"
 )
 
-// The test covers both of the syncer's decisions: how long to wait for more clients before a sync,
-// and whether the loop should perform the sync itself.
+// The syncer implements group commit for an event loop, and this test covers both of its decisions.
+//
+// The first is how long to postpone a log sync. begin(n) records a sync that served n clients, and
+// more(n) reports whether to wait for more clients when n are already waiting. The second is
+// whether the loop should perform the sync itself, which blocks all of its clients. onLoop allows
+// that only if syncs are short and nearly all recent clients were writers.
 func TestEventLoop_WaitsForItsUsualClientsBeforeItSyncs(t *testing.T) {
 	var s syncer
 	if s.more(1) {

@@ -34,7 +34,7 @@ type detachment struct {
 	calls   []func()
 }
 
-// iterationRest records the unfinished work of the current iteration, so that a goroutine that
+// unfinishedWork records the remaining work of the current iteration, so that a goroutine that
 // takes over can complete it. Socket events are not recorded, because epoll will report them again.
 type iterationRest struct {
 	running   *conn
@@ -43,8 +43,9 @@ type iterationRest struct {
 	touched   []*conn
 }
 
-// enter starts the watchdog. It must be called before any session method that can execute commands,
-// and its result must be passed to exit afterward.
+// enter lends the session an output buffer and starts the watchdog. It must be called before any
+// session method that can execute commands, and its result must be passed to exit afterward. It
+// returns 0 without starting the watchdog if the loop is exiting or has reached maxDetached.
 func (c *conn) enter() (step uint64) {
 	l := c.loop
 	c.lend()

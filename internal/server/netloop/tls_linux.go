@@ -23,7 +23,9 @@ import (
 type tlsLayer struct {
 	tls       *tls.Conn
 	handshake *handshake // nil once the handshake has finished
-	early     bool       // records received during the handshake await decryption
+	// hasEarlyRecords is set if records that arrived during the handshake have not been decrypted
+	// yet.
+	early bool
 
 	received []byte // records that crypto/tls has not read yet
 	sealed   []byte // encrypted records that the socket has not accepted yet

@@ -27,6 +27,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// These tests run a crypto/tls client against an echo server (see echo_test.go) on both drivers.
+// Many of them manipulate the raw socket underneath the client, to control how TLS records are
+// split or to corrupt them.
+
 // selfSigned returns a self-signed certificate and a pool that trusts it.
 func selfSigned(t *testing.T) (tls.Certificate, *x509.CertPool) {
 	public, private, _ := ed25519.GenerateKey(nil)
@@ -41,8 +45,8 @@ func selfSigned(t *testing.T) (tls.Certificate, *x509.CertPool) {
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: private}, pool
 }
 
-// onTLS runs test against both drivers with TLS enabled. If change is not nil, it is called to
-// adjust the options.
+// runWithTLS runs test against both drivers with TLS enabled. If configure is not nil, it is called
+// to adjust the options.
 func onTLS(t *testing.T, change func(*Options), test func(*testing.T, Driver, netip.AddrPort)) {
 	cert, _ := selfSigned(t)
 	for name, driver := range map[string]func(Options) Driver{
@@ -63,9 +67,10 @@ func onTLS(t *testing.T, change func(*Options), test func(*testing.T, Driver, ne
 	}
 }
 
+// insecureConfig returns a client configuration that accepts any server certificate.
 func trusting() *tls.Config { return &tls.Config{InsecureSkipVerify: true} }
 
-// heldBack is a net.Conn that buffers writes instead of sending them while hold is set.
+// bufferingConn is a net.Conn that buffers writes instead of sending them while hold is set.
 type heldBack struct {
 	net.Conn
 	hold bool
@@ -80,6 +85,7 @@ func (h *heldBack) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
+// expect reads len(want) bytes from r and fails the test if they differ from want.
 func expect(t *testing.T, r io.Reader, want []byte) {
 	t.Helper()
 	got := make([]byte, len(want))
@@ -229,12 +235,15 @@ type sealer struct {
 	seq    byte
 }
 
+// expand derives n bytes from the traffic secret, using HKDF-Expand-Label with an empty context.
 func (s *sealer) expand(label string, n int) []byte {
 	label = "tls13 " + label
 	out, _ := hkdf.Expand(sha256.New, s.secret, string([]byte{0, byte(n), byte(len(label))})+label+"\x00", n)
 	return out
 }
 
+// seal returns the next encrypted record. Its header always claims application data (23) and TLS
+// 1.2 (3, 3), and the real content type is encrypted with the content.
 func (s *sealer) seal(contentType byte, content string) []byte {
 	block, _ := aes.NewCipher(s.expand("key", 16))
 	aead, _ := cipher.NewGCM(block)
@@ -346,6 +355,9 @@ func (h failureLog) Remove(ses Session)            { h.Host.Remove(ses.(*loggedS
 func (s *loggedSession) Fail(_ Failure, err error) { s.failure = err }
 func (s *loggedSession) Close()                    { s.ended <- s.failure }
 
+// A probe, such as a load balancer's health check, connects and disconnects without sending
+// anything. It must not be reported as a failure, whereas a client that sends an incomplete or
+// invalid handshake must be.
 func TestTLS_ProbeIsNotAFailedHandshake(t *testing.T) {
 	accepted := make(chan struct{}, 1)
 	ended := make(chan error, 1)

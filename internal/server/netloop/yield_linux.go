@@ -15,7 +15,7 @@ type yielder struct {
 }
 
 const (
-	// yieldEvery is the target interval between yields. It stays well below the runtime's 10 ms,
+	// yieldInterval is the target interval between yields. It stays well below the runtime's 10 ms,
 	// even if skipped checks add busyWaits × busyTime.
 	yieldEvery = 4 * time.Millisecond
 	// A loop is considered busy if it waits again within busyTime. A busy loop reads the clock only

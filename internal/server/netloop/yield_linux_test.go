@@ -5,7 +5,9 @@ import (
 	"time"
 )
 
-// The test simulates loops with iteration times from 10 µs up to 10 ms. In every case, the interval
+// A busy event loop yields to the Go scheduler periodically, so that the runtime does not preempt
+// it. The test drives a yielder with a simulated clock, for iteration times from 10 µs up to 10 ms.
+// (skip counts the iterations that may pass without reading the clock.) In every case, the interval
 // between yields must be at least yieldEvery and less than the runtime's 10 ms preemption
 // threshold.
 func TestYielder_YieldsBeforeTheRuntimeInterferesAndNotMuchMoreOften(t *testing.T) {

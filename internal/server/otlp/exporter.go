@@ -88,6 +88,9 @@ func (e *Exporter) Close(ctx context.Context) {
 	<-e.done
 }
 
+// run is the exporter's goroutine. It collects queued spans and sends them when a request is full,
+// every sendEvery, and on Close. A failed request is not retried. Its spans are counted as dropped,
+// and the count is reported and reset by the next warning.
 func (e *Exporter) run(ctx context.Context) {
 	defer close(e.done)
 	ticker := time.NewTicker(sendEvery)
@@ -130,6 +133,7 @@ func (e *Exporter) run(ctx context.Context) {
 	}
 }
 
+// send posts spans to the collector in one HTTP request. Any status other than 2xx is an error.
 func (e *Exporter) send(ctx context.Context, spans []Span) error {
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost,
 		e.endpoint.String(), bytes.NewReader(encode(&e.o, spans)))

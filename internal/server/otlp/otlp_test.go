@@ -12,6 +12,8 @@ import (
 	"time"
 )
 
+// sampledContext is a valid W3C traceparent value: the version, trace ID, parent span ID and flags.
+// Flag 01 means that the trace is sampled.
 const context1 = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"
 
 // request holds the fields of an OTLP message that the tests check. Most fields can omit a tag,
@@ -38,6 +40,8 @@ type keyValue struct {
 	}
 }
 
+// The test exports two spans to a fake collector. SET continues a client's trace and has failed,
+// while GET starts a new trace and has succeeded.
 func TestExporter_SpansReachTheCollector(t *testing.T) {
 	got := make(chan request, 2) // on a busy machine, the spans may be sent separately
 	collector := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -98,6 +102,8 @@ func TestExporter_UnresponsiveCollectorDoesNotBlockCallers(t *testing.T) {
 	e.Close(ctx)
 }
 
+// The invalid trace contexts are, in order: empty, truncated, version 00 with an extra field, a
+// non-hexadecimal digit, the reserved version ff, a zero parent ID and a zero trace ID.
 func TestExporter_ValidatesTraceContextsAndEndpoints(t *testing.T) {
 	for _, text := range []string{
 		"", "00", context1 + "-", strings.ToUpper(context1[:3]) + "x" + context1[4:], "ff" + context1[2:], strings.Replace(context1, "00f067aa0ba902b7", "0000000000000000", 1),

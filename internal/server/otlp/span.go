@@ -66,6 +66,7 @@ func ParseParent(text string) (*Parent, error) {
 type object = map[string]any
 
 const (
+	// These are the OTLP enum values SPAN_KIND_SERVER and STATUS_CODE_ERROR.
 	kindServer  = 2
 	statusError = 2
 )
@@ -88,6 +89,8 @@ func encode(o *Options, spans []Span) []byte {
 	return text
 }
 
+// encode returns the OTLP form of s with a new span ID. A span without a parent also gets a new
+// trace ID.
 func (s *Span) encode() object {
 	span := object{
 		"traceId":           randomID() + randomID(),

@@ -15,7 +15,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/retry"
 )
 
-// This file implements the state machine that takes a partitionRequest through its attempts.
+// This file implements the state machine that takes a partitionRequest through its attempts. An
+// attempt is one transmission of the request to a node. The package documentation defines the other
+// terms used here (queue, stream, bundle, turn and coordinator).
 //
 // The connection's goroutine starts the first attempt and does not wait for the reply. That attempt
 // almost always succeeds. If it fails, a worker passes the request to the Go client, which retries

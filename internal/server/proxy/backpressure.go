@@ -129,8 +129,8 @@ func (p *partitionRequest) needsTurn() bool {
 	return outgrown && !f.hasTurn && !p.mayHaveExecuted && !f.conn.closed()
 }
 
-// awaitTurn arranges for run to be called once all replies before later are in the output and the
-// client can accept more. It does not block.
+// awaitTurn arranges for run to be called once all replies that precede reply are in the output
+// buffer and the client can accept more. It does not block.
 func (c *ConnBackend) awaitTurn(later *request.Reply, run func()) {
 	// From here on, the connection is waiting for its client rather than for the cluster. Release
 	// its slots, so that a few clients that do not read cannot exhaust max-requests.

@@ -25,9 +25,10 @@ type subBatch struct {
 	body        []byte
 }
 
-// forwardBatch forwards a GETBATCH or WRITEBATCH. Items that the user may not access fail without
-// being sent. If all items are permitted and belong to the same partition, the request is forwarded
-// unchanged.
+// forwardBatch forwards a native GETBATCH or WRITEBATCH, dividing it among the leaders of its keys'
+// partitions. Items that the user may not access fail without being sent. If all items are
+// permitted and belong to the same partition, the request is forwarded unchanged. It returns false
+// if nothing had to be sent, in which case out already holds the reply.
 func (c *ConnBackend) forwardBatch(r *request.Request, slots *ring.Table, out *request.Reply) (pending bool) {
 	b := &dividedBatch{reads: r.Frame.Op == wire.OpGetBatch, results: make([]wire.ItemResult, len(r.Ops))}
 	for i := range r.Ops {
@@ -103,6 +104,7 @@ func (b *dividedBatch) complete(f *forwardedRequest) {
 			b.results[at] = wire.ItemResult{Status: status}
 		}
 	}
+	// Estimate the encoded size: an item count, plus a header and a body for each item.
 	size := 4
 	for i := range b.results {
 		size += 16 + len(b.results[i].Body)
@@ -151,8 +153,10 @@ func (b *dividedBatch) appendBody(dst []byte) []byte {
 	return dst
 }
 
-// joinHead merges the receipt of one reply into all, keeping the weaker of each pair of guarantees.
-// The merged receipt does not include a log index, because each partition has its own log.
+// mergeReceipt merges the receipt of one reply into merged. A receipt is the part of a response
+// header that reports the guarantees and timings of a request. The result keeps the weaker of each
+// pair of guarantees (the larger enum value) and the longer of each pair of times. It does not
+// include a log index, because each partition has its own log.
 func joinHead(all, one *wire.Response, first bool) {
 	if first {
 		all.Flags = wire.ReplyReceipt | wire.ReplyTiming

@@ -44,15 +44,15 @@ import (
 // irrelevant if a has an element.
 
 const (
-	// awaitTime is the maximum duration of one long poll. The poll is then resent, in case the
+	// maxPollTime is the maximum duration of one long poll. The poll is then resent, in case the
 	// leader has failed without closing the connection.
 	awaitTime = 30 * time.Second
-	// awaitPause is the backoff after a failed long poll.
+	// pollBackoff is the delay after a failed long poll.
 	awaitPause = 50 * time.Millisecond
 	// pollGrace is how long after a command's timeout the proxy keeps waiting for the replies to
 	// its polls.
 	pollGrace = request.MaxTimeoutSlack + 100*time.Millisecond
-	// withdrawTime is the timeout for the request that cancels a long poll.
+	// cancelPollTimeout is the timeout for the request that cancels a long poll.
 	withdrawTime = time.Second
 	// forever is used as the timeout of a command that blocks indefinitely.
 	forever = 100 * 365 * 24 * time.Hour
@@ -358,6 +358,7 @@ func (c *ConnBackend) MerelyWaits(foundNothing bool) bool {
 	case c.nodeBackend == nil:
 		return false
 	}
+	// Check the local replica, which must confirm that none of the keys exists.
 	exists := []byte("exists")
 	for _, key := range w.cmd.Spec.Wait.SourcesOf(w.cmd.Spec, w.cmd.Args) {
 		r := request.Request{Form: request.Single}
@@ -398,7 +399,7 @@ func (w *waiter) Run() {
 }
 
 // Run implements Task. It performs one long poll and then wakes the connection. The poll returns
-// when the leader has an element for the command, when the command times out, or after awaitTime.
+// when the leader has an element for the command, when the command times out, or after maxPollTime.
 func (s *source) Run() {
 	w := s.waiter
 	attempted := s.attempted

@@ -8,10 +8,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// A bulk job is a script or transaction that processes a large amount of data
-// (docs/decisions/0128). As in Redis, the requests behind it should wait for it rather than fail.
-// The Go client extends the timeout of an attempt that is in flight, and the code in this file
-// keeps retrying rejected attempts beyond request-timeout.
+// This file extends the timeouts of requests that are delayed by a bulk job, which is a script or
+// transaction that processes a large amount of data (docs/decisions/0128). As in Redis, the
+// requests behind it should wait for it rather than fail. The Go client extends the timeout of an
+// attempt that is in flight, and the code in this file keeps retrying rejected attempts beyond
+// request-timeout.
 
 // bulkWait returns how much time a request may currently take in addition to request-timeout. It
 // returns 0 if no bulk job is known to be running.
@@ -59,6 +60,7 @@ func (p *partitionRequest) sendBehindBulkJobs() {
 		// An unknown outcome can be retried only if the write carries the proxy's own idempotency
 		// key.
 		retryable := rejected || (p.mayHaveExecuted && status == wire.UnknownOutcome)
+		// A failure with more than half of the timeout left was not caused by the deadline.
 		outOfTime := time.Until(deadline) < timeout/2
 		if !retryable || !outOfTime {
 			return

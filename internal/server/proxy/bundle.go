@@ -88,7 +88,7 @@ func (c *ConnBackend) mayBundle(in *arrival) bool {
 	return !in.writes || (in.isShortWrite() && !in.crossPartition)
 }
 
-// readsOf returns the number of keys that a read command would access within a log entry. For a
+// readCost returns the number of keys that a read command would access within a log entry. For a
 // command that is too expensive to run there, it returns more than request.MaxReadsInEntry.
 func readsOf(cmd *request.Command) int {
 	switch {
@@ -124,12 +124,14 @@ func (f *forwardedRequest) accepts(in *arrival) bool {
 			size += len(arg)
 		}
 	}
+	// Count the first request and the new one in addition to the members.
 	count := len(f.members) + 2
 	reads := f.reads + in.reads()
 	needsHandover := len(f.marked) > 0 || f.onWorker || len(c.atRisk) > 0
 	switch {
 	case size > maxBundledBytes, f.serial && f.user != in.User:
 		return false
+	// A bundle that needs no log entry is limited only by the expected size of its replies.
 	case !f.streamable && !in.streams:
 		return count*c.window.Largest <= maxBundledReplies
 	case count > maxBundled, reads*c.window.Largest > maxBundledBytes:
@@ -230,8 +232,8 @@ func (f *forwardedRequest) beginEnvelope() {
 // modified.
 var envelopeHead = resp.Args("vega", request.BundleName, "0")
 
-// appendProgram appends the commands of a script or transaction to the bundle. r must be the most
-// recently added request.
+// appendProgram appends the commands of a program (a script or transaction) to the bundle. r must
+// be the most recently added request.
 func (f *forwardedRequest) appendProgram(r *request.Request) {
 	req := &f.parts[0].req
 	commands := slices.Clone(r.Commands)
@@ -311,6 +313,7 @@ func (f *forwardedRequest) unbundle() {
 	_ = r.Unwrap(c.proxy.Commands, c.proxy.Users)
 	r.Caller = request.Caller{User: f.user, Level: f.level, LevelArg: p.req.ConsistencyArg}
 	commands := r.Commands
+	// Go backward, because each piece is inserted directly behind f.
 	for i, later := range slices.Backward(slices.Insert(f.members, 0, f.clientReply)) {
 		r.Form = request.Single
 		if f.transactions[i] != nil {

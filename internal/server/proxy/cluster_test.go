@@ -8,6 +8,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
+// storeView is called with every polled View. It must log "the cluster has changed" when the number
+// of nodes, partitions or down nodes changes, but not when only the epoch does. Each step is
+// compared with the previous one, and want is a fragment of the expected log line.
 func TestCluster_LogsOnlyChangesThatAnOperatorCanSee(t *testing.T) {
 	var log strings.Builder
 	c := &Cluster{o: Options{Logger: slog.New(slog.NewTextHandler(&log, nil))}}

@@ -12,10 +12,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/script"
 )
 
+// This file turns the commands of a RESP client into forwardedRequests. It classifies each request,
+// encodes it as a native COMMAND frame, and adds it to one of the connection's queues. A script or
+// transaction, called a program here, needs extra care: it carries the user's permissions, and the
+// receiving node may not have the script's source. The package documentation defines queue, scope,
+// stream, bundle and job.
+
 // forwardCommands queues a RESP client's request for forwarding. The request joins an open bundle
 // if possible. Otherwise it becomes a new forwardedRequest at the tail of its scope's queue.
 // forwardCommands returns false if the request must instead be resubmitted after the pending
-// requests have completed (see stalls).
+// requests have completed (see wouldStall).
 func (c *ConnBackend) forwardCommands(r *request.Request, to route, slots *ring.Table) (accepted bool) {
 	failed := &c.order.failed
 	followsFailure := failed.includes(to.scope) || (to.scope >= 0 && failed.writes.hasOther(r.FirstSpec().Pushes))
@@ -88,13 +94,13 @@ type arrival struct {
 	route
 	shape   shape
 	writes  bool
-	streams bool // needs a log entry, as a write or because of streamsRead
+	streams bool // needs a log entry (a write, or see streamsRead)
 }
 
 func (in *arrival) isShortWrite() bool { return in.writes && in.shape < longRead }
 
-// note updates f and the connection's ordering state after in has either become f or joined its
-// bundle.
+// record updates f and the connection's ordering state after the request in has either become f or
+// joined f's bundle.
 func (o *order) note(f *forwardedRequest, in *arrival) {
 	f.plain = f.plain && in.shape == plain
 	f.onlyShortWrites = f.onlyShortWrites && in.isShortWrite()
@@ -118,8 +124,8 @@ func (o *order) note(f *forwardedRequest, in *arrival) {
 	}
 }
 
-// encode builds the forwardedRequest for a RESP client's request. Its reply will be written to
-// later.
+// encode builds the forwardedRequest for a RESP client's request. The result will be written to the
+// deferred reply out.
 func (c *ConnBackend) encode(r *request.Request, to route, slots *ring.Table, later *request.Reply) *forwardedRequest {
 	var f *forwardedRequest
 	if r.Form == request.Single && !r.FirstSpec().IsScript() && !r.FirstSpec().Has(command.Publishes) {

@@ -79,14 +79,15 @@ type ConnBackend struct {
 	acquired     int // number of max-requests slots held
 	pendingBytes int
 	native       bool
-	window       request.Window
+	// window limits the number of pending requests, based on the size of recent replies.
+	window request.Window
 
 	// unsent holds the bundles, scripts and transactions from the current input, in order, until
 	// Flush sends them.
 	unsent   []*forwardedRequest
 	order    order
 	reads    readRun
-	maxDepth int // maximum length of a stream in flight; see firstMaxDepth
+	maxDepth int // maximum length of a stream in flight; see initialMaxDepth
 	pushes   request.RecentPushes
 	atRisk   [][]byte // result of pushes.AtRisk for the current request
 	// streamsScripts is set if the last script or transaction was part of a stream.
@@ -112,7 +113,7 @@ const (
 )
 
 // Connect returns the backend for a new client connection. address is the client's network address.
-// engine is this node's engine and own is the client's backend in that engine. Both are nil in a
+// engine is this node's engine and local is the client's backend in that engine. Both are nil in a
 // router. Once ctx is canceled, requests are no longer retried.
 func (p *Proxy) Connect(
 	ctx context.Context, client request.Client, address string, engine request.Engine, own request.LocalBackend,
@@ -213,6 +214,7 @@ func (c *ConnBackend) startForwarding(
 		to.crossPartition = true
 	}
 	switch {
+	// A read leaves Written, the set of slots that the client may have modified, unchanged.
 	case r.Form == request.Single && r.FirstSpec().Access == command.AccessRead:
 	case to.scope >= 0:
 		c.client.State().Written |= slots.SlotSet(to.partition)
@@ -221,6 +223,7 @@ func (c *ConnBackend) startForwarding(
 	}
 	c.serialize(r, &to)
 	switch {
+	// A request that may not enter its queue yet is reported as waiting below.
 	case !c.mayEnter(r, to.scope, slots):
 	case to.scope <= exclusive && r.FirstSpec().Kind == command.KindServer:
 		return c.forwardKeyspace(r, to, slots)

@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// dialed implements Client on top of the Go client.
+// goClient implements Client on top of the Go client.
 type dialed struct {
 	*client.Client
 	rawclient.API
@@ -48,7 +48,8 @@ func (d dialed) CountByDatabase(ctx context.Context, level wire.Consistency) ([]
 // Flush implements Client.
 func (d dialed) Flush(ctx context.Context, db int) error { return d.Client.Flush(ctx, within(db)...) }
 
-// within returns the options that restrict a call to database db, or no options for database.All.
+// databaseOptions returns the options that restrict a call to database db, or no options for
+// database.All.
 func within(db int) []client.Option {
 	if db == database.All {
 		return nil
@@ -73,6 +74,8 @@ func (d dialed) View(ctx context.Context) (*View, error) {
 	if !ok {
 		return nil, errors.New("no connection to any node")
 	}
+	// Rebuild the slot table from each partition's first slot. An inverted range means that the
+	// partition has no slots.
 	firsts := make([]uint16, len(t.Partitions))
 	for p, part := range t.Partitions {
 		firsts[p] = uint16(part.FirstSlot)

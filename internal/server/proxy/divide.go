@@ -8,9 +8,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// newDivided builds the forwardedRequest for a WATCH whose keys span several partitions. A key's
-// version must come from its own leader, so the request has one VEGA VERSION part per partition.
-// The replies are merged back into the original key order.
+// newDivided builds the forwardedRequest for a WATCH whose keys span several partitions. The front
+// end implements WATCH by fetching the keys' versions with VEGA VERSION, so that EXEC can check
+// later that they have not changed. A key's version must come from its own leader, so the request
+// has one part per partition. The replies are merged back into the original key order and written
+// to out. If any part fails, the client receives its error instead.
 func (c *ConnBackend) newDivided(r *request.Request, slots *ring.Table, later *request.Reply) *forwardedRequest {
 	cmd := &r.Commands[0]
 	name := cmd.Args[:cmd.Spec.FirstKey]

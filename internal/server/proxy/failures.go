@@ -13,16 +13,17 @@ import (
 // missing an element, or the fourth command could still take effect after them. Each of them might
 // also have to wait for the full request-timeout again.
 
-// errSkipped is the reply to a command that follows a failed command in the same scope. The value
-// is shared and must not be modified.
+// errSkipped is the reply to a command that follows a failed command in the same scope, that is, in
+// the same queue of the connection (see order.go). The value is shared and must not be modified.
 var errSkipped = wire.NewError(wire.Unavailable,
 	"an earlier command in this pipeline failed, so this command was not executed")
 
 // kindSet is a set of command.PushKind values, stored as a bit mask.
 type kindSet uint8
 
-// hasOther reports whether kind is a push and the set contains a write of a different kind. Such a
-// push must be ordered after that write.
+// hasOther reports whether kind is a push (a write such as LPUSH, which can hand work to another
+// client) and the set contains a write of a different kind. Such a push must be ordered after that
+// write.
 func (s kindSet) hasOther(kind command.PushKind) bool {
 	return kind != command.NoPush && s&^(1<<kind) != 0
 }
@@ -38,6 +39,8 @@ type failedScopes struct {
 	pipeline uint64
 }
 
+// add records a failed write in scope s. All negative scopes are recorded as allPartitions, because
+// they can overlap with any partition.
 func (k *failedScopes) add(s scope) {
 	if k.scopes == nil {
 		k.scopes = map[scope]bool{}

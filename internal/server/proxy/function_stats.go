@@ -8,9 +8,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// hidingArguments wraps complete so that it redacts the reply to FUNCTION STATS for a user who is
-// not an administrator. The node trusts this process, so its reply includes the arguments of
-// another client's function call. For any other request, complete is returned unchanged.
+// withRedaction wraps complete so that it redacts the reply to FUNCTION STATS for a user who is not
+// an administrator. The node trusts this process, so its reply includes the arguments of another
+// client's function call. For any other request, complete is returned unchanged.
 func hidingArguments(r *request.Request, complete func(*forwardedRequest)) func(*forwardedRequest) {
 	spec := r.FirstSpec()
 	if spec.Tag != command.TagFunctionStats || r.Permissions().MayAdmin() {

@@ -5,6 +5,10 @@ import (
 	"testing"
 )
 
+// The table maps a FUNCTION STATS reply to its redacted form, in which the running command is cut
+// down to FCALL and the function name. The replies are RESP with each CRLF written as a space. The
+// cases are a RESP2 reply, a RESP3 reply, a reply without a running function, and an error. The
+// last two must be left unchanged.
 func TestFunctionStats_HidesTheArgumentsOfACall(t *testing.T) {
 	const name, end = "$14 running_script ", "$11 duration_ms :7 $7 engines *0 "
 	const call = "$4 name $1 f $7 command "

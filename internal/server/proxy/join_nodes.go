@@ -17,8 +17,8 @@ func AnyOK(replies [][]byte) []byte {
 	return replies[max(0, slices.IndexFunc(replies, func(r []byte) bool { return string(r) == "+OK\r\n" }))]
 }
 
-// Killed merges the replies to SCRIPT KILL. It returns OK if any node killed a script. Otherwise it
-// prefers the error from a node that is running a script over NOTBUSY.
+// MergeKillReplies merges the replies to SCRIPT KILL. It returns OK if any node killed a script.
+// Otherwise it prefers the error from a node that is running a script over NOTBUSY.
 func Killed(replies [][]byte) []byte {
 	isIdle := func(r []byte) bool { return request.ErrorCode(r) == "NOTBUSY" }
 	if others := slices.DeleteFunc(slices.Clone(replies), isIdle); len(others) > 0 {
@@ -101,6 +101,7 @@ func Sum(replies [][]byte) []byte {
 	return request.Array(sums)
 }
 
+// sumIntegers returns the sum of integer replies, or the first reply that is not an integer.
 func sumIntegers(replies [][]byte) []byte {
 	var sum int64
 	for _, reply := range replies {

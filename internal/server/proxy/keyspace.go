@@ -64,8 +64,10 @@ func (c *ConnBackend) forwardKeyspace(r *request.Request, to route, slots *ring.
 // background is a cluster-wide request that runs on a worker instead of going through a queue. It
 // implements Task and request.Step.
 type background struct {
-	replyAllowance      // set only for the unordered scope
-	discarded      bool // the result was discarded; run again on its turn
+	// replyAllowance limits the size of the reply. A result that exceeds it is discarded, and
+	// computed again when the client has read all earlier replies (see backpressure.go).
+	replyAllowance
+	discarded bool // the result was discarded; see Resume
 
 	conn    *ConnBackend
 	later   *request.Reply

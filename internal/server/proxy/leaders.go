@@ -12,7 +12,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// unreachableAfter is how long a leader must be unresponsive before the router concludes that the
+// This file lets a router detect that it is isolated from a healthy cluster. The router pings every
+// partition leader periodically, and tracks which of them have been unreachable and for how long.
+
+// unreachableAfter is how long pings to a leader must fail before the router concludes that the
 // problem is on its own side. If the leader had failed, the cluster would have replaced it or
 // marked it as down by then.
 const unreachableAfter = 5 * time.Second
@@ -42,6 +45,7 @@ func (c *Cluster) probeLeaders(db *client.Client) {
 	var failingSince map[string]time.Time // keyed by address
 	for timeutil.Sleep(c.ctx, c.o.Poll) {
 		started := time.Now()
+		// Assume an outage until a ping succeeds, which clears outageSince again.
 		c.outageSince.CompareAndSwap(nil, &started)
 		stillFailing := map[string]time.Time{}
 		unreachable := ""

@@ -124,7 +124,7 @@ type order struct {
 
 const severalPartitions scope = -1
 
-// noteWrite records that a write of the given kind was added to the queue of partition s.
+// recordWrite records that a write of the given kind was added to the queue of partition s.
 func (o *order) noteWrite(kind command.PushKind, s scope) {
 	if w := &o.written[kind]; *w == 0 {
 		*w = s + 1
@@ -158,6 +158,8 @@ func (o *order) pushMustWait(push command.PushKind, s scope) bool {
 func (c *ConnBackend) mayEnter(r *request.Request, s scope, slots *ring.Table) bool {
 	o := &c.order
 	writes := s == exclusive || r.MayWrite()
+	// Per-partition requests may overlap with each other, and so may cross-partition requests, but
+	// the two groups must not mix. min maps every partition number to 0.
 	sameKind := s == unordered || o.newest == unordered || (s != exclusive && min(s, 0) == min(o.newest, 0))
 	split := slots.Len() != o.partitions
 	switch {
@@ -174,6 +176,8 @@ func (c *ConnBackend) mayEnter(r *request.Request, s scope, slots *ring.Table) b
 		o.serial.begin(serialCommands)
 		return false
 	}
+	// After a split, the recorded partition numbers are stale, so widen any failure to all
+	// partitions.
 	if split && o.failed.includes(allPartitions) {
 		o.failed.add(allPartitions)
 	}

@@ -158,9 +158,9 @@ func differsInJob(cmd request.Command) bool {
 	return cmd.Spec.Role == command.RoleRejected || (cmd.Spec.Has(command.Unbatched) && !cmd.Spec.MayWrite())
 }
 
-// stalls reports whether a new request for a partition's queue would have to wait behind a request
-// that is itself waiting. If so, it makes the connection serial, and the request must be
-// resubmitted after the pending requests have completed.
+// wouldStall reports whether a new request for a partition's queue would have to wait behind a
+// request that is itself waiting. If so, it also makes the connection serial, and the request must
+// be resubmitted after the pending requests have completed.
 func (c *ConnBackend) stalls(r *request.Request, to route, current shape) bool {
 	last := c.order.last[to.scope]
 	if to.scope < 0 || last == nil || last.prev == nil || last.continuesStream() {

@@ -25,8 +25,9 @@ type writeKey struct {
 	sequence uint64
 }
 
-// take allocates a new key from the session in. It returns the zero key if that session is full or
-// too old. If in is nil, take uses the current session, and starts a new one if necessary.
+// take allocates a new key from session. It returns the zero key if that session is full or too
+// old. If session is nil, take uses the current session, and starts a new one if necessary. It also
+// returns the sequence number up to which all of the session's writes have finished.
 func (s *sessions) take(in *retry.Session, view *View, now time.Time) (key writeKey, acknowledged uint64) {
 	usable := func(s *retry.Session) bool { return s != nil && !s.Full() && s.AcceptsWrites(retry.DefaultAges(), now) }
 	s.mu.Lock()

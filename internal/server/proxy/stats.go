@@ -17,11 +17,14 @@ type Stats struct {
 // statusCount is greater than every status defined in package wire.
 const statusCount = 128
 
+// counters holds the live values behind Stats. It is safe for concurrent use.
 type counters struct {
 	forwarded, divided atomic.Uint64
 	failures           [statusCount]atomic.Uint64 // indexed by status; only errors are counted
 }
 
+// countStatus counts a request that ended with status s, if s is an error. Statuses below
+// wire.InvalidArgument are not errors, and an unknown status is counted as wire.Internal.
 func (c *counters) countStatus(s wire.Status) {
 	if s < wire.InvalidArgument {
 		return

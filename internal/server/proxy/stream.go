@@ -35,7 +35,7 @@ type streamLink struct {
 	prevKey writeKey
 }
 
-// firstMaxDepth is the initial value of ConnBackend.maxDepth, which then grows with each reply.
+// initialMaxDepth is the initial value of ConnBackend.maxDepth, which then grows with each reply.
 const firstMaxDepth = maxForwards
 
 // shortenStreams reduces maxDepth to a quarter when a stream has to be resent. Each failure causes

@@ -14,9 +14,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
+// The proxy splits and merges the RESP replies of nodes without fully decoding them. These tests
+// check that it finds the end of any valid value, and rejects malformed input.
+
 // drawValue writes a random reply to w. The reply may be of any RESP type that a node can send,
 // with aggregates nested at most depth levels deep.
 func drawValue(t *rapid.T, w *resp.Writer, depth int) {
+	// The first 11 kinds are scalars, and the last three are aggregates.
 	kinds := 11
 	if depth > 0 {
 		kinds = 14

@@ -125,6 +125,8 @@ func (b *Broker) Subscribers() map[uint64]bool {
 	return b.subscribersWhere(func(*Client, Kind, string) bool { return true })
 }
 
+// subscribersWhere returns the IDs of the connections that have a subscription for which match
+// returns true.
 func (b *Broker) subscribersWhere(holds func(c *Client, kind Kind, name string) bool) map[uint64]bool {
 	ids := map[uint64]bool{}
 	b.mu.RLock()

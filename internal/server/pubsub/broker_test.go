@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// recorder is a Subscriber that records the messages it receives.
+// recorder is a Subscriber that records each message as "<kind> <subscription>
+// <channel>=<payload>". The kinds are 0 for Channel, 1 for Pattern and 2 for Sharded.
 type recorder struct {
 	mu  sync.Mutex
 	got []string
@@ -18,6 +19,9 @@ func (c *recorder) Receive(m *Message) {
 	c.got = append(c.got, fmt.Sprintf("%d %s %s=%s", m.Kind, m.Name, m.Channel, m.Payload))
 }
 
+// One subscriber holds four subscriptions. A message to the ordinary channel "a" must arrive twice,
+// through the channel and through the pattern "a*". A message to the sharded channel "a" must
+// arrive only once, because patterns do not match sharded channels.
 func TestBroker_EachSubscriptionGetsItsMessage(t *testing.T) {
 	b := New()
 	c := &recorder{}

@@ -14,16 +14,18 @@ type Connection interface {
 	// User returns the connection's user with its current permissions, or nil if the client is not
 	// authenticated.
 	User() *auth.User
-	// Queue accounts for a message that is waiting to be sent. It adds size to the client's unread
-	// bytes, and charges the connection for memory, the bytes that the message needs for this
-	// connection alone. If Queue returns false, the message must be dropped. The connection is then
-	// being closed, and all later calls also return false. Dequeue undoes a successful Queue.
+	// Queue accounts for a message that is waiting to be sent. size is added to the client's unread
+	// bytes. memory is the number of bytes that the message needs for this connection alone, and is
+	// charged to the connection. If Queue returns false, the message must be dropped. The
+	// connection is then being closed, and all later calls also return false. Dequeue undoes a
+	// successful Queue.
 	Queue(size, memory int) bool
 	Dequeue(size, memory int)
 	// Wake asks the connection's goroutine to call ScheduleMessages and WriteInvalidations soon.
 	Wake()
 	// Wrote reports that the given number of bytes of pushed messages were appended to the output.
-	// They must not be sent until the log position after is safe.
+	// A message can reveal a write, so the bytes must not be sent until the log is safe (durable)
+	// up to the position given by after.
 	Wrote(bytes int, after uint64)
 }
 
@@ -85,10 +87,11 @@ func (c *Client) isClosed() bool {
 	return c.closed
 }
 
-// JoinCluster starts the event relay, if necessary, so that a proxied client receives events from
-// other nodes. It returns false while the relay is still starting, which lasts at most three
-// seconds. The caller should then retry the command shortly. JoinCluster must be called before
-// CLIENT TRACKING ON, and before subscribing to a channel for which IsEventChannel is true.
+// JoinCluster starts the event relay, which polls the partition leaders for key changes (see
+// relay.go), so that a proxied client receives events from other nodes. It returns false while the
+// relay is still starting, which lasts at most three seconds. The caller should then retry the
+// command shortly. JoinCluster must be called before CLIENT TRACKING ON, and before subscribing to
+// a channel for which IsEventChannel is true.
 func (c *Client) JoinCluster() (ready bool) {
 	if !c.proxied {
 		return true

@@ -11,6 +11,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file implements feeds, which carry key changes from a partition's leader to other processes.
+// A feed is a bounded in-memory buffer of recent events. The event relay of each interested node or
+// router (relay.go) long-polls it, in order to deliver keyspace events and cache invalidations to
+// its own clients.
+
 const (
 	// maxFeedBytes is the maximum size of one feed. It is enough for about 25,000 events with short
 	// keys.
@@ -136,6 +141,8 @@ func (fs *feeds) isNew(partition int) bool {
 	return int64(partition) >= fs.firstNew.Load() && !fs.all[partition].used.Load()
 }
 
+// leave unregisters a reader. The feed keeps recording for feedLifetime, so that no events are lost
+// between two polls.
 func (fs *feeds) leave(f *feed) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -190,6 +197,8 @@ func (fs *feeds) addToAll(e *wire.Event) {
 	}
 }
 
+// record appends e to f, if f is recording, and wakes its readers. A feed that exceeds its share of
+// the memory is cut to half of that share.
 func (fs *feeds) record(f *feed, e *wire.Event) {
 	if !f.recording.Load() {
 		return

@@ -6,6 +6,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
+// This file implements the last step of client-side caching (CLIENT TRACKING). Any goroutine can
+// queue an invalidation in a client's inbox, and the connection's goroutine later writes the queued
+// invalidations as push messages.
+
 const (
 	// invalidationChannel is the channel on which a RESP2 client receives the invalidations that
 	// other connections redirect to it.
@@ -88,6 +92,7 @@ func (c *Client) queueBrokenRedirect(target uint64) {
 	c.conn.Wake()
 }
 
+// takeInbox empties the inbox, releases its memory charge and returns its previous contents.
 func (c *Client) takeInbox() inbox {
 	c.mu.Lock()
 	in := c.inbox
@@ -105,6 +110,8 @@ func (c *Client) WriteInvalidations(w *resp.Writer) {
 	}
 }
 
+// writeInbox writes the invalidations in the inbox to w. RESP2 has no push messages, so a RESP2
+// client receives them only if it has subscribed to invalidationChannel.
 func (c *Client) writeInbox(w *resp.Writer, in inbox) {
 	start := len(w.Buf)
 	if in.brokenRedirect != 0 && w.Proto == 3 {
@@ -151,6 +158,8 @@ func (in *inbox) messages(user *auth.User) (messages [][]string) {
 	return messages
 }
 
+// writeInvalidation writes one invalidation message for the given stored keys, with their database
+// prefixes removed. A nil slice invalidates all keys.
 func writeInvalidation(w *resp.Writer, keys []string) {
 	if w.Proto == 3 {
 		w.Push(2)

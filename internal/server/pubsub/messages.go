@@ -41,7 +41,7 @@ func (m *Message) unreadBytes() int {
 	return len(m.Name) + len(m.Channel) + len(m.Payload) + len(m.Key) + framingBytes
 }
 
-// addHolder adjusts m's reference count by delta, which must be 1 or -1. The message's memory is
+// addRef adjusts m's reference count by delta, which must be 1 or -1. The message's memory is
 // charged to buffers for as long as the count is positive.
 func (m *Message) addHolder(delta int32, buffers *budget.Budget) {
 	isFirstOrLast := atomic.AddInt32(&m.holders, delta) == max(delta, 0)
@@ -177,6 +177,7 @@ func (c *Client) writeMessages(w *resp.Writer, messages []*Message, limit int, r
 		switch {
 		case len(w.Buf) >= limit:
 			return i
+		// The previous call has already written this message's header.
 		case len(*rest) > 0:
 		case sameSubscription && m.Kind != Pattern && m.Key == nil:
 			w.Raw(head)

@@ -55,6 +55,8 @@ func (p *publisher) isBehind(m wire.Publisher) bool {
 	return cmp.Or(cmp.Compare(m.Request, p.latest.Request), cmp.Compare(m.Generation, p.latest.Generation)) > 0
 }
 
+// advance records a new latest message, unless a later one has been seen in the meantime. Taking
+// the write lock makes it wait for the messages that are still being sent.
 func (p *publisher) advance(to wire.Publisher) {
 	p.sending.Lock()
 	defer p.sending.Unlock()
@@ -63,6 +65,8 @@ func (p *publisher) advance(to wire.Publisher) {
 	}
 }
 
+// find returns the publisher with the given ID, creating it if necessary, and marks it as recently
+// active.
 func (ps *Publishers) find(id uint64) *publisher {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()

@@ -26,9 +26,10 @@ const (
 	connectEvery = 5 * time.Millisecond
 )
 
-// A relay fetches the events of all partitions by long-polling their leaders, and delivers them to
-// this process's clients. It runs only while it has users, with one supervisor goroutine and one
-// goroutine per partition.
+// A relay fetches the key change events of all partitions by long-polling the feeds of their
+// leaders (see feed.go). It delivers them to this process's clients as keyspace events and cache
+// invalidations. It runs only while it has users, which are clients that track keys or subscribe to
+// keyspace events. It has one supervisor goroutine and one goroutine per partition.
 type relay struct {
 	hub  *Hub
 	work sync.WaitGroup
@@ -63,6 +64,7 @@ func (r *relay) acquire() {
 	r.work.Go(func() { r.supervise(ctx, run) })
 }
 
+// release removes a user. The supervisor stops the relay once it finds that there are none.
 func (r *relay) release() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -158,6 +160,7 @@ func (r *relay) pollPartition(ctx context.Context, run *relayRun, partition int,
 	}
 }
 
+// poll performs one long poll, and returns the partition's events starting at position from.
 func (r *relay) poll(ctx context.Context, partition int, from uint64) (wire.Events, error) {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()

@@ -13,7 +13,8 @@ const (
 	// about 100,000 short names.
 	maxSubscriptionBytes = 32 << 20
 	// guaranteedSubscriptionBytes is the memory that every connection may use for subscriptions,
-	// even when other clients have exhausted the client state pool.
+	// even when other clients have exhausted the client state pool (the shared memory budget for
+	// long-lived client state).
 	guaranteedSubscriptionBytes = 2 << 10
 	// subscriptionOverhead is the approximate memory used by a subscription, not counting its name.
 	subscriptionOverhead = 256

@@ -17,8 +17,10 @@ const (
 	// Tracker, because the table can keep a Tracker alive after its connection has closed.
 	trackedKeyOverhead = 80
 	readerOverhead     = 16 + int(unsafe.Sizeof(Tracker{}))
-	// recentChanges is the number of changes that a table retains for open requests. If more
-	// changes happen while a request is open, all keys that the request read are invalidated.
+	// recentChanges is the number of changes that a table retains for open requests. A request
+	// registers the keys that it read only when it finishes, and must then check whether they have
+	// changed in the meantime. If more changes than this happen while a request is open, all keys
+	// that the request read are invalidated.
 	recentChanges = 8192
 )
 
@@ -29,7 +31,8 @@ type table struct {
 	buffers *budget.Budget
 	seed    maphash.Seed
 
-	// These counters allow most changes to skip the table without taking the lock (see concerns).
+	// These counters allow most changes to skip the table without taking the lock (see
+	// mayBeTracked).
 	clients    atomic.Int64
 	broadcasts atomic.Int64          // clients with BCAST
 	requests   atomic.Int64          // open requests that will register keys
@@ -59,7 +62,7 @@ func (t *table) hash(key string) uint64 { return maphash.String(t.seed, key) }
 
 func (t *table) counter(hash uint64) *atomic.Int32 { return &t.filled[hash%uint64(len(t.filled))] }
 
-// concerns reports, without locking, whether invalidate must be called for a key that has just
+// mayBeTracked reports, without locking, whether invalidate must be called for a key that has just
 // changed.
 //
 // The order of the loads matters. A request registers its keys before it decrements t.requests.
@@ -294,7 +297,7 @@ func (t *table) leave(tracker *Tracker) {
 	}
 }
 
-// count updates t.clients and t.broadcasts. t.mu must be held.
+// updateCounts updates t.clients and t.broadcasts. t.mu must be held.
 func (t *table) count() {
 	t.clients.Store(int64(len(t.trackers)))
 	t.broadcasts.Store(int64(len(t.prefixes)))

@@ -22,6 +22,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// These tests check how the invalidations of client-side caching (CLIENT TRACKING) are ordered
+// relative to replies. They play the role of the session: they begin and finish requests by hand,
+// and report key changes in between. The output is compared in a short notation. For example,
+// "value-of-k k" is the reply to a read of k followed by the invalidation of k.
+
 // testNode is a fake standalone node with one partition.
 type testNode struct{ observation store.Observation }
 
@@ -49,6 +54,8 @@ func (c *testConn) Dequeue(_, memory int)    { c.account.Give(memory) }
 func (c *testConn) Wake()                    {}
 func (c *testConn) Wrote(int, uint64)        {}
 
+// testHub returns a Hub, and checks at the end of the test that it has released all of its memory.
+// A nil node makes it a router's Hub.
 func testHub(t *testing.T, node Node, cluster Cluster) *Hub {
 	buffers := budget.New(func() int64 { return 64 << 20 })
 	h := NewHub(Options{Buffers: buffers, Node: node, Cluster: cluster})
@@ -101,10 +108,14 @@ func (c *testConn) expect(want string) {
 	}
 }
 
+// change reports to h that a SET has changed key, producing the given version.
 func change(h *Hub, key string, version uint64) {
 	h.KeyChanged(&store.Change{Key: []byte(key), Event: "set", Class: '$', Version: version})
 }
 
+// A request registers its keys only when it finishes. A key that changed while the request was open
+// must still be invalidated, right after the reply, even if the change has already dropped out of
+// the table's list of recent changes.
 func TestRequest_InvalidatesAKeyThatChangedBeforeItWasRegistered(t *testing.T) {
 	h := testHub(t, &testNode{}, nil)
 	c := track(t, h, TrackingOptions{})
@@ -125,6 +136,8 @@ func TestRequest_InvalidatesAKeyThatChangedBeforeItWasRegistered(t *testing.T) {
 	c.expect("value-of-k k")
 }
 
+// An invalidation must be delayed until all requests that were open when it arrived have finished.
+// If too many accumulate, they are replaced by one invalidation of all keys.
 func TestRequest_IsNotOvertakenByAnInvalidation(t *testing.T) {
 	h := testHub(t, &testNode{}, nil)
 	c := track(t, h, TrackingOptions{bcast: true})
@@ -147,6 +160,9 @@ func TestRequest_IsNotOvertakenByAnInvalidation(t *testing.T) {
 	c.expect("value-of-b _")
 }
 
+// With NOLOOP, a client receives no invalidations for its own writes, whether the change is
+// reported before or after the reply. Version 3 is another client's write, and must invalidate the
+// key.
 func TestNoLoop_DropsOnlyOwnWritesWheneverTheyArrive(t *testing.T) {
 	h := testHub(t, &testNode{}, nil)
 	c := track(t, h, TrackingOptions{noLoop: true})

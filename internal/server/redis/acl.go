@@ -12,6 +12,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
+// This file contains the table of ACL subcommands and implements the read-only ones. See
+// acl_change.go for the subcommands that modify users, and acl_log.go for ACL LOG.
+
 // aclHandlers returns the handlers of the ACL subcommands.
 func aclHandlers() map[string]handler {
 	listing := func(text func(*auth.User) string) handler {
@@ -114,6 +117,8 @@ func handleACLCat(s *frontEnd, cmd call) {
 	s.out.Strings(names)
 }
 
+// handleACLDryRun executes ACL DRYRUN, which checks whether a user may run a command without
+// running it. As in Redis, a denial is returned as a bulk string rather than as an error.
 func handleACLDryRun(s *frontEnd, cmd call) {
 	u := s.shared.Users.Find(string(cmd.args[2]))
 	if u == nil {
@@ -130,6 +135,8 @@ func handleACLDryRun(s *frontEnd, cmd call) {
 		request.WriteError(s.out, err)
 		return
 	}
+	// Convert the keys to their stored form, as if the command had been sent in the current
+	// database.
 	keyspace := request.Keyspace{Database: s.Database}
 	keyspace.StoreKeys(spec, asked)
 	if denial, ok := errors.AsType[*auth.Denial](u.Authorize(spec, asked, s.Database)); ok {
@@ -139,6 +146,8 @@ func handleACLDryRun(s *frontEnd, cmd call) {
 	s.out.OK()
 }
 
+// handleACLGenPass executes ACL GENPASS. The number of bits is rounded up to whole hexadecimal
+// digits.
 func handleACLGenPass(s *frontEnd, cmd call) {
 	bits, err := parseACLNumber(cmd.args, 256)
 	if err != nil {

@@ -92,7 +92,8 @@ func setRequirePass(s *frontEnd, spec *command.Spec, pairs []config.Pair) {
 }
 
 // A usersChange modifies the users and writes the reply to w. If it returns an error, the error
-// replaces that reply. by is the user who issued the command.
+// replaces that reply, which is why it may write OK before it has done the work. by is the user who
+// issued the command.
 type usersChange func(ctx context.Context, w *resp.Writer, users *auth.Manager, by *auth.User) error
 
 // changeUsers is like runWithUsers, but it also waits for all servers to confirm the change, and

@@ -20,6 +20,8 @@ func recordDenial(s *frontEnd, err error, spec *command.Spec) {
 	if s.transaction.open {
 		context = session.InTransaction
 	}
+	// The entry includes the client's CLIENT LIST line, which must show the denied command. IDs are
+	// stored plus one, so that zero means no command.
 	s.last = spec.ID + 1
 	s.publishWork()
 	s.conn.Login.NoteDenial(denial, context)
@@ -31,6 +33,7 @@ func DescribeClient(conn *session.Session) string {
 	return strings.TrimSpace(c.Line(conn.Shared.NowMs()))
 }
 
+// handleACLLog executes ACL LOG [count | RESET]. It lists the most recent denials, 10 by default.
 func handleACLLog(s *frontEnd, cmd call) {
 	if len(cmd.args) == 3 && resp.EqualFold(cmd.args[2], "reset") {
 		s.shared.ACLLog.Reset()

@@ -71,8 +71,9 @@ var (
 		"force unblock from blocking operation, the server is shutting down")
 )
 
-// block starts an admitted blocking command. It returns false if this invocation must not block, in
-// which case the caller executes it like any other command.
+// block starts a blocking command that has passed admission (the checks of its permissions and
+// limits). It returns false if this invocation must not block, in which case the caller executes it
+// like any other command.
 func (s *frontEnd) block(spec *command.Spec, args [][]byte) bool {
 	limit, waits, err := spec.Wait.Limit(args)
 	if err != nil || !waits {
@@ -297,7 +298,7 @@ func (b *blocked) attempt() (again bool) {
 	return false
 }
 
-// takeReply handles the reply to an attempt, and finishes the command if the reply is final. It
+// handleReply handles the reply to an attempt, and finishes the command if the reply is final. It
 // returns true if the attempt found nothing and another one may follow.
 func (b *blocked) takeReply(reply *request.Reply) (again bool) {
 	body := reply.W.Buf

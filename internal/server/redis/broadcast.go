@@ -30,10 +30,11 @@ import (
 
 // A broadcastCommand describes how to execute a command on several processes and merge the results.
 type broadcastCommand struct {
-	// here executes the command in this process only. In a cluster, it may block for commands such
+	// local executes the command in this process only. In a cluster, it may block for commands such
 	// as SCRIPT KILL.
 	here func(s *Service, w *resp.Writer, args [][]byte)
 
+	// join merges the replies of all processes into the client's reply.
 	join func(replies [][]byte) []byte
 	// everywhere executes the command for the whole cluster. It is set only if merging the replies
 	// with join is not enough.
@@ -47,7 +48,7 @@ type broadcastCommand struct {
 	// oneClient is set if the command targets a single client, so that the broadcast can be skipped
 	// if that client is connected to this process.
 	oneClient bool
-	// lists is set if the reply is a list of channels, which must be filtered by the user's
+	// listsChannels is set if the reply is a list of channels, which must be filtered by the user's
 	// permissions.
 	lists bool
 }
@@ -127,6 +128,9 @@ func (s *frontEnd) broadcast(cmd call, finish func(start int)) {
 	}
 }
 
+// broadcastInBackground runs a broadcast command on another goroutine and returns its pending
+// reply. The connection executes nothing else until it has finished, unless the command repeats a
+// recent successful script lookup (see script_lookups.go).
 func (s *frontEnd) broadcastInBackground(cmd call) *session.PendingReply {
 	args := request.CloneArgs(cmd.args)
 	user := s.conn.Login.User
@@ -348,7 +352,7 @@ func (s *Service) sendToAll(ctx context.Context, proto int, args [][]byte, to re
 	return arrived, nil
 }
 
-// confirmedWords is the phrase that identifies the error for a command that reached only some of
+// partialErrorText is the phrase that identifies the error for a command that reached only some of
 // the servers.
 const confirmedWords = "servers have confirmed the command"
 

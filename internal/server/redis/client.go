@@ -13,6 +13,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
+// This file implements the CLIENT subcommands that list, name and unblock clients. A front end's
+// state is confined to its own goroutine, so it publishes a copy in the session's Status, where
+// other connections can read it.
+
 // publishInfo publishes the client's names, flags and subscription counts for CLIENT LIST. It must
 // be called whenever one of them changes.
 func (s *frontEnd) publishInfo() {
@@ -30,7 +34,7 @@ func (s *frontEnd) publishInfo() {
 	s.conn.PublishInfo(info)
 }
 
-// publishWork publishes the client's command and transaction statistics for CLIENT LIST. It is
+// publishActivity publishes the client's command and transaction statistics for CLIENT LIST. It is
 // called after every batch of commands, so it writes only the values that have changed.
 func (s *frontEnd) publishWork() {
 	m := &s.conn.Status.Activity
@@ -75,6 +79,8 @@ func (s *frontEnd) exceptCaller(args [][]byte) [][]byte {
 	return slices.Concat(args, resp.Args("not-id", strconv.FormatUint(s.conn.ID, 10)))
 }
 
+// handleClientList executes CLIENT LIST as a broadcast to all servers. It evaluates the filter for
+// the calling client itself, because only this server knows which client that is.
 func handleClientList(s *frontEnd, cmd call) {
 	s.publishWork()
 	filter, err := clients.ParseList(cmd.args[2:], s.service.clientScope(s.conn.ID))

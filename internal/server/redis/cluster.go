@@ -8,7 +8,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// clusterHandlers returns the handlers of the commands that emulate Redis Cluster.
+// clusterHandlers returns the handlers of the commands that emulate Redis Cluster. Cluster-aware
+// clients use them on a node's Redis Cluster port, where they route requests to the leaders
+// themselves. The client port, in contrast, presents the whole cluster as one standalone server.
 func clusterHandlers() map[string]handler {
 	return map[string]handler{
 		"asking":                  func(s *frontEnd, _ call) { s.out.OK() },

@@ -66,6 +66,7 @@ func shardsOf(t *wire.Topology) *shardMap {
 		}
 		slot = int(last) + 1
 	}
+	// Remove each candidate replica that is a master or already belongs to an earlier shard.
 	for i := range m.shards {
 		s := &m.shards[i]
 		s.replicas = slices.DeleteFunc(s.replicas, func(n uint16) bool {
@@ -92,7 +93,8 @@ func shownLeader(t *wire.Topology, p *wire.TopologyPartition) uint16 {
 	return candidates[max(running, 0)]
 }
 
-// add adds a partition's slots to the given master's shard, creating the shard if necessary.
+// add adds a partition's slots to the given master's shard, creating the shard if necessary. It
+// also narrows the shard's replicas to the nodes that replicate this partition too.
 func (m *shardMap) add(p *wire.TopologyPartition, master uint16, r slotRange) {
 	i, known := m.byNode[master]
 	if !known {

@@ -10,8 +10,10 @@ import (
 	"pgregory.net/rapid"
 )
 
-// For any topology, every slot must belong to exactly one shard, whose master is the slot's leader,
-// and no node may appear in two shards.
+// CLUSTER SHARDS presents the partitions as Redis Cluster shards. This test generates random
+// topologies and checks that every slot belongs to exactly one shard, that the shard's master is
+// the slot's leader (or its first replica, if there is no leader), and that no node appears in two
+// shards.
 func TestClusterShards_CoverEachSlotOnceAndShareNoNodes(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		nodes := rapid.IntRange(1, 7).Draw(t, "nodes")
@@ -22,6 +24,7 @@ func TestClusterShards_CoverEachSlotOnceAndShareNoNodes(t *testing.T) {
 			p.Replicas = rapid.SliceOfNDistinct(node, 1, min(nodes, 3), rapid.ID).Draw(t, "replicas")
 			p.Leader = rapid.SampledFrom(append(slices.Clone(p.Replicas), wire.NoLeader)).Draw(t, "leader")
 		}
+		// Start the partitions 100 slots apart, in random order.
 		for first := range len(topology.Partitions) {
 			topology.Firsts = append(topology.Firsts, uint16(first*100))
 		}

@@ -199,6 +199,8 @@ func (v clusterView) WriteShards(w *resp.Writer) {
 	}
 }
 
+// writeShardNode writes one node's entry in CLUSTER SHARDS. The replication offset is always
+// reported as 0.
 func (v clusterView) writeShardNode(w *resp.Writer, n *wire.TopologyNode, master bool) {
 	host, _ := request.SplitAddress(n.Address)
 	role := "replica"

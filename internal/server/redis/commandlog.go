@@ -69,6 +69,8 @@ func writeCommandLog(s *frontEnd, log *metrics.CommandLog, args [][]byte) {
 	s.out.Array(len(all))
 	for _, c := range all {
 		session.RestrictSlowRequest(&c.SlowRequest, s.conn.Login.User)
+		// The third field is a size in bytes, or a duration in microseconds for an entry of the
+		// slow log.
 		amount := c.Bytes
 		if amount == 0 {
 			amount = int64(c.Seconds * 1e6)

@@ -15,6 +15,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// This file tests argument parsing and reply formatting for individual commands, without a server.
+// Most tables map a command line to either a summary of the parsed result or the expected error
+// text.
+
 // argsOf splits a command into arguments.
 func argsOf(line string) (args [][]byte) {
 	for _, word := range strings.Fields(line) {
@@ -63,6 +67,9 @@ func TestAuth_LimitedLoginIsToldWhenToTryAgain(t *testing.T) {
 	}
 }
 
+// A successful parse is summarized as "cursor count pattern type". The largest valid cursor is
+// 2^53-1. ParseScan converts the cursor to the native format, so the parsed value can differ from
+// the argument. The test also covers the options of FLUSHALL.
 func TestScan_ChecksItsArguments(t *testing.T) {
 	for line, want := range map[string]string{
 		"SCAN 0":                               "0 10  ",
@@ -112,6 +119,8 @@ func TestReadLevels_RoundTripThroughTheirNames(t *testing.T) {
 	}
 }
 
+// The test defines three sections. "More" is marked Extra, so INFO includes it only if it is
+// requested by name or with "all" or "everything".
 func TestInfo_ReturnsRequestedSections(t *testing.T) {
 	write := func(_ infoView, b *infoText) { b.Add("of", "x") }
 	sections := []infoSection{{Name: "One", Write: write}, {Name: "Two", Write: write}, {Name: "More", Write: write, Extra: true}}

@@ -9,6 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
+// handleConfigGet executes CONFIG GET. A node replies with its own settings. A router also queries
+// the nodes if the patterns match any of their settings (see config_cluster.go).
 func handleConfigGet(s *frontEnd, cmd call) {
 	if !s.shared.HasNode() && len(s.service.nodeParameters(cmd.args)) > 0 {
 		handleBroadcast(s, cmd)
@@ -27,6 +29,9 @@ func handleConfigGet(s *frontEnd, cmd call) {
 	writeSettings(s.out, pairs)
 }
 
+// handleConfigSet executes CONFIG SET. It first applies the changes on this node, or validates them
+// on a router. If the client sees the whole cluster as one server, it then sends them to all nodes
+// in the background (see config_sender.go).
 func handleConfigSet(s *frontEnd, cmd call) {
 	pairs, err := parseSettings(cmd.args)
 	switch {

@@ -12,6 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
+// configFailed is the format of Redis's error for a rejected CONFIG SET. Its arguments are the
+// setting's name and the reason.
 const configFailed = "CONFIG SET failed (possibly related to argument '%s') - %s"
 
 // parseSettings parses the arguments of CONFIG SET into name-value pairs, converting the names to

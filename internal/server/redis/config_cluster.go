@@ -8,8 +8,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// This file implements CONFIG SET and CONFIG GET as broadcast commands, both for the process that
-// starts the broadcast and for the processes that receive it.
+// This file implements CONFIG SET and CONFIG GET as broadcast commands, which are sent to all nodes
+// because each node has its own settings (see broadcast.go). It covers both the process that starts
+// the broadcast and the processes that receive it.
 
 var (
 	errRouterSettings = resp.Errf(

@@ -33,7 +33,7 @@ type settingsSender struct {
 	sending longlock.Mutex // held while a change is being sent
 }
 
-// Send applies the changes on all nodes.
+// Send applies the changes on all nodes. It skips the settings for which config.IsTuning is true.
 func (x *settingsSender) Send(ctx context.Context, pairs []config.Pair) *resp.Error {
 	x.sending.Lock()
 	defer x.sending.Unlock()

@@ -14,6 +14,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
+// This file implements the commands that set up, check and close a connection: AUTH, HELLO, PING,
+// RESET and QUIT.
+
 // handlePing executes PING. A subscribed RESP2 client expects only messages, so it receives the
 // reply in the form of a message.
 func handlePing(s *frontEnd, cmd call) {

@@ -16,6 +16,8 @@ func handleMove(s *frontEnd, cmd call) {
 	s.out.Error(invalid)
 }
 
+// handleSwap executes SWAPDB on the backend. Like MOVE, it is rejected on the Redis Cluster port,
+// which has only database 0.
 func handleSwap(s *frontEnd, cmd call) {
 	if s.conn.RedisCluster {
 		s.out.Errf("SWAPDB is not allowed in cluster mode")
@@ -34,7 +36,8 @@ func handleSelect(s *frontEnd, cmd call) {
 	s.out.OK()
 }
 
-// parseSelect parses the arguments of SELECT.
+// parseSelect parses the arguments of SELECT. On the Redis Cluster port, any number other than 0 is
+// rejected with the cluster error, even if it is also out of range.
 func parseSelect(s *frontEnd, args [][]byte) (db int, err *resp.Error) {
 	db, err = request.ParseDatabase(args[1])
 	otherDatabase := db > 0 || (err != nil && err != request.ErrNotInteger)

@@ -37,7 +37,7 @@ func discoveryLimits() resp.Limits {
 	return resp.Limits{MaxArgs: 1 + maxEventChannels, MaxBulk: size, MaxQuery: size, MaxInline: size}
 }
 
-// newDiscoveryHandlers returns the handlers for the discovery port, keyed by Spec.ID. usual holds
+// newDiscoveryHandlers returns the handlers for the discovery port, keyed by Spec.ID. regular holds
 // the handlers for the other ports, some of which are reused.
 func newDiscoveryHandlers(table *command.Table, usual []handler) map[uint16]handler {
 	handlers := map[uint16]handler{
@@ -111,6 +111,8 @@ func describeMasters(b *infoText, names []string, v sentinelView) {
 	}
 }
 
+// handleDiscoveryHello executes HELLO as a Redis Sentinel without a password does. Like
+// handleDiscoveryAuth, it accepts any password for the default user and does not log the client in.
 func handleDiscoveryHello(s *frontEnd, cmd call) {
 	h, err := parseHello(cmd.args, s.out.Proto)
 	if err == nil && h.User != nil && string(h.User) != auth.DefaultName {

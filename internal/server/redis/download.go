@@ -32,6 +32,7 @@ import (
 const (
 	// pieceBytes is the maximum number of bytes added to the session's output in one step.
 	pieceBytes = 256 << 10
+	// unsentPoll is how often a transfer checks whether the client has read the earlier pieces.
 	unsentPoll = 2 * time.Millisecond
 )
 
@@ -124,6 +125,9 @@ func (d *download) Continue(conn *session.Session) {
 	conn.Postponed = true
 }
 
+// send appends a piece of the file to the output, preceded by the header if it is the first. A
+// non-nil err ends the transfer: io.EOF completes the file with the final mark, and any other error
+// aborts it.
 func (d *download) send(conn *session.Session, piece []byte, err error) {
 	t := d.transfer
 	out := &conn.Out

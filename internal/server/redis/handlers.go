@@ -9,8 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 )
 
-// A handler executes a KindServer command. It either writes the reply to s.out or starts an
-// asynchronous reply.
+// A handler executes a KindServer command, which is one that concerns the connection or the server
+// rather than individual keys. It either writes the reply to s.out or starts an asynchronous reply.
 type handler func(s *frontEnd, cmd call)
 
 // A call is a command as the client sent it. args[0] is the command name.

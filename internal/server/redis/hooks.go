@@ -19,7 +19,7 @@ type commandHooks struct {
 	profiled bool       // guarded by mu; whether HOTKEYS is collecting
 }
 
-// change calls edit with mu held, and then updates Active.
+// modify calls edit with mu held, and then updates Active.
 func (x *commandHooks) change(edit func()) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -7,8 +7,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/redis/hotkeys"
 )
 
-// hotKeysHandlers returns the handlers of the HOTKEYS subcommands. They control the profiler, which
-// is fed by the code in measure.go.
+// hotKeysHandlers returns the handlers of the HOTKEYS subcommands, which control a profiler that
+// finds the most heavily used keys. The code in measure.go feeds the profiler. After every
+// subcommand, the per-command hook is switched on or off to match the profiler's state.
 func hotKeysHandlers() map[string]handler {
 	handlers := map[string]handler{}
 	for name, execute := range map[string]func(s *frontEnd, args [][]byte, now time.Time){
@@ -43,6 +44,7 @@ func hotKeysHandlers() map[string]handler {
 	return handlers
 }
 
+// startHotKeys executes HOTKEYS START. Only one profile can be collected at a time.
 func startHotKeys(s *frontEnd, args [][]byte, now time.Time) {
 	o, err := hotkeys.ParseStart(args, s.conn.RedisCluster)
 	if err == nil && !s.service.hotKeys.Start(o, now) {

@@ -22,6 +22,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
+// This file implements INFO, with one infoXxx function for each section. Fields use Redis's names
+// where Redis has an equivalent. Some Redis fields that do not apply to VegaDB, such as
+// latest_fork_usec, are reported with a constant value.
+
 // An infoView is the server as INFO presents it to one client.
 type infoView struct {
 	*Service
@@ -443,7 +447,7 @@ func humanSize(n int64) string {
 	return fmt.Sprintf("%.2f%c", size, "KMGTP"[unit])
 }
 
-// memoryFigures describes the memory usage of the process, in bytes.
+// memoryUsage describes the memory usage of the process, in bytes.
 type memoryFigures struct {
 	heap     int64 // Go heap, including connections, buffers and indexes
 	resident int64 // resident set size

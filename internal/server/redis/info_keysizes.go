@@ -6,10 +6,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// Redis updates the histograms for INFO keysizes on every write. VegaDB avoids that overhead, and
-// instead scans all keys when the section is requested. The section is therefore left out of plain
-// INFO and INFO ALL, which monitoring systems call every few seconds.
+// This file implements the Keysizes section of INFO, which reports histograms of key sizes. Redis
+// updates these histograms on every write. VegaDB avoids that overhead, and instead scans all keys
+// when the section is requested. The section is therefore left out of plain INFO and INFO ALL,
+// which monitoring systems call every few seconds.
 
+// requestsKeySizes reports whether the arguments of INFO include "keysizes" or "everything".
 func asksForKeySizes(args [][]byte) bool {
 	return slices.ContainsFunc(args[1:], func(section []byte) bool {
 		return resp.EqualFold(section, "keysizes") || resp.EqualFold(section, "everything")

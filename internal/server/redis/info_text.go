@@ -41,6 +41,7 @@ type infoSection struct {
 // sectionNames is the set of arguments to INFO, in lower case.
 type sectionNames map[string]bool
 
+// requestedSections returns the section names in an INFO command.
 func wantedSections(args [][]byte) sectionNames {
 	wanted := sectionNames{}
 	for _, arg := range args[1:] {
@@ -49,6 +50,8 @@ func wantedSections(args [][]byte) sectionNames {
 	return wanted
 }
 
+// include reports whether the section belongs in the reply. No arguments, or "default", selects
+// every section that is not marked Extra.
 func (n sectionNames) include(section infoSection) bool {
 	byDefault := !section.Extra && (len(n) == 0 || n["default"])
 	return byDefault || n["all"] || n["everything"] || n[strings.ToLower(section.Name)]

@@ -82,6 +82,7 @@ func (s *frontEnd) closeIfIsolated(spec *command.Spec, start int) {
 	if !unconfirmed && !wire.ReportsOutage(text) {
 		return
 	}
+	// This command definitely failed, so it would be safe for the client to resend it.
 	if hasEffect(spec) && !unconfirmed && !wire.ReportsUnknownOutcome(text) {
 		s.effects--
 	}
@@ -135,6 +136,8 @@ func (s *Service) CloseWaitingClients() {
 	}
 }
 
+// closeIfWaiting closes conn if its client is blocked or subscribed. Such a client sends no
+// commands, so closeIfIsolated would never be called for it.
 func (s *Service) closeIfWaiting(conn *session.Session) {
 	front := frontEndOf(conn)
 	if front == nil || !needsDisconnect(conn) {

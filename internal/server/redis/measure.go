@@ -101,8 +101,8 @@ func logSizes(s *frontEnd, spec *command.Spec, args [][]byte, replyBytes int) {
 	}
 }
 
-// reaches reports whether a size reaches a COMMANDLOG threshold. A threshold of -1 disables the
-// log.
+// reachesThreshold reports whether a size reaches a COMMANDLOG threshold. A threshold of -1
+// disables the log.
 func reaches(bytes, limit int) bool { return bytes > 0 && limit >= 0 && bytes >= limit }
 
 // requestBytes returns the size of a command's RESP encoding.
@@ -140,6 +140,8 @@ func keyUse(s *frontEnd, spec *command.Spec, args [][]byte) *hotkeys.Use {
 	return use
 }
 
+// recordUse passes a finished command to the HOTKEYS profiler, and disables the hook if the
+// profiler is no longer collecting.
 func recordUse(s *frontEnd, use *hotkeys.Use, replyBytes int) {
 	use.Bytes += int64(replyBytes)
 	if !s.service.hotKeys.Record(use, s.shared.Clock()) {

@@ -8,9 +8,12 @@ import (
 // cost returns the memory used by the transaction, including the copies that EXEC will make.
 func (t *transaction) cost() int { return 3*t.bytes + len(t.queue)*session.ItemBytes }
 
-// reserveForCommand charges the memory for a command that the connection's account does not already
-// cover. It returns false if the command was rejected, or was postponed until the earlier commands
-// have completed.
+// reserveForCommand charges the connection's memory account for a command that it does not already
+// cover. It returns true if the command may proceed.
+//
+// If memory is short while earlier commands are pending, the command is postponed, because
+// completing them frees memory. If none are pending, it is rejected with an error, which also fails
+// or discards any open transaction. In both cases, reserveForCommand returns false.
 func (s *frontEnd) reserveForCommand(spec *command.Spec, args [][]byte) bool {
 	memory := &s.conn.Memory
 	if s.hasPending() && s.shared.LowOnBuffers() {
@@ -18,6 +21,7 @@ func (s *frontEnd) reserveForCommand(spec *command.Spec, args [][]byte) bool {
 		return false
 	}
 	queued := s.transaction.open && !spec.Has(command.EndsTransaction)
+	// A small command that runs immediately and retains nothing needs no charge.
 	if memory.Request <= session.SmallRequest && !queued && spec.Tag != command.TagWatch && !s.hasPending() {
 		return true
 	}

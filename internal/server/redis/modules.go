@@ -11,6 +11,7 @@ import (
 // not be modified.
 var modules = []string{"bf", "ReJSON", "search"}
 
+// moduleVersion is the version reported for every module: 8.8.0 in Redis's numeric format.
 const moduleVersion = 80800
 
 // writeModules writes the module list for MODULE LIST and HELLO.
@@ -21,6 +22,7 @@ func writeModules(w *resp.Writer) {
 	}
 }
 
+// infoModules writes the Modules section of INFO.
 func infoModules(_ infoView, b *infoText) {
 	for _, name := range modules {
 		b.Add("module", fmt.Sprintf("name=%s,ver=%d,api=1,filters=0,usedby=[],using=[],options=[]",

@@ -57,6 +57,7 @@ func stopMonitor(s *frontEnd) {
 // A shownCommand is a command formatted for monitors. Its fields use the format of
 // request.MonitorLines.
 type shownCommand struct {
+	// command is the line for the command itself.
 	own    string
 	queued string // the commands run by EXEC, with request.EndOfScript after each script
 	calls  string // see request.Caller.ScriptCalls
@@ -101,6 +102,7 @@ func (x *commandHooks) show(c *shownCommand, reply []byte) {
 	}
 	now := time.Now()
 	var lines []byte
+	// Insert the commands that each script called directly after that script's line.
 	for upToScript := range strings.SplitSeq(text, request.EndOfScript) {
 		var ofScript string
 		ofScript, calls, _ = strings.Cut(calls, request.EndOfScript)
@@ -113,6 +115,7 @@ func (x *commandHooks) show(c *shownCommand, reply []byte) {
 	}
 }
 
+// receive queues lines for the monitor and wakes its session. It is safe for concurrent use.
 func (m *monitor) receive(lines []byte) {
 	if len(lines) == 0 || !m.s.conn.Messages.Queue(len(lines), len(lines)) {
 		return

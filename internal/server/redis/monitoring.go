@@ -49,7 +49,8 @@ func handleRole(s *frontEnd, _ call) {
 // number of bytes appended to the log, so it grows with every write.
 func (s *Service) logOffset() int64 { return int64(s.Local.Stats().Log.RecordBytes) }
 
-// latencyEvent is the only event type that LATENCY reports. It stands for a slow command.
+// latencyEvent is the only event type that LATENCY reports. VegaDB has no separate latency monitor,
+// so the LATENCY subcommands report the entries of the slow log as events of this type.
 const latencyEvent = "command"
 
 func slowMs(c metrics.LoggedCommand) int64 { return int64(c.Seconds * 1000) }
@@ -62,6 +63,7 @@ func (s *Service) latencies() []metrics.LoggedCommand {
 	return all
 }
 
+// maxLatencyMs returns the duration of the slowest command, in milliseconds.
 func longest(all []metrics.LoggedCommand) (ms int64) {
 	for _, c := range all {
 		ms = max(ms, slowMs(c))
@@ -91,6 +93,8 @@ func handleLatencyHistory(s *frontEnd, cmd call) {
 	}
 }
 
+// handleLatencyReset executes LATENCY RESET. It hides the current slow log entries from LATENCY
+// without removing them from SLOWLOG, and replies with the number of event types that were reset.
 func handleLatencyReset(s *frontEnd, cmd call) {
 	named := len(cmd.args) == 2 || slices.Contains(resp.Words(cmd.args[2:]), latencyEvent)
 	all := s.service.latencies()
@@ -188,6 +192,8 @@ func replyMemoryDoctor(s *Service, w *resp.Writer, _ statelessCall) {
 	w.Verbatim("txt", text)
 }
 
+// handleMemoryPurge executes MEMORY PURGE in the background. It compacts a node's data and returns
+// free Go heap memory to the operating system.
 func handleMemoryPurge(s *frontEnd, cmd call) {
 	s.async(cmd.spec, func(_ context.Context, w *resp.Writer) error {
 		if s.shared.HasNode() {

@@ -11,7 +11,8 @@ import (
 // pipelines, such as PING, SELECT, MULTI and PUBLISH, skip the wait when it is safe to do so.
 
 // mayOverlap reports whether the command's handler may run while earlier requests are still
-// pending.
+// pending. A Pub/Sub command stays pending until the bus, which carries messages and subscriptions
+// between servers, has acknowledged it.
 func (s *frontEnd) mayOverlap(spec *command.Spec, args [][]byte) bool {
 	t := &s.transaction
 	queue := &s.conn.Queue

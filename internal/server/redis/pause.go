@@ -12,6 +12,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
 )
 
+// This file enforces CLIENT PAUSE by postponing commands until the pause ends.
+//
+// CLIENT PAUSE WRITE lets reads through, including scripts that have the no-writes flag. Looking up
+// a script's flags may require asking another node, so a script is handled in two passes. On the
+// first, it is postponed while checkScripts looks up the flags in the background. When the session
+// retries it, it either runs or waits for the pause to end, depending on the result.
+
 // A scriptCheck records whether all scripts in a request have the no-writes flag, which exempts
 // them from CLIENT PAUSE WRITE.
 type scriptCheck uint8
@@ -100,7 +107,7 @@ func (s *Service) declaresNoWrites(ctx context.Context, c request.Command) bool 
 	return err == nil && listsNoWrites(reply.Body, c.Args[1])
 }
 
-// listsNoWrites reports whether the named function has the no-writes flag, according to a RESP2
+// hasNoWritesFlag reports whether the named function has the no-writes flag, according to a RESP2
 // reply to FUNCTION LIST.
 func listsNoWrites(reply, name []byte) bool {
 	libraries, _ := request.Elements(reply, -1)

@@ -7,6 +7,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
+// This file handles commands that cannot run yet. A command is postponed, for example, if it must
+// see the effects of earlier pending commands, if the backend is busy, or if it is a read that
+// needs a read barrier (the check that the replica is up to date). The front end copies the command
+// and stops reading input. Once the wait is over, the session calls RunPostponed, which executes
+// the command again from the start and may postpone it again. At most one command is postponed at a
+// time.
+
 // postpone saves a copy of a command that cannot run yet, and pauses the session. The session later
 // calls RunPostponed to try again.
 func (s *frontEnd) postpone(args [][]byte) {
@@ -94,6 +101,8 @@ type argsCopy struct {
 	args [][]byte
 }
 
+// set replaces the contents of c with a copy of args. The slices are created in a second pass,
+// because appending may move the buffer.
 func (c *argsCopy) set(args [][]byte) {
 	c.buf = c.buf[:0]
 	c.args = c.args[:0]

@@ -20,6 +20,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
+// This file implements the Pub/Sub commands on top of package pubsub, which holds the subscriptions
+// and message queues of this process. In a cluster, messages and subscription changes also travel
+// to the other servers over the bus (package bus), and a command's reply stays pending until the
+// bus has acknowledged it. Most of the special cases here keep messages in order with replies and
+// with each other.
+
 // subscribed reports whether the client has any subscriptions.
 func (s *frontEnd) subscribed() bool { return s.conn.Status.Subscribed.Load() }
 
@@ -33,6 +39,8 @@ func checkWhileSubscribed(spec *command.Spec) error {
 	return resp.Errf("Can't execute '%s': only %s are allowed in this context", spec.FullName(), allowed)
 }
 
+// subscribeHandler returns the handler for SUBSCRIBE, PSUBSCRIBE or SSUBSCRIBE. A subscription to
+// keyspace events is postponed until this process is receiving the events of the whole cluster.
 func subscribeHandler(kind pubsub.Kind) handler {
 	isEventChannel := func(name []byte) bool { return pubsub.IsEventChannel(kind, name) }
 	return func(s *frontEnd, cmd call) {
@@ -109,6 +117,8 @@ func spanSlots(channels [][]byte) bool {
 	return slices.ContainsFunc(channels, func(name []byte) bool { return !slot.Admits(request.SlotOfKey(name)) })
 }
 
+// unsubscribeHandler returns the handler for UNSUBSCRIBE and its variants. Messages that have
+// already arrived are written before the confirmation.
 func unsubscribeHandler(kind pubsub.Kind) handler {
 	return func(s *frontEnd, cmd call) {
 		client := s.pubsub()
@@ -161,6 +171,10 @@ func resetPubSub(s *frontEnd) {
 	s.conn.Status.Subscribed.Store(false)
 }
 
+// publishHandler returns the handler for PUBLISH or SPUBLISH. A standalone server delivers the
+// message directly. In a cluster, it goes through the proxy if it must follow pending writes, and
+// otherwise normally over the bus. If the bus cannot be used, the connection pauses until the
+// message has been delivered.
 func publishHandler(kind pubsub.Kind) handler {
 	return func(s *frontEnd, cmd call) {
 		if s.serializesMessage() {

@@ -13,10 +13,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/proxy"
 )
 
-// A cluster stores scripts in two ways. SCRIPT LOAD stores a script in the meta group, so that it
-// is available on every node and survives restarts. A script sent with EVAL is only cached by the
-// processes that have seen it, because applications may send a different script with every call. A
-// node that is missing a script requests it from the others (see FindScript).
+// This file implements the SCRIPT subcommands that load, find, flush and kill scripts.
+//
+// A cluster stores scripts in two ways. SCRIPT LOAD stores a script in the meta group, the Raft
+// group that holds cluster-wide state, so that it is available on every node and survives restarts.
+// A script sent with EVAL is only cached by the processes that have seen it, because applications
+// may send a different script with every call. A node that is missing a script requests it from the
+// others (see FindScript).
 
 // loadScript executes SCRIPT LOAD in this process.
 func loadScript(s *Service, w *resp.Writer, args [][]byte) {
@@ -80,6 +83,8 @@ func findScriptsHere(s *Service, w *resp.Writer, args [][]byte) {
 	s.writeScripts(s.Ctx, w, args, s.ownScript)
 }
 
+// findScriptsEverywhere executes SCRIPT EXISTS or SCRIPT SHOW for the cluster. A script exists if
+// any process has it.
 func findScriptsEverywhere(ctx context.Context, s *Service, w *resp.Writer, args [][]byte) {
 	if !resp.EqualFold(args[1], "exists") {
 		s.writeScripts(ctx, w, args, func(digest []byte) ([]byte, bool) { return s.searchScript(ctx, digest) })
@@ -130,7 +135,7 @@ func (s *Service) writeScripts(
 	}
 }
 
-// ownScript looks up a script in this process's cache, and then in its replica of the stored
+// localScript looks up a script in this process's cache, and then in its replica of the stored
 // scripts.
 func (s *Service) ownScript(digest []byte) (source []byte, found bool) {
 	if cached := s.Scripts.Find(digest); cached != nil {

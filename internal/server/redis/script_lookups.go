@@ -32,6 +32,8 @@ const (
 	lookupLifetimeMs = 10_000
 )
 
+// add records a lookup at the given time, in Unix milliseconds. A full cache is simply emptied
+// first.
 func (l *scriptLookups) add(key string, time int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

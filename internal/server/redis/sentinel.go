@@ -36,6 +36,8 @@ var (
 	errNoSentinel = resp.Err("unknown command 'sentinel': the sentinel-names setting is empty")
 )
 
+// sentinelHandlers returns the handlers of the SENTINEL subcommands. All of them fail if
+// sentinel-names is empty.
 func sentinelHandlers() map[string]handler {
 	handlers := map[string]handler{
 		"sentinel|failover":                forKnownMaster(handleFailover),
@@ -122,9 +124,9 @@ func ownClientAddr(s *frontEnd) string {
 	return cmp.Or(s.settings().AdvertiseAddr, addr.String())
 }
 
-// aboutMaster returns the handler for a subcommand whose reply contains the master's address. While
-// the master is shutting down, the reply is delayed until a successor is known. Otherwise, the
-// client could exhaust its retries on the old address, or never leave it.
+// masterQueryHandler returns the handler for a subcommand whose reply contains the master's
+// address. While the master is shutting down, the reply is delayed until a successor is known.
+// Otherwise, the client could exhaust its retries on the old address, or never leave it.
 func aboutMaster(write func(w *resp.Writer, v sentinelView, name string)) handler {
 	return func(s *frontEnd, cmd call) {
 		name := string(cmd.args[len(cmd.args)-1])
@@ -173,7 +175,7 @@ func writeMaster(w *resp.Writer, v sentinelView, name string) {
 }
 
 // writeInstance writes the fields that masters, replicas and sentinels have in common, followed by
-// the names and values in more.
+// the names and values in extra. Fields that have no equivalent in VegaDB are constants.
 func writeInstance(w *resp.Writer, name, role string, n nodeapi.SentinelNode, more ...any) {
 	host, port := request.SplitAddress(n.Addr)
 	flags := role

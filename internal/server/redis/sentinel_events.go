@@ -9,8 +9,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 )
 
-// PublishSentinelEvents notifies subscribers when the master or the state of another node changes.
-// It runs until the server stops.
+// PublishSentinelEvents publishes Redis Sentinel events, such as +switch-master, when the node that
+// is presented as the master changes, or when another node goes down or comes back (see
+// sentinel.go). It runs until the server stops.
 func (s *Service) PublishSentinelEvents() {
 	ticker := time.NewTicker(time.Second) // Changed does not fire when a node goes silent
 	defer ticker.Stop()
@@ -87,6 +88,8 @@ func (s *Service) publishChanges(name string, before, now *nodeapi.SentinelView)
 	}
 }
 
+// publishEvent publishes an event to the subscribers on both the regular ports and the discovery
+// port.
 func (s *Service) publishEvent(channel, format string, args ...any) {
 	message := fmt.Appendf(nil, format, args...)
 	s.Hub.Publish(pubsub.Channel, []byte(channel), message, 0)

@@ -17,6 +17,8 @@ func (s *Service) lastSaveUnix() int64 {
 	return s.Counters.StartedAt.Unix()
 }
 
+// handleSave executes SAVE. The snapshot is written in the background, so only this connection
+// waits for it. If it fails, the error replaces the OK.
 func handleSave(s *frontEnd, cmd call) {
 	s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) error {
 		w.OK()

@@ -60,8 +60,8 @@ func (s *Service) NewFrontEnd(conn *session.Session) session.FrontEnd {
 	return front
 }
 
-// Answer implements request.Host.RunCommand. It executes a stateless command for a script, and returns
-// false if c is not such a command.
+// RunCommand implements request.Host.RunCommand. It executes a stateless command, such as PING or
+// TIME, for a script. It returns false if c is not such a command.
 func (s *Service) RunCommand(w *resp.Writer, caller *request.Caller, c request.Command, now time.Time) bool {
 	fn := s.stateless[c.Spec.ID]
 	if fn != nil {

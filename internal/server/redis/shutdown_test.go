@@ -6,6 +6,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// partitionsNeeding counts the partitions that would lose their majority if a node shut down. The
+// partition here has two voters and one non-voting learner, so it needs both voters but not the
+// learner.
 func TestShutdownSafe_LearnersDoNotCountTowardQuorum(t *testing.T) {
 	topology := &wire.Topology{
 		Nodes:      []wire.TopologyNode{{ID: "first"}, {ID: "second"}, {ID: "learner"}},

@@ -27,8 +27,10 @@ type statelessCall struct {
 type statelessFunc func(s *Service, w *resp.Writer, q statelessCall)
 
 // newStatelessFuncs returns the stateless functions, indexed by Spec.ID, with nil entries for all
-// other commands. Some of these commands, such as WAIT, also have a handler, because they can block
-// or report more when they arrive directly on a connection.
+// other commands. Subcommands are named "parent|subcommand" in the table.
+//
+// Some of these commands, such as WAIT, also have a regular handler, which is used when the command
+// arrives directly on a connection and can therefore block or report more.
 func newStatelessFuncs(table *command.Table) []statelessFunc {
 	named := map[string]statelessFunc{
 		"ping":     func(_ *Service, w *resp.Writer, q statelessCall) { writePing(w, q.Args) },
@@ -36,7 +38,8 @@ func newStatelessFuncs(table *command.Table) []statelessFunc {
 		"time":     func(_ *Service, w *resp.Writer, q statelessCall) { writeTime(w, q.now) },
 		"unwatch":  func(_ *Service, w *resp.Writer, _ statelessCall) { w.OK() },
 		"lastsave": func(s *Service, w *resp.Writer, _ statelessCall) { w.Int(s.lastSaveUnix()) },
-		// WAIT and WAITAOF cannot query other nodes from here, so they report zero replicas.
+		// WAIT and WAITAOF cannot block in a transaction or a script, so they report zero replicas
+		// without querying other nodes.
 		"wait": func(_ *Service, w *resp.Writer, _ statelessCall) { w.Int(0) },
 		"waitaof": func(s *Service, w *resp.Writer, _ statelessCall) {
 			t, _ := s.Local.Topology()
@@ -55,6 +58,7 @@ func newStatelessFuncs(table *command.Table) []statelessFunc {
 			w.Int(int64(request.SlotOfKey(q.Args[2])))
 		},
 	}
+	// Broadcast commands are sent to every node, so they need no connection state either.
 	for name := range broadcastCommands() {
 		named[name] = func(s *Service, w *resp.Writer, q statelessCall) {
 			s.Broadcast(s.Ctx, w, q.user, q.Spec, q.Args, s.HasProxy())
@@ -64,6 +68,7 @@ func newStatelessFuncs(table *command.Table) []statelessFunc {
 	for name, a := range named {
 		all[table.Find(name).ID] = a
 	}
+	// The HELP subcommands and the COMMAND family are served from the command catalog.
 	for id := range all {
 		switch spec := table.ByID(uint16(id)); {
 		case spec.Tag == command.TagHelp:
@@ -90,6 +95,7 @@ func handleStateless(s *frontEnd, cmd call) {
 	request.EndLimit(s.out, &s.limit)
 }
 
+// replyCommand is the statelessFunc for COMMAND and its subcommands.
 func replyCommand(s *Service, w *resp.Writer, q statelessCall) {
 	catalog.WriteCommand(s.Commands, w, q.Args)
 }

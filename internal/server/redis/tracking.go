@@ -7,6 +7,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 )
 
+// This file implements the connection's side of client-side caching. After CLIENT TRACKING ON, the
+// server records the keys that the client reads and sends it an invalidation message when one of
+// them changes. The bookkeeping is done by pubsub.Tracker. The code here turns tracking on and off,
+// and tells the tracker where each command begins and ends.
+
+// writeOKOr writes err, or "OK" if err is nil.
 func writeOKOr(w *resp.Writer, err *resp.Error) {
 	if err != nil {
 		w.Error(err)
@@ -32,6 +38,8 @@ func handleTracking(s *frontEnd, cmd call) {
 		if err != nil {
 			break
 		}
+		// Invalidations may originate on other nodes. If the relay that delivers them is still
+		// starting, retry the command shortly.
 		if !client.JoinCluster() {
 			s.retrySoon(cmd.args)
 			return
@@ -45,10 +53,10 @@ func handleTracking(s *frontEnd, cmd call) {
 	writeOKOr(s.out, err)
 }
 
-// redirectTarget returns the client with the given ID if this client may redirect its invalidations
-// there, and nil otherwise. Only administrators may target another user's connection, since
-// invalidations could flood it. Native connections are never eligible, because invalidations would
-// corrupt their framing.
+// redirectTarget resolves the REDIRECT option of CLIENT TRACKING. It returns the client with the
+// given ID if this client may redirect its invalidations there, and nil otherwise. Only
+// administrators may target another user's connection, since invalidations could flood it. Native
+// connections are never eligible, because invalidations would corrupt their framing.
 func (s *frontEnd) redirectTarget(id uint64) *pubsub.Client {
 	user := s.conn.Login.User
 	for _, other := range s.shared.Sessions.Open() {
@@ -60,8 +68,8 @@ func (s *frontEnd) redirectTarget(id uint64) *pubsub.Client {
 			continue
 		}
 		target := front.pubsub()
-		// Check this only after creating the pubsub.Client, because frontEnd.Close closes it only
-		// if it already exists.
+		// Check for a closed connection only after the call above has created its pubsub.Client,
+		// because frontEnd.Close cleans up only a Client that already exists.
 		if !other.Closed() {
 			return target
 		}
@@ -69,21 +77,28 @@ func (s *frontEnd) redirectTarget(id uint64) *pubsub.Client {
 	return nil
 }
 
-// serveTracked executes a command for a client that has CLIENT TRACKING enabled.
+// serveTracked executes a command for a client that has CLIENT TRACKING enabled. It wraps the
+// command in a pubsub.Request, which collects the keys that the command uses and orders
+// invalidations correctly relative to its reply.
 func (s *frontEnd) serveTracked(spec *command.Spec, args [][]byte) {
 	tracker := s.tracker
 	s.tracked = tracker.Begin()
+	// Commands such as FLUSHALL and SWAPDB change keys without naming them, so the client must
+	// invalidate its entire cache.
 	if spec.Flags&command.FlagWrite != 0 && (spec.Has(command.AboutAllKeys) || spec.Tag == command.TagSwapDB) {
 		s.tracked.UsedUnknown()
 	}
 	start := len(s.out.Buf)
 	alone := !s.hasPending()
 	s.serveNow(spec, args)
+	// CLIENT CACHING applies only to the next command or transaction.
 	if !s.conn.Postponed && !s.transaction.open && spec.Tag != command.TagClientCaching {
 		tracker.ResetChoice()
 	}
 	switch {
 	case s.tracked == nil: // the command's pending reply now owns the request
+	// If the reply is already in the output, write the invalidations around it. Otherwise (the
+	// default case), they are queued and sent later.
 	case alone && !s.conn.Muted && !s.conn.Postponed:
 		s.tracked.Finish(s.out, start)
 	default:

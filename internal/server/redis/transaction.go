@@ -19,9 +19,10 @@ import (
 //	DECR stock         replies QUEUED, after the checks that do not depend on the data
 //	EXEC               submits one Request: if stock is still at version 7, DECR stock
 //
-// The backend executes the Request. Queued commands that need no data, such as PING and CLIENT
-// SETNAME, are executed by the front end afterward, and their replies are merged into the reply to
-// EXEC at the right positions.
+// The Request is executed by the backend, which is either the local engine or the proxy that
+// forwards to other nodes. Queued commands that need no data, such as PING and CLIENT SETNAME, are
+// executed afterward by the front end (the RESP protocol handler), and their replies are merged
+// into the reply to EXEC at the right positions.
 type transaction struct {
 	open     bool
 	broken   bool // a command was rejected, so EXEC will abort
@@ -29,15 +30,17 @@ type transaction struct {
 	database int  // selected at MULTI, and restored if the transaction does not execute
 	bytes    int  // memory used by the queued commands and watched keys
 
-	queue    []request.Command
-	buffers  *transactionBuffers
-	keyless  int  // number of queued commands that need no data
-	stateful bool // one of them uses connection or server state other than the database
+	queue   []request.Command
+	buffers *transactionBuffers
+	keyless int // number of queued commands that need no data
+	// stateful is set if a queued command uses connection or server state other than the selected
+	// database.
+	stateful bool
 
 	watched []request.Check
-	// watchedBy is the slot table at the time of the first WATCH.
+	// watchSlots is the slot-to-partition table at the time of the first WATCH.
 	watchedBy *ring.Table
-	// watchedIn lists the distinct partitions of the watched keys, according to watchedBy.
+	// watchedPartitions lists the distinct partitions of the watched keys, according to watchSlots.
 	watchedIn []int
 }
 
@@ -54,8 +57,8 @@ const (
 	maxQueuedCommands = 1 << 16
 	maxWatchedKeys    = 1 << 16
 	argOverhead       = 32 // memory used by an argument in addition to its bytes
-	// keepTransactionBytes is the size of the largest transaction whose buffers are returned to the
-	// pool.
+	// maxPooledTransactionBytes is the size of the largest transaction whose buffers are returned
+	// to the pool.
 	keepTransactionBytes = 8 << 10
 )
 
@@ -118,7 +121,7 @@ func (s *frontEnd) queueCommand(spec *command.Spec, args [][]byte, err error) {
 		err = s.addToTransaction(spec, args)
 	}
 	if err != nil && len(t.watched) > 0 && redirects(request.RESPError(err).Code) {
-		t.lost = true // report it as queued, since EXEC will reply with nil
+		t.lost = true // reply QUEUED anyway, since EXEC will reply with nil
 		err = nil
 	}
 	if err != nil {
@@ -135,6 +138,8 @@ func (s *frontEnd) queueCommand(spec *command.Spec, args [][]byte, err error) {
 	s.writer().Simple("QUEUED")
 }
 
+// addToTransaction runs the checks that do not depend on the data, such as permissions and size
+// limits, and queues the command if it passes them.
 func (s *frontEnd) addToTransaction(spec *command.Spec, args [][]byte) error {
 	t := &s.transaction
 	if s.needsStateCheck() {
@@ -167,8 +172,9 @@ func (s *frontEnd) addToTransaction(spec *command.Spec, args [][]byte) error {
 	return nil
 }
 
-// admitQueued asks the backend to check a command that is about to be queued. It reuses the same
-// Request as admitCommand, to avoid building a new one for each command in a pipeline.
+// admitQueued asks the backend whether it would accept a command that is about to be queued,
+// without executing it. It reuses the same Request as admitCommand, to avoid building a new one for
+// each command in a pipeline.
 func (s *frontEnd) admitQueued(spec *command.Spec, args [][]byte) error {
 	conn := s.conn
 	r := &conn.Request
@@ -193,6 +199,7 @@ func (t *transaction) enqueue(spec *command.Spec, args [][]byte) {
 	t.queue = append(t.queue, request.Command{Spec: spec, Args: args})
 }
 
+// handleMulti executes MULTI.
 func handleMulti(s *frontEnd, cmd call) {
 	if s.transaction.open {
 		s.out.Error(errNestedMulti)
@@ -202,11 +209,13 @@ func handleMulti(s *frontEnd, cmd call) {
 	s.transaction.database = s.Database
 	s.writer().OK()
 	if w := s.conn.Queue.Tail; w != nil {
-		w.Reply.Waited = true // its latency is due to the earlier requests
+		// The reply is queued behind earlier ones. Do not count that wait as the latency of MULTI.
+		w.Reply.Waited = true
 		s.annotate(w, cmd.spec)
 	}
 }
 
+// handleDiscard executes DISCARD.
 func handleDiscard(s *frontEnd, _ call) {
 	if !s.transaction.open {
 		s.out.Error(errDiscardWithoutMulti)
@@ -260,10 +269,13 @@ func handleExec(s *frontEnd, cmd call) {
 
 	var finish func(start int)
 	t.stateful = t.affectsConnection(s.Database)
+	// The backend's reply needs further work. Give finishExec a copy of the transaction, because t
+	// is reset before the reply arrives.
 	if here != nil || len(t.watched) > 0 {
 		ended := new(*t)
 		finish = func(start int) { finishExec(s, ended, here, start) }
 	}
+	// If there is nothing to send to the backend, act as if it had returned an empty array.
 	if len(r.Commands)+len(r.Checks) == 0 {
 		t.reset()
 		s.replyInOrder(cmd.spec, func(start int) {
@@ -287,7 +299,9 @@ func (s *frontEnd) replyInOrder(spec *command.Spec, write func(start int)) {
 	}
 }
 
-// submitExec executes the transaction's admitted Request and resets the transaction.
+// submitExec executes the transaction's Request, which the backend has already accepted, and resets
+// the transaction. If finish is not nil, it is called with the offset of the backend's reply in the
+// output.
 func submitExec(s *frontEnd, spec *command.Spec, args [][]byte, finish func(start int)) {
 	queued := s.transaction
 	s.transaction.reset() // reset first, because finish may execute commands
@@ -306,9 +320,9 @@ func submitExec(s *frontEnd, spec *command.Spec, args [][]byte, finish func(star
 	}
 }
 
-// divide splits the queue between the backend and the front end. It returns the backend's commands
-// in onData, and sets here[i] if the front end executes the i'th command. It rechecks the
-// permissions for the front end's commands.
+// splitQueue divides the queue between the backend and the front end. It returns the backend's
+// commands in forBackend, and sets inFrontEnd[i] if the front end executes the i'th command. It
+// rechecks the permissions for the front end's commands.
 func (t *transaction) divide(
 	r *request.Request, maxValue int64,
 ) (onData []request.Command, here []bool, err error) {
@@ -331,7 +345,8 @@ func (t *transaction) divide(
 	return onData, here, nil
 }
 
-// rejectExec discards a transaction that was not admitted, and writes the reply to EXEC.
+// rejectExec discards a transaction that the backend did not accept, and writes the reply to EXEC.
+// If keys are watched, a redirection becomes a nil reply; see transaction_watch.go.
 func rejectExec(s *frontEnd, err error) {
 	respErr := request.RESPError(err)
 	watched := len(s.transaction.watched) > 0

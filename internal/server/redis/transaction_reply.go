@@ -8,10 +8,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
+// This file builds the reply to EXEC. The backend executes only the queued commands that access
+// data. Once it has replied, the front end executes the others, such as PING and CLIENT SETNAME,
+// and interleaves the two sets of replies in the order in which the commands were queued.
+
 // finishExec turns the backend's reply, which begins at offset start in the output, into the reply
-// to EXEC. here marks the commands that the front end must execute, and is nil if there are none.
+// to EXEC. inFrontEnd marks the commands that the front end must execute, and is nil if there are
+// none.
 func finishExec(s *frontEnd, t *transaction, here []bool, start int) {
 	reply := s.out.Buf[start:]
+	// A client that followed a redirection would lose its WATCH, so report a conflict instead.
 	if len(t.watched) > 0 && redirects(request.ErrorCode(reply)) {
 		s.out.Truncate(start)
 		s.out.NullArray()
@@ -25,6 +31,8 @@ func finishExec(s *frontEnd, t *transaction, here []bool, start int) {
 	} else {
 		defer s.selectDatabase(s.Database) // later pipelined commands may have changed the database
 	}
+	// Any reply other than an array means that the transaction did not execute. In that case, leave
+	// the reply as it is and undo any queued SELECT.
 	replies, executed := request.Elements(bytes.Clone(reply), -1)
 	if !executed {
 		s.selectDatabase(t.database)
@@ -44,13 +52,13 @@ type execReply struct {
 	here        []bool
 	fromBackend [][]byte // backend replies that have not been merged yet
 	next        int      // index in queue
-	// held is the part of the reply that was built before a command went into the background. It is
-	// kept out of the output so that a pushed message cannot end up in the middle of the array.
+	// prefix is the part of the reply that was built before a command went into the background. It
+	// is kept out of the output so that a pushed message cannot end up in the middle of the array.
 	held []byte
 }
 
 // proceed appends the replies to the remaining commands, stopping early if one of them goes into
-// the background. The part of the reply that follows e.held begins at offset start in the output.
+// the background. The part of the reply that follows e.prefix begins at offset start in the output.
 func (e *execReply) proceed(start int) {
 	s := e.s
 	for e.next < len(e.queue) {
@@ -62,6 +70,7 @@ func (e *execReply) proceed(start int) {
 			e.fromBackend = e.fromBackend[1:]
 		}
 		e.next++
+		// A new pending reply means that the command went into the background.
 		if s.conn.Queue.Tail != last {
 			e.await(s.conn.Queue.Tail, start)
 			return

@@ -30,7 +30,9 @@ func redirects(code string) bool {
 	return code == "MOVED" || code == "TRYAGAIN" || code == "CLUSTERDOWN"
 }
 
-// handleWatch executes WATCH by requesting the keys' current versions from the backend.
+// handleWatch executes WATCH. It sends the internal command VEGA VERSION to the keys' leader to
+// obtain their current versions, which EXEC later verifies. Subsequent commands wait until the
+// versions have arrived.
 func handleWatch(s *frontEnd, cmd call) {
 	t := &s.transaction
 	size := memoryOf(cmd.args[1:])
@@ -71,7 +73,8 @@ func handleWatch(s *frontEnd, cmd call) {
 }
 
 // finishWatch records the versions in the backend's reply, which begins at offset start in the
-// output, and replaces that reply with OK.
+// output, and replaces that reply with "OK". size is the memory used by keys, and slots is the slot
+// table at the time of the WATCH.
 func finishWatch(s *frontEnd, keys [][]byte, size int, slots *ring.Table, start int) {
 	t := &s.transaction
 	versions, ok := request.Elements(s.out.Buf[start:], len(keys))
@@ -94,6 +97,8 @@ func finishWatch(s *frontEnd, keys [][]byte, size int, slots *ring.Table, start 
 	s.out.OK()
 }
 
+// handleUnwatch executes UNWATCH. Inside a transaction it has no effect, because EXEC has already
+// cleared the watched keys.
 func handleUnwatch(s *frontEnd, _ call) {
 	if !s.withinExec {
 		s.transaction.reset()
@@ -101,7 +106,7 @@ func handleUnwatch(s *frontEnd, _ call) {
 	s.out.OK()
 }
 
-// watchedKeysMoved reports whether a split has moved a watched key to another partition.
+// watchedKeysMoved reports whether a partition split has moved a watched key to another partition.
 func watchedKeysMoved(s *frontEnd) bool {
 	t := &s.transaction
 	if len(t.watched) == 0 {

@@ -13,6 +13,8 @@ import (
 // This file implements the VEGA subcommands that the front end handles itself: CONSISTENCY, INFO
 // and TRACE.
 
+// handleVegaConsistency executes VEGA CONSISTENCY, which sets the consistency level of the
+// connection's reads. Without an argument, it returns the current level.
 func handleVegaConsistency(s *frontEnd, cmd call) {
 	if len(cmd.args) == 2 {
 		s.out.BulkString(s.readLevel().String())
@@ -27,7 +29,9 @@ func handleVegaConsistency(s *frontEnd, cmd call) {
 	s.out.OK()
 }
 
-// readLevel returns the consistency level in effect for the connection's reads.
+// readLevel returns the consistency level in effect for the connection's reads. If the client has
+// not chosen one, a connection that is served locally uses the server's default, or "local" if it
+// reads from replicas. A proxied connection reports "default".
 func (s *frontEnd) readLevel() readLevel {
 	level := s.reads
 	if level.Level == wire.ConsistencyDefault && !s.conn.UsesProxy() {
@@ -39,6 +43,8 @@ func (s *frontEnd) readLevel() readLevel {
 	return level
 }
 
+// handleVegaInfo executes VEGA INFO, which describes this server, its cluster and the connection's
+// read settings in the format of INFO.
 func handleVegaInfo(s *frontEnd, _ call) {
 	shared := s.shared
 	t, _ := shared.Local.Topology()
@@ -80,8 +86,8 @@ func (r readLevel) String() string {
 	return r.Level.Name()
 }
 
-// maxReadAgeMs is the largest age that the bounded level accepts. It is one hour, the same as for
-// the read-max-age setting.
+// maxReadAgeMs is the largest staleness that the "bounded" level accepts. It is one hour, the same
+// as for the read-max-age setting.
 const maxReadAgeMs = 3_600_000
 
 // parseReadLevel parses the arguments of VEGA CONSISTENCY. There must be at least one.
@@ -92,7 +98,7 @@ func parseReadLevel(args [][]byte) (r readLevel, err *resp.Error) {
 			"unknown level '%.50s': use linearizable, lease, session, bounded <ms>, local or default", args[2])
 	}
 	r.Level = level
-	if len(args) != 3+boolToInt(level == wire.Bounded) { // only the bounded level takes an argument
+	if len(args) != 3+boolToInt(level == wire.Bounded) { // only "bounded" takes an argument
 		return r, request.ErrSyntax
 	}
 	if level == wire.Bounded {
@@ -105,8 +111,8 @@ func parseReadLevel(args [][]byte) (r readLevel, err *resp.Error) {
 	return r, nil
 }
 
-// handleVegaTrace executes VEGA TRACE, which sets the trace that the connection's subsequent
-// commands belong to.
+// handleVegaTrace executes VEGA TRACE, which sets the distributed trace that the connection's
+// subsequent commands belong to. Without an argument, it clears the trace.
 func handleVegaTrace(s *frontEnd, cmd call) {
 	var parent *otlp.Parent
 	if len(cmd.args) == 3 {

@@ -44,6 +44,8 @@ func parseTimeout(arg []byte) (time.Duration, *resp.Error) {
 	return time.Duration(min(ms, longestTimeout.Milliseconds())) * time.Millisecond, nil
 }
 
+// handleWait executes WAIT numreplicas timeout. As in Redis, it does not block inside a
+// transaction.
 func handleWait(s *frontEnd, cmd call) {
 	replicas, ok := resp.ParseInt(cmd.args[1])
 	timeout, err := parseTimeout(cmd.args[2])
@@ -59,6 +61,7 @@ func handleWait(s *frontEnd, cmd call) {
 	}
 }
 
+// handleWaitAOF executes WAITAOF numlocal numreplicas timeout.
 func handleWaitAOF(s *frontEnd, cmd call) {
 	local, ok1 := resp.ParseInt(cmd.args[1])
 	replicas, ok2 := resp.ParseInt(cmd.args[2])
@@ -104,7 +107,8 @@ func (w *copyWait) interruptedBy(event uint32) bool {
 	return w.events.Load()&event != 0 && !w.satisfied()
 }
 
-// awaitCopies blocks the connection until enough nodes hold its writes or the timeout expires.
+// awaitCopies blocks the connection until enough nodes hold its writes or the timeout expires. If
+// the connection has no recorded writes, it waits for all slots.
 func (s *frontEnd) awaitCopies(cmd call, w *copyWait) {
 	w.slots = cmp.Or(s.conn.State.Written, ring.AllSlots)
 	if s.conn.RedisCluster { // its writes bypass the proxy, so they are not recorded
@@ -184,7 +188,8 @@ func countCopies(replies [][]byte, slots ring.SlotSet) copies {
 			for slot := c.First; slot <= min(c.Last, ring.Slots-1); slot++ {
 				count := &bySlot[slot]
 				count.leader = max(count.leader, c.Leader)
-				// All but one of the nodes that confirmed the slot count as replicas.
+				// All but one of the nodes that confirmed the slot count as replicas. count.nodes
+				// does not include the current node yet.
 				count.replicas = max(count.replicas, c.Replicas, count.nodes)
 				count.nodes++
 			}

@@ -45,6 +45,7 @@ func (l *Login) NoteDenial(d *auth.Denial, context string) {
 	l.addToACLLog(ACLLogEntry{Reason: d.Reason.String(), Context: context, Object: d.Object, User: d.User})
 }
 
+// addToACLLog fills in the client and the time of r, and adds it to the server's ACL log.
 func (l *Login) addToACLLog(r ACLLogEntry) {
 	s := l.session.Shared
 	r.Object = strings.Clone(r.Object[:min(len(r.Object), AuditBytes)]) // a key or name can be very long
@@ -54,6 +55,8 @@ func (l *Login) addToACLLog(r ACLLogEntry) {
 	s.ACLLog.add(r, s.Live.Current().ACLLogMaxLen)
 }
 
+// add inserts r at the front of the log, merging it with a recent identical entry if there is one,
+// and then truncates the log to maxLen entries.
 func (l *ACLLog) add(r ACLLogEntry, keep int) {
 	const joinedMs = 60_000
 	l.mu.Lock()

@@ -9,8 +9,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Admin executes an encoded wire.AdminRequest on a node and returns the reply as JSON. The caller
-// must have checked that the user, by, is permitted to perform the operation.
+// Admin executes an encoded wire.AdminRequest and returns the reply as JSON. A router, which has no
+// node of its own, forwards the request to the cluster. The caller must have checked that user is
+// permitted to perform the operation.
 func (s *Shared) Admin(ctx context.Context, by *auth.User, body []byte) ([]byte, error) {
 	var r wire.AdminRequest
 	if err := r.Decode(body); err != nil {
@@ -39,6 +40,7 @@ func (s *Shared) Admin(ctx context.Context, by *auth.User, body []byte) ([]byte,
 	if err != nil {
 		return nil, s.UnlessRemoved(err)
 	}
+	// The request replaced the users, so wait for the other servers to confirm the change.
 	if r.Document != "" {
 		reply.Unconfirmed, reply.Stopped = s.ConfirmUsers()
 	}
@@ -95,6 +97,8 @@ func adminUsers(
 	}
 	document, revision := users.Document()
 	reply.Revision = revision
+	// The caller sent the fingerprint of its copy of the users. Return the document only if that
+	// copy is out of date.
 	if r.Seen != "" {
 		if r.Seen != wire.UsersMark(document) {
 			reply.Document = document

@@ -62,6 +62,7 @@ func (l *Login) logAudit(name, subject string, claimed *request.Origin) {
 		user = shortened(claimed.User)
 	}
 	shared.Logger.Info(auditMessage, attrs...)
+	// Operations that wipe or swap whole databases are also recorded by the node.
 	switch name := strings.ToUpper(strings.TrimPrefix(name, "native.")); name {
 	case "FLUSHALL", "FLUSHDB", "SWAPDB", "FLUSH":
 		if shared.HasNode() {
@@ -73,6 +74,7 @@ func (l *Login) logAudit(name, subject string, claimed *request.Origin) {
 	})
 }
 
+// auditText truncates client-supplied text to AuditBytes and makes it fit on one log line.
 func shortened(text string) string { return resp.OneLine([]byte(text[:min(len(text), AuditBytes)])) }
 
 // subjectOf returns the names of the users or settings that a command changes. It omits ACL rules

@@ -16,20 +16,20 @@ import (
 
 // This file applies backpressure when replies use too much buffer memory.
 //
-// The reply to a pop may be the only remaining copy of a job. For that reason, the server never
-// responds to a memory shortage by dropping the reply to a write, or by closing a client that is
-// still reading. Instead, it delays the requests that would make the shortage worse:
+// The reply to a write such as LPOP may be the only remaining copy of the data. For that reason,
+// the server never responds to a memory shortage by dropping the reply to a write, or by closing a
+// client that is still reading. Instead, it delays the requests that would make the shortage worse:
 //
 //	a read                       runs, and is retried later if its reply does not fit
 //	a write that returns data    waits if the estimated size of its reply does not fit
 //	any other request            does not wait
 //
-// Requests with small replies do not wait, with one exception. Reply sizes cannot be estimated for
-// scripts, or for any request on a router. While such replies have overdrawn the budget, every
-// write that returns data waits.
+// Requests with small replies (up to request.PromptReplyBytes) do not wait, with one exception.
+// Reply sizes cannot be estimated for scripts, or for any request on a router. While such replies
+// have overdrawn the budget, every write that returns data waits.
 //
 // Waiting requests proceed once clients read their replies, or once the clients that stopped
-// reading have been disconnected. See docs/decisions/0145.
+// reading have been disconnected. See docs/decisions/0168.
 
 // ReplyMustWait reports whether a request with a reply of the given size must wait until clients
 // have read other replies.
@@ -53,6 +53,8 @@ func (s *Shared) isShortOfBuffers(bytes, promised int) bool {
 	case replies <= request.PromptReplyBytes: // the common case
 		return false
 	case bytes <= request.PromptReplyBytes:
+		// A small reply waits only if estimates have recently proved too low and the budget is
+		// overdrawn, largely by replies.
 		estimatesFail := s.NowMs()-s.underestimatedAt.Load() < 2*netloop.StalledAfter.Milliseconds()
 		return estimatesFail && s.Buffers.Above(100, promised) && replies > s.Buffers.RequestCapacity()/2
 	}
@@ -65,6 +67,8 @@ type bufferQueue struct {
 	waiters []bufferWaiter // guarded by mu; serveBufferQueue runs while it is not empty
 }
 
+// A bufferWaiter is a request that is waiting until there is memory for a reply of the given size.
+// Its wake function is called once, when the reply fits or shouldGiveUp returns true.
 type bufferWaiter struct {
 	bytes   int
 	isWrite bool // whether tooManyInFlight applies
@@ -76,6 +80,8 @@ type bufferWaiter struct {
 // frees memory fast, and it also detects when the capacity has grown.
 const bufferPoll = time.Millisecond
 
+// enqueueForBuffers adds w to the queue, and starts the goroutine that serves the queue if
+// necessary.
 func (s *Shared) enqueueForBuffers(w bufferWaiter) {
 	q := &s.bufferQueue
 	q.mu.Lock()
@@ -115,6 +121,8 @@ func (s *Shared) serveBufferQueue() {
 	}
 }
 
+// enqueueForBuffers queues w until memory is available, the client leaves or request.MaxBufferWait
+// elapses.
 func (s *Session) enqueueForBuffers(w bufferWaiter) {
 	deadline := time.Now().Add(request.MaxBufferWait)
 	w.givesUp = func() bool { return s.hasLeft() || time.Now().After(deadline) }

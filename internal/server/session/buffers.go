@@ -9,9 +9,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
-// This file decides how memory is reclaimed and shared out when buffer-limit is exhausted. The
-// accounting itself is done elsewhere: in memory.go for connections, in backpressure.go for
-// replies, and in the engine for scripts. See docs/decisions/0046.
+// This file decides which connection or script must give up its memory when the buffer budget (the
+// buffer-limit setting) is exhausted. The accounting itself is done elsewhere: in memory.go for
+// connections, in backpressure.go for replies, and in the engine for scripts. See
+// docs/decisions/0168.
 
 // LowOnBuffers reports whether more than half of buffer-limit is in use. In that state, the server
 // applies backpressure to pipelines, which preserves the other half for large requests that cannot
@@ -35,8 +36,9 @@ func (s *Shared) trimPool() {
 	}
 }
 
-// reclaimBorrowed evicts the largest connections and scripts when memory that they borrowed is
-// needed for data.
+// reclaimBorrowed evicts the largest connections and scripts when the buffer budget is over
+// capacity. The budget may grow beyond its base size by borrowing memory that the data is not
+// using, and must shrink again when the data needs that memory.
 func (s *Shared) reclaimBorrowed() {
 	const maxEvictions = 16 // each eviction scans all connections
 	for range maxEvictions {
@@ -48,7 +50,8 @@ func (s *Shared) reclaimBorrowed() {
 }
 
 // bufferErrors returns the out-of-memory errors that name the limit currently in effect, which is
-// either buffer-limit or the container's memory.
+// either buffer-limit or the container's memory. The error full reports a temporary shortage, and
+// tooSmall reports a request that is too large for the limit.
 func (s *Shared) bufferErrors() (full, tooSmall error) {
 	if s.Buffers.Capacity() < s.Buffers.Limit() {
 		return request.ErrContainerFull, request.ErrContainerTooSmall

@@ -7,6 +7,7 @@ type Busy struct {
 	notBefore int64 // in Unix milliseconds; see NoteEndOfScript
 }
 
+// update recomputes b.On. overdue reports whether a script is currently running past the threshold.
 func (b *Busy) update(overdue bool, nowMs int64) {
 	if !overdue {
 		*b = Busy{}

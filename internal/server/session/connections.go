@@ -21,7 +21,8 @@ import (
 // closes the connection, unless memory has become available by then. When all the spare connections
 // are in use, a new one replaces the one that has been idle the longest.
 
-// These are the fixed memory costs of an idle connection, in bytes. Both include freeBytes.
+// These are the fixed memory costs of an idle connection, in bytes, for the event loop driver and
+// for the goroutine-per-connection driver. Both include freeBytes.
 const (
 	loopConnectionBytes   = 12 << 10
 	streamConnectionBytes = 48 << 10 // includes two goroutines or the TLS buffers

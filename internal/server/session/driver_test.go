@@ -11,7 +11,7 @@ import (
 
 // An evicted connection releases its share of buffer-limit immediately, and other connections may
 // then use it. Its buffers must therefore be collectable after Close, even while a pending reply
-// keeps the session reachable.
+// keeps the session reachable. The test observes each buffer through a weak pointer.
 func TestClose_FreesBuffersWhileSessionIsReachable(t *testing.T) {
 	buffers := map[string]weak.Pointer[byte]{}
 	allocate := func(name string) []byte {
@@ -28,6 +28,7 @@ func TestClose_FreesBuffersWhileSessionIsReachable(t *testing.T) {
 	s.Gate.Delayed = []delayedReplies{{buf: allocate("the delayed output")}}
 	late := s.NewPendingReply()
 	late.Buf.Buf = allocate("a reply that is not kept for reuse")
+	// Pretend that the free list is full, so that endPending does not keep the reply.
 	s.Queue.freeCount = maxFreeReplies
 
 	(&Connection{Session: s}).Close()

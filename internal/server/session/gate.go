@@ -7,10 +7,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 )
 
-// Gate withholds a session's replies until the log is safe up to the position that they depend on.
-// Under fsync always, safe means durable (see node.Safe). A write changes the data as soon as it
-// arrives, so neither its own reply nor the reply to a read that observed it may be sent before
-// then.
+// Gate withholds a session's replies until the write-ahead log is safe up to the position that they
+// depend on. With the fsync setting "always", safe means durable (see node.Safe). A write changes
+// the data as soon as it arrives, so neither its own reply nor the reply to a read that observed it
+// may be sent before then.
 //
 // RESP replies stay in order, so each one also waits for all earlier replies. Native replies are
 // unordered, so those without a dependency are sent immediately.
@@ -20,7 +20,7 @@ import (
 type Gate struct {
 	// Until is the log position that the output in Session.Out depends on. It never decreases.
 	Until uint64
-	// free lists the parts of Session.Out that have no dependency and may be sent immediately, in
+	// ready lists the parts of Session.Out that have no dependency and may be sent immediately, in
 	// ascending order.
 	free []span
 
@@ -97,6 +97,8 @@ func (s *Session) nextOutput(drained bool) []byte {
 	return out
 }
 
+// takeSafe removes and returns the next piece of output whose log position is safe, or nil if there
+// is none. It moves any new output that is not yet safe from s.Out to the gate.
 func (s *Session) takeSafe(drained bool) []byte {
 	g := &s.Gate
 	if len(s.Out.Buf) > 0 {
@@ -173,6 +175,6 @@ func (g *Gate) removeFirst() {
 // the socket to drain.
 const maxBehindMessages = 1024
 
-// keepDelayed is the largest capacity that Gate.Delayed and Gate.late retain when they become
+// maxIdleDelayedCap is the largest capacity that Gate.Delayed and Gate.late retain when they become
 // empty.
 const keepDelayed = 16

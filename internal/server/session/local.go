@@ -5,6 +5,10 @@ import (
 	"encoding/hex"
 )
 
+// This file provides access to the local node. The same session code runs in a database server,
+// which has a node that stores data, and in vega-router, which has none and forwards every request.
+// The methods here handle both cases.
+
 // AttachNode connects the server to the node that runs in the same process. It does nothing in
 // vega-router, which has no node. There, all sessions forward their requests, and commands that
 // require a node are rejected (nodeCommands).

@@ -23,8 +23,8 @@ type Login struct {
 	// in that case.
 	removed bool
 	// Early is set if the client connected before the server had loaded its users. Such a client is
-	// either provisionally admitted (see auth.User.Guest) or has no user at all. Most of its
-	// requests fail with LOADING.
+	// either provisionally logged in as a guest (see auth.User.Guest) or has no user at all. Most
+	// of its requests fail with LOADING.
 	Early bool
 
 	// ChangesUsers is set while this session is running a command that modifies users. That command
@@ -189,7 +189,8 @@ const Revoked = "the user was removed, lost permission for a subscription, or wa
 
 // CloseRevoked closes every connection whose login has been revoked, or whose user is no longer
 // permitted one of its subscriptions. It skips connections that are in the middle of changing
-// users, and reports whether own was skipped for that reason. own may be nil.
+// users, and reports whether self, the caller's session, was skipped for that reason. self may be
+// nil.
 func (s *Shared) CloseRevoked(own *Session) (ownRevoked bool) {
 	subscribers := s.Hub.Revoked()
 	for _, ses := range s.Sessions.Open() {

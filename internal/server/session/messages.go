@@ -66,6 +66,7 @@ func (m *UnreadMessages) exhaustsBuffers(backlog int64, size int) bool {
 	return backlog > shared.Buffers.RequestCapacity()/2 || (socketIsFull && shared.excess() > 0)
 }
 
+// slowSubscriber is the reason that is logged when a client exceeds MaxUnreadMessages.
 const slowSubscriber = "the client has 32 MiB of unread messages (SUBSCRIBE, MONITOR or CLIENT TRACKING)"
 
 // Dequeue undoes the accounting done by Queue.
@@ -77,8 +78,8 @@ func (m *UnreadMessages) Dequeue(size, memory int) {
 }
 
 // StreamMessages adds the next count messages that are scheduled in client to the output. The
-// messages are not copied. Instead, the gate encodes them once the log is safe up to the position
-// after and the socket can accept them.
+// messages are not copied. Instead, the session's Gate encodes them once the log is safe up to
+// position and the socket can accept them.
 //
 // StreamMessages moves the contents of s.Out into the gate, so it must not be called while a reply
 // is being written.

@@ -7,6 +7,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/netloop"
 )
 
+// This file protects the server from clients that do not read their replies. Unsent output is
+// charged to the connection, a session pauses while its output buffer is full, and a connection
+// whose unsent output exceeds output-limit is closed.
+
 // OutputError explains why a client that was not reading its replies is being disconnected.
 type OutputError struct {
 	reason metrics.CloseReason
@@ -17,8 +21,9 @@ func (e *OutputError) Error() string {
 	return e.text + ": read replies while sending commands, or use shorter pipelines"
 }
 
-// ChargeOutput changes the charge for a piece of unsent output from *held to now bytes, and stores
-// the new value in *held. It updates both the session's account and the server-wide total.
+// ChargeOutput changes the charge for a piece of unsent output from *charged to size bytes, and
+// stores the new value in *charged. It updates both the session's account and the server-wide
+// total.
 func (s *Session) ChargeOutput(held *int, now int) {
 	if *held != now {
 		s.Account.Add(now - *held)
@@ -35,7 +40,7 @@ func (s *Session) countReplies(n int) {
 }
 
 // CheckOutput closes the connection if the client has left too much output unread, and maintains
-// the timestamp for write-timeout. held is the size of the unsent output, and progress reports
+// the timestamp for write-timeout. unsent is the size of the unsent output, and progress reports
 // whether the client has read anything since the previous call.
 func (s *Session) CheckOutput(held int, progress bool) {
 	switch {
@@ -48,7 +53,7 @@ func (s *Session) CheckOutput(held int, progress bool) {
 	s.limitOutput(held)
 }
 
-// limitOutput closes the connection if held bytes of unsent output exceed output-limit.
+// limitOutput closes the connection if its unsent output exceeds output-limit.
 func (s *Session) limitOutput(held int) {
 	c := s.Shared.Live.Current()
 	if c.OutputLimit > 0 && int64(held) > c.OutputLimit {

@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/request"
 )
 
-// pauseStep is the interval at which a paused client checks whether it may continue.
+// pausePollInterval is the interval at which a paused client checks whether it may continue.
 const pauseStep = 10 * time.Millisecond
 
 // ClientPause holds the state of CLIENT PAUSE, which applies to clients of both protocols. It is

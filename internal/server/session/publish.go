@@ -12,6 +12,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/pubsub"
 )
 
+// This file routes published messages to their subscribers. The hub (package pubsub) delivers a
+// message to the clients of this process, and the bus (package bus) carries it between the servers
+// of a cluster.
+
 // ClusterVersion returns the cluster version that all nodes support, to the best of this process's
 // knowledge.
 func (s *Shared) ClusterVersion() clusterversion.Version {
@@ -30,6 +34,7 @@ func (s *Shared) UsesBus() bool { return s.HasProxy() && s.Bus.Enabled() }
 // of its cluster.
 func (s *Shared) Starting() bool { return s.HasNode() && (!s.Local.Ready() || !s.Users.Known()) }
 
+// newBus creates the message bus and connects it to the hub and the cluster.
 func (s *Shared) newBus() *bus.Bus {
 	return bus.New(bus.Options{
 		Router:         !s.HasNode(),
@@ -69,6 +74,8 @@ func (s *Shared) otherNodes(ctx context.Context) (ids []string, err error) {
 	return ids, nil
 }
 
+// appliedIndexes returns the index of the last log entry that this node has applied, for each
+// partition.
 func (s *Shared) appliedIndexes() []uint64 {
 	indexes := make([]uint64, s.PartitionCount())
 	for partition := range indexes {
@@ -77,6 +84,8 @@ func (s *Shared) appliedIndexes() []uint64 {
 	return indexes
 }
 
+// disconnectSubscribers closes all subscribers' connections. The bus calls it when they may have
+// missed a message.
 func (s *Shared) disconnectSubscribers() {
 	subscribers := s.Hub.Subscribers()
 	for _, ses := range s.Sessions.Open() {

@@ -99,7 +99,8 @@ func (s *Session) NewPendingReply() *PendingReply {
 	return w
 }
 
-// beginPending associates w with the current request, charges its memory and counts it as open.
+// beginPending associates w with the current request, charges its memory and counts it in
+// Queue.Open.
 func (s *Session) beginPending(w *PendingReply) {
 	w.Muted = s.Muted
 	w.Began = s.Meter.Batch.Arrival()
@@ -179,7 +180,7 @@ func (s *Session) endPending(w *PendingReply) {
 	if hasEnough {
 		return
 	}
-	// Clear these fields because they may refer to the arguments of a job or a transaction.
+	// Clear these fields so that the free list does not keep a request's arguments alive.
 	w.Reply.Step = nil
 	w.Then = nil
 	w.Next = q.Free
@@ -212,8 +213,8 @@ func (s *Session) receive(w *PendingReply) {
 		return
 	}
 	reply := &w.Reply
-	// The step of an in-order reply does not run here. Drain runs it when the reply reaches the
-	// front of the queue.
+	// Reply.Step is the remaining work of the request. For an in-order reply it does not run here,
+	// because Drain runs it when the reply reaches the front of the queue.
 	runsNow := !reply.InOrder || w.Detached
 	if reply.Step != nil && runsNow && !reply.Step.Resume(reply, s.Now) {
 		return
@@ -265,8 +266,9 @@ func (s *Session) chargeQueuedReply(w *PendingReply) {
 }
 
 // Drain moves the finished replies at the front of the queue to the output. It also executes
-// in-order reads as they reach the front. If the output is too full for a read's reply, Drain
-// stops, and continues after the driver has sent some output.
+// in-order reads (request.Reply.InOrder), which run only when they reach the front and write
+// directly to the output. If the output is too full for a read's reply, Drain stops, and continues
+// after the driver has sent some output.
 func (s *Session) Drain() {
 	q := &s.Queue
 	q.stalled = false

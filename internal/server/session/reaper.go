@@ -12,7 +12,7 @@ import (
 // This file implements the reaper, a background goroutine that enforces connection timeouts and
 // frees the buffers of idle connections.
 
-// reapEvery is the interval at which the reaper checks the connections.
+// reapInterval is the interval at which the reaper checks the connections.
 const reapEvery = time.Second
 
 // TrimAfter is how long a session must be idle before its buffers are freed.

@@ -72,9 +72,9 @@ func (s *Session) trackLedKeys(r *request.Request) {
 	}
 }
 
-// ledKeys is a request.Tracker for a request that may read keys on other nodes. The Redis Cluster
-// port is notified only of changes on its own node, so a client that has read a key elsewhere must
-// be told to invalidate its entire cache.
+// ledKeys is a request.Tracker for a request that may read keys whose partitions this node does not
+// lead. The Redis Cluster port is notified only of changes on its own node, so a client that has
+// read such a key must be told to invalidate its entire cache.
 type ledKeys struct {
 	request.Tracker
 	own request.LocalBackend

@@ -20,8 +20,7 @@ type registry struct {
 }
 
 // Admit registers a new connection from the given address, or returns the reason for rejecting it.
-// A limit of zero means no limit. Admit calls enter to create the session while holding the
-// registry's lock.
+// A limit of zero means no limit. Admit calls newSession while holding the registry's lock.
 func (d *registry) Admit(
 	from netip.Addr, limit, perAddressLimit int, enter func() *Session,
 ) (*Session, metrics.CloseReason) {

@@ -13,6 +13,9 @@ func newRegistry() *registry {
 	return &registry{open: map[*Session]struct{}{}, perAddress: map[netip.Addr]int{}}
 }
 
+// The registry allows three connections in total and two per address. The test hits both limits,
+// checks that Leave frees a place, and checks that a closed registry rejects new connections. A
+// reason of ClosedNot means that the connection was admitted.
 func TestRegistry_EnforcesItsLimits(t *testing.T) {
 	d := newRegistry()
 	admit := func(from netip.Addr, want metrics.CloseReason) *Session {
@@ -64,6 +67,8 @@ func TestRegistry_AdmitsAllConnectionsWithoutLimits(t *testing.T) {
 	}
 }
 
+// The test simulates a rejection every 10 ms for 2.5 seconds. Only those at 0, 1 and 2 seconds may
+// be logged.
 func TestAccept_RejectionsAreLoggedOncePerSecond(t *testing.T) {
 	var shared Shared
 	logged := 0

@@ -5,12 +5,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/stats"
 )
 
-// Resident measures the physical memory of the process and breaks it down by use. In a router, node
-// is the zero value.
+// Resident measures the physical memory of the process and breaks it down by use. The node argument
+// holds the node's memory statistics, and is the zero value in a router.
 //
-// Some of the underlying counters overstate their share, because a page becomes resident only when
-// it is first written, buffer sizes are estimates, and copies of a key share memory. Each part is
-// therefore capped at what remains of the region that contains it.
+// Memory lies in two regions: the hash tables, which are allocated outside the Go heap, and the
+// heap. Some of the underlying counters overstate their share, because a page becomes resident only
+// when it is first written, buffer sizes are estimates, and copies of a key share memory. Each part
+// is therefore capped at what remains of its region.
 func (s *Shared) Resident(node stats.Memory) stats.Resident {
 	process := footprint.Measure()
 	tables := node.TableBytes

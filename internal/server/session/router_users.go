@@ -13,12 +13,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
-// This file tracks which revision of the users each connected router has.
+// This file tracks which revision of the user list (the accounts and their ACL rules) each
+// connected router has. A router is a process that stores no data and forwards its clients'
+// requests to nodes.
 //
 // A node trusts a router to check its clients' permissions, just as it trusts a peer (see
 // peers.Trust). The router receives the current users at the start of each connection, and confirms
-// later changes in its polls. If a router's copy of the users expires, the node closes that
-// router's connections.
+// later changes in its periodic polls. If a router fails to confirm a change in time, its copy of
+// the users expires and the node closes its connections.
 
 const (
 	// confirmTimeout is how long a change to the users waits for the other servers to confirm it.
@@ -62,7 +64,8 @@ func (r *routerConns) remove(ses *Session) {
 	delete(r.conns, ses)
 }
 
-// expire reports whether the users on a connection's router have expired, and records the result.
+// expire reports whether the router on the given connection has an expired copy of the users, and
+// records the result.
 func (r *routerConns) expire(ses *Session, users *auth.Users) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -98,7 +101,9 @@ func (s *Shared) IntroduceRouter(ses *Session, poll *wire.RouterPoll) wire.Users
 	return users.For(poll.UsersRevision)
 }
 
-// watchRouter closes a router's connection when the router's copy of the users expires.
+// watchRouter closes a router's connection when the router's copy of the users expires. It then
+// keeps the connection registered for expiredRouterTime, so that ConfirmUsers still reports the
+// router.
 func (s *Shared) watchRouter(ses *Session) {
 	defer s.routerConns.remove(ses)
 	trusted, cancel := s.Users.While(s.Ctx, func() bool {

@@ -60,6 +60,8 @@ func (s *Subject) addToBatch(r *request.Request, out *request.Reply) {
 	s.add(r)
 }
 
+// isAlwaysFast reports whether r is a single native operation, a SET or a command that is flagged
+// as fast.
 func isAlwaysFast(r *request.Request) bool {
 	if r.Form != request.Single {
 		return r.Form == request.SingleOp
@@ -68,6 +70,7 @@ func isAlwaysFast(r *request.Request) bool {
 	return spec.Flags&command.FlagFast != 0 || spec.Tag == command.TagSet
 }
 
+// add records the name of r and as many of its scripts and keys as fit.
 func (s *Subject) add(r *request.Request) {
 	switch {
 	case r.Form == request.Single:
@@ -119,6 +122,8 @@ func namesScript(c *request.Command) bool {
 	return c.Spec.IsScript() && !c.Spec.Has(command.ScriptBySource)
 }
 
+// addItem appends an item, truncating its name to maxItemBytes. If the item does not fit, addItem
+// marks the subject as full instead.
 func (s *Subject) addItem(kind byte, name []byte) {
 	if kind == itemKey && len(name) > maxItemBytes {
 		kind = itemTruncatedKey
@@ -158,6 +163,7 @@ func (s *Subject) Describe(name string) (c metrics.LoggedCommand) {
 	return c
 }
 
+// addScript adds name to c.Scripts, unless it is empty or already listed.
 func addScript(c *metrics.LoggedCommand, name string) {
 	if name != "" && !slices.Contains(c.Scripts, name) {
 		c.Scripts = append(c.Scripts, name)

@@ -14,8 +14,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/otlp"
 )
 
-// Meter counts and times a session's commands for the statistics, SLOWLOG and traces. It works on
-// batches of commands, where a batch is the commands executed from one piece of input.
+// Meter counts and times a session's commands for the statistics, SLOWLOG and traces. To avoid
+// reading the clock for every command, it times whole batches, where a batch is the commands
+// executed from one piece of input, and divides the time among them.
+//
+// If the replies must wait for the write-ahead log to be synced, the commands are counted only when
+// the replies are sent. See lateCalls.
 type Meter struct {
 	session *Session
 	Batch   metrics.CommandTally
@@ -25,8 +29,8 @@ type Meter struct {
 	// Counts when the peer is a forwarding node, because that node has already counted them.
 	Traffic *metrics.Counters
 	Parent  *otlp.Parent // the client's trace for these commands, or nil
-	// Waited is how long the current commands waited for their read barriers. It is included in
-	// their latency.
+	// Waited is how long the current commands waited for their read barriers, which confirm that
+	// the node's data is recent enough to read. It is included in their latency.
 	Waited time.Duration
 
 	pipeline *slowPipeline // nil until the first slow request
@@ -36,8 +40,10 @@ type Meter struct {
 // pipelined behind the slow request can be merged into the same entry.
 type slowPipeline struct {
 	id           int64
-	began, ended time.Time    // start and end of the entry's first request
-	runs         request.Runs // its executions, which all requests in a bundle share
+	began, ended time.Time // start and end of the entry's first request
+	// runs describes how that request was executed. Requests that were forwarded together have the
+	// same value.
+	runs request.Runs
 }
 
 // continuesPipeline reports whether a request was slow only because it was delayed along with the
@@ -56,8 +62,8 @@ func (m *Meter) continuesPipeline(c *metrics.LoggedCommand, runs request.Runs) b
 	return !ranSlowly
 }
 
-// sameArrival is the maximum difference between the start times of requests that are considered to
-// have arrived in the same read.
+// sameArrivalWindow is the maximum difference between the start times of requests that are
+// considered to have arrived in the same read.
 const sameArrival = time.Millisecond
 
 // BeginBatch starts a batch of commands.
@@ -95,12 +101,12 @@ func (s *Shared) SlowLimit() time.Duration {
 	return math.MaxInt64
 }
 
-// OfClient reports whether the session belongs to a real client, as opposed to the console or a
+// ServesClient reports whether the session belongs to a real client, as opposed to the console or a
 // forwarding node.
 func (m *Meter) OfClient() bool { return m.Traffic == &m.session.Shared.Counters }
 
 // describe returns the slow log entry for a number of calls. Proxies wrap the requests that they
-// forward in native requests with names such as vega|as, so describe prefers the name of the
+// forward in native requests with names such as "vega|as", so describe prefers the name of the
 // wrapped request.
 func (m *Meter) describe(subject *Subject, name string, calls uint64) metrics.LoggedCommand {
 	if m.session.unordered && calls == 1 {
@@ -119,6 +125,8 @@ func (s *Shared) NoteSlow(ses *Session, c metrics.LoggedCommand, took time.Durat
 	}
 	c.Ended = time.Now()
 	c.Began = c.Ended.Add(-took)
+	// The request counts as having waited if its execution was not slow in itself and took less
+	// than half of the total time.
 	c.Waited = runs.Time < min(s.SlowLimit(), took/2)
 	c.Forwarded = ses.State.FromNode && len(c.Keys)+len(c.Scripts) > 0
 
@@ -157,6 +165,7 @@ func (s *Shared) NoteLarge(ses *Session, log *metrics.CommandLog, maxEntries int
 	}
 }
 
+// setClient fills in the time and the client's address and name.
 func setClient(c *metrics.LoggedCommand, s *Session) {
 	c.At = s.Shared.NowMs()
 	c.Remote = FormatAddr(s.RemoteAddr)
@@ -167,7 +176,7 @@ func setClient(c *metrics.LoggedCommand, s *Session) {
 // slice, because the original is shared.
 func RestrictSlowRequest(r *wire.SlowRequest, user *auth.User) {
 	r.Keys = slices.DeleteFunc(slices.Clone(r.Keys), func(key wire.SlowKey) bool {
-		// A pattern such as *:public could match the truncated key without matching the full key.
+		// A pattern such as "*:public" could match the truncated key without matching the full key.
 		if key.Cut {
 			return !user.MayOnPrefix(auth.SlowLog, key.Stored)
 		}
@@ -211,7 +220,8 @@ func (m *Meter) noteBatch(runs []metrics.Run, took time.Duration) {
 
 // lateCalls describes calls to one command that have been executed, but whose replies are waiting
 // for the log to be synced. They are counted late so that their latency includes the wait. This
-// happens only under fsync always, since no other policy makes replies wait for the disk.
+// happens only with the fsync setting "always", since no other policy makes replies wait for the
+// disk.
 type lateCalls struct {
 	metrics.Run
 	pos  uint64        // log position that the replies are waiting for

@@ -8,6 +8,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file builds the view of the cluster's nodes and partitions that is reported to a client. The
+// view depends on the port that the client connected to: it shows the real nodes, a single server,
+// or a Redis Cluster.
+
 // Topology returns the cluster topology as it should be presented to this session's client. If a
 // node does not know its own address, Topology substitutes the address that the client connected
 // to.

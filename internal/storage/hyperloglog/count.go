@@ -6,6 +6,10 @@ import (
 	"slices"
 )
 
+// This file merges HyperLogLogs and estimates their cardinality. Merging takes the maximum of each
+// register, and the estimate is computed from a histogram of the register values. See doc.go for
+// the dense and sparse encodings.
+
 // ranks holds all the registers of a value, unpacked to one byte each.
 type ranks [registers]uint8
 
@@ -36,7 +40,9 @@ func (all *ranks) raise(v []byte) error {
 			theirs = theirs&low12 | theirs>>12&low12<<16
 			theirs = theirs&low6 | theirs>>6&low6<<8
 			ours := binary.LittleEndian.Uint64(all[i:])
-			atLeast := ((ours | highBits) - theirs) & highBits // the high bit survives where ours >= theirs
+			// Compare all eight bytes at once. A byte's high bit survives the subtraction if cur >=
+			// src, and the next line turns each such bit into a mask.
+			atLeast := ((ours | highBits) - theirs) & highBits
 			keep := atLeast - atLeast>>7
 			binary.LittleEndian.PutUint64(all[i:], ours&keep|theirs&^keep)
 		}
@@ -73,6 +79,8 @@ func Merge(values ...[]byte) ([]byte, error) {
 	return newDense(all), nil
 }
 
+// newDense encodes the registers as a dense value. It packs eight registers into six bytes at a
+// time.
 func newDense(all *ranks) []byte {
 	v := make([]byte, denseBytes+2) // the last 8-byte store overruns by two bytes
 	copy(v, "HYLL")
@@ -180,6 +188,8 @@ func (h *histogram) estimate() uint64 {
 	return uint64(math.Round(m * m / (2 * math.Ln2) / z))
 }
 
+// sigma computes the series σ(x) from Ertl's paper, which corrects for registers that are still
+// zero. It adds terms until the sum stops changing.
 func sigma(x float64) float64 {
 	if x == 1 {
 		return math.Inf(1)
@@ -194,6 +204,8 @@ func sigma(x float64) float64 {
 	return z
 }
 
+// tau computes the series τ(x) from Ertl's paper, which corrects for registers that have reached
+// the maximum rank.
 func tau(x float64) float64 {
 	if x == 0 || x == 1 {
 		return 0

@@ -12,6 +12,7 @@ import (
 	"testing"
 )
 
+// add returns v with the decimal integers in [from, to) added to it.
 func add(t testing.TB, v []byte, from, to int) []byte {
 	var err error
 	for i := from; i < to; i++ {
@@ -22,6 +23,7 @@ func add(t testing.TB, v []byte, from, to int) []byte {
 	return v
 }
 
+// estimate calls Count and fails the test if it returns an error.
 func estimate(t testing.TB, values ...[]byte) uint64 {
 	n, err := Count(values...)
 	if err != nil {
@@ -30,7 +32,8 @@ func estimate(t testing.TB, values ...[]byte) uint64 {
 	return n
 }
 
-// The expected values were recorded from Redis 7.2 after PFADD k 0 1 2 ...
+// The expected values were recorded from Redis 7.2 after "PFADD k 0 1 2 ...". The jump to 12304
+// bytes is the conversion from the sparse encoding to the dense one.
 func TestHyperLogLog_ValuesAndEstimatesMatchRedis(t *testing.T) {
 	v := New()
 	added := 0
@@ -65,6 +68,8 @@ func TestHyperLogLog_ValuesAndEstimatesMatchRedis(t *testing.T) {
 	}
 }
 
+// The root mean square error over 100 random sets may exceed the theoretical 0.81% by at most a
+// fifth.
 func TestHyperLogLog_StandardErrorIsAsPromised(t *testing.T) {
 	const elements, runs = 20_000, 100
 	random := rand.New(rand.NewPCG(1, 2))
@@ -108,6 +113,7 @@ func TestMerge_EqualsAddingAllElements(t *testing.T) {
 	}
 }
 
+// The registers of the two values cover every pair of 6-bit ranks.
 func TestMerge_TakesTheHigherOfAnyTwoRanks(t *testing.T) {
 	var a, b ranks
 	for i := range registers {

@@ -2,7 +2,12 @@ package hyperloglog
 
 import "slices"
 
-// A run is a sequence of registers with the same rank in a sparse value.
+// A run is a sequence of n consecutive registers with the same rank. The sparse encoding stores a
+// value as a list of runs, each in one of these forms:
+//
+//	00nnnnnn            n+1 registers are 0
+//	01nnnnnn nnnnnnnn   n+1 registers are 0
+//	1vvvvvnn            n+1 registers are v+1
 type run struct {
 	at, size int // offset and length of the run's encoding
 	n        int
@@ -47,6 +52,8 @@ func appendRun(v []byte, n int, rank uint8) []byte {
 // setSparse raises the register at index to rank. It returns a new value, which may be dense, or
 // nil if the register is already at least that high.
 func setSparse(v []byte, index int, rank uint8) ([]byte, error) {
+	// Find the run r that contains index. first is the first register in r, and prevOffset is the
+	// offset of the preceding run.
 	before := header
 	r := runAt(v, header)
 	first := 0
@@ -63,6 +70,7 @@ func setSparse(v []byte, index int, rank uint8) ([]byte, error) {
 	if rank > maxSparseRank {
 		return setInDense(v, index, rank)
 	}
+	// Split r into the registers before index, the register itself and those after it.
 	var scratch [5]byte
 	parts := appendRun(scratch[:0], index-first, r.rank)
 	parts = appendRun(parts, 1, rank)
@@ -75,6 +83,8 @@ func setSparse(v []byte, index int, rank uint8) ([]byte, error) {
 	return joinRuns(result, before, r.at+len(parts)), nil
 }
 
+// setInDense converts the sparse value v to the dense encoding and sets the register at index to
+// rank.
 func setInDense(v []byte, index int, rank uint8) ([]byte, error) {
 	all, err := ranksOf(v)
 	if err != nil {

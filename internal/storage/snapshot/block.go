@@ -5,6 +5,9 @@ import (
 	"hash/crc32"
 )
 
+// This file encodes block headers and computes block checksums. A block is the unit in which a
+// snapshot file is compressed and verified. Its layout is described in doc.go.
+
 const (
 	kindEntries = 1
 	kindFirst   = 2 // first piece of an entry larger than a block
@@ -24,8 +27,8 @@ type blockHeader struct {
 	entries uint32 // number of entries and collection parts that begin in the block
 }
 
-// sums computes the block checksums for one file. The scratch buffer is a field because a local
-// array would escape to the heap for every block.
+// checksummer computes the block checksums for one file. The scratch buffer is a field because a
+// local array would escape to the heap for every block.
 type sums struct {
 	seed    uint32 // CRC of the file header
 	chain   uint32 // running CRC of the block CRCs so far

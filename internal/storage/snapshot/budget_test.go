@@ -14,6 +14,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
+// This file tests writing a snapshot while memory is short. A view of a table must preserve the old
+// values of keys that are overwritten during the write. Once the memory budget is exhausted, it
+// must either spill those values to disk or make the write fail with ErrNoMemory.
+
 // interruptedView is a view that calls interrupt before its first read.
 type interruptedView struct {
 	*store.TableView

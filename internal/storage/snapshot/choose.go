@@ -2,14 +2,15 @@ package snapshot
 
 import "github.com/prakashpandey/vegadb/internal/base/vfs"
 
-// Candidates lists the snapshots from which a group can be loaded.
+// Candidates lists the snapshots from which a replication group can be loaded at startup.
 type Candidates struct {
 	Group uint32
 	// Files lists the snapshots in the order in which to try them, newest first. Their headers and
 	// footers have been checked (see Info.Err), but blocks are verified only during loading.
 	Files []Info
 	// MustReach is the highest index of any snapshot published for the group, including corrupt
-	// files and files renamed to *.bad.
+	// files and files renamed to *.bad. If recovery does not reach this log index, writes have been
+	// lost.
 	MustReach uint64
 	// Bad is the highest index among the files renamed to *.bad, or 0 if there are none.
 	Bad uint64

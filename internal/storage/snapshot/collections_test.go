@@ -48,7 +48,8 @@ func fill(t *store.Table, prefix string, n int) {
 }
 
 // TestCollections_SurviveRoundTrip writes and reloads small collections, collections that span many
-// blocks, and an element that is larger than a block.
+// blocks, and an element that is larger than a block. There are ten keys: one small and one large
+// collection of each of the five kinds.
 func TestCollections_SurviveRoundTrip(t *testing.T) {
 	table := store.New(store.Options{})
 	back := store.New(store.Options{})

@@ -15,6 +15,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
+// This file checks that corrupt snapshot files are rejected. Most tests alter a valid file and rely
+// on the checksums to detect the change. The last one forges files with valid checksums, to
+// exercise the reader's structural checks.
+
 // blocksOf splits a snapshot file into its blocks.
 func blocksOf(file []byte) [][]byte {
 	var out [][]byte
@@ -66,7 +70,7 @@ func assertCorrupt(t *testing.T, what string, file []byte) *FileError {
 	return fe
 }
 
-// wholeFiles returns small valid snapshot files with every combination of entries and state.
+// validFiles returns small valid snapshot files with every combination of entries and state.
 func wholeFiles(t *testing.T) map[string][]byte {
 	fs := newMem(t)
 	return map[string][]byte{
@@ -83,6 +87,8 @@ func TestDamage_FlippedBitIsDetectedAndLocated(t *testing.T) {
 	}
 }
 
+// everyFlippedBit flips one bit in each byte of file in turn, and checks that the corruption is
+// reported at the right place.
 func everyFlippedBit(t *testing.T, file []byte) {
 	for i := range file {
 		bad := bytes.Clone(file)
@@ -237,6 +243,9 @@ func unknownFlags() []byte {
 	return mended(file)
 }
 
+// Each case is a file whose checksums are correct but whose structure is invalid in one way. The
+// test first verifies a consistent file built from the same parts, to show that forging alone does
+// not cause a rejection.
 func TestDamage_InconsistentFileWithValidChecksumsIsRejected(t *testing.T) {
 	entry := appendPrefix(nil, 40, &store.Entry{Key: []byte("k"), Value: []byte("v"), Version: 7})
 	entry = append(entry, "kv"...)

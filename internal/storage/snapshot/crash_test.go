@@ -72,6 +72,8 @@ func loadNewest(t *testing.T, fs vfs.FS) (Loaded, []store.Entry) {
 	return loaded[0], got
 }
 
+// A power failure at any point during Write must leave one complete snapshot. It must be the new
+// one if Write has already returned.
 func TestCrash_LeavesTheOldSnapshotOrTheNew(t *testing.T) {
 	// The new snapshot spans several blocks.
 	old := numbered(50)
@@ -241,6 +243,7 @@ func (f shortReads) ReadAt(b []byte, off int64) (int, error) {
 	return f.File.ReadAt(b, off)
 }
 
+// shortFS is a file system whose files are shortReads.
 type shortFS struct{ vfs.FS }
 
 func (fs shortFS) Open(name string) (vfs.File, error) {

@@ -16,7 +16,7 @@ import (
 // A nil *DutyCycle never pauses. A DutyCycle is not safe for concurrent use.
 type DutyCycle struct {
 	clock func() time.Time
-	begun time.Time // start of the current slice; zero before the first call
+	begun time.Time // zero before the first call
 	busy  time.Time // do not yield before this time
 }
 
@@ -53,8 +53,8 @@ func (d *DutyCycle) Throttle(ctx context.Context) error {
 }
 
 // yield briefly gives up the processor. The time spent waiting does not count as work. A long wait
-// means that the machine is saturated, in which case yielding is suspended for a while so that the
-// work can still make progress.
+// means that the machine is saturated, in which case yielding is suspended for about three times as
+// long as the wait, so that the work can still make progress.
 func (d *DutyCycle) yield() {
 	before := d.clock()
 	if before.Before(d.busy) {
@@ -68,8 +68,8 @@ func (d *DutyCycle) yield() {
 	}
 }
 
-// due returns how long to pause now, which is 0 until the current slice has been used up. A new
-// slice begins on the first call and after each pause.
+// pauseDue returns how long to pause now, which is 0 until the current slice has been used up. A
+// new slice begins on the first call, after each pause, and if the clock moves backward.
 func (d *DutyCycle) due() time.Duration {
 	now := d.clock()
 	if d.begun.IsZero() || now.Before(d.begun) {

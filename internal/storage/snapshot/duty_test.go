@@ -7,6 +7,8 @@ import (
 	"time"
 )
 
+// Each step advances a fake clock and checks the pause that is due. The test never actually pauses,
+// so the work accumulates from one step to the next.
 func TestDuty_PausesForAsLongAsItWorked(t *testing.T) {
 	now := time.Unix(1000, 0)
 	d := NewDutyCycle(func() time.Time { return now })

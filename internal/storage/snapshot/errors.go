@@ -32,6 +32,7 @@ func (e *FileError) Error() string {
 
 func (e *FileError) Unwrap() error { return e.Kind }
 
+// corrupt returns a *FileError that wraps ErrCorrupt.
 func corrupt(path string, off int64, format string, args ...any) error {
 	return &FileError{Path: path, Offset: off, Kind: ErrCorrupt, Reason: fmt.Sprintf(format, args...)}
 }

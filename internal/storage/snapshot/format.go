@@ -9,7 +9,9 @@ import (
 
 var le = binary.LittleEndian
 
-// The file layout is described in doc.go.
+// A snapshot file consists of a fixed-size header, a sequence of checksummed blocks and a
+// fixed-size footer. This file encodes and decodes the header and the footer. The numeric offsets
+// in its errors refer to the layout that is described in doc.go.
 const (
 	formatVersion = 1
 
@@ -51,10 +53,12 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // Meta identifies a snapshot by its group, its log index, and the data directory that it belongs
 // to.
 type Meta struct {
-	Group     uint32
-	Term      uint64
-	Index     uint64 // the snapshot reflects all of the group's log records up to this index
-	Timestamp int64  // the group's log time at Index, in Unix milliseconds
+	Group uint32
+	Term  uint64
+	Index uint64 // the snapshot reflects all of the group's log records up to this index
+	// Timestamp is the group's log time (the replicated clock that its log records carry) at Index,
+	// in Unix milliseconds.
+	Timestamp int64
 	Entries   uint64 // number of entries in the file; ignored by Write
 
 	// Raft is true if the replica belonged to a Raft group with several members. In such a group, a

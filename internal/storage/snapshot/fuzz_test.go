@@ -37,8 +37,9 @@ func gatheredBytes(file []byte) uint64 {
 	return sum
 }
 
-// FuzzFile loads arbitrary bytes as a snapshot file. If mend is true, it first repairs the
-// checksums so that the fuzzer can reach the code behind them.
+// FuzzFile loads arbitrary bytes as a snapshot file, and checks that Load allocates a bounded
+// amount of memory and either returns consistent counts or a *FileError. If repair is true, it
+// first corrects the checksums so that the fuzzer can reach the code behind them.
 func FuzzFile(f *testing.F) {
 	fs := newMem(f)
 	for i, src := range []*entries{{}, numbered(1), numbered(30), incompressible(3, 500, 1)} {
@@ -93,8 +94,8 @@ func FuzzFile(f *testing.F) {
 	})
 }
 
-// mended returns a copy of file in which the magic bytes, the checksums and the file length are
-// correct, as far as the file's structure allows.
+// withValidChecksums returns a copy of file in which the magic bytes, the checksums and the file
+// length are correct, as far as the file's structure allows.
 func mended(file []byte) []byte {
 	file = bytes.Clone(file)
 	if len(file) < headerBytes+footerBytes {

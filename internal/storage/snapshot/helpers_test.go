@@ -15,8 +15,9 @@ import (
 
 const testDir = "/data/snapshots"
 
-// entries is a Source backed by a slice. Like a real view, it overwrites the entries returned by
-// Next on the following call.
+// sliceSource is a Source backed by a slice. Like a real view, it overwrites the entries returned
+// by Next on the following call, which exposes callers that retain them. It returns at most seven
+// entries at a time, so that even small tests need several calls.
 type entries struct {
 	all     []store.Entry
 	next    int
@@ -57,6 +58,7 @@ func numbered(n int) *entries {
 	return s
 }
 
+// testMeta returns a Meta for the given group and index, with fixed values in the other fields.
 func testMeta(group uint32, index uint64) Meta {
 	return Meta{Group: group, Term: 3, Index: index, Timestamp: 1_000_000, Partitions: 64, Cluster: [16]byte{7}}
 }
@@ -70,6 +72,7 @@ func withState(m Meta, n int) Meta {
 
 func equalMeta(a, b Meta) bool { return reflect.DeepEqual(a, b) }
 
+// newMem returns an in-memory file system in which testDir exists and survives a simulated crash.
 func newMem(t testing.TB) *vfs.Mem {
 	t.Helper()
 	m := vfs.NewMem()
@@ -87,6 +90,7 @@ func check(t testing.TB, err error) {
 	}
 }
 
+// write publishes a snapshot of src in testDir, and fails the test on error.
 func write(t testing.TB, fs vfs.FS, m Meta, img Source) Info {
 	t.Helper()
 	info, err := Write(context.Background(), fs, testDir, m, img, WriteOptions{})
@@ -134,6 +138,7 @@ func readFile(t testing.TB, fs vfs.FS, path string) []byte {
 	return b
 }
 
+// writeFileBytes durably creates or replaces the file at path.
 func writeFileBytes(t testing.TB, fs vfs.FS, path string, b []byte) {
 	t.Helper()
 	f, err := fs.Create(path)

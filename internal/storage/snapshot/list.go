@@ -64,8 +64,8 @@ func list(fs vfs.FS, dir string, wanted func(group uint32) bool) ([]Info, error)
 	return infos, nil
 }
 
-// Prune calls remove for each of a group's valid snapshots except the newest keep. It leaves
-// corrupt files in place.
+// Prune deletes a group's old snapshots by calling remove for them. It retains the newest valid
+// snapshots, up to the number given by keep, and leaves corrupt files in place.
 func Prune(fs vfs.FS, dir string, group uint32, keep int, remove func(path string) error) error {
 	infos, err := ListGroup(fs, dir, group)
 	if err != nil {

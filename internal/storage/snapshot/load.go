@@ -102,6 +102,7 @@ func verify(ctx context.Context, fs vfs.FS, path string, duty *DutyCycle) (Info,
 	return r.verify(ctx, duty)
 }
 
+// verify reads the rest of the file, and gathers the statistics in Info from its entries.
 func (r *fileReader) verify(ctx context.Context, duty *DutyCycle) (Info, error) {
 	if err := r.readState(ctx); err != nil {
 		return Info{}, err
@@ -140,6 +141,7 @@ func load(ctx context.Context, fs vfs.FS, path string, prepare func(*fileReader)
 	return r.load(ctx, open, progress, helpers)
 }
 
+// load reads the state, calls open, and passes all entries to the Sink that open returns.
 func (r *fileReader) load(
 	ctx context.Context, open func(Meta) (Sink, error), progress func(int64), helpers int,
 ) (Meta, error) {

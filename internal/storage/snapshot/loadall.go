@@ -120,7 +120,7 @@ type loader struct {
 	done, total int64 // guarded by mu
 }
 
-// group loads the first usable snapshot in files and records the result in p.
+// loadGroup loads the first usable snapshot in files and records the outcome in result.
 func (l *loader) group(ctx context.Context, files []Info, p *Loaded) error {
 	opened := false
 	open := func(m Meta) (Sink, error) {
@@ -151,6 +151,7 @@ func (l *loader) group(ctx context.Context, files []Info, p *Loaded) error {
 			if err != nil {
 				return errors.Join(problem.Err, err)
 			}
+		// After an I/O error, try the next file. Any other error is fatal.
 		case !errors.As(err, new(*readError)):
 			return err
 		}
@@ -205,6 +206,8 @@ func (l *loader) check(path string, m Meta) error {
 	return nil
 }
 
+// progress adds done to the bytes read and more to the total, and reports both to
+// LoadOptions.Progress.
 func (l *loader) progress(done, more int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -17,7 +17,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// tables counts the entries received by each group's most recently opened Sink.
+// This file tests loading snapshots at startup and managing the snapshot directory. When a file is
+// unusable, LoadAll must fall back to an older one and still report, in MustReach, the highest log
+// index that the group is known to have reached.
+
+// fakeTables stands in for the groups' tables. It records the calls to Open and counts the entries
+// received by each group's most recently opened Sink.
 type tables struct {
 	mu     sync.Mutex
 	counts map[uint32]int
@@ -40,7 +45,7 @@ func (ts *tables) open(m Meta) (Sink, error) {
 	}), nil
 }
 
-// flip corrupts a file by flipping a bit in the middle.
+// flipBit corrupts a file by flipping a bit in the middle.
 func flip(t *testing.T, fs vfs.FS, path string) {
 	t.Helper()
 	b := readFile(t, fs, path)
@@ -285,6 +290,8 @@ func TestLoadAll_JoinIndexIsOldestRetainedSnapshot(t *testing.T) {
 	}
 }
 
+// The newest file of group 1 is corrupt. Prune must neither remove it nor count it as one of the
+// snapshots to keep.
 func TestPrune_KeepsTheNewestGoodOnes(t *testing.T) {
 	fs := newMem(t)
 	for _, i := range []uint64{1, 2, 3, 4} {

@@ -10,6 +10,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
+// This file defines the names of the files in the snapshot directory. For example, these are the
+// possible names for the snapshot of group 3 at log index 42:
+//
+//	p00003-00000000000000000042.snap          published
+//	p00003-00000000000000000042.snap.tmp      being written
+//	p00003-00000000000000000042.snap.TAG.tmp  being received or sent
+//	p00003-00000000000000000042.snap.bad      found to be corrupt
+
 const (
 	suffix    = ".snap"
 	tmpSuffix = ".tmp" // being written, received or sent; not published

@@ -8,6 +8,9 @@ import (
 	"time"
 )
 
+// These tests run in a synctest bubble, where time is simulated, so they can check exact durations
+// without actually waiting.
+
 func TestPacer_KeepsItsRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := NewPacer(1<<20, time.Now)

@@ -9,9 +9,12 @@ import (
 )
 
 // helpers is a pool of goroutines that call the Sink for one file. Storing an entry takes about ten
-// times as long as reading it, so a single reader can keep several helpers busy. The reader calls
-// the Sink itself when all helpers are busy, and for the parts of large collections, which must be
-// delivered in order.
+// times as long as reading it, so a single reader can keep several helpers busy.
+//
+// The reader obtains an empty block with take, decodes entries into it and submits it with give. A
+// helper receives the block from the full channel, delivers its entries and returns it to the free
+// channel. The reader calls the Sink itself when all helpers are busy, and for the parts of large
+// collections, which must be delivered in order.
 type helpers struct {
 	sink   Sink
 	full   chan *decodedBlock
@@ -29,6 +32,7 @@ type decodedBlock struct {
 // blocksPerHelper bounds memory use. Each helper has one block in progress and two waiting.
 const blocksPerHelper = 3
 
+// startHelpers starts count goroutines. The caller must call finish to stop them.
 func startHelpers(count int, sink Sink) *helpers {
 	blocks := count * blocksPerHelper
 	h := &helpers{sink: sink, full: make(chan *decodedBlock, blocks), free: make(chan *decodedBlock, blocks)}
@@ -48,6 +52,7 @@ func startHelpers(count int, sink Sink) *helpers {
 	return h
 }
 
+// deliver passes the block's entries to sink, at most sinkEntries at a time.
 func (b *decodedBlock) pass(sink Sink) error {
 	for some := range slices.Chunk(b.entries, sinkEntries) {
 		if err := sink(some); err != nil {
@@ -83,6 +88,7 @@ func (h *helpers) give(b *decodedBlock) error {
 	return h.err()
 }
 
+// err returns the first error that the Sink has returned to a helper, if any.
 func (h *helpers) err() error {
 	if failed := h.failed.Load(); failed != nil {
 		return *failed

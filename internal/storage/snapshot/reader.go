@@ -30,8 +30,12 @@ func (e *readError) Error() string {
 
 func (e *readError) Unwrap() error { return e.err }
 
-// fileReader makes a single sequential pass over a snapshot file. The slices that it returns point
-// into its buffers and are valid only until the next call.
+// fileReader makes a single sequential pass over a snapshot file, whose format is described in
+// doc.go. Reading has three steps: readEnds verifies the header and footer, readState reads the
+// group's state, and readEntries delivers the entries to a Sink. An entry that is larger than a
+// block is stored as several pieces, which the reader reassembles.
+//
+// The slices that the reader returns point into its buffers and are valid only until the next call.
 type fileReader struct {
 	f    File
 	path string
@@ -191,8 +195,9 @@ func (r *fileReader) readState(ctx context.Context) error {
 	return nil
 }
 
-// each reads and verifies all blocks after the state, and passes their entries to sink. If progress
-// is not nil, it is called after each block with the number of bytes read since the previous call.
+// readEntries reads and verifies all blocks after the state, and passes their entries to sink. If
+// progress is not nil, it is called after each block with the number of bytes read since the
+// previous call.
 func (r *fileReader) each(ctx context.Context, sink Sink, progress func(bytes int64)) error {
 	defer r.releaseLarge()
 	scratch := make([]store.Entry, min(r.foot.entries, sinkEntries-1)+1)
@@ -200,6 +205,8 @@ func (r *fileReader) each(ctx context.Context, sink Sink, progress func(bytes in
 		if err := ctx.Err(); err != nil {
 			return err
 		}
+		// Update the bookmark, except in the middle of a large entry, where reading could not be
+		// restarted.
 		if r.position != nil && r.large == nil {
 			r.position.reader = fileReader{
 				f: r.f, path: r.path, size: r.size, h: r.h, foot: r.foot, sums: r.sums, got: r.got, off: r.off,
@@ -240,7 +247,7 @@ func (r *fileReader) each(ctx context.Context, sink Sink, progress func(bytes in
 	return nil
 }
 
-// block reads, verifies and decompresses the next block.
+// readBlock reads, verifies and decompresses the next block.
 func (r *fileReader) block() (bh blockHeader, body []byte, err error) {
 	at := r.off
 	number := r.got.blocks
@@ -276,6 +283,7 @@ func (r *fileReader) block() (bh blockHeader, body []byte, err error) {
 	return bh, body, nil
 }
 
+// decompress decodes an S2-compressed block body into r.plain.
 func (r *fileReader) unpack(bh blockHeader, packed []byte) ([]byte, error) {
 	n, err := s2.DecodedLen(packed)
 	if err != nil {
@@ -291,8 +299,8 @@ func (r *fileReader) unpack(bh blockHeader, packed []byte) ([]byte, error) {
 	return s2.Decode(r.plain[:n], packed)
 }
 
-// entries decodes the entries block at file offset at, and passes its entries to an idle helper if
-// there is one, or directly to sink otherwise.
+// handleEntries decodes the entries block that starts at the given file offset, and passes its
+// entries to an idle helper if there is one, or directly to sink otherwise.
 func (r *fileReader) entries(at int64, bh blockHeader, body []byte, scratch []store.Entry, sink Sink) error {
 	if r.large != nil {
 		return corrupt(r.path, at, "a piece of a large entry is missing before this block")
@@ -336,13 +344,15 @@ func (r *fileReader) decode(at int64, bh blockHeader, body []byte, scratch []sto
 	return nil
 }
 
-// piece appends a block to the large entry being assembled, and passes the entry to sink once it is
-// complete. The buffer grows as pieces arrive.
+// handlePiece appends a block to the large entry being assembled, and passes the entry to sink once
+// it is complete. The buffer grows as pieces arrive.
 func (r *fileReader) piece(at int64, bh blockHeader, body []byte, scratch []store.Entry, sink Sink) error {
 	if skipped, err := r.skipPiece(bh, body); skipped || err != nil {
 		return err
 	}
 	first := bh.kind == kindFirst
+	// A first piece must begin exactly one entry while none is being assembled. Any other piece
+	// must begin none and continue an entry.
 	if first != (r.large == nil) || first != (bh.entries == 1) || bh.entries > 1 {
 		return corrupt(r.path, at, "a piece of a large entry is out of place")
 	}
@@ -381,6 +391,7 @@ func (r *fileReader) piece(at int64, bh blockHeader, body []byte, scratch []stor
 	return sink(scratch[:1])
 }
 
+// releaseLarge releases the memory reservation for the current large entry, if any.
 func (r *fileReader) releaseLarge() {
 	if r.release != nil {
 		r.release()

@@ -8,6 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
+// A value that spans 16 blocks is reassembled piece by piece. Growing the buffer for it must not
+// allocate several times the value's size (see fileReader.growLarge).
 func TestVerify_AllocatesLessThanTwiceALargeValue(t *testing.T) {
 	const valueBytes = 16 * MaxBlockBytes
 	table := store.New(store.Options{Memory: store.NewMemory(0)})

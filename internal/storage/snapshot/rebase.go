@@ -27,6 +27,8 @@ func Rebase(ctx context.Context, fs vfs.FS, dir, path string, m Meta) (Info, err
 		}
 		m.State = from.State
 	}
+	// load pushes entries to a callback, whereas Write pulls them from a Source. iter.Pull connects
+	// the two without buffering the file.
 	src := &fileSource{}
 	next, stop := iter.Pull(func(yield func([]store.Entry) bool) {
 		_, src.err = load(ctx, fs, path, nil, func(Meta) (Sink, error) {

@@ -8,6 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
+// Rebase copies a snapshot at log index 700 to index 900 and a new term. The group's state and all
+// entries, including an expiry time and a kind, must be unchanged.
 func TestRebase_MovesTheSameStateToALaterIndex(t *testing.T) {
 	fs := newMem(t)
 	src := numbered(700)
@@ -37,6 +39,8 @@ func TestRebase_EmptyPathWritesEmptySnapshot(t *testing.T) {
 	}
 }
 
+// The corruption is in the middle of the source, so Rebase discovers it only after it has started
+// to write the new file.
 func TestRebase_CorruptSourcePublishesNothing(t *testing.T) {
 	fs := newMem(t)
 	from := write(t, fs, testMeta(1, 700), incompressible(700, 1000, 1))

@@ -22,6 +22,9 @@ import (
 // sizes lists lengths near the boundaries of varints, blocks and pieces.
 var sizes = []int{0, 1, 16, 127, 128, 300, 16383, 16384, blockTargetBytes - 10, blockTargetBytes, MaxBlockBytes - 40, MaxBlockBytes}
 
+// drawEntry generates a random entry for a snapshot at the given index. Its key and value are
+// usually short, but occasionally have one of the boundary sizes. Its expiry time is an extreme
+// value or is near the timestamp of testMeta.
 func drawEntry(t *rapid.T, index uint64) store.Entry {
 	blob := func(name string, weightSmall bool) []byte {
 		n := rapid.IntRange(0, 40).Draw(t, name+" length")
@@ -50,6 +53,8 @@ func drawEntry(t *rapid.T, index uint64) store.Entry {
 	}
 }
 
+// Random entries and state must load back unchanged, except that Write omits the entries that had
+// expired as of the snapshot's timestamp.
 func TestRoundTrip_PreservesEntriesAndState(t *testing.T) {
 	property.Check(t, func(rt *rapid.T) {
 		fs := newMem(t)
@@ -251,7 +256,7 @@ func assertNames(t testing.TB, fs vfs.FS, want ...string) {
 	}
 }
 
-// watchedSource is a Source that calls each before every batch of entries.
+// watchedSource is a Source that calls onNext before every batch of entries.
 type watchedSource struct {
 	Source
 	each func()

@@ -23,7 +23,9 @@ func LoadFiltered(f File, filter LargeFilter, open func(Meta) (Sink, error)) (Me
 	return r.load(context.Background(), open, nil, 0)
 }
 
-// skipPiece reports whether a block belongs to a large entry that r.filter rejected.
+// skipPiece reports whether a block is a piece of a large entry that r.filter rejected. It consults
+// the filter on the entry's first piece, which contains the key, and then counts down r.bytesToSkip
+// over the remaining pieces.
 func (r *fileReader) skipPiece(bh blockHeader, body []byte) (skipped bool, err error) {
 	if bh.kind == kindFirst && r.filter != nil {
 		var p prefix

@@ -20,6 +20,9 @@ var errSpillStalled = errors.New("an earlier write to the spill file has not fin
 
 // spillFile implements store.Spill with a temporary file, which is created by the first call to
 // Put. Each buffer in the file is followed by its CRC-32.
+//
+// While a snapshot is being written, its view of the table must preserve the old value of every key
+// that clients overwrite. When memory is short, the view moves (spills) those values to this file.
 type spillFile struct {
 	open    func() (vfs.File, error)
 	end     atomic.Int64
@@ -37,7 +40,9 @@ func NewSpill(fs vfs.FS, dir string, m Meta) store.Spill {
 	})}
 }
 
-// Put implements store.Spill.
+// Put implements store.Spill. It appends buf to the file and returns its offset. The write runs on
+// another goroutine, so that Put can give up after spillTimeout. Later calls then fail immediately
+// until that write has finished.
 func (s *spillFile) Put(buf []byte) (int64, error) {
 	if s.stalled.Load() > 0 {
 		return 0, errSpillStalled
@@ -67,7 +72,8 @@ func (s *spillFile) Put(buf []byte) (int64, error) {
 	}
 }
 
-// Get implements store.Spill.
+// Get implements store.Spill. It fills buf with the data that Put stored at the given offset, and
+// verifies the checksum.
 func (s *spillFile) Get(buf []byte, at int64) error {
 	file, err := s.open()
 	if err != nil {
@@ -86,7 +92,7 @@ func (s *spillFile) Get(buf []byte, at int64) error {
 	return nil
 }
 
-// Close implements store.Spill.
+// Close implements store.Spill. It waits for outstanding writes and removes the file.
 func (s *spillFile) Close() {
 	if s.end.Load() == 0 {
 		return

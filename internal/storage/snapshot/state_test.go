@@ -12,6 +12,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
+// This file tests Meta.State, the opaque replicated data (such as the group's members) that a
+// snapshot stores in addition to its keys and values.
+
+// The test fakes an oversized state in the header, to avoid allocating 2 GiB. It then checks that a
+// large but legal state survives a round trip.
 func TestState_OversizedStateIsRejected(t *testing.T) {
 	fs := newMem(t)
 	m := testMeta(1, 10)
@@ -48,8 +53,8 @@ func TestState_ListDoesNotReadTheState(t *testing.T) {
 	}
 }
 
-// The meta group has the number 0 and only state, but pruning and fallback must work as for any
-// other group.
+// The meta group, which holds the cluster's own metadata, is group 0. Its snapshots have state but
+// no entries, and pruning and fallback must work for them as for any other group.
 func TestState_MetaGroupWorksLikeAnyOther(t *testing.T) {
 	fs := newMem(t)
 	meta := func(index uint64) Meta { return withState(testMeta(0, index), int(index)) }

@@ -67,7 +67,7 @@ type transient struct {
 // Close closes and removes the file. It is not an error if Drop has already removed it.
 func (t *transient) Close() error { return discard(t.fs, t.path, t.File.Close()) }
 
-// temporary returns a unique, randomized path for a temporary snapshot file.
+// tempPath returns a unique, randomized path for a temporary snapshot file.
 func temporary(dir string, m Meta) string {
 	var tag [8]byte
 	rand.Read(tag[:]) // never fails
@@ -190,6 +190,7 @@ func (in *incoming) finish(ctx context.Context) (Info, error) {
 	return info, in.fs.Rename(in.tmp, info.Path)
 }
 
+// writeFile stores the incoming data in the temporary file and syncs it.
 func (in *incoming) writeFile(ctx context.Context) error {
 	f, err := in.fs.Create(in.tmp)
 	if err != nil {

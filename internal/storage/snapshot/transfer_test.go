@@ -19,6 +19,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
+// This file tests sending a snapshot from one node to another. Receive must either publish an
+// exact, durable copy of the file or leave nothing behind, even if the stream is corrupt, the disk
+// fails or the power is lost.
+
 // send calls OpenForSend and returns the file's contents and metadata.
 func send(t testing.TB, fs vfs.FS, path string) ([]byte, Meta) {
 	t.Helper()
@@ -33,6 +37,7 @@ func send(t testing.TB, fs vfs.FS, path string) ([]byte, Meta) {
 	return b, m
 }
 
+// receive calls Receive with b as the complete stream.
 func receive(fs vfs.FS, b []byte, o ReceiveOptions) (Info, error) {
 	return Receive(context.Background(), fs, testDir, bytes.NewReader(b), int64(len(b)), nil, o)
 }
@@ -427,6 +432,7 @@ func TestTransfer_ReceiveUsesBoundedMemory(t *testing.T) {
 	}
 }
 
+// isTempName reports whether name is that of a temporary snapshot file.
 func unfinished(name string) bool {
 	_, ok := parseUnfinished(name)
 	return ok

@@ -37,7 +37,8 @@ type cancellable interface {
 }
 
 // ErrNoMemory is returned when a write is aborted because its view has retained too many old
-// values.
+// values. A view is a point-in-time image of a table, so it must keep the old value of every key
+// that is overwritten before the snapshot has read it.
 var ErrNoMemory = errors.New("the container ran out of memory for the values that changed during the " +
 	"snapshot; try again, or lower memory-limit")
 
@@ -151,6 +152,7 @@ func Encode(ctx context.Context, out io.Writer, m Meta, src Source) (Info, error
 	return encode(ctx, unsynced{out}, newHeader(m, &o), src, &o, 0)
 }
 
+// encode writes the header, the state, the entries and the footer to f.
 func encode(ctx context.Context, f output, h header, src Source, o *WriteOptions, syncEvery int64) (Info, error) {
 	w, err := newFileWriter(ctx, f, h, o, syncEvery)
 	if err == nil {

@@ -42,8 +42,10 @@ type fileWriter struct {
 	unsynced  int64
 }
 
+// maxBackoff is the largest number of consecutive blocks for which compression is skipped.
 const maxBackoff = 16
 
+// newFileWriter writes the header to f and returns a writer for the rest of the file.
 func newFileWriter(ctx context.Context, f output, h header, o *WriteOptions, syncEvery int64) (*fileWriter, error) {
 	front := h.encode() // also sets h.crc
 	w := &fileWriter{ctx: ctx, f: f, h: h, pacer: o.Pacer, duty: o.DutyCycle, memory: o.Memory, syncEvery: syncEvery}
@@ -137,8 +139,8 @@ func (w *fileWriter) flush(kind uint8) error {
 	return w.write(out)
 }
 
-// pack compresses body and returns the result, preceded by space for a block header. It returns nil
-// if compression is being skipped or would save less than an eighth.
+// compress compresses body and returns the result, preceded by space for a block header. It returns
+// nil if compression is being skipped or would save less than an eighth.
 func (w *fileWriter) pack(body []byte) []byte {
 	if w.skip > 0 {
 		w.skip--
@@ -162,6 +164,7 @@ func (w *fileWriter) pack(body []byte) []byte {
 // the final sync nor the log's concurrent syncs have much data to flush.
 func (w *fileWriter) write(b []byte) error {
 	pacer := w.pacer
+	// Ignore the rate limit while the snapshot's memory use is delaying client writes.
 	if w.memory.ViewLevel() >= footprint.Short {
 		pacer = nil
 	}

@@ -7,9 +7,10 @@ import (
 	"testing"
 )
 
-// This test repeatedly overwrites the fields of two large hashes in order, while other goroutines
-// read views taken along the way. Each view must be a consistent snapshot. The table allocates from
-// the Go heap so that the race detector can monitor its memory.
+// This test overwrites all fields of two large hashes in order, in several passes called turns,
+// while other goroutines read views (point-in-time images of the table) taken in the middle of a
+// turn. Each view must show the new values up to that field and the old values after it. The table
+// allocates from the Go heap so that the race detector can monitor its memory.
 func TestViews_OfLargeHashesAreReadWhileWritersRun(t *testing.T) {
 	smallNodes(t)
 	maxLeafSize = 256
@@ -107,6 +108,7 @@ func TestCopies_InOtherTablesChangeIndependently(t *testing.T) {
 	change(tab, 0)
 	var copies sync.WaitGroup
 	for round := range 40 {
+		// Each copy sets all scores to -round, while the original sets them to +round.
 		other := New(Options{Stripes: 1, source: heapSource{}})
 		copyLocked(other, tab, "z")
 		copies.Go(func() {
@@ -130,6 +132,7 @@ func TestCopies_InOtherTablesChangeIndependently(t *testing.T) {
 	copies.Wait()
 }
 
+// copyLocked copies one key between tables, locking both stripes for the duration.
 func copyLocked(to, from *Table, name string) {
 	h := from.Hash([]byte(name))
 	s := from.Stripe(h)

@@ -20,8 +20,8 @@ type Blob struct {
 // value is decompressed on every call, so use Bytes if only the length is needed.
 func (e *Entry) Blob() Blob { return Blob{bytes: e.plain(), overlay: e.overlay} }
 
-// Long reports whether the value is a blob that is large enough for Pin, PutShared and Undo to
-// share it instead of copying it.
+// Long reports whether the value is a blob larger than 32 KiB. Pin, PutShared and Undo share the
+// memory of such a value instead of copying it.
 func (e *Entry) Long() bool { return len(e.Value) > longBlob }
 
 // Overlaid reports whether the entry's value is stored in an overlay, which is the case for a copy
@@ -37,6 +37,7 @@ func (e *Entry) Overlaid() bool { return e.overlay != nil }
 //     not hold any stripe locks other than those of the table that contains the copy.
 func (e *Entry) Load() bool { return (e.overlay == nil && e.coder == nil) || e.load() }
 
+// load is the slow path of Load, kept separate so that Load can be inlined.
 func (e *Entry) load() bool {
 	if e.coder != nil {
 		e.Value = e.plain()
@@ -111,4 +112,5 @@ func (b *Blob) SetBits(at int, mask byte) {
 	}
 }
 
+// setSharedBits is the slow path of SetBits, for a blob that shares its bytes with a copy.
 func (b *Blob) setSharedBits(at int, mask byte) { b.Write(at, []byte{b.Byte(at) | mask}) }

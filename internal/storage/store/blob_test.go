@@ -2,6 +2,10 @@ package store
 
 import "testing"
 
+// A blob (a string or a Bloom filter) holds arbitrary bytes, so no method may try to decode it as a
+// collection. This test stores bytes that are not a valid collection, and checks that the methods
+// for collections treat the value as empty and leave it intact. It also checks that Load rejects a
+// blob that arrives in parts, which only large collections do.
 func TestBlob_IsNeverReadAsACollection(t *testing.T) {
 	key := []byte("k")
 	value := []byte("any bytes that are no packed collection")

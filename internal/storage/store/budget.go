@@ -4,9 +4,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/footprint"
 )
 
-// This file connects Memory to the process-wide memory budget (footprint.Budget). When the budget
-// is tight, Memory can lower the data limit, and it tells the readers of views to hurry, spill to
-// disk or give up.
+// This file connects Memory, which accounts for the tables, to the memory budget of the whole
+// process (footprint.Budget). When the budget runs low, Memory can react in two ways. It can lower
+// the data limit, so that keys are evicted or writes are rejected. It can also tell the readers of
+// views to hurry, spill to disk or give up, because an open view (a point-in-time image of a table)
+// retains the old contents of every entry that is overwritten before the view has returned it.
+//
+// The thresholds in this file are fractions of the budget's headroom (see
+// footprint.Budget.Headroom), so they scale with the size of the budget.
 
 // Within attaches m to the process's memory budget and returns m. It must be called before any
 // table uses m.

@@ -2,8 +2,11 @@ package store
 
 import "github.com/prakashpandey/vegadb/internal/base/invariants"
 
-// checkSpan verifies a span's invariants. It is used only in tests and in builds with assertions
-// enabled.
+// checkSpan verifies that the counters of a span (a run of pages divided into blocks of one size)
+// agree with its size class and its free list. Of the span's blocks, s.fresh have been allocated at
+// least once and s.live are in use, so the difference must be on the free list.
+//
+// checkSpan is used only in tests and in builds with assertions enabled.
 func (h *heap) checkSpan(r spanRef) {
 	s := h.span(r)
 	shape := &spanShapes[s.class]
@@ -15,7 +18,8 @@ func (h *heap) checkSpan(r spanRef) {
 		uint32(r), n, s.fresh, s.live)
 }
 
-// isFree reports whether the block with the given index in span r is free.
+// isFree reports whether the block with the given index in span r is free, meaning that it has
+// never been allocated or is on the free list.
 func (h *heap) isFree(r spanRef, block uint32) bool {
 	var marks [maxBlocks / 64]uint64
 	h.freeBlocks(r, &marks)

@@ -16,8 +16,9 @@ import (
 // hashes. It calls pause between small units of work, and stops if pause returns an error.
 //
 // The hash covers each key along with its database, kind, version, expiry time and value. It
-// excludes keys and hash fields that have expired as of now, which is a log time. The result is a
-// sum with one term per key and per element, so it does not depend on the order of the keys or on
+// excludes keys and hash fields that have expired as of now. now is a time taken from the log
+// rather than from the local clock, so that all replicas exclude the same data. The result is a sum
+// with one term per key and per element, so it does not depend on the order of the keys or on
 // whether a collection is packed or stored as a tree.
 func Checksum(next func([]Entry) []Entry, now int64, pause func() error) (uint64, error) {
 	c := checksum{now: now, pause: pause}
@@ -44,6 +45,8 @@ type checksum struct {
 
 func (c *checksum) expired(at int64) bool { return at != 0 && at <= c.now }
 
+// addEntry adds an entry to the sum. A view returns a large collection as several consecutive
+// parts, and the key is hashed only for the first of them.
 func (c *checksum) addEntry(e *Entry) error {
 	if c.expired(e.ExpireAt) {
 		return nil
@@ -75,6 +78,7 @@ func (c *checksum) addEntry(e *Entry) error {
 	return nil
 }
 
+// addKey hashes an entry's key and metadata, and makes the result the seed for its elements.
 func (c *checksum) addKey(e *Entry) {
 	header := [17]byte{e.Kind}
 	le.PutUint64(header[1:], e.Version)

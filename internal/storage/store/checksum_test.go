@@ -31,6 +31,8 @@ type logicalElement struct {
 	side       bool  // whether it belongs to a stream's Side
 }
 
+// drawKey generates a random key of the given kind. The element counts cover both the packed form
+// and the tree form of a collection.
 func drawKey(t *rapid.T, name string, kind uint8) logicalKey {
 	expiry := rapid.SampledFrom([]int64{0, checksumTime + 1, checksumTime + 500})
 	k := logicalKey{db: rapid.IntRange(0, 3).Draw(t, "db"), name: name}
@@ -196,6 +198,8 @@ func TestChecksum_IsEqualForAPackedValueAndATree(t *testing.T) {
 	}
 }
 
+// Each case alters one visible property of a random key, for the kinds that have that property, and
+// the checksum must change.
 func TestChecksum_ChangesWithEverythingThatClientsCanSee(t *testing.T) {
 	all := func(uint8) bool { return true }
 	of := func(kinds ...uint8) func(uint8) bool { return func(k uint8) bool { return slices.Contains(kinds, k) } }
@@ -268,6 +272,8 @@ func TestChecksum_IsPartOfTheClusterVersion(t *testing.T) {
 	}
 }
 
+// Checksum must call pause repeatedly within one large value, without holding any lock, and a write
+// made during a pause must not affect the result.
 func TestChecksum_PausesWithinLargeValuesWithoutLocks(t *testing.T) {
 	const size = 20 * partBytes
 	for _, kind := range []uint8{KindString, KindList} {

@@ -67,6 +67,9 @@ func (b *benchCollection) put(i, round int) {
 
 var benchValue = make([]byte, 32)
 
+// BenchmarkCollection measures adding elements ("new") to each kind of collection, and then
+// updating ("again"), looking up ("get") and iterating over ("walk") a million of them. Multiplying
+// an index by the prime 7919 visits the elements in a scattered order.
 func BenchmarkCollection(b *testing.B) {
 	for name, kind := range map[string]uint8{"hash": KindHash, "set": KindSet, "sorted": KindSorted, "list": KindList} {
 		b.Run(name+"/new", func(b *testing.B) {
@@ -114,7 +117,8 @@ func BenchmarkCollection(b *testing.B) {
 }
 
 // BenchmarkSorted measures sorted set operations for each way of storing members: packed, in both
-// trees, and with stubs.
+// trees ("short"), and with stubs ("long"; see stub.go). "tied" is the worst case for stubs, in
+// which all members have the same score and a long common prefix.
 func BenchmarkSorted(b *testing.B) {
 	for _, shape := range []struct {
 		name                          string

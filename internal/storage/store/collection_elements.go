@@ -7,7 +7,13 @@ import (
 )
 
 // This file contains the Collection methods that read and modify elements. Each method handles both
-// forms of a collection: packed values and trees.
+// forms of a collection: a small one is a packed value, which is a single byte string inside the
+// entry, and a large one is stored in B+trees. A write that makes a packed value too large calls
+// grow to convert it, and then continues with the code for trees.
+//
+// A stream stores its consumer groups and other metadata, called its Side, in the same collection
+// as its entries. The methods use resolve, owner and indexRange to address only one of the two
+// parts. For all other kinds, these helpers refer to the whole collection (see stream.go).
 
 // splice replaces the elements in the range [from, to) of a packed value with e.
 func (c *Collection) splice(from, to int, e ...[]byte) {
@@ -154,6 +160,8 @@ func (s *SetReader) Has(member []byte) bool {
 	return s.main.findInLeaf(&x, &s.last, false)
 }
 
+// findPacked searches the packed value for key. It returns the index of the element, or the index
+// at which to insert it if it is absent.
 func (c *Collection) findPacked(key []byte) (i int, ok bool) {
 	if c.main.order == byKey {
 		x := byKey.targetOf(key, 0)

@@ -51,12 +51,14 @@ type collectionModel struct {
 	op       uint64
 }
 
+// runningView is an open view together with the contents that it must return.
 type runningView struct {
 	img  *TableView
 	want map[string]*plain
 	into *Table // receives the entries read from the view
 }
 
+// modelNames lists the keys in the model. The first letter of each determines its kind.
 var modelNames = []string{"h0", "h1", "s0", "z0", "z1", "l0", "l1", "x0"}
 
 func kindOfName(name string) uint8 {
@@ -70,6 +72,9 @@ func newCollectionModel(t *testing.T, seed uint64) *collectionModel {
 	return m
 }
 
+// step changes one random collection, and occasionally performs an operation on the whole table.
+// The model alternates between growing and shrinking phases, so that collections change form in
+// both directions.
 func (m *collectionModel) step() {
 	m.op++
 	if m.rng.IntN(500) == 0 {
@@ -159,6 +164,8 @@ func (m *collectionModel) locked(name string, fn func(s *Stripe, h uint64)) {
 	fn(s, h)
 }
 
+// key returns a random element key. One in ten is about 250 bytes long, near the limit of a
+// one-byte length.
 func (m *collectionModel) key() []byte {
 	key := fmt.Appendf(nil, "f%d", m.rng.IntN(m.span))
 	if key[len(key)-1] == '7' {
@@ -167,6 +174,8 @@ func (m *collectionModel) key() []byte {
 	return key
 }
 
+// value returns a random value, which is usually short but sometimes larger than a leaf. With
+// compression enabled, some values begin with compressedMark to test that they are not misread.
 func (m *collectionModel) value() []byte {
 	n := m.rng.IntN(40)
 	if m.rng.IntN(60) == 0 {

@@ -5,6 +5,8 @@ import (
 	"testing"
 )
 
+// A sorted set must still hold its members after it is closed and reopened, ordered by score and
+// then by name. Removing the last member must delete the key, as in Redis.
 func TestCollection_KeepsItsElements(t *testing.T) {
 	table := New(Options{})
 	defer table.Close()
@@ -34,6 +36,7 @@ func TestCollection_KeepsItsElements(t *testing.T) {
 	}
 }
 
+// Changing a member's score must move it to its new position in the sorted set.
 func TestCollection_MemberMovesWithItsScore(t *testing.T) {
 	table := New(Options{})
 	defer table.Close()

@@ -8,16 +8,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/scheduler"
 )
 
-// compaction tracks the progress of one compaction pass over a table. A pass moves entries and
-// nodes out of sparse spans and returns free pages to the operating system.
+// compaction tracks the progress of one compaction pass over a table. Deleting entries leaves holes
+// in spans (runs of pages that hold blocks of one size), and a span's pages cannot be released
+// while any of its blocks is in use. A pass therefore moves entries and tree nodes out of sparse
+// spans, and then returns the free pages to the operating system.
 //
 // A pass proceeds in short steps, and several passes may be in progress at once. Sweep continuously
 // runs a slow pass, CompactStep runs one when enough memory can be reclaimed, and Compact runs one
 // on demand.
 type compaction struct {
 	phase compactionPhase
-	cell  uint64 // cell of the next segment to merge or large collection to move
-	place int    // position in that collection's first tree, then in its second
+	cell  uint64 // position in the hash space of the next segment or collection
+	place int    // element index in that collection's first tree, then its second
 	chunk uint32 // next chunk in the current heap
 }
 

@@ -8,6 +8,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/compression"
 )
 
+// This file implements transparent compression of values, which happens at two levels. A string or
+// a packed (small) collection is compressed as a whole, and a flag in its block header records
+// this. In a large collection, each element's value is compressed separately and is prefixed with
+// compressedMark, while its key stays uncompressed so that the tree can be searched.
+
 // Compressing enables value compression with the given codec for all tables that use m, and returns
 // m. A nil codec leaves compression disabled. Compressing must be called before any table uses m.
 func (m *Memory) Compressing(codec *compression.Codec) *Memory {
@@ -54,6 +59,7 @@ func (c *coder) allocate(n int) []byte {
 	return c.arena[c.used-n : c.used : c.used]
 }
 
+// release returns the arena to the pool, which invalidates all results that were allocated from it.
 func (c *coder) release() {
 	if c.arena != nil {
 		arenas.Put(c.arena)
@@ -73,6 +79,7 @@ func (c *coder) compress(head []byte, mark string, value []byte) []byte {
 	size := at + compression.EncodeBufferLen(len(value))
 	if c.fits(size) {
 		buffer := c.allocate(size)
+		// The result is temporary, so let the next allocation reuse its space.
 		c.used -= size
 		return encode(buffer)
 	}
@@ -120,8 +127,8 @@ func (b block) saved() int64 {
 	return b.roots().saved
 }
 
-// countSaved adds a block's compression savings to its tally if sign is 1, or subtracts them if
-// sign is -1.
+// countSaved adds a block's compression savings to the totals for its database if sign is 1, or
+// subtracts them if sign is -1.
 func (s *shard) countSaved(b block, sign int64) {
 	if s.mem.codec != nil {
 		s.tallyOf(b.key()).saved += sign * b.saved()
@@ -167,6 +174,8 @@ func (c *Collection) cutValue(e []byte) (head, value []byte) {
 // heap rather than on the table, because a copy in another table shares the original's nodes.
 func (c *Collection) compresses() bool { return c.main.nodes.mem.codec != nil }
 
+// coder returns the coder for the collection's elements. It prefers the stripe's pooled coder,
+// which can be used only if the stripe and the nodes belong to the same Memory.
 func (c *Collection) coder() *coder {
 	mem := c.main.nodes.mem
 	if c.stripe != nil && c.stripe.coder.mem == mem {
@@ -245,8 +254,8 @@ func (c *Collection) savedBy(e []byte) int {
 	return 0
 }
 
-// uncount subtracts the compression savings of the element at c.p, which is about to be removed or
-// replaced.
+// subtractSavings subtracts the compression savings of the element at c.p, which is about to be
+// removed or replaced.
 func (c *Collection) uncount() {
 	if c.compresses() {
 		c.saved -= int64(c.savedBy(c.main.elem(&c.p)))

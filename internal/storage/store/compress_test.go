@@ -8,6 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/compression"
 )
 
+// memoryWith returns a Memory without a limit, with compression enabled or disabled.
 func memoryWith(compresses bool) *Memory {
 	if compresses {
 		return NewMemory(0).Compressing(compression.New())
@@ -15,6 +16,7 @@ func memoryWith(compresses bool) *Memory {
 	return NewMemory(0)
 }
 
+// withAndWithoutCompression runs test once for each setting.
 func onAndOff(t *testing.T, test func(*testing.T, *Memory)) {
 	t.Run("plain", func(t *testing.T) { test(t, memoryWith(false)) })
 	t.Run("compressed", func(t *testing.T) { test(t, memoryWith(true)) })
@@ -75,6 +77,8 @@ func TestCompression_EditedStringsAreCompressedAgain(t *testing.T) {
 	}
 }
 
+// Pinning a compressed value must copy only its compressed bytes, and the copy must remain readable
+// after the key is overwritten.
 func TestCompression_PinnedValueOutlivesItsEntry(t *testing.T) {
 	table := New(Options{Memory: memoryWith(true)})
 	defer table.Close()

@@ -1,10 +1,11 @@
 package store
 
-// These constants determine when CompactStep starts a compaction pass.
-//
 // A table's compaction debt is the free memory that it holds, minus the amount that the previous
-// pass was unable to release, such as the free space in the last span of each class. By this
-// definition, a table that is not being modified has no debt.
+// compaction pass was unable to release, such as the free space in the last span of each size
+// class. By this definition, a table that is not being modified has no debt, and is not compacted
+// over and over.
+//
+// CompactStep starts a pass when the debt exceeds both minDebt and a fraction of the bytes in use.
 const (
 	debtShare = 16 // a pass starts when the debt exceeds 1/16 of the bytes in use
 	// growingDebtShare replaces debtShare while the table is growing. A growing table is likely to
@@ -25,7 +26,7 @@ func (f freeBytes) total() int64 { return f.inSpans + f.inPages }
 type debt struct {
 	running bool
 	pass    compaction
-	goal    int64     // what Table.trimmed would reach if the pass released all free memory
+	goal    int64     // value of Table.trimmed if the pass were to release all free memory
 	stuck   freeBytes // free memory that the last pass could not release
 	used    int64     // bytes in use at the last call to due
 }
@@ -57,7 +58,8 @@ func (t *Table) CompactStep() (more bool) {
 	return d.running
 }
 
-// due reports whether the debt is large enough to justify a pass.
+// due reports whether the debt is large enough to justify a pass. It also records used, in order to
+// detect growth, and lowers d.stuck if some of that memory has been reused.
 func (d *debt) due(used int64, free freeBytes) bool {
 	allowed := used / debtShare
 	if used > d.used {
@@ -79,9 +81,9 @@ func (t *Table) occupancy() (used int64, free freeBytes) {
 	}
 	t.eachShard(func(d *shard) {
 		add(&d.heap)
-		// Include the trees that must move out of other tables' node heaps, because only this table
-		// can move them. Most stripes use the same far heaps, so divide to avoid counting them
-		// repeatedly.
+		// Include the trees that must move out of other tables' node heaps (see far.go), because
+		// only this table can move them. Most stripes refer to the same heaps, so divide to avoid
+		// counting them repeatedly.
 		free.inSpans += d.leavingFarBytes() / int64(len(t.stripes))
 	})
 	t.useNodes(func(h *nodeHeap) {

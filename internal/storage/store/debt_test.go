@@ -5,8 +5,13 @@ import (
 	"testing"
 )
 
-// payDebt runs CompactStep to completion a few times, as the sweeper would. It fails the test if
-// there is still work to do after that.
+// These tests cover CompactStep, which compacts a table once it holds too much free memory (its
+// compaction debt; see debt.go). Each test fragments a table by deleting four out of five keys. It
+// then checks that CompactStep releases the memory that it can, and that it eventually stops asking
+// for more work.
+
+// compactUntilIdle runs CompactStep to completion a few times, as the sweeper would. It fails the
+// test if there is still work to do after that.
 func payDebt(t *testing.T, tables ...*Table) {
 	t.Helper()
 	const rounds = 4
@@ -84,6 +89,8 @@ func TestCompactStep_ReclaimsEveryKindAndBecomesIdle(t *testing.T) {
 	}
 }
 
+// The keys are deleted during the last phase of a pass, which is too late for that pass. Their
+// memory must not be written off as unreclaimable.
 func TestCompactStep_ReclaimsKeysDeletedDuringAPass(t *testing.T) {
 	table, _ := newTable(t, Options{})
 	fillWithKind(table, KindString)
@@ -115,6 +122,8 @@ func TestCompactStep_MovesTreesThatASplitHasLeftInTheParent(t *testing.T) {
 	wantCompact(t, parent)
 }
 
+// Pinned collections share their nodes, which compaction cannot move. CompactStep must give up
+// instead of retrying forever, and Compact must succeed once the pins are released.
 func TestCompactStep_BecomesIdleWhenSharedNodesCannotMove(t *testing.T) {
 	table, _ := newTable(t, Options{})
 	fillWithKind(table, KindHash)

@@ -1,16 +1,18 @@
 package store
 
-// DetachedValue holds a large collection that is about to be inserted into a table. It has no key,
-// and it is not affected by later changes to the collection that it was copied from. A typical
-// sequence is:
+// DetachedValue holds a large collection (one that is stored in trees) that is about to be inserted
+// into a table. It has no key, and it is not affected by later changes to the collection that it
+// was copied from. It lets a write refer to a collection by number instead of carrying all of its
+// elements. A typical sequence is:
 //
-//	v := store.DetachValue(&e)             // e's stripe is locked
-//	t.Offer(7, v)
-//	s.PutOffered(h, key, 7, meta)   // s is a stripe of t
+//	v := store.DetachValue(&e)    // e's stripe is locked
+//	t.Offer(7, v)                 // 7 is a number chosen by the caller
+//	s.PutOffered(h, key, 7, meta) // s is a stripe of t
 //	t.Withdraw(7)
 //	v.Close()
 //
-// None of these steps takes time proportional to the number of elements.
+// None of these steps takes time proportional to the number of elements, because the copies share
+// their tree nodes.
 type DetachedValue struct {
 	table *Table // has a single entry, with an empty key
 }

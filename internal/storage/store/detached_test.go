@@ -6,8 +6,10 @@ import (
 	"testing"
 )
 
-// Table b holds a copy of a collection whose nodes belong to table a. The copy must survive
-// clearing a, a view of it must survive clearing b, and all memory must be freed in the end.
+// A large collection that is copied from table a to table b continues to use tree nodes in a's
+// memory. The copy must survive clearing a, a view (point-in-time image) of b must survive clearing
+// b, and all memory must be freed in the end. Clear frees memory lazily, so the test sweeps both
+// tables before each measurement.
 func TestClear_NodesThatAnotherTableSharesOutliveAClear(t *testing.T) {
 	mem := NewMemory(0)
 	a := New(Options{Memory: mem})

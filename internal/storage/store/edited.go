@@ -8,7 +8,8 @@ import "github.com/prakashpandey/vegadb/internal/base/compression"
 // Recompressing a string after every edit would make SETBIT hundreds of times slower. Leaving it
 // uncompressed forever would make a table's size depend on its history, so replicas would disagree
 // about it. As a compromise, a string stays uncompressed while it is being edited. It is
-// recompressed when the edits stop, or when the space is needed for other edited strings.
+// recompressed when the edits stop (see compressEdited), or when the space is needed for other
+// edited strings (see recordEdit).
 type editedStrings struct {
 	queue []string // stored keys, in the order in which they will be examined
 	state map[string]*editedString
@@ -28,8 +29,8 @@ const (
 	minEditedBytes = compression.MaxValueBytes
 )
 
-// noteEdit records that the string at the given stored key is being edited and will have the given
-// length. It may compress other strings to stay within the size limit.
+// recordEdit records that the string at the given stored key is being edited and will have the
+// given length. It may compress other strings to stay within the size limit.
 func (s *Stripe) noteEdit(key []byte, length int) {
 	edited := &s.shard.edited
 	state := edited.state[string(key)]
@@ -82,6 +83,7 @@ func (t *Table) compressEdited() {
 		for left := len(s.shard.edited.queue); left > 0 && len(s.shard.edited.queue) > 0; left-- {
 			edited := &s.shard.edited
 			if oldest := edited.state[edited.queue[0]]; oldest.recent {
+				// Give the string a second chance by moving it to the back of the queue.
 				oldest.recent = false
 				edited.queue = append(edited.queue[1:], edited.queue[0])
 			} else {

@@ -8,12 +8,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/varint"
 )
 
-// AppendTo appends an encoding of the collection to dst, in the format that Load reads.
+// AppendTo appends an encoding of the collection to dst, in the format that Load reads. The
+// encoding is the same whether the collection is packed or stored in trees.
 //
 // The encoding starts with the number of elements. Each element follows as its score, key and
 // value, omitting those that its kind does not have. Keys and values are prefixed with their
-// lengths. A stream is followed by the encoding of its Side, and a hash is followed by the name and
-// expiry time of each field that expires.
+// lengths. A stream is followed by the encoding of its consumer groups and other metadata (see
+// Side), and a hash is followed by the name and expiry time of each field that expires.
 func (c *Collection) AppendTo(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(c.Len()))
 	for _, e := range c.From(0) {
@@ -30,6 +31,8 @@ func (c *Collection) AppendTo(dst []byte) []byte {
 	if c.kind == KindStream && c.of == nil {
 		return c.side.AppendTo(dst)
 	}
+	// A large hash indexes its expiring fields in the members tree, so it has none if that tree is
+	// empty.
 	if c.kind == KindHash && (!c.large || c.members.root != 0) {
 		for _, e := range c.From(0) {
 			if e.ExpireAt != 0 {
@@ -110,6 +113,7 @@ func (c *Collection) load(d *varint.Reader) {
 	}
 }
 
+// readScore decodes a sorted set score. It marks d as failed if the score is NaN.
 func readScore(d *varint.Reader) float64 {
 	b := d.Fixed(8)
 	if d.Failed {

@@ -1,12 +1,14 @@
 package store
 
 // To support approximate LRU eviction, each entry records the generation in which it was last used,
-// in the upper 5 bits of its kind byte. An entry's age is the number of generations since then.
+// in the upper 5 bits of its kind byte. A generation is one tick of a logical clock, and an entry's
+// age is the number of generations since its last use. The evictor calls Sample and prefers the
+// oldest candidates.
 //
 // All tables that use the same Memory share the current generation number. It advances when an
 // eighth of all entries belong to the current generation, or when new data has filled an eighth of
 // the memory limit, which may take only a few large values. Ages are therefore comparable across
-// tables and independent of wall clock time. Decision 0047 discusses the alternatives.
+// tables and independent of wall clock time. Decision 0168 discusses the alternatives.
 //
 // Generation numbers wrap around after 32. To keep old entries from appearing young again, each new
 // generation visits an eighth of the entries and clamps their ages to MaxAge.
@@ -54,7 +56,7 @@ func (s *shard) use(b block) {
 	}
 }
 
-// forgetUse removes a deleted entry from the current generation's count, so that short-lived keys
+// uncountUse removes a deleted entry from the current generation's count, so that short-lived keys
 // do not age the other entries.
 func (s *shard) forgetUse(b block) {
 	if s.mem.counting.Load() && b.age(s.mem.generation.Load()) == 0 {
@@ -62,8 +64,9 @@ func (s *shard) forgetUse(b block) {
 	}
 }
 
-// countUses adds n entries to the current generation's count. Each shard accumulates the changes
-// locally and reports them to Memory in batches.
+// countUses adds n entries to the current generation. Each shard accumulates the changes locally
+// and reports them in batches. Memory.uses counts down, and when it reaches zero, the generation is
+// full and Maintain is woken to start the next one.
 func (s *shard) countUses(n int64) {
 	s.uses += n
 	if lot := s.mem.useBatch.Load(); s.uses <= lot && s.uses >= -lot {
@@ -149,7 +152,7 @@ func (m *Memory) NextGeneration(tables []*Table) {
 	}
 }
 
-// cells is the number of cells in a table's hash space.
+// cells is the number of positions in a table's hash space (see position.go).
 const cells = 1 << cellBits
 
 // eachSegment calls fn for each segment that overlaps the cells [from, to). It holds the segment's

@@ -14,6 +14,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// These tests cover the approximate LRU support in evict.go. Each entry records the generation (a
+// tick of a logical clock) in which it was last used, and its age is the number of generations
+// since then. An evictor samples a window of the hash space and deletes the oldest entries in it.
+
 // trace generates the keys that are read from a simulated cache. A key is written after each miss.
 type trace struct {
 	name string
@@ -43,10 +47,10 @@ func traces() []trace {
 	}
 }
 
-const cached = 15_000 // cache capacity in entries
+const cached = 15_000 // in entries
 
-// hitRatio simulates a cache on a table that is limited to most entries, and returns the hit ratio
-// over the second half of the reads.
+// hitRatio simulates a cache on a table that is limited to capacity entries, and returns the hit
+// ratio over the second half of the reads.
 func hitRatio(next func() uint64, most uint64, reads int) float64 {
 	mem := NewMemory(0)
 	mem.CountUses(true, 0)
@@ -199,8 +203,8 @@ func TestAge_NeverDecreasesWithoutAUse(t *testing.T) {
 	}
 }
 
-// A few large values must be able to end a generation. Otherwise, frequently read keys would be in
-// the same generation as values that are never read.
+// A few large values, such as cached web pages, must be able to end a generation. Otherwise,
+// frequently read keys would be in the same generation as values that are never read.
 func TestGeneration_EndsWhenLargeValuesHaveFilledAnEighthOfTheLimit(t *testing.T) {
 	const limit, page = 8 << 20, 300 << 10 // four pages exceed an eighth of the limit, but two do not
 	mem := NewMemory(limit)

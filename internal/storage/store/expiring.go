@@ -55,6 +55,7 @@ func (c *Collection) Expired(now int64) (n int) {
 	}
 	if c.large {
 		if c.members.root != 0 {
+			// The index of the first field that expires after now is the number of expired fields.
 			c.members.find(&target{key: uint64(now) + 1}, &c.q, true)
 			n = c.members.place(&c.q)
 		}
@@ -69,7 +70,7 @@ func (c *Collection) Expired(now int64) (n int) {
 }
 
 // RemoveExpired removes the hash fields that have expired as of now, and reports whether it removed
-// all of them. It removes at most limit fields from a large hash. It calls removing with the name
+// all of them. It removes at most limit fields from a large hash. It calls onRemove with the name
 // of each field, which is valid only during that call.
 func (c *Collection) RemoveExpired(now int64, limit int, removing func(field []byte)) (all bool) {
 	if !c.mayExpire() {

@@ -8,11 +8,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 )
 
-// fieldScan holds the state of a table's background scan for hashes with expired fields.
+// fieldScan holds the state of a table's background scan for hashes with expired fields (see
+// HEXPIRE). The scan finds such hashes so that their fields can be removed even if no client
+// touches them. It walks the hash space in order, and its position is called a cell.
 //
-// Each segment and each shard stores a time, fieldsDue, before which none of its fields expire.
-// This lets the scan skip most of the table. Writes move these times earlier, and the scan moves
-// them later when it recomputes them.
+// Each segment (a page of the hash table) and each shard (the contents of one lock stripe) stores a
+// time, fieldsDue, before which none of its fields expire. This lets the scan skip most of the
+// table. Writes move these times earlier, and the scan moves them later when it recomputes them.
 type fieldScan struct {
 	used   atomic.Bool // the table has contained an expiring field at some point
 	cursor uint64      // the next cell to scan; guarded by Table.sweepMu
@@ -98,7 +100,8 @@ func (f *fieldSearch) inStripe(s *Stripe, cell uint64) (next uint64) {
 }
 
 // inSegment calls f.found for each hash in the segment that has expired fields. It returns the
-// earliest expiry time of any field in the segment.
+// earliest expiry time of any field in the segment. It ignores keys that clients cannot see, which
+// are staging keys, flushed keys and keys that have expired as of logTime.
 func (f *fieldSearch) inSegment(d *shard, g segment, logTime int64) (earliest int64) {
 	var e Entry
 	var c Collection
@@ -148,7 +151,7 @@ func (e *Entry) firstFieldExpiry() (at int64) {
 	return int64(binary.BigEndian.Uint64(byTime.elem(&first)))
 }
 
-// noteFieldExpiry must be called after storing a hash with a new field that expires at the given
+// recordFieldExpiry must be called after storing a hash with a new field that expires at the given
 // time. It updates fieldsDue for the hash's segment and shard, and does nothing if at is 0.
 func (s *Stripe) noteFieldExpiry(h uint64, key []byte, at int64) {
 	if at == 0 {
@@ -163,7 +166,7 @@ func (s *Stripe) noteFieldExpiry(h uint64, key []byte, at int64) {
 	s.table.markFieldsExpire()
 }
 
-// noteFieldExpiry must be called when a field is given an expiry time. Close reports the earliest
+// recordFieldExpiry must be called when a field is given an expiry time. Close reports the earliest
 // such time to the stripe.
 func (c *Collection) noteFieldExpiry(at int64) {
 	if at != 0 {

@@ -5,6 +5,8 @@ import (
 	"testing"
 )
 
+// The expiry times of hash fields must survive a round trip through AppendTo and Load, and Set must
+// clear them.
 func TestFieldExpiry_IsEncoded(t *testing.T) {
 	table := New(Options{})
 	defer table.Close()
@@ -29,6 +31,7 @@ func TestFieldExpiry_IsEncoded(t *testing.T) {
 		if !equalElements(sorted(KindHash, all(&a)), sorted(KindHash, all(&b))) {
 			t.Errorf("%d fields: the decoded hash differs from the original", fields)
 		}
+		// Every third field i expires at 1000+i, so those with i ≤ 500 have expired.
 		if got, want := b.Expired(1500), (min(fields, 501)+2)/3; got != want {
 			t.Errorf("%d fields: Expired(1500) = %d, want %d", fields, got, want)
 		}

@@ -1,14 +1,19 @@
 package store
 
-// A table can hold large collections whose nodes are allocated in another table's node heap, which
-// we call a far heap. This makes copying an entry between tables a constant-time operation,
-// regardless of its size. Either table can then modify its collection: a writer copies the shared
-// nodes that it changes, just as it does while a view is open.
+// A large collection is stored as trees, whose nodes are allocated from a table's node heap. A
+// table can also hold collections whose nodes are in another table's node heap, which we call a far
+// heap. This makes copying an entry between tables a constant-time operation, regardless of its
+// size. Either table can then modify its collection: a writer copies the shared nodes that it
+// changes, just as it does while a view is open.
+//
+// Each shard (the contents of one lock stripe) counts its references to far heaps, so that a heap
+// stays mapped for as long as it is needed, even if its own table is cleared or closed.
 
 // farHeap is a shard's reference to another table's node heap.
 type farHeap struct {
 	nodes *nodeHeap
-	uses  int // uses counts the entries with nodes in this heap, including entries that were saved for views.
+	// uses counts the entries with nodes in this heap, including entries that were saved for views.
+	uses int
 }
 
 // nodesOf returns the node heap that contains the collection with roots r.
@@ -58,20 +63,22 @@ func (s *shard) releaseFar(far uint16) {
 	}
 }
 
-// retired is a shard that is no longer in use, but whose trees are in node heaps that outlive it.
-// Those trees cannot be freed by unmapping the heap, so Sweep drops them one at a time. Deferring
-// this work keeps Clear fast.
+// retiredShard is a shard that is no longer in use, but whose trees are in node heaps that outlive
+// it. Those trees cannot be freed by unmapping the heap, so Sweep drops them one at a time.
+// Deferring this work keeps Clear fast.
 type retired struct {
 	*shard
-	cell uint64 // the trees before this cell have been dropped
+	cell uint64 // position in the hash space up to which trees have been dropped
 }
 
+// retire queues r for emptyRetired.
 func (t *Table) retire(r retired) {
 	t.retiredMu.Lock()
 	defer t.retiredMu.Unlock()
 	t.retired = append(t.retired, r)
 }
 
+// nextRetired dequeues a retired shard. It returns the zero value if there is none.
 func (t *Table) nextRetired() retired {
 	t.retiredMu.Lock()
 	defer t.retiredMu.Unlock()

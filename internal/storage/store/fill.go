@@ -5,6 +5,10 @@ import (
 	"slices"
 )
 
+// This file implements bulk loading, for callers that have all the elements of a new collection up
+// front. Instead of inserting the elements one at a time, it builds the final form directly: a
+// packed value (a single byte string) for a small collection, or B+trees for a large one.
+
 // Fill bulk-loads n elements into an empty collection. It is equivalent to calling Set, SetScore or
 // Insert for each element in turn, but faster. For a stream, use FillStream instead.
 //
@@ -161,6 +165,8 @@ func (c *Collection) fillTrees(n int, at func(i int) Element) (filled bool) {
 	}
 	main.end()
 
+	// Build a sorted set's second tree. Long members are added afterward, because that tree stores
+	// only a stub for them (see stub.go).
 	members := filler{tree: &c.members}
 	hasLong := false
 	for _, p := range memberOrder {

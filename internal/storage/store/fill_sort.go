@@ -7,15 +7,16 @@ import (
 	"slices"
 )
 
-// sortItem represents one of the elements that Fill is sorting. It pairs the element's index with
-// its sort number (see order.targetOf).
+// sortItem represents one of the elements that Collection.Fill sorts before it builds a tree. i is
+// the element's index in the input. key is the 64-bit number by which the tree orders the element,
+// such as a hash of its name or its encoded score (see order.targetOf).
 type sortItem struct {
 	key uint64
 	i   int
 }
 
-// sortElements sorts n elements into order o. If two of them are equal in that order, it returns
-// nil and false.
+// sortElements sorts n elements into order o, where at(i) returns element i. If two of them are
+// equal in that order, it returns nil and false.
 func sortElements(o order, n int, at func(i int) Element) (places []sortItem, distinct bool) {
 	places = make([]sortItem, n)
 	for i := range places {
@@ -56,9 +57,12 @@ func bucketSort(places []sortItem, compare func(a, b sortItem) int) []sortItem {
 		least = min(least, p.key)
 		most = max(most, p.key)
 	}
+	// Divide the range of the keys into about as many buckets as there are items.
 	const maxBucketBits = 20
 	shift := max(bits.Len64(most-least)-min(bits.Len(uint(len(places))), maxBucketBits), 0)
-	next := make([]int, (most-least)>>shift+2) // output index of each bucket's next item
+	// Distribute the items with a counting sort. next[b] is the output index of bucket b's next
+	// item.
+	next := make([]int, (most-least)>>shift+2)
 	for _, p := range places {
 		next[(p.key-least)>>shift+1]++
 	}
@@ -71,6 +75,7 @@ func bucketSort(places []sortItem, compare func(a, b sortItem) int) []sortItem {
 		sorted[*at] = p
 		*at++
 	}
+	// next now holds the end of each bucket. Sort the buckets that received several items.
 	start := 0
 	for _, end := range next {
 		if end-start > 1 {

@@ -11,6 +11,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
+// bucketSort must agree with the standard library. The generated keys mix uniform values, many
+// duplicates and the maximum uint64, and ties are broken in reverse input order so that they must
+// actually be sorted.
 func TestBucketSort_MatchesStandardSort(t *testing.T) {
 	compare := func(a, b sortItem) int { return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(b.i, a.i)) }
 	property.Check(t, func(t *rapid.T) {

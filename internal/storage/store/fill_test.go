@@ -10,8 +10,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// For random elements, including duplicate and unsorted ones, Fill must produce the same contents
-// and the same form as calling Add for each element.
+// Fill is the bulk-loading fast path for collections. For random elements, including duplicate and
+// unsorted ones, it must produce the same contents and the same form (packed or tree) as calling
+// Add for each element.
 func TestFill_EqualsAddingElementsOneByOne(t *testing.T) {
 	smallNodes(t)
 	for seed := range suite.Size[uint64](600, 3000) {
@@ -81,6 +82,8 @@ func TestFill_EqualsAddingElementsOneByOne(t *testing.T) {
 	}
 }
 
+// FillStream must likewise match repeated calls to Set, for a random mix of stream entries and
+// metadata elements (see Collection.Side).
 func TestFillStream_EqualsAddingElementsOneByOne(t *testing.T) {
 	smallNodes(t)
 	for seed := range uint64(1000) {

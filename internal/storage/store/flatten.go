@@ -7,6 +7,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/varint"
 )
 
+// This file converts large collections, which are stored as trees, to and from flat byte strings
+// called parts. Snapshots use parts so that a collection of any size can be written and loaded in
+// small pieces.
+
 // Values of Entry.Part. A TableView returns a large collection in pieces, as one FirstPart entry
 // followed immediately by zero or more NextPart entries. All of them have the same key and
 // metadata.
@@ -25,7 +29,7 @@ const partBytes = 64 << 10
 type flattener struct {
 	waiting []Entry // queued entries, whose values are encoded roots
 	walk    walk
-	c       Collection // the collection in waiting[0]
+	c       Collection // the collection in queue[0]
 	next    int        // index of the next element of c
 	part    []byte
 }
@@ -59,9 +63,10 @@ func (f *flattener) read() Entry {
 
 var errPart = errors.New("store: a part of a large collection is corrupt")
 
-// appendPart appends the elements in a part to the collection's trees. It does not reserve spare
-// capacity in the leaves, because the original collection may have had none (after Fill, for
-// example) and the loaded copy should not be larger.
+// appendPart appends the elements in a part to the collection's trees. It returns errCorruptPart if
+// an element is malformed or out of order. It does not reserve spare capacity in the leaves,
+// because the original collection may have had none (after Fill, for example) and the loaded copy
+// should not be larger.
 func (c *Collection) appendPart(b []byte) error {
 	c.members.tight = true
 	defer c.main.trimLastLeaf(&c.p)
@@ -95,8 +100,9 @@ func (c *Collection) appendPart(b []byte) error {
 }
 
 // Elements is an iterator over the elements of a collection that is not stored in a table, in
-// collection order. The second value reports whether the element belongs to a stream's Side. Each
-// element is valid only until the next one is yielded. The sequence can be iterated more than once.
+// collection order. The second value reports whether the element is part of a stream's metadata
+// (see Side) rather than a stream entry. Each element is valid only until the next one is yielded.
+// The sequence can be iterated more than once.
 type Elements = iter.Seq2[Element, bool]
 
 // EachInPart calls yield for each element in one or more concatenated parts, following the

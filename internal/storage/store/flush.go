@@ -2,19 +2,21 @@ package store
 
 // This file implements flushing a single database (FLUSHDB).
 //
-// All databases share a table's segments, and their keys differ only by a prefix. Finding the keys
-// of one database would therefore require a walk over the whole table. Instead, a flush merely
-// hides the keys, and they are purged later, one segment at a time:
+// All databases share a table's segments (the pages of the hash table), and their keys differ only
+// by a prefix. Finding the keys of one database would therefore require a walk over the whole
+// table. Instead, a flush merely hides the keys, and they are purged (freed) later, one segment at
+// a time:
 //
-//   - Each shard numbers its flushes and records the number of the latest flush of each prefix.
+//   - Each shard (the contents of one lock stripe) numbers its flushes and records the number of
+//     the latest flush of each prefix.
 //   - Each segment records what the shard's flush number was when the segment was last purged.
 //   - An entry counts as flushed if its prefix's number is higher than its segment's number.
 //
-// For example, suppose that FLUSHDB 3 is flush number 8. A segment whose number is 7 then hides all
-// of its keys in database 3. Before a new key in database 3 is inserted into that segment, the
-// segment is purged and its number is set to 8. As a result, entries do not have to be marked
-// individually, and a segment holds at most one generation of a database's keys no matter how often
-// the database is flushed.
+// For example, suppose that flush number 8 clears database 3. A segment whose number is 7 then
+// hides all of its keys in database 3. Before a new key in database 3 is inserted into that
+// segment, the segment is purged and its number is set to 8. As a result, entries do not have to be
+// marked individually, and a segment holds at most one generation of a database's keys no matter
+// how often the database is flushed.
 //
 // Flush numbers are never persisted or replicated. See docs/decisions/0156.
 
@@ -63,6 +65,7 @@ func (t *Table) ClearDatabaseLocked(db int) {
 	switch own {
 	case 0:
 	case total:
+		// No other database has entries, so clear the whole table.
 		t.ClearLocked()
 	default:
 		t.noteReset(db)
@@ -94,6 +97,8 @@ func (s *shard) flush(db int) {
 	s.removed = removedUnknown
 }
 
+// setFlushes replaces the shard's flush numbers, and updates the count of shards that await a
+// purge.
 func (s *shard) setFlushes(next *flushNumbers) {
 	if s.flushes != nil {
 		s.mem.flushedShards.Add(-1)
@@ -104,8 +109,8 @@ func (s *shard) setFlushes(next *flushNumbers) {
 	}
 }
 
-// purge frees the flushed entries of a segment, without notifying trackers or the observer. It does not merge
-// segments.
+// purge frees the flushed entries of a segment, without notifying trackers or the observer. It does
+// not merge segments.
 func (s *Stripe) purge(g segment, at segmentPosition) {
 	d := s.shard
 	if flushed := d.flushes.in(g); flushed != 0 {
@@ -151,6 +156,7 @@ func (t *Table) purgeSome() (more bool) {
 	const budget = 4096
 	cell := &t.sweep.purgeCell
 	spent := 0
+	// clean counts consecutive stripes that had nothing to purge.
 	for clean := 0; clean < len(t.stripes) && t.mem.flushedShards.Load() > 0; *cell %= cells {
 		if spent >= budget {
 			return true

@@ -6,6 +6,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 )
 
+// These tests cover FLUSHDB. ClearDatabaseLocked only hides a database's keys, and they are purged
+// (freed) later; see flush.go. Stats.Data therefore drops immediately, while Stats.Bytes, the
+// memory actually allocated, catches up after the purge.
+
 // fillDatabase writes n keys to database db, numbered consecutively starting at first.
 func fillDatabase(table *Table, db, first, n int) {
 	for i := range n {
@@ -46,6 +50,7 @@ func TestClearDatabase_LowersDataImmediatelyAndFreesMemoryLater(t *testing.T) {
 	}
 }
 
+// Inserting a key purges its segment, so flushed keys must not pile up even if Sweep never runs.
 func TestClearDatabase_RepeatedFlushesUseBoundedMemoryWithoutSweep(t *testing.T) {
 	table, _ := newTable(t, Options{})
 	fillDatabase(table, 0, 0, 5000)
@@ -59,6 +64,8 @@ func TestClearDatabase_RepeatedFlushesUseBoundedMemoryWithoutSweep(t *testing.T)
 	}
 }
 
+// A write under an undo log triggers the purge of a flushed list. Rolling back the write must
+// neither bring the list back nor leak its nodes.
 func TestUndo_DoesNotRestoreThePurgedValueOfAKey(t *testing.T) {
 	table, _ := newTable(t, Options{})
 	fillDatabase(table, 1, 0, 100)

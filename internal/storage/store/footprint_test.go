@@ -11,6 +11,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// These tests check two memory guarantees from the package documentation on randomly generated
+// data. A table that is loaded from a snapshot is barely larger than the original, and compaction
+// barely increases resident memory while it runs.
+
 // dataset describes the contents of a table to be generated.
 type dataset struct {
 	kind           uint8
@@ -42,6 +46,8 @@ func randomDataset(rng *rand.Rand, kind uint8, totalBytes int) dataset {
 
 var allKinds = []uint8{KindString, KindHash, KindSet, KindSorted, KindList, KindStream, KindDocument}
 
+// element returns the i'th element of a collection in the dataset. Its first four bytes encode i,
+// which makes it unique.
 func (d dataset) element(i int) Element {
 	size := d.bytes
 	if d.varied {

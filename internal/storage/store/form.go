@@ -8,7 +8,7 @@ type roots struct {
 	bytes                int64 // total size of the nodes in both trees
 	saved                int64 // bytes saved by compressing the elements
 	main, count, members uint32
-	far                  uint16 // see farHeap
+	far                  uint16 // 0, or the number of another table's node heap; see far.go
 }
 
 const (
@@ -17,6 +17,7 @@ const (
 	savedAt   = 20
 )
 
+// readRoots decodes v. The length of v determines which optional fields are present.
 func readRoots(v []byte) (r roots) {
 	r.bytes = int64(le.Uint64(v))
 	if len(v) >= savedAt+8 {
@@ -34,6 +35,7 @@ func readRoots(v []byte) (r roots) {
 	return r
 }
 
+// append appends the encoding of r to dst, omitting the optional fields that are not needed.
 func (r *roots) append(dst []byte, kind uint8) []byte {
 	dst = le.AppendUint64(dst, uint64(r.bytes))
 	dst = le.AppendUint32(dst, r.main)
@@ -69,16 +71,17 @@ func (r *roots) each(fn func(ref uint32)) {
 	}
 }
 
-// A collection is stored in one of two forms: as a packed value or as trees. It is converted to
-// trees when it outgrows a packed value, and Close converts it back once it has become small
-// enough.
+// A collection is stored in one of two forms: as a packed value, which is a single byte string
+// inside its entry, or as B+trees. It is converted to trees when it outgrows a packed value, and
+// Close converts it back once it has become small enough.
 //
-// The form may depend only on the number and size of the elements and on packedLimit. This is
+// The form must depend only on the number and size of the elements and on packedLimit. This is
 // because the form determines the order in which hashes, sets and scans return elements, and that
 // order must be the same on all replicas.
 
-// packCount is the maximum number of elements in a large collection that is converted back to a
-// packed value. The packed value must also fit in half of packedLimit.
+// maxRepackCount is the maximum number of elements in a large collection that is converted back to
+// a packed value. The packed value must also fit in half of packedLimit. Both bounds are well below
+// those for growing, so that a collection does not keep switching between the two forms.
 const packCount = 32
 
 // grow converts the collection from a packed value to trees.

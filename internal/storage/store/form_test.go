@@ -10,7 +10,8 @@ import (
 
 // TestCollection_ReplicasHaveTheSameOrder applies the same changes to two tables. The second table
 // has open views and is periodically reloaded from one, so its nodes are laid out differently. Each
-// collection must nevertheless have the same form and element order in both tables.
+// collection must nevertheless have the same form (packed or tree) and element order in both
+// tables.
 func TestCollection_ReplicasHaveTheSameOrder(t *testing.T) {
 	smallNodes(t)
 	for seed := range suite.Size[uint64](5, 20) {
@@ -55,6 +56,8 @@ func loadAll(t *testing.T, into *Table, img *TableView) {
 	}
 }
 
+// openLocked locks a key's stripe, opens its collection, calls fn and stores the result. The first
+// letter of name selects the kind (see kindOfName).
 func openLocked(t *Table, name string, fn func(c *Collection)) {
 	h := t.Hash([]byte(name))
 	s := t.Stripe(h)

@@ -5,9 +5,10 @@ import (
 	"testing"
 )
 
-// A request has to wait for any segment splits caused by the requests ahead of it. The latency of a
-// growing node therefore depends on the largest number of splits within a window of consecutive
-// inserts.
+// A table grows by splitting full segments (pages of hash buckets), and a request has to wait for
+// any splits caused by the requests ahead of it. Splits must therefore be spread out rather than
+// occur in bursts (see shouldSplit). This test measures the largest number of splits within a
+// window of consecutive inserts.
 func TestGrowth_SplitsAreSpreadOverTheGrowthOfATable(t *testing.T) {
 	const keys, window = 400_000, 4000
 	table := New(Options{})

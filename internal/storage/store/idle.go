@@ -2,8 +2,8 @@ package store
 
 import "time"
 
-// AccessTime is a coarse timestamp used to compute how long a key has been idle. Each entry stores
-// the time at which it was last accessed.
+// AccessTime is a coarse timestamp, in ticks of 100 ms, used to compute how long a key has been
+// idle (see OBJECT IDLETIME). Each entry stores the time at which it was last accessed.
 //
 // The clock is a counter in Memory, because reading the system clock would slow down every read. It
 // starts at 0 in each process and is never persisted or replicated. It wraps around after 13 years,
@@ -23,8 +23,9 @@ const (
 // AccessTime returns the current value of the access clock.
 func (m *Memory) AccessTime() AccessTime { return AccessTime(m.accessTime.Load()) }
 
-// AdvanceAccessTime advances the access clock to follow the monotonic clock elapsed. It must be
-// called several times per second, from a single goroutine.
+// AdvanceAccessTime advances the access clock by the time that has passed since the previous call.
+// elapsed must return a reading of a monotonic clock. AdvanceAccessTime must be called several
+// times per second, from a single goroutine.
 func (m *Memory) AdvanceAccessTime(elapsed func() time.Duration) {
 	if ticks := elapsed()/accessTick - m.advancedAt/accessTick; ticks > 0 {
 		m.accessTime.Add(uint32(min(ticks, maxAccessStep)))
@@ -35,8 +36,8 @@ func (m *Memory) AdvanceAccessTime(elapsed func() time.Duration) {
 
 // Since returns a lower bound on the time that has elapsed since AccessTime returned t.
 func (m *Memory) Since(t AccessTime) time.Duration {
-	// The first step after t may cover time from before t, and rounding to ticks adds up to one
-	// more.
+	// The clock may overstate the elapsed time. Its first advance after t can include up to
+	// maxAccessStep ticks from before t, and rounding adds up to one more tick.
 	const uncertainty = maxAccessStep + 1
 	return max(time.Duration(m.AccessTime()-t)-uncertainty, 0) * accessTick
 }
@@ -51,6 +52,7 @@ func (s *Stripe) IdleTime(h uint64, key []byte) time.Duration {
 	return s.table.mem.Since(b.accessed())
 }
 
+// accessedAt returns the offset of the access time, which is the last field of an entry's header.
 func (b block) accessedAt() int { return int(headerLens[b.u8(0)&127]) - accessedBytes }
 
 func (b block) accessed() AccessTime { return AccessTime(b.u32(b.accessedAt())) }

@@ -11,8 +11,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-// This test pauses the goroutine that advances the clock at random points, including while the
-// clock wraps around. Since must never report more time than has really elapsed.
+// Idle times are measured with a coarse clock that a background goroutine advances. This test
+// simulates pauses of that goroutine before and after each time that it reads the real clock, and
+// starts just before the coarse clock wraps around. Since must never report more time than has
+// really elapsed.
 func TestAccessTime_NeverOverestimatesDespitePauses(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		m := NewMemory(0)
@@ -60,6 +62,7 @@ func TestIdleTime_SurvivesGrowthAndCompaction(t *testing.T) {
 			s.Put(h, key, key, Meta{})
 		}
 	})
+	// Check once after growth, and again after the deletions and compaction.
 	for range 2 {
 		each(3*keys, func(s *Stripe, h uint64, key []byte, idle bool) {
 			if got := s.IdleTime(h, key); (got > 59*time.Second) != idle {

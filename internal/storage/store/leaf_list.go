@@ -1,16 +1,18 @@
 package store
 
-// A list leaf is never searched, so it saves space by omitting the starts. Instead, each element's
-// tag is its length, and its offset is the sum of the preceding tags. An element that is too long
-// for a one-byte length has the tag longElement and is prefixed with its length:
+// This file implements the B+tree leaves that hold the elements of a large list. Other leaves store
+// an offset and a one-byte tag for each element (see leaf.go). A list leaf is never searched, so it
+// saves space by omitting the offsets. Instead, each element's tag is its length, and its offset is
+// the sum of the preceding tags. An element that is too long for a one-byte length has the tag
+// longElement and is prefixed with its length:
 //
 //	elements  "ab", 300 bytes, "c"
 //	tags      2 │ 255 │ 1
 //	data      ab │ 300 u16, the 300 bytes │ c
 //
-// The last element always extends to the end of the data, so its length prefix is never read. This
-// is how an element longer than 64 KiB, which is always alone in its leaf, gets by with a 16-bit
-// prefix.
+// The last element always extends to the end of the data, so its length prefix is never read. A
+// 16-bit prefix is therefore enough even for an element longer than 64 KiB, which is always alone
+// in its leaf.
 const (
 	longElement = 255
 	longHead    = 2 // size of the length prefix, in bytes
@@ -81,5 +83,6 @@ func sumLengths(tags []byte) (sum int, ok bool) {
 		sums += uint64(tag)
 		long |= (uint64(tag) + 1) >> 8
 	}
+	// The multiplication adds the four partial sums together in the top 16 bits.
 	return int(sums * 0x0001_0001_0001_0001 >> 48), long == 0
 }

@@ -7,8 +7,10 @@ import (
 	"testing"
 )
 
-// This test mixes short and long elements in full-size list leaves. The model test does not cover
-// that case, because its leaves are too small to hold a long element together with others.
+// The leaves of a large list encode an element differently once it reaches longElement bytes (see
+// leaf_list.go). This test applies random edits with lengths around that boundary, and compares the
+// list with a slice. TestCollections_BehaveLikeSlices does not cover this case, because its leaves
+// are too small to hold a long element together with others.
 func TestList_ShortAndLongElementsShareLeaves(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	x := newBenchCollection(KindList)

@@ -7,8 +7,9 @@ import (
 	"slices"
 )
 
-// Load stores an entry that was returned by a TableView of this or another table. The parts of a
-// large collection must be loaded in order. Load returns an error if the value is malformed.
+// Load stores an entry that was returned by a TableView of this or another table, which is how a
+// table is restored from a snapshot. A view returns a large collection as several entries, called
+// parts, and these must be loaded in order. Load returns an error if the value is malformed.
 func (t *Table) Load(e *Entry) error {
 	s, h := t.LockKey(e.Key)
 	defer s.Unlock()
@@ -113,6 +114,8 @@ func (s *Stripe) Load(h uint64, e *Entry) error {
 	if IsBlob(e.Kind) {
 		return errPart
 	}
+	// The entry is one part of a large collection. The first part creates the trees, and each later
+	// part must find them already there.
 	var c Collection
 	c.Open(s, h, e.Key, e.Kind, e.Part == NextPart)
 	if c.large != (e.Part == NextPart) {

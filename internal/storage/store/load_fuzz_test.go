@@ -5,8 +5,9 @@ import (
 	"testing"
 )
 
-// FuzzLoad loads arbitrary bytes as values and parts. Each input must either be rejected or result
-// in a usable collection.
+// FuzzLoad checks that corrupt input cannot crash the store. Each input must either be rejected or
+// result in a usable collection. The part argument selects the decoder: values up to NextPart go to
+// Table.Load as Entry.Part, and higher values, such as 9 in the seeds, go to Collection.Load.
 func FuzzLoad(f *testing.F) {
 	tab := New(Options{})
 	for _, name := range modelNames {
@@ -60,6 +61,8 @@ func FuzzLoad(f *testing.F) {
 	})
 }
 
+// useCollection reads, modifies and removes the elements of c, to expose any inconsistency that
+// loading let through.
 func useCollection(t *testing.T, c *Collection) {
 	if c.kind == KindSorted {
 		c.SetScore(make([]byte, maxPackedSize), 0) // forces the set into tree form

@@ -21,8 +21,9 @@ func deleteKey(t *Table, name string) {
 	withKey(t, name, func(s *Stripe, h uint64, key []byte) { s.Delete(h, key) })
 }
 
-// Data must count shared nodes once per key, and must exclude values that are retained only for a
-// view.
+// Memory.Data is the memory that the current keys would need after a restart. It must therefore
+// count shared nodes once per key, and must exclude values that are retained only for a view. The
+// list is 2 MB and the string is 1 MB.
 func TestData_EqualsTheMemoryNeededAfterARestart(t *testing.T) {
 	mem := NewMemory(0)
 	tab := New(Options{Memory: mem, Stripes: 1})
@@ -54,6 +55,8 @@ func TestData_EqualsTheMemoryNeededAfterARestart(t *testing.T) {
 	}
 }
 
+// An open view retains a deleted 10 MB list while a new one is written. The data fits in the 12 MiB
+// limit, but the total does not, so writes must be told to wait until the view is closed.
 func TestUnderPressure_WhileViewsOrDeletedTreesUseTooMuch(t *testing.T) {
 	mem := NewMemory(12 << 20)
 	tab := New(Options{Memory: mem})
@@ -102,6 +105,8 @@ func TestMaintain_KeepsFragmentedMemoryBelowTwiceTheLimit(t *testing.T) {
 	mustCheck(t, tab)
 }
 
+// Memory.Resident is maintained incrementally. It must match the heaps' own totals as a value moves
+// between small, page-sized and separately mapped blocks, and after compaction and Close.
 func TestResident_TracksTheHeapsAndReturnsToZero(t *testing.T) {
 	mem := NewMemory(0)
 	tab := New(Options{Memory: mem})

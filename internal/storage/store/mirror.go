@@ -9,14 +9,14 @@ import "github.com/prakashpandey/vegadb/internal/base/database"
 // change, and the mirror copies them again. By the time Complete is called, only the most recently
 // changed keys are left to copy:
 //
-//	m := from.Mirror(to, wanted)
+//	m := src.Mirror(dst, include)
 //	for m.Scan() { … }                      // between writes
 //	for m.Pending() > 0 { m.CopyChanged() } // between writes, as often as needed
-//	m.Complete()                            // to now holds the wanted entries, with their versions
+//	m.Complete(…)                           // dst now holds the selected entries, with their versions
 //
 // Large collections are not copied. Instead, the two tables share their nodes (see far.go). The
 // copies count toward Memory.Used immediately, but toward Memory.Data only after Complete. Calling
-// Clear or SwapLocked on the source breaks the mirror.
+// Clear or SwapLocked on the source invalidates the mirror (see Broken).
 //
 // A Mirror is not safe for concurrent use, and its methods must not run concurrently with writes to
 // the source table. Reads, views and Sweep may run at any time. The methods lock a destination
@@ -39,15 +39,16 @@ const (
 	mirrorScanBytes = 16 << 10
 )
 
-// Mirror starts copying the keys for which wanted returns true into the table to, which must be
-// empty and must have no other writers. A table can have at most one mirror at a time. The caller
-// must finish the mirror with Complete or Abort.
+// Mirror starts copying the keys for which include returns true into another table. The
+// destination, to, must be empty and must have no other writers. A table can have at most one
+// mirror at a time. The caller must finish the mirror with Complete or Abort.
 func (t *Table) Mirror(to *Table, wanted func(key []byte) bool) *Mirror {
 	to.eachShard((*shard).clearData)
 	tracker := t.Track(TrackOptions{Database: database.All, Prefixes: []string{""}, Wanted: wanted})
 	return &Mirror{from: t, to: to, tracker: tracker}
 }
 
+// eachShard calls fn for each shard while holding its stripe's lock.
 func (t *Table) eachShard(fn func(*shard)) {
 	for i := range t.stripes {
 		s := &t.stripes[i]
@@ -143,7 +144,8 @@ func (m *Mirror) put(key []byte, e *Entry) (bytes int) {
 
 // Complete copies the pending keys and finishes the mirror. The scan must have finished, and the
 // mirror must not be broken. Just before the destination is added to Memory.Data, Complete calls
-// counting with its size in bytes (see Memory.Discount).
+// beforeCounting with its size in bytes, so that the caller can avoid counting the keys twice (see
+// Memory.Discount).
 func (m *Mirror) Complete(counting func(bytes int64)) {
 	m.tracker.Stop()
 	for m.CopyChanged() > 0 {

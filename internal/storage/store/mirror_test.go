@@ -26,6 +26,7 @@ func mirrored(t *Table) map[string]string {
 	return all
 }
 
+// evenKey selects the half of the keys that the tests mirror.
 func evenKey(key []byte) bool { return key[len(key)-1]%2 == 0 }
 
 // changeAtRandom applies one random write, using index as its version as if it came from that log
@@ -59,7 +60,8 @@ func changeAtRandom(t *Table, rng *rand.Rand, index uint64) {
 	}
 }
 
-// This test mirrors half of the keys while the source is written and swept. After Complete, the
+// A Mirror copies keys to another table while they are being written, as in a partition split. This
+// test mirrors half of the keys while the source is written and swept. After Complete, the
 // destination must equal those keys, and must not be affected by later changes to the source.
 func TestMirror_CopiesEveryChangeMadeBeforeComplete(t *testing.T) {
 	for seed := range uint64(3) {
@@ -114,6 +116,8 @@ func TestMirror_CopiesEveryChangeMadeBeforeComplete(t *testing.T) {
 	}
 }
 
+// A flush or a swap changes keys without reporting them one by one, so the mirror must report that
+// it is broken. Abort must then discard the partial copy.
 func TestMirror_BreaksWhenAllKeysChange(t *testing.T) {
 	for name, change := range map[string]func(*Table){
 		"clear":          (*Table).ClearLocked,

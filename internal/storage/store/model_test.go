@@ -18,6 +18,8 @@ type modelEntry struct {
 }
 
 // tableModel applies the same operations to a table and to a plain map, and compares the results.
+// Most of its methods are actions that the property test at the end of this file runs in random
+// order.
 type tableModel struct {
 	t     *Table
 	mem   *Memory
@@ -56,6 +58,8 @@ func (m *tableModel) key(t *rapid.T) []byte {
 	return fmt.Appendf(database.AppendKey(nil, n%3, nil), "k\x00%d", n)
 }
 
+// value returns a random value. The lengths cover the header's width boundaries and each way of
+// allocating a block.
 func (m *tableModel) value(t *rapid.T) []byte {
 	n := rapid.SampledFrom([]int{0, 1, 8, 30, 64, 200, 255, 256, 257, 1000, 5000, 33 << 10, 70 << 10, 600 << 10}).Draw(t, "len")
 	if n > 1000 && rapid.IntRange(0, 3).Draw(t, "seldom") != 0 {
@@ -147,6 +151,7 @@ func (m *tableModel) setMeta(t *rapid.T) {
 	}
 }
 
+// removeKey removes a key from the model, and from the expectations of any running scan.
 func (m *tableModel) gone(key string) {
 	delete(m.want, key)
 	if m.scan != nil {
@@ -257,6 +262,7 @@ func (m *tableModel) stepBack(t *rapid.T) {
 	m.t.SetTime(m.time)
 }
 
+// sweep advances log time and sweeps the whole table. Exactly the expired keys must be removed.
 func (m *tableModel) sweep(t *rapid.T) {
 	m.clock += int64(rapid.IntRange(0, 5).Draw(t, "later"))
 	m.time = m.clock
@@ -288,6 +294,7 @@ func (m *tableModel) sweep(t *rapid.T) {
 	}
 }
 
+// continueScan reads the next page of the running scan, starting a new scan if necessary.
 func (m *tableModel) scanOn(t *rapid.T) {
 	if m.scan == nil {
 		m.scan = &scanModel{stayed: map[string]bool{}, seen: map[string]int{}}

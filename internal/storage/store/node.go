@@ -2,11 +2,16 @@ package store
 
 import "unsafe"
 
-// node is a pointer to a B+tree node in a node heap. Leaves and inner nodes have the following
-// layouts (leaf.go explains tags and starts):
+// node is a pointer to a node of the B+tree that holds a large collection. Nodes are allocated
+// outside the Go heap (see nodeHeap), so their fields are accessed by offset. Leaves and inner
+// nodes have the following layouts:
 //
 //	leaf   refs u32 | len u16 | class u8 | level u8 = 0 | used u32 | [tags u8 × len] | [starts u16 × len] | padding | elements
 //	inner  refs u32 | len u16 | class u8 | level u8 ≥ 1 | (key u64 | child u32 | count u32) × len
+//
+// refs is the reference count, len is the number of elements or children, class is the size class
+// of the node's memory block, and level is the height above the leaves. In a leaf, used is the
+// total size of the elements, and tags and starts help to locate them (see leaf.go).
 type node struct{ p unsafe.Pointer }
 
 const (
@@ -63,6 +68,8 @@ func innerSize(children int) int { return innerHead + childSize*children }
 // capacity returns the number of children that fit in an inner node's block.
 func (n node) capacity() int { return (n.blockBytes() - innerHead) / childSize }
 
+// children returns an inner node's child records. The array length is only an upper bound, and just
+// the first n.len() records are valid.
 func (n node) children() *[1 << 12]child { return (*[1 << 12]child)(n.ptr(innerHead)) }
 func (n node) child(i int) uint32        { return n.children()[i].ref }
 
@@ -78,9 +85,9 @@ func (n node) total() int {
 	return sumOf(n.children()[:l])
 }
 
-// childAt returns the index of the child that contains the element at index place, and the number
-// of elements that precede that child. total is the number of elements in n's subtree. If place
-// equals total, childAt returns the last child. It scans from the nearer end of the node.
+// childAt returns the position of the child that contains the element with the given index, and the
+// number of elements that precede that child. total is the number of elements in n's subtree. If
+// index equals total, childAt returns the last child. It scans from the nearer end of the node.
 func (n node) childAt(place, total int) (i, before int) {
 	kids := n.children()
 	if place < total/2 {

@@ -5,13 +5,15 @@ import (
 	"slices"
 )
 
-// This file implements compaction of the node heap.
+// This file implements compaction of the node heap, which holds the B+tree nodes of large
+// collections. The heap allocates nodes from spans, which are runs of pages divided into blocks of
+// one size class. A span's memory can be released only when all of its blocks are free.
 //
-// Spans in the node heap become sparse after deletions, because leaves come in many size classes
-// and views cause nodes to be copied. Unlike an entry, a node cannot be moved in isolation, because
-// it has no pointer to its parent. Compaction therefore works in two phases. It first marks sparse
-// spans as leaving, which makes the allocator avoid them. It then walks all trees and moves every
-// node that it finds in a leaving span.
+// Spans become sparse after deletions, because leaves come in many size classes and views cause
+// nodes to be copied. Unlike an entry, a node cannot be moved in isolation, because it has no
+// pointer to its parent. Compaction therefore works in two phases. It first marks sparse spans as
+// "leaving", which makes the allocator avoid them. It then walks all trees and moves every node
+// that it finds in a leaving span.
 //
 // The nodes in a span can belong to any tree, so a leaving span may not become empty until the end
 // of the walk. If the moved nodes went into new spans, the heap could nearly double in the
@@ -101,9 +103,9 @@ func (h *nodeHeap) isLeaving(ref uint32) bool {
 const movesPerLock = 64
 
 // evacuate moves some of the tree's nodes out of leaving spans. It considers the inner nodes on the
-// path to the element at index place, the leaf containing that element, and the leaf's following
-// siblings. Shared nodes are not moved. It returns the index at which to resume, or the number of
-// elements if the tree is finished.
+// path to the element with the given index, the leaf containing that element, and the leaf's
+// following siblings. Shared nodes are not moved. It returns the index at which to resume, or the
+// number of elements if the tree is finished.
 func (t *tree) evacuate(place int) (next int) {
 	var p path
 	t.seek(place, &p)
@@ -192,8 +194,8 @@ func (c *compaction) moveTreesOf(d *shard, g segment, end uint64) {
 	c.advance(end)
 }
 
-// advance moves the pass to the start of the collection in the given cell. If the pass is already
-// in that cell, it keeps its position within the collection.
+// advance moves the pass to the start of the collection at the given cell (a position in the hash
+// space). If the pass is already at that cell, it keeps its position within the collection.
 func (c *compaction) advance(cell uint64) {
 	if cell != c.cell {
 		c.cell = cell
@@ -219,7 +221,7 @@ func (s *shard) treesOf(g segment) (trees []treeEntry) {
 	return trees
 }
 
-// moveNodes moves some nodes of an entry's trees, starting at *place and advancing it. *place
+// moveNodes moves some nodes of an entry's trees, starting at *index and advancing it. *index
 // counts through the main tree and then through the second tree. It returns false when both are
 // finished.
 //

@@ -7,8 +7,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// This test deletes 90% of the elements of large collections in a scattered pattern. Sweep must
-// then release nearly all of the freed memory without losing any of the remaining elements.
+// This test deletes 90% of the elements of large collections in a scattered pattern, which leaves
+// the memory for their tree nodes fragmented. The compaction that Sweep performs must then bring
+// the memory held (Stats.Held) close to the memory in use (Stats.Bytes), without losing any of the
+// remaining elements.
 func TestSparseNodes_AreReclaimed(t *testing.T) {
 	tab := New(Options{})
 	defer tab.Close()
@@ -30,6 +32,7 @@ func TestSparseNodes_AreReclaimed(t *testing.T) {
 	for _, name := range names {
 		openLocked(tab, name, func(c *Collection) {
 			for i := range n {
+				// Multiplying by a prime permutes the indexes, so the survivors are scattered.
 				if i*7919%n >= n/10 {
 					c.Delete(key(i))
 				}

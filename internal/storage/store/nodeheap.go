@@ -16,12 +16,12 @@ import (
 // node are guarded by the stripe lock of the key that refers to it. A node with more than one
 // reference is immutable, so a reader that holds its own reference does not need a lock.
 type nodeHeap struct {
-	table *Table // its Sweep unmaps the heap after the last user is gone
+	table *Table // the owner, whose Sweep unmaps the heap after the last user is gone
 	// bases holds the address of each chunk. It can be read without a lock, because a chunk's
 	// address is written before any ref into the chunk is handed out.
 	bases *[maxChunks]unsafe.Pointer
 
-	// holds counts the heap's users, which are the shards of this and other tables, and collections
+	// users counts the shards of this and other tables that refer to the heap, plus the collections
 	// that are being read without a lock.
 	holds atomic.Int32
 
@@ -43,6 +43,7 @@ func newNodeHeap(t *Table, src source) *nodeHeap {
 	return h
 }
 
+// node returns the node that a 32-bit ref points to. It does not require the lock.
 func (h *nodeHeap) node(ref uint32) node {
 	c, offset := splitRef(ref, nodeUnitShift)
 	return node{unsafe.Add(h.bases[c], offset)}
@@ -89,6 +90,8 @@ func (h *nodeHeap) free(ref uint32) {
 	h.mu.Unlock()
 }
 
+// addBytes adds n, which may be negative, to the bytes in use. Changes are reported to Memory in
+// batches. h.mu must be held.
 func (h *nodeHeap) book(n int64) {
 	h.bytes += n
 	h.unreported += n
@@ -107,8 +110,8 @@ func (h *nodeHeap) retain(ref uint32) { atomic.AddUint32(h.node(ref).refs(), 1) 
 // stripe is locked, because only a goroutine that can reach the node can add a reference to it.
 func (h *nodeHeap) shared(ref uint32) bool { return atomic.LoadUint32(h.node(ref).refs()) > 1 }
 
-// drop removes a reference to a node. If it was the last reference, a leaf is freed immediately,
-// and an inner node is queued for sweep.
+// drop removes a reference to a node. If it was the last reference, a leaf is freed immediately. An
+// inner node is queued for sweep instead, so that dropping a tree of any size takes constant time.
 func (h *nodeHeap) drop(ref uint32) {
 	n := h.node(ref)
 	left := atomic.AddUint32(n.refs(), ^uint32(0))
@@ -178,6 +181,7 @@ func (h *nodeHeap) lend() {
 	h.lent.Add(1)
 }
 
+// endLoan removes a user that was added by lend.
 func (h *nodeHeap) endLoan() {
 	h.lent.Add(-1)
 	h.removeUser()

@@ -28,9 +28,9 @@ const (
 // distributed. Elements with equal hashes are sorted bytewise.
 func (o order) hashed() bool { return o <= byMember }
 
-// An element that has a key and a value begins with the length of the key, encoded either as one
-// byte or as the byte 255 followed by a uint32. The first byte can also be the marker expiring,
-// which introduces an expiry time.
+// appendKey appends a length-prefixed key, which is how an element with both a key and a value
+// begins. The length is encoded either as one byte or as the byte 255 followed by a uint32. The
+// byte 254 is reserved for expiryMarker, which introduces an expiry time.
 
 func appendKey(dst, key []byte) []byte {
 	if len(key) < expiring {
@@ -67,8 +67,9 @@ func (o order) keyOf(e []byte) []byte {
 	return e
 }
 
-// target is the subject of a search. key is the sort number, which nearly always decides a
-// comparison, and rest holds the bytes that break ties. Inner nodes store only sort numbers.
+// target identifies the element that a search is looking for. key is the sort number, which nearly
+// always decides a comparison, and rest holds the bytes that break ties. Inner nodes store only
+// sort numbers.
 type target struct {
 	key  uint64
 	rest []byte
@@ -104,7 +105,7 @@ func (o order) numberOf(e []byte) uint64 {
 }
 
 // streamNumber maps the key of a stream element (see stream.go) or document record to a sort
-// number, preserving order.
+// number, preserving order. The first byte of such a key is 0 or 1, so it needs only the top bit.
 func streamNumber(key []byte) uint64 { return uint64(key[0])<<63 | firstEight(key[1:])>>1 }
 
 // firstEight returns the first eight bytes of b as a big-endian number, padding b with zeros if it
@@ -140,6 +141,7 @@ func scoreBits(f float64) uint64 {
 	return b | 1<<63
 }
 
+// scoreOf is the inverse of scoreBits.
 func scoreOf(b uint64) float64 {
 	if b>>63 != 0 {
 		return math.Float64frombits(b &^ (1 << 63))
@@ -174,6 +176,7 @@ func elementHash(b []byte) uint64 {
 	return fold(h^k0, h^k2)
 }
 
+// fold multiplies a and b, and XORs the two halves of the 128-bit product.
 func fold(a, b uint64) uint64 {
 	hi, lo := bits.Mul64(a, b)
 	return hi ^ lo

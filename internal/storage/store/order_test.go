@@ -27,6 +27,8 @@ func TestElementHash_IsPartOfTheFormat(t *testing.T) {
 	}
 }
 
+// Sorted sets compare scores as unsigned integers. The encoding must round-trip and preserve the
+// order of all floats, and must treat -0 as 0.
 func TestScoreBits_PreserveOrder(t *testing.T) {
 	scores := []float64{math.Inf(-1), -math.MaxFloat64, -1.5, -1, -math.SmallestNonzeroFloat64, 0, math.SmallestNonzeroFloat64, 1, 1.5, math.MaxFloat64, math.Inf(1)}
 	var order []uint64

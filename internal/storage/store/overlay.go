@@ -30,7 +30,7 @@ type overlay struct {
 
 	// These fields are used only by the owner's goroutine.
 	length int
-	admit  func(bytes int) bool // see Options.Admit; may be nil
+	admit  func(bytes int) bool // approves a large allocation; may be nil; see Options.Admit
 
 	counters []*Memory // charged for the copied pages
 
@@ -41,8 +41,8 @@ type overlay struct {
 }
 
 const (
-	// longBlob is the length above which a blob is shared instead of copied. Blocks of this size
-	// can be pinned.
+	// longBlob is the length above which a blob (a string or a Bloom filter) is shared instead of
+	// copied. Larger blocks have their own reference count, so they can be pinned.
 	longBlob = maxSpan
 	// PageBytes is the granularity at which an overlay copies a blob. It is small because a single
 	// BF.ADD changes one bit in each of many pages.
@@ -121,6 +121,7 @@ func (o *overlay) release() {
 	o.stripe.table.drop(o.shard)
 }
 
+// count charges the given number of pages, which may be negative, to the memory counters.
 func (o *overlay) count(pages int) {
 	for _, m := range o.counters {
 		m.add(int64(pages) * pageMemory)
@@ -154,6 +155,7 @@ func (o *overlay) preserve(from, to int) {
 	}
 }
 
+// write copies part into the overlay's private pages at offset at. It never modifies the original.
 func (o *overlay) write(at int, part []byte) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -179,6 +181,7 @@ func (o *overlay) partAt(at int) []byte {
 	return o.original[at:min(at+rest, len(o.original))]
 }
 
+// eachPart implements Blob.Parts. It holds mu while it calls yield.
 func (o *overlay) eachPart(from, to int, yield func(at int, part []byte) bool) {
 	for more := true; more && from < to; {
 		o.mu.Lock()
@@ -189,6 +192,8 @@ func (o *overlay) eachPart(from, to int, yield func(at int, part []byte) bool) {
 	}
 }
 
+// read returns the bytes in the range [from, to), usually as a copy. It returns nil if o.admit
+// denies the memory for a large copy.
 func (o *overlay) read(from, to int) []byte {
 	if to-from == o.length && o.freezeOriginal() {
 		return o.original
@@ -222,11 +227,11 @@ func (o *overlay) freezeOriginal() bool {
 
 // PutShared copies an entry from another table into t in a time that does not depend on the size of
 // the value. The copy of a large collection shares the original's nodes, and the copy of a Long
-// blob is an overlay. from is the entry's stripe, which must be locked. It may be nil if that
-// stripe stays locked until t is closed.
+// blob is an overlay. src is the entry's stripe, which must be locked. It may be nil if that stripe
+// stays locked until t is closed.
 //
 // The key must not exist in t. The table t must be used by a single goroutine and must not have a
-// TableView, Tracker or Undo. That goroutine must not hold the lock of from during later uses of t.
+// TableView, Tracker or Undo. That goroutine must not hold src's lock during later uses of t.
 func (t *Table) PutShared(from *Stripe, e *Entry, m Meta) {
 	s, h := t.LockKey(e.Key)
 	defer s.Unlock()

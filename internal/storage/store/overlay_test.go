@@ -9,7 +9,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
-// valueOf reads a whole blob, choosing at random among Load, Parts and Read.
+// These tests cover overlays, which are copy-on-write copies of long strings (see overlay.go). Pin
+// and PutShared create one. It shares the original's memory, and copies only the pages that either
+// side modifies.
+
+// readBlob reads a whole blob, choosing at random among Load, Parts and Read.
 func valueOf(rng *rand.Rand, e Entry) (value []byte) {
 	b := e.Blob()
 	switch middle := rng.IntN(b.Len() + 1); rng.IntN(8) {
@@ -123,6 +127,8 @@ func TestOverlay_IsIsolatedFromInPlaceWrites(t *testing.T) {
 	}
 }
 
+// Reading a long range of a modified overlay requires a copy, which Options.Admit can deny. Short
+// reads must work regardless.
 func TestOverlay_NeedsPermissionToCopyALongPart(t *testing.T) {
 	original := New(Options{Stripes: 1})
 	defer original.Close()

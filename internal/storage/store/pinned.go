@@ -3,17 +3,19 @@ package store
 import "bytes"
 
 // Pinned is an immutable copy of an entry that can be read without a lock until Release is called.
+// It lets a slow read of a large value proceed without blocking writers.
 //
-// Pinning is cheap for a value of any size. A pinned large collection shares its trees with the
-// table, and a pinned Long blob is an overlay. In both cases, writers copy only the parts that they
-// change.
+// Pinning is cheap for a value of any size. A small value is simply copied. A large collection
+// shares its trees with the table, and a string or Bloom filter above 32 KiB shares its bytes
+// through a copy-on-write overlay. In both cases, writers copy only the parts that they change.
 type Pinned struct {
 	Entry
 	// Copied is the number of bytes that were copied to the Go heap.
 	Copied int
 }
 
-// Pin pins an entry that was found in this stripe. admit has the same meaning as Options.Admit.
+// Pin pins an entry that was found in this stripe, which must be locked. If a later read needs a
+// large copy of the value, it first calls admit, which can deny the memory (see Options.Admit).
 func (s *Stripe) Pin(e *Entry, admit func(bytes int) bool) *Pinned {
 	if !e.Long() {
 		return PinCollection(e)
@@ -29,6 +31,7 @@ func (s *Stripe) Pin(e *Entry, admit func(bytes int) bool) *Pinned {
 func PinCollection(e *Entry) *Pinned {
 	p := &Pinned{Entry: *e, Copied: len(e.Key) + len(e.stored())}
 	p.Key = bytes.Clone(e.Key)
+	// A compressed value keeps its bytes beyond len(e.Value); see Entry.stored.
 	p.Value = bytes.Clone(e.stored())[:len(e.Value)]
 	if e.coder != nil {
 		p.coder = &e.coder.mem.heapCoder

@@ -5,8 +5,9 @@ import (
 	"testing"
 )
 
-// A pinned value must survive a write, Clear and Close. It must be copied only if it is short, and
-// Release must free its memory.
+// Pin gives a reader a stable copy of a value. That copy must survive a write, Clear and Close, and
+// Release must free its memory. The sizes cover both sides of longBlob, above which the value must
+// be shared with the table rather than copied.
 func TestPinned_KeepsItsValueAndThenFreesIt(t *testing.T) {
 	key := []byte("k")
 	for _, size := range []int{10, longBlob, longBlob + 1, 1 << 20} {

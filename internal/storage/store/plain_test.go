@@ -7,12 +7,13 @@ import (
 	"strings"
 )
 
-// plain is a simple slice-based model of a collection, against which Collection is tested. It keeps
-// hashes and sets in insertion order.
+// sliceModel is a simple slice-based model of a collection, against which Collection is tested. Its
+// methods mirror the methods of Collection. It keeps hashes and sets in insertion order, and
+// streams and sorted sets in sorted order.
 type plain struct {
 	kind     uint8
 	elements []Element
-	side     *plain // only for streams
+	side     *plain // a stream's metadata; see Collection.Side
 }
 
 func newPlain(kind uint8) *plain {
@@ -76,6 +77,7 @@ func (p *plain) delete(key []byte) bool {
 	return ok
 }
 
+// count returns the number of elements for which fn returns true.
 func (p *plain) below(fn func(e Element) bool) (n int) {
 	for _, e := range p.elements {
 		if fn(e) {
@@ -100,7 +102,7 @@ func equalElements(a, b []Element) bool {
 	})
 }
 
-// all returns copies of all elements in a collection.
+// allElements returns copies of all elements in a collection.
 func all(c *Collection) (list []Element) {
 	for _, e := range c.From(0) {
 		list = append(list, Element{Key: bytes.Clone(e.Key), Value: bytes.Clone(e.Value), Score: e.Score, ExpireAt: e.ExpireAt})
@@ -108,6 +110,7 @@ func all(c *Collection) (list []Element) {
 	return list
 }
 
+// describe formats the first 20 elements for a failure message.
 func describe(elements []Element) string {
 	var b strings.Builder
 	for i, e := range elements {

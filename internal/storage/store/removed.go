@@ -2,10 +2,12 @@ package store
 
 import "math"
 
-// When a read on another replica finds that a key is absent, it asks the leader whether the key has
-// existed at any point since. The entries alone cannot answer that question, because the key may
+// A replica may find that a key is absent and then ask the leader whether the key has existed at
+// any point since that read. The entries alone cannot answer that question, because the key may
 // have been written and then removed again. Each stripe therefore tracks the highest version among
-// the entries that it has removed.
+// the entries that it has removed. A version is the index of the log entry that last wrote the key,
+// so if this bound is no higher than the index at which the replica read, no newer entry has been
+// removed.
 
 // removedUnknown is the value of shard.removed after an operation that changes keys wholesale, such
 // as a flush, a swap or loading a snapshot.

@@ -2,6 +2,9 @@ package store
 
 import "testing"
 
+// HighestRemoved is an upper bound on the versions of a stripe's deleted keys. It is unknown for a
+// new table and after a swap or a flush, until BoundRemovals sets it. A deletion raises it, whereas
+// a write does not, and BoundRemovals does not change a bound that is already known.
 func TestHighestRemoved_CoversEveryKeyThatHasExisted(t *testing.T) {
 	table := New(Options{Stripes: 1})
 	defer table.Close()

@@ -8,15 +8,15 @@ import (
 
 // Scan calls fn for entries in hash order, starting at cursor. A cursor of 0 starts a new scan.
 // Scan returns the cursor for the next call, or 0 when the scan is complete. Like Find, it skips
-// entries that have expired according to log time.
+// entries that have expired according to log time (see SetTime).
 //
-// A cursor is less than 2^48 and captures the entire state of the scan, so it remains valid
-// indefinitely, even across segment splits and merges. A key that exists from the first call to the
-// last is visited exactly once. A key that is created or deleted during the scan is visited at most
-// once for each period in which it exists.
+// A cursor is a position in the 48-bit hash space, called a cell (see position.go). It captures the
+// entire state of the scan, so it remains valid indefinitely, even as the table grows and shrinks.
+// A key that exists from the first call to the last is visited exactly once. A key that is created
+// or deleted during the scan is visited at most once for each period in which it exists.
 //
 // Each call visits about n entries. It returns early after about MaxScannedKeyBytes of keys, or
-// after a bounded number of empty bucket ranges.
+// after a bounded number of empty buckets.
 //
 // fn runs with the stripe locked, so it must not call the table's methods. e is valid only until fn
 // returns.
@@ -26,7 +26,7 @@ func (t *Table) Scan(cursor uint64, n int, fn func(e *Entry)) (next uint64) {
 
 // Filter restricts a scan to one database.
 type Filter struct {
-	Database int // or database.All
+	Database int // a database number, or database.All
 	// Skipped accumulates the work spent on other databases and on flushed keys, so that callers
 	// can bound their total work. It increases by 1 for each such entry or bucket range, and for
 	// each segment or stripe that is skipped entirely.

@@ -8,6 +8,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/prefetch"
 )
 
+// This file inserts and removes entries within a segment, and splits and merges segments as the
+// table grows and shrinks (extendible hashing). A segment is one page of buckets that covers an
+// interval of the hash space. A position in that space is called a cell, and a shard's directory
+// maps cells to segments. See bucket.go for the layout of a segment, and position.go for the
+// arithmetic on cells.
+
 // newSegment allocates an empty segment without adding it to the directory.
 func (s *shard) newSegment() segment {
 	ref, p := s.newPage()
@@ -92,6 +98,9 @@ func (s *shard) placeEntry(g segment, at segmentPosition, h uint64, ref uint32, 
 	return true
 }
 
+// placeInOverflow stores ref in the next bucket or the stash, and counts it in the meta field of
+// its own bucket so that lookups know to search there. It returns false if no slot is free or the
+// 4-bit counter would overflow.
 func (s *shard) placeInOverflow(g segment, rangeIndex int, tag uint8, ref uint32) bool {
 	b := g.bucket(rangeIndex)
 	if s.ranges > 1 && b.inNext() < nextMask {
@@ -139,7 +148,8 @@ func (g *segmentHeader) drop(expireAt int64) {
 	g.expire(expireAt, 0)
 }
 
-// expire updates the header when the expiry time of an entry changes.
+// expire updates the header when the expiry time of an entry changes from one value to another.
+// Zero means no expiry time.
 func (g *segmentHeader) expire(from, to int64) {
 	if from != 0 {
 		g.expiring--
@@ -230,6 +240,8 @@ func (s *shard) rebuild(old *splitSource, at segmentPosition) {
 	s.rebuildHalves(old, at)
 }
 
+// rebuildHalves builds the two segments that replace position at, doubling the directory first if
+// it is too small to tell them apart.
 func (s *shard) rebuildHalves(old *splitSource, at segmentPosition) {
 	if at.shift-s.bits == s.depth {
 		s.double()
@@ -253,6 +265,7 @@ func (s *shard) double() {
 	s.depth++
 }
 
+// addDirBytes accounts for a change in the number of directory entries.
 func (s *shard) bookDir(entries int) {
 	s.book(int64(entries) * int64(unsafe.Sizeof(uintptr(0))))
 }

@@ -7,10 +7,10 @@ import (
 	"unsafe"
 )
 
-// shard holds the contents of one stripe: a directory, the segments that it points to, and the heap
-// from which segments and entries are allocated. It is separate from Stripe so that Clear can
-// install a new shard while open views continue to read the old one. All fields are guarded by the
-// stripe lock.
+// shard holds the contents of one lock stripe: a directory, the segments (pages of hash buckets)
+// that it points to, and the heap from which segments and entries are allocated. It is separate
+// from Stripe so that Clear can install a new shard while open views continue to read the old one.
+// All fields are guarded by the stripe lock.
 //
 // The directory has 2^depth entries. A segment of depth d occupies 2^(depth-d) of them, which are
 // adjacent and aligned. A zero entry means that no key has ever been stored in that part of the
@@ -58,7 +58,7 @@ type shard struct {
 	unreportedExtra int64
 	cleared         bool   // excluded from Memory.Data because it was replaced or a Mirror is filling it
 	uses            int64  // not yet reported to mem; see countUses
-	holds           int    // reference count: the stripe plus each view that reads the shard
+	holds           int    // one for the stripe, plus one for each view or overlay
 	shrunk          bool   // entries were deleted, so segments may be worth merging
 	moves           uint32 // incremented under the lock when entries may have moved; see Collection.touch
 	found           block  // block of the collection last returned by Find; see Collection.inPlace
@@ -76,8 +76,9 @@ type shape struct {
 	ranges int
 	stash  int
 	walk   int // ranges that a view visits per lock acquisition
-	// early is the lowest split threshold, in entries. Each segment's threshold is up to a third
-	// higher (see shouldSplit). Zero means that segments split only when full.
+	// minSplitThreshold is the lowest number of entries at which a segment splits. Each segment's
+	// threshold is up to a third higher (see shouldSplit). Zero means that segments split only when
+	// full.
 	early int
 }
 
@@ -96,7 +97,7 @@ func (p shape) next(rangeIndex int) int {
 	return 0
 }
 
-// book records that n more bytes are in use. n may be negative.
+// addBytes records that n more bytes are in use. n may be negative.
 func (s *shard) book(n int64) {
 	s.bytes += n
 	s.unreported += n
@@ -107,7 +108,7 @@ func (s *shard) book(n int64) {
 	}
 }
 
-// bookData records a change in Memory.Data that does not correspond to an allocation in this
+// addDataBytes records a change in Memory.Data that does not correspond to an allocation in this
 // shard's heap.
 func (s *shard) bookData(n int64) {
 	s.extra += n
@@ -139,7 +140,8 @@ func (s *shard) countData() {
 	s.addData(s.bytes - s.unreported + s.extra - s.unreportedExtra)
 }
 
-// index returns the index of the directory entry for a cell.
+// index returns the index of the directory entry for a cell, which is a position in the hash space
+// (see position.go).
 func (s *shard) index(cell uint64) uint64 {
 	return cell << (hashRest + s.bits) >> (64 - s.depth)
 }
@@ -225,6 +227,7 @@ func (s *shard) findInOverflow(own *bucket, tag uint8, key []byte, f *found) boo
 	return false
 }
 
+// findIn searches one bucket for key, and sets f.slot and f.ref if it is found.
 func (s *shard) findIn(b *bucket, tag uint8, key []byte, f *found) bool {
 	lo, hi := b.match(tag)
 	for lo != 0 {

@@ -3,12 +3,15 @@ package store
 import "bytes"
 
 // A large sorted set consists of two trees. The main tree holds the elements in score order, and
-// the members tree maps each member to its score. In the methods below, c.p is a path into main and
-// c.q is a path into members.
+// the members tree maps each member to its score. An element e of the main tree is an 8-byte
+// encoded score followed by the member, so e[8:] is the member. In the methods below, c.p is a path
+// into main and c.q is a path into members.
 //
 // The members tree stores scores without their trailing zero bytes, which saves most of the 8 bytes
-// for an integer score. For a long member, it stores only a stub (see stub.go). The tree exists
-// only in memory and is not part of any persistent format.
+// for an integer score. To avoid storing a long member twice, it holds only a stub for it. A stub
+// is a keyless element with the member's hash, its score and a locator, which is a prefix of the
+// member that is long enough to find it in main (see stub.go). The members tree exists only in
+// memory and is not part of any persistent format.
 
 // SetScore adds a member to a sorted set or updates its score, and reports whether the member is
 // new. score must not be NaN.
@@ -165,8 +168,7 @@ func (c *Collection) scoreOf(member []byte) (bits uint64, ok bool) {
 	return bits, c.main.find(&target{bits, member}, &c.p, false)
 }
 
-// placeFound positions c.p at the member that scoreOf has just found, unless scoreOf already did
-// so.
+// seekFound positions c.p at the member that scoreOf has just found, unless scoreOf already did so.
 func (c *Collection) placeFound(score uint64, member []byte) {
 	if !isLong(member) || !isStub(c.members.elem(&c.q)) {
 		c.main.find(&target{score, member}, &c.p, false)
@@ -217,8 +219,8 @@ func (c *Collection) cutMembers(from, to int) {
 // membersByHash implements ByHash for a large sorted set.
 func (c *Collection) membersByHash(from uint64, yield func(uint64, Element) bool) {
 	// Members with equal hashes must be returned in bytewise order, but a stub always sorts first
-	// among the elements with its hash. A stub's member is therefore held back in waiting until we
-	// reach an element that sorts after it.
+	// among the elements with its hash. A stub's member is therefore deferred until we reach an
+	// element that sorts after it.
 	var waiting Element
 	var waitingHash uint64
 	var locator []byte

@@ -4,14 +4,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
 )
 
-// span describes a run of pages in a heap. If its class is below firstRun, the run is divided into
-// equally sized blocks of that class. Otherwise the whole run is a single block.
+// span describes a run of pages in a heap, from which blocks of memory are allocated. If its size
+// class is below firstRun (see class.go), the run is divided into equally sized blocks of that
+// class. Otherwise the whole run is a single block.
 //
 // A span of small blocks maintains these invariants:
 //
 //   - Blocks with an index of fresh or higher have never been allocated.
 //   - The free list contains exactly fresh - live blocks, all with an index below fresh.
-//   - The span is on its class's partial or leaving list if and only if it has an unused block.
+//   - The span is on one of its class's two lists if and only if it has an unused block. That is
+//     heap.leaving if compaction is emptying the span, and heap.partial otherwise.
 type span struct {
 	class uint8
 	pages uint8  // 0 if no span starts here
@@ -79,6 +81,8 @@ func (h *heap) allocBig(size, capacity uint64) (ref uint32, grown int64) {
 	return h.pageRef(c, 0), int64(used)
 }
 
+// allocSmall allocates a block from a span of the given class. If no span is available, it prefers
+// to put a leaving span back into service rather than grow the heap (see nodecompact.go).
 func (h *heap) allocSmall(class uint8) uint32 {
 	shape := &spanShapes[class]
 	if h.partial[class] == 0 && h.leaving[class] != 0 {
@@ -114,6 +118,7 @@ func (h *heap) refOf(r spanRef, shape *spanShape, block uint32) uint32 {
 // freeLink returns a pointer to the free-list link stored in a free block (see span.free).
 func (h *heap) freeLink(ref uint32) *uint16 { return (*uint16)(h.addr(ref)) }
 
+// newSpan creates an empty span of the given class and adds it to the class's partial list.
 func (h *heap) newSpan(class uint8) spanRef {
 	shape := &spanShapes[class]
 	n := int(shape.pages)
@@ -165,6 +170,8 @@ func (h *heap) release(ref uint32) int64 {
 	return h.releaseSmall(ref, r, s)
 }
 
+// releaseSmall puts a block on the free list of its span s, and frees the span if it becomes empty.
+// It returns the size of the block.
 func (h *heap) releaseSmall(ref uint32, r spanRef, s *span) int64 {
 	shape := &spanShapes[s.class]
 	block := (ref - h.startOf(r)) / (shape.size >> h.unitShift)
@@ -177,6 +184,7 @@ func (h *heap) releaseSmall(ref uint32, r spanRef, s *span) int64 {
 	h.filled -= int64(shape.size)
 	h.free[s.class]++
 	if s.refs == leaving {
+		// Blocks in a leaving span are not available for allocation.
 		h.free[s.class]--
 		s.live--
 		if s.live == 0 {
@@ -216,7 +224,7 @@ func (h *heap) pin(ref uint32) { *h.readersOf(ref)++ }
 // higher. The table must still hold its own reference to the block, which is not included.
 func (h *heap) pins(ref uint32) int { return int(*h.readersOf(ref)) - 1 }
 
-// readersOf returns a pointer to the reference count of a block that has its own run or mapping.
+// refCountOf returns a pointer to the reference count of a block that has its own run or mapping.
 func (h *heap) readersOf(ref uint32) *uint32 {
 	if c := &h.chunks[h.chunkOf(ref)]; c.meta == nil {
 		return &c.refs
@@ -233,6 +241,7 @@ func (h *heap) listOf(s *span) *spanRef {
 	return &h.partial[s.class]
 }
 
+// link adds a span to the front of its list.
 func (h *heap) link(r spanRef, s *span) {
 	head := *h.listOf(s)
 	s.prev = 0
@@ -243,6 +252,7 @@ func (h *heap) link(r spanRef, s *span) {
 	*h.listOf(s) = r
 }
 
+// unlink removes a span from its list.
 func (h *heap) unlink(s *span) {
 	if s.prev != 0 {
 		h.span(s.prev).next = s.next

@@ -2,11 +2,12 @@ package store
 
 import "unsafe"
 
-// While a view is open, a write first saves a whole bucket range of entries for it, so 1,000
-// deletions of 4 kB values can queue 50 MB within a few milliseconds. No reader can keep up with
-// that, and backpressure does not help, because deletions and committed log entries never wait for
-// memory. When the memory budget runs low, writers therefore spill the view's full buffers to a
-// file.
+// A TableView is a point-in-time image of a table. While one is open, a write first copies the old
+// entries of the key's whole bucket into the view's queue of buffers, so 1,000 deletions of 4 kB
+// values can queue 50 MB within a few milliseconds. The view's reader cannot keep up with that, and
+// backpressure does not help, because deletions and committed log entries never wait for memory.
+// When the memory budget runs low, writers therefore spill the view's full buffers to a file, and
+// the reader loads them back when it reaches them.
 
 // A Spill stores a view's buffers outside of memory. Its methods must be safe for concurrent use.
 type Spill interface {
@@ -40,7 +41,7 @@ func (v *stripeView) spillLast() {
 	b := &v.queue[len(v.queue)-1]
 	at, err := (*spill).Put(b.bytes())
 	if err != nil {
-		return // writes will wait for the reader or cancel the view
+		return // keep it in memory; writes will wait or cancel the view
 	}
 	v.view.spills.Store(true)
 	v.free(v.spare)

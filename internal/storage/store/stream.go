@@ -1,8 +1,11 @@
 package store
 
-// A stream and its metadata (see Side) are stored in a single collection. The first byte of each
-// element's key identifies which of the two it belongs to, so all Side elements sort after the
-// stream's entries.
+// A Redis stream consists of entries and of metadata such as consumer groups, which we call its
+// Side. Both are stored in a single ordered collection. The first byte of each element's key
+// identifies which of the two it belongs to, so all Side elements sort after the stream's entries.
+//
+// Callers see two Collections. The one for the Side has no storage of its own. It prefixes each key
+// and forwards the operation to the stream, which is its owner.
 const (
 	streamKey = 0
 	sideKey   = 1
@@ -12,12 +15,13 @@ const (
 type streamPart struct {
 	side  *Collection // for a stream, its Side
 	of    *Collection // for a Side, its stream
-	first byte        // key prefix: streamKey or sideKey
+	first byte        // streamKey or sideKey
 	name  []byte      // buffer for the prefixed key being looked up
 	ids   int         // cached number of stream entries, excluding the Side
-	idsAt int         // value of changes when ids was computed, or -1
+	idsAt int         // value of changes when numEntries was computed, or -1
 }
 
+// openStream resets the cached entry count and, for a stream, creates the Side on first use.
 func (c *Collection) openStream() {
 	c.idsAt = -1
 	if c.kind == KindStream && c.side == nil {
@@ -55,7 +59,7 @@ func (c *Collection) resolve(key []byte) (*Collection, []byte) {
 	return c.owner(), c.name
 }
 
-// places returns the index range [from, to) that c's elements occupy in its owner.
+// indexRange returns the index range [from, to) that c's elements occupy in its owner.
 func (c *Collection) places() (from, to int) {
 	if c.kind != KindStream {
 		return 0, c.total()

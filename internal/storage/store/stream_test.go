@@ -5,8 +5,10 @@ import (
 	"testing"
 )
 
-// New stream entries are inserted in the middle of the tree, between the older entries and the
-// Side. They must still produce full leaves, as appends at the end of a tree do.
+// A stream's metadata (its Side) is stored in the same B+tree as its entries and sorts after them,
+// so new entries are inserted in the middle of the tree. They must still produce full leaves, as
+// appends at the end of a tree do. The test checks this by allowing only 10% more memory than the
+// encoded entries need.
 func TestStream_AppendsProduceFullLeaves(t *testing.T) {
 	table := New(Options{Stripes: 1})
 	defer table.Close()
@@ -24,7 +26,8 @@ func TestStream_AppendsProduceFullLeaves(t *testing.T) {
 		s.Unlock()
 	}
 	each := float64(table.Stats().Bytes) / entries
-	if most := 1.1 * (valueLen + 1 + 17 + 2); each > most { // value, key length, key and start offset
+	// An entry needs its value, a 1-byte key length, a 17-byte key and a 2-byte offset.
+	if most := 1.1 * (valueLen + 1 + 17 + 2); each > most {
 		t.Errorf("stream uses %.1f bytes per entry, want at most %.1f", each, most)
 	}
 }

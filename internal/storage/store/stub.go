@@ -40,8 +40,8 @@ const LongMemberBytes = 64
 
 const (
 	// keyless marks an element of members that stores its sort number instead of a key. It has the
-	// same value as expiring, so that cutKey skips the number in the same way as a field's expiry
-	// time.
+	// same value as expiryMarker, so that cutKey skips the number in the same way as a field's
+	// expiry time.
 	keyless = expiring
 
 	roleAt      = expiringHead + 1 // after the empty key
@@ -77,7 +77,8 @@ func isStub(e []byte) bool { return e[0] == keyless && e[roleAt] != sharedPrefix
 // score returns the member's score, encoded as by scoreBits.
 func (s stub) score() uint64 { return binary.BigEndian.Uint64(s[keylessHead:]) }
 
-// prefixNumberOf returns the number of the shared prefix to which an element of members refers, if any.
+// prefixNumberOf returns the number of the shared prefix to which an element of members refers, if
+// any.
 func prefixNumberOf(e []byte) (number uint64, ok bool) {
 	if e[0] != keyless || e[roleAt] != splitLocator {
 		return 0, false

@@ -9,6 +9,12 @@ import (
 	"testing"
 )
 
+// These tests cover how a large sorted set avoids storing long members twice. Its by-member index
+// holds only a stub for such a member, consisting of its hash, its score and a prefix called the
+// locator. Long locators share a reference-counted prefix. See stub.go for details. The hard cases
+// are hash collisions and members with long common prefixes, so the tests construct those
+// deliberately.
+
 // colliding returns a 32-byte prefix that resets elementHash to a state that does not depend on id.
 // Appending the same non-empty suffix to any two such prefixes produces a hash collision.
 func colliding(id int) string {

@@ -23,8 +23,8 @@ import (
 //	pinned := tracker.Read(key)    // the value as of the cut, regardless of later writes
 //	if tracker.Broken() { … }      // discard the results, call Stop and start over
 //
-// Writers never wait for the tracker's owner. If the owner falls too far behind, the tracker breaks
-// instead.
+// Writers never wait for the tracker's owner. If the owner falls too far behind, the tracker
+// becomes broken instead, which means that it stops recording and its results are invalid.
 //
 // Cut and Stop must not run concurrently with each other or with Read. All other methods are safe
 // for concurrent use.
@@ -51,10 +51,11 @@ type TrackOptions struct {
 	// Prefixes lists the prefixes of the wanted keys. The empty prefix matches every key.
 	Prefixes []string
 	// Kind is the kind that a key must have either before or after the write. The zero value,
-	// KindString, selects all kinds. It is free for this purpose because only collections can be
-	// read as of a cut.
+	// KindString, selects all kinds. It is never needed as a filter, because only collections can
+	// be read as of a cut.
 	Kind uint8
-	// Wanted is called before each write to a key that may match, with the key's stripe locked. It must not block.
+	// Wanted reports whether a key should be tracked. It is called before each write to a key that
+	// may match, with the key's stripe locked, and must not block.
 	Wanted func(key []byte) bool
 	// MaxBytes limits the memory used for changed keys and pinned values. The tracker breaks if it
 	// exceeds the limit. Zero means no limit.
@@ -66,8 +67,8 @@ type TrackOptions struct {
 	OnSplit func(child int)
 }
 
-// notedKeyBytes is the approximate size of a map entry in Tracker.changed, excluding the bytes of
-// the key.
+// changedKeyOverhead is the approximate size of a map entry in Tracker.changed, excluding the bytes
+// of the key.
 const notedKeyBytes = 48
 
 // Track starts recording changes to the keys selected by o. The caller must call Stop on the
@@ -81,8 +82,8 @@ func (t *Table) Track(o TrackOptions) *Tracker {
 	return k
 }
 
-// AnnounceSplit notifies the trackers that some keys have moved to the table of the new partition
-// child. That table must not have been written since the split.
+// AnnounceSplit notifies the trackers that a partition split has moved some keys to the partition
+// whose ID is child. That partition's table must not have been written since the split.
 func (t *Table) AnnounceSplit(child int) {
 	t.LockAll()
 	defer t.UnlockAll()
@@ -152,7 +153,7 @@ func (k *Tracker) Broken() bool { return k.broken.Load() }
 // Pending returns the number of keys that have changed since the last cut.
 func (k *Tracker) Pending() int { return int(k.pending.Load()) }
 
-// Noted returns the keys that have changed since the last cut. It has the same concurrency
+// ChangedKeys returns the keys that have changed since the last cut. It has the same concurrency
 // restrictions as Read.
 func (k *Tracker) Noted() (keys []string) {
 	for i := range k.changed {
@@ -234,8 +235,8 @@ func (k *Tracker) pin(d *shard, b block) *Pinned {
 // hasKind reports whether b is a non-nil block whose entry has the given kind.
 func (b block) hasKind(kind uint8) bool { return b.p != nil && b.kind() == kind }
 
-// note notifies the matching trackers that a key is about to change. old is the key's current
-// block, or zero if the key does not exist, and kind is the kind of the new value.
+// notifyTrackers notifies the matching trackers that a key is about to change. old is the key's
+// current block, or zero if the key does not exist, and kind is the kind of the new value.
 func (s *Stripe) note(h uint64, key []byte, old block, kind uint8) {
 	for node, depth := s.trackers, 0; node != nil; depth++ {
 		for _, k := range node.trackers {
@@ -250,6 +251,8 @@ func (s *Stripe) note(h uint64, key []byte, old block, kind uint8) {
 	}
 }
 
+// record adds a key to the changed set if it is wanted and not yet in it. If the last cut pinned,
+// record also pins the key's old value.
 func (k *Tracker) note(h uint64, key []byte, old block) {
 	if k.Broken() || !k.Wanted(key) {
 		return
@@ -277,7 +280,7 @@ func (k *Tracker) note(h uint64, key []byte, old block) {
 	timeutil.Signal(k.Wake)
 }
 
-// noteReset breaks the trackers that are affected by a change to all keys in the given databases.
+// recordReset breaks the trackers that are affected by a change to all keys in the given databases.
 // database.All stands for every database. It must be called before the change, with all stripes
 // locked.
 func (t *Table) noteReset(databases ...int) {

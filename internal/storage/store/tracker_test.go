@@ -10,6 +10,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// These tests cover Tracker, which records the keys that change in a table. Cut returns the keys
+// recorded since the previous cut. If the cut pins, Read continues to return each value as of that
+// cut despite later writes. A tracker that may have missed a change reports that it is broken.
+
 func wantAll([]byte) bool { return true }
 
 // This test runs the random collection model while maintaining a second map that is updated only

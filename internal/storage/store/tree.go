@@ -8,6 +8,8 @@ import (
 
 // tree is a counted B+tree that stores the elements of a large collection. Inner nodes record the
 // number of elements below each child, so an element can be found by index as well as by key.
+// Elements are ordered by a 64-bit sort number, such as a hash of the key or an encoded score, and
+// ties are broken by comparing keys (see order).
 //
 // Nodes are reference counted and copy-on-write. A node that is shared with a view, a copy of the
 // collection or a long read is copied before it is modified.
@@ -15,8 +17,8 @@ import (
 // Invariants:
 //
 //  1. For each child i ≥ 1 of an inner node, key[i] is a separator: all elements in the child's
-//     subtree have a sort number (see order.numberOf) of at least key[i], and all earlier elements
-//     have a sort number of at most key[i]. key[0] is not meaningful.
+//     subtree have a sort number of at least key[i], and all earlier elements have a sort number of
+//     at most key[i]. key[0] is not meaningful.
 //  2. Counts are exact, all leaves are at level 0, and no node is empty.
 //  3. A leaf is no larger than maxLeafSize unless it contains only one element.
 //  4. A node may be modified only if it and all of its ancestors have a single reference (see own).
@@ -71,7 +73,7 @@ func (p *path) add(ref uint32, i int) {
 }
 
 // find searches for the target and reports whether it exists. If it does, p points to it. If it
-// does not and place is true, p points to the position where it would be inserted.
+// does not and forInsert is true, p points to the position where it would be inserted.
 func (t *tree) find(x *target, p *path, place bool) bool {
 	t.descend(x, p)
 	return t.findInLeaf(x, p, place)
@@ -234,8 +236,8 @@ func (t *tree) first(ref uint32) []byte {
 	return n.elem(t.order, 0)
 }
 
-// seek points p at the element with index place, or just past the last element if place is out of
-// range.
+// seek points p at the element with the given index, or just past the last element if index is out
+// of range.
 func (t *tree) seek(place int, p *path) {
 	p.depth = 0
 	p.leaf = t.root
@@ -257,7 +259,7 @@ func (t *tree) seek(place int, p *path) {
 	p.pos = place
 }
 
-// place returns the number of elements that precede p.
+// indexOf returns the number of elements that precede p.
 func (t *tree) place(p *path) int {
 	r := p.pos
 	total := int(t.count)

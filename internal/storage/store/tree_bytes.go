@@ -2,9 +2,14 @@ package store
 
 import "github.com/prakashpandey/vegadb/internal/base/prefetch"
 
-// The functions in this file keep tree.bytes up to date. A tree counts every node that is reachable
-// from its root, including nodes that it shares with a copy or a view, because it would need all of
-// them if it were loaded from a snapshot (see Memory.Data).
+// The functions in this file allocate and release the nodes of a B+tree, and keep tree.bytes, its
+// total size, up to date. Nodes are reference counted and may be shared with a copy of the
+// collection or with a view. A tree counts every node that is reachable from its root, even a
+// shared one, because it would need all of them if it were loaded from a snapshot (see
+// Memory.Data).
+//
+// All changes go through t.log, which records them so that they can be undone. A nil log applies
+// them directly.
 
 // newNode allocates a node for the tree. See nodeHeap.newNode.
 func (t *tree) newNode(size int) (uint32, node) {
@@ -32,7 +37,8 @@ func (t *tree) dropSubtree(ref uint32) {
 	t.log.drop(t.nodes, ref)
 }
 
-// nodeBytes returns the size of a node's block.
+// nodeBytes returns the size of a node's block. A very large node has its own mapping, whose size
+// must be read from the chunk table under the heap's lock.
 func (h *nodeHeap) nodeBytes(ref uint32) int64 {
 	if capacity := h.node(ref).blockBytes(); capacity > 0 {
 		return int64(capacity)

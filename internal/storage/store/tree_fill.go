@@ -1,7 +1,8 @@
 package store
 
-// filler builds a tree bottom-up from elements that are supplied in order. It produces full nodes
-// and copies each element into a node only once.
+// filler builds a B+tree bottom-up from elements that are supplied in order. It produces full nodes
+// and copies each element into a node only once. Call add for each element, which emits leaves as
+// they fill up, and then call end to build the levels above them.
 type filler struct {
 	*tree
 	row []child // the nodes of the level under construction
@@ -12,7 +13,8 @@ type filler struct {
 	key    uint64 // sort number of the leaf's first element
 }
 
-// add appends the next element, which has the given sort number.
+// add appends the next element. number is the 64-bit value by which the tree sorts it (see
+// order.numberOf).
 func (f *filler) add(e []byte, number uint64) {
 	if l := len(f.starts); l > 0 && f.order.leafSize(l+1, len(f.data)+f.order.sizeOf(e)) > maxLeafSize {
 		f.endLeaf()
@@ -30,6 +32,7 @@ func (f *filler) add(e []byte, number uint64) {
 	f.tags = append(f.tags, tag)
 }
 
+// endLeaf allocates a leaf for the buffered elements, appends it to f.row, and empties the buffers.
 func (f *filler) endLeaf() {
 	l := len(f.starts)
 	o := f.order

@@ -2,6 +2,11 @@ package store
 
 import "github.com/prakashpandey/vegadb/internal/base/prefetch"
 
+// This file inserts and replaces elements in a B+tree (see tree). Nodes are copy-on-write, so every
+// change first calls own to make its path private. Nodes are also allocated with little spare
+// capacity, so an insertion either fits in place, moves the leaf to a larger block, or splits a
+// leaf that has reached maxLeafSize. A split propagates toward the root through spread.
+
 // own makes all nodes on a path safe to modify, by copying the shared ones from the root down.
 func (t *tree) own(p *path) {
 	for d := range p.depth {
@@ -33,11 +38,11 @@ func (t *tree) copyInner(ref uint32) uint32 {
 	return to
 }
 
-// newInner allocates an inner node that contains kids and can hold capacity children.
+// newInner allocates an inner node with the given children and capacity.
 //
-// It first sweeps dead nodes with about twice that many children. Without this, writers could
-// produce dead nodes much faster than Sweep frees them, for example if every write coincides with a
-// long read.
+// It first frees unreferenced nodes with about twice that many children. Without this, writers
+// could produce garbage much faster than Sweep frees it, for example if every write coincides with
+// a long read.
 func (t *tree) newInner(kids []child, capacity, level int) (uint32, node) {
 	t.nodes.sweep(2 * capacity)
 	ref, n := t.newNode(innerSize(capacity))
@@ -69,7 +74,7 @@ func (t *tree) repoint(p *path, depth int, ref uint32) {
 	t.nodes.node(s.ref).children()[s.i].ref = ref
 }
 
-// add adds by to the element counts along a path.
+// add adds delta to the element counts along a path.
 func (t *tree) add(p *path, by int) {
 	for _, s := range p.inner[:p.depth] {
 		t.nodes.node(s.ref).children()[s.i].count += uint32(by)
@@ -148,9 +153,9 @@ func (t *tree) split(p *path, e []byte, tag uint8) {
 	t.spread(p, p.depth, parts)
 }
 
-// newLeaf returns a new leaf that contains the elements of n in the range [from, to), and has
-// capacity for more additional elements totaling moreBytes. If grows is true, it reserves some
-// spare capacity beyond that.
+// newLeaf returns a new leaf that contains the elements of n in the range [from, to). It has
+// capacity for extra more elements totaling extraBytes. If grows is true, it reserves some spare
+// capacity beyond that.
 func (t *tree) newLeaf(n node, from, to, more, moreBytes int, grows bool) uint32 {
 	a, b := n.bounds(t.order, from, to)
 	size := t.order.leafSize(to-from+more, b-a+moreBytes)
@@ -252,8 +257,8 @@ func (t *tree) setRoot(parts []uint32) {
 	t.root = ref
 }
 
-// widen ensures that the inner node at the given depth of a path has capacity for more additional
-// children, reallocating it if necessary. It returns the node.
+// widen ensures that the inner node at the given depth of a path can hold extra more children,
+// reallocating it if necessary. It returns the node.
 func (t *tree) widen(p *path, depth, more int) node {
 	ref := p.inner[depth].ref
 	n := t.nodes.node(ref)

@@ -10,14 +10,14 @@ import (
 // PrefetchBatch is the maximum number of elements that one call to PrefetchElements handles.
 const PrefetchBatch = 16
 
-// prefetchFrom is the minimum number of elements for which prefetching is worthwhile. Smaller trees
-// are probably in the CPU cache already.
+// minPrefetchElements is the minimum number of elements for which prefetching is worthwhile.
+// Smaller trees are probably in the CPU cache already.
 const prefetchFrom = 32 << 10
 
 // descent is the state of one of several searches that descend a tree in lockstep.
 type descent struct {
 	at           node
-	hash, lo, hi uint64 // see path
+	hash, lo, hi uint64 // the element's hash, and the range of hashes below the node
 }
 
 // PrefetchElements prefetches the memory needed to look up the given fields or members in the
@@ -49,8 +49,11 @@ func (c *Collection) Prefetch(args [][]byte, step int) {
 	}
 }
 
+// prefetchElements descends the tree for every step'th element, one level at a time. It does
+// nothing for small trees and for trees that are not sorted by hash.
 func (h *nodeHeap) prefetchElements(r roots, o order, elements [][]byte, step int) {
 	if o == byScore {
+		// A sorted set looks up members in its second tree, which is sorted by hash.
 		r.main = r.members
 		o = byField
 	}

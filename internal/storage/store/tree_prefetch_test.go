@@ -5,6 +5,10 @@ import (
 	"testing"
 )
 
+// Prefetching descends a B+tree with its own simplified search, and a mistake there would only slow
+// lookups down without failing them. This test checks that it reaches the same leaf as a real
+// lookup in a large sorted set, for both present and absent members. It also checks that
+// PrefetchElements does not allocate.
 func TestPrefetch_FindsTheRightLeavesWithoutAllocating(t *testing.T) {
 	tab := New(Options{})
 	defer tab.Close()

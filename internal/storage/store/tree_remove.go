@@ -1,5 +1,10 @@
 package store
 
+// This file removes elements from a B+tree (see tree). Nodes are copy-on-write, so every change
+// first calls own to make its path private. The tree does not enforce a minimum node size. An empty
+// node is removed from its parent, and a node that is less than a quarter full is merged with a
+// sibling if the result is small enough.
+
 // remove removes the element at p, and invalidates p.
 func (t *tree) remove(p *path) {
 	t.own(p)
@@ -200,7 +205,7 @@ func (t *tree) cutLeaf(p *path, from, to int) bool {
 	t.add(p, from-to)
 	t.nodes.node(p.leaf).remove(t.order, p.pos, p.pos+to-from)
 	if atEnd := from == 0 || from == int(t.count); !atEnd || p.depth == 0 {
-		// Leaves at either end of the tree are exempt, because in a queue they will soon be empty
+		// Do not shrink a leaf at either end of the tree, because in a queue it will soon be empty
 		// anyway.
 		t.fit(p)
 	}

@@ -5,7 +5,9 @@ import (
 	"testing"
 )
 
-// checkTree verifies the invariants of a tree.
+// checkTree verifies the invariants of a B+tree, as listed on the tree type: element counts are
+// exact, elements and separator keys are in order, and nodes are neither empty nor too large. The
+// collection tests call it after modifying a tree.
 func checkTree(t testing.TB, tr *tree) {
 	t.Helper()
 	if tr.root == 0 {
@@ -20,14 +22,15 @@ func checkTree(t testing.TB, tr *tree) {
 	}
 }
 
+// treeChecker holds the state of an in-order traversal.
 type treeChecker struct {
 	testing.TB
 	*tree
 	last []byte // the previously visited element
 }
 
-// node checks the subtree rooted at ref, whose sort numbers must not be below least, and returns
-// the number of elements in it.
+// node checks the subtree rooted at ref and returns the number of elements in it. Their sort
+// numbers (see order.numberOf) must be at least lowerBound.
 func (w *treeChecker) node(ref uint32, least uint64) (sum int) {
 	w.Helper()
 	n := w.nodes.node(ref)
@@ -62,6 +65,7 @@ func (w *treeChecker) node(ref uint32, least uint64) (sum int) {
 	return sum
 }
 
+// leaf checks a leaf's size, and the order and hash tags of its elements.
 func (w *treeChecker) leaf(n node, least uint64) {
 	w.Helper()
 	if n.len() > 1 && n.size(w.order) > maxLeafSize {

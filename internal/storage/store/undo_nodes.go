@@ -1,8 +1,8 @@
 package store
 
-// This file implements the part of Undo that covers tree nodes. It is a physical log: the bytes of
-// a node are copied into the log before the node is first modified, and no node is freed until
-// Keep.
+// This file implements the part of Undo that covers the B+tree nodes of large collections. It is a
+// physical log: the bytes of a node are copied into the log before the node is first modified, and
+// no node is freed until Undo.Keep commits the changes. Undo.Restore rolls them back instead.
 //
 // It would be simpler to hold a reference to the old roots, as a view does. However, each write
 // would then have to copy the inner nodes on its path and update the reference counts of all their
@@ -14,10 +14,11 @@ type nodeLog struct {
 	records []nodeRecord
 	bytes   []byte
 	// known is the set of nodes that were created or saved. It is built only once there are more
-	// than fewNodes records. Until then, a linear search is used.
+	// than maxLinearSearch records. Until then, a linear search is used.
 	known map[nodeName]bool
 }
 
+// nodeID identifies a node in one of possibly several heaps.
 type nodeName struct {
 	nodes *nodeHeap
 	ref   uint32
@@ -29,6 +30,7 @@ type nodeRecord struct {
 	from, to int // for nodeSaved, the range in nodeLog.bytes
 }
 
+// nodeChange is the kind of a nodeRecord. It determines what Keep or Restore must do.
 type nodeChange uint8
 
 const (
@@ -57,6 +59,8 @@ func (l *nodeLog) mayChange(nodes *nodeHeap, ref uint32) bool {
 	return !nodes.shared(ref) && (l == nil || l.save(nodeName{nodes, ref}))
 }
 
+// save copies a node into the log, unless it was already saved or was created in this log. It
+// returns false if the node or the log is too large.
 func (l *nodeLog) save(name nodeName) bool {
 	if l.contains(name) {
 		return true
@@ -73,7 +77,7 @@ func (l *nodeLog) save(name nodeName) bool {
 }
 
 // contains reports whether a node was created or saved in this log. No node is freed until Keep, so
-// a nodeName is never reused for a different node.
+// a nodeID is never reused for a different node.
 func (l *nodeLog) contains(name nodeName) bool {
 	if l.known != nil {
 		return l.known[name]
@@ -103,7 +107,8 @@ func (l *nodeLog) add(r nodeRecord) {
 	}
 }
 
-// note records a change to a node. It returns false if l is nil.
+// record logs a change to a node. It returns false if l is nil, in which case the caller must not
+// defer the change.
 func (l *nodeLog) note(nodes *nodeHeap, ref uint32, kind nodeChange) bool {
 	if l != nil {
 		l.add(nodeRecord{nodeName: nodeName{nodes, ref}, kind: kind})

@@ -95,6 +95,8 @@ func blobStateOf(s *Stripe, h uint64, key []byte) blobState {
 	return blobState{found, string(value), e.Version, e.ExpireAt}
 }
 
+// changeBlob applies one random write to a string. The lengths cover both sides of longBlob, above
+// which Undo saves only the modified pages.
 func changeBlob(rng *rand.Rand, s *Stripe, h uint64, key []byte) {
 	length := []int{3, 300, longBlob, longBlob + 1, 3 * longBlob, maxRun + 9}[rng.IntN(6)]
 	value := bytes.Repeat([]byte{byte(1 + rng.IntN(255))}, length)
@@ -119,6 +121,8 @@ func changeBlob(rng *rand.Rand, s *Stripe, h uint64, key []byte) {
 
 func TestUndo_RestoresStrings(t *testing.T) { onAndOff(t, undoStrings) }
 
+// undoStrings makes a few random changes under an Undo in each round. It usually rolls them back,
+// and checks that the keys return to their previous state.
 func undoStrings(t *testing.T, mem *Memory) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	table := New(Options{Memory: mem, Stripes: 1})

@@ -10,15 +10,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
 )
 
-// TableView is an iterator over a point-in-time view of a table. It can be read while the table
-// continues to be written, but must be used by only one goroutine.
+// TableView is an iterator over a point-in-time view of a table, which is how snapshots are taken.
+// It can be read while the table continues to be written, but must be used by only one goroutine.
 //
-// A view is copy-on-write at the granularity of a bucket range. The reader walks the ranges of each
-// stripe in order. Before a writer modifies a range, it checks whether any open view still needs
-// the old contents. If so, it copies the range's entries to that view's queue and marks the range
-// with the number of the newest view. The walk skips ranges that are marked with its own number or
-// a higher one. As a result, Next returns each range exactly once and in its original state, either
-// from the queue or from the walk.
+// A view is copy-on-write at the granularity of a bucket range, which is the set of entries that
+// hash to one bucket. The reader walks the ranges of each lock stripe in order. Before a writer
+// modifies a range, it checks whether any open view still needs the old contents. If so, it copies
+// the range's entries to that view's queue and marks the range with the number of the newest view.
+// The walk skips ranges that are marked with its own number or a higher one. As a result, Next
+// returns each range exactly once and in its original state, either from the queue or from the
+// walk.
 //
 // Large values are not copied. A large block is pinned instead, which forces a writer to move the
 // entry to a new block. For a large collection, the view takes a reference to the roots, which
@@ -42,7 +43,7 @@ type TableView struct {
 	handed   saved   // the buffer that Next returned most recently
 	returned int
 	large    flattener
-	coder    coder // decompresses the entries in handed
+	coder    coder // decompresses the entries in current
 }
 
 // stripeView is the state of a view for one stripe. Its mutable fields are guarded by the stripe
@@ -61,9 +62,9 @@ type stripeView struct {
 	spare   saved
 }
 
-// saved is a buffer of entries, allocated outside the Go heap. Each entry consists of a length, a
-// ref and a copy of that many bytes from the start of the entry's block. A length of 0 means that
-// the block was pinned instead of copied.
+// entryBuffer is a buffer of saved entries, allocated outside the Go heap. Each entry consists of a
+// length, a ref and a copy of that many bytes from the start of the entry's block. A length of 0
+// means that the block was pinned instead of copied.
 type saved struct {
 	p         unsafe.Pointer // nil if the entries were moved to the Spill
 	size      int
@@ -315,6 +316,8 @@ func (v *stripeView) take(g segment, at segmentPosition, rangeIndex int) (bytes 
 	return bytes
 }
 
+// put appends one entry to the queue, pinning its block or retaining its trees if it is large. It
+// returns the number of bytes appended.
 func (v *stripeView) put(ref uint32) int {
 	b := v.shard.block(ref)
 	h := b.header()

@@ -12,12 +12,14 @@ type walk struct {
 	valid   bool
 }
 
-// raw returns the encoded element at index place, decompressing it if necessary.
+// raw returns the encoded element with the given index, decompressing it if necessary.
 func (c *Collection) raw(place int, w *walk) []byte { return c.walkTo(place, w, true) }
 
 // storedAt is like raw but does not decompress the element.
 func (c *Collection) storedAt(place int, w *walk) []byte { return c.walkTo(place, w, false) }
 
+// walkTo moves w to the given index and returns the element there. It descends the tree only if the
+// element is outside the cached leaf or the collection has changed.
 func (c *Collection) walkTo(place int, w *walk, decompress bool) (e []byte) {
 	if !c.large {
 		return c.packed.elem(place)

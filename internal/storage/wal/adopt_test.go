@@ -8,9 +8,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// The first Open creates a segment but fails before it has synced the directory. The second Open
-// finds the segment and appends to it. The record must then survive a power failure, which requires
-// the second Open to sync the directory.
+// The first Open creates a segment file but fails before it has synced the directory, so the file's
+// name is not yet durable. The second Open finds the segment and appends to it. The record must
+// then survive a power failure, which requires the second Open to sync the directory.
+//
+// CrashClone simulates the power failure by keeping a random part of the unsynced state, so the
+// test is repeated with several seeds.
 func TestSegment_UnsyncedDirectoryEntrySurvivesPowerFailure(t *testing.T) {
 	for seed := range int64(20) {
 		mem := vfs.NewMem()

@@ -7,8 +7,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// Begin creates a first segment that is too small for most records. The log must accept them anyway
-// by adding larger segments.
+// Begin creates an empty log whose first segment is too small for most records. The new log must
+// survive a power failure (simulated by CrashClone), a second Begin must not overwrite it, and it
+// must accept records of any size by adding larger segments.
 func TestBegin_NewLogAcceptsRecordsOfAnySize(t *testing.T) {
 	fs := vfs.NewMem()
 	if err := vfs.MkdirAllSync(fs, "log"); err != nil {

@@ -9,6 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
+// openBench opens a log that is closed when the benchmark ends. Unless o.FS is set, the log is in a
+// temporary directory on the real disk.
 func openBench(b *testing.B, o Options) *Log {
 	b.Helper()
 	if o.FS == nil {
@@ -138,6 +140,7 @@ func BenchmarkReplay(b *testing.B) {
 		b.Fatal(err)
 	}
 	r := Record{Group: 1, Type: 1, Term: 1, Payload: make([]byte, 100)}
+	// Each record counts as 124 bytes: a 24-byte header and a 100-byte payload.
 	for written := 0; written < total; written += 124 {
 		r.Index++
 		pos := mustAppend(b, l, &r)

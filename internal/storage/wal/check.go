@@ -11,6 +11,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
+// This file implements the offline operations on a log that is not open. Check and Repair back the
+// "vega-server check" and "vega-server repair" commands. Both start with a walk, the read-only pass
+// that Open also uses to find the last usable batch (a run of records that is checksummed as a
+// unit).
+
 // Report is the result of checking a log directory.
 type Report struct {
 	Segments int
@@ -38,6 +43,7 @@ func Check(fs vfs.FS, dir string) (Report, error) {
 	return rep, err
 }
 
+// report summarizes the walk. The totals exclude the segments that could not be read.
 func (w *walk) report() Report {
 	rep := Report{TornBytes: w.tornBytes(), UnsyncedBatches: w.unsyncedBatches(), Corruption: w.corruption}
 	for _, s := range slices.Concat(w.kept, w.later) {
@@ -175,6 +181,8 @@ func zeroRemainder(fs vfs.FS, s *diskSegment) error {
 	return f.Sync()
 }
 
+// copyRange copies the bytes [start, end) of the file srcName to a new file, dstName, and syncs the
+// copy.
 func copyRange(fs vfs.FS, from, to string, start, end int64) error {
 	src, err := fs.Open(from)
 	if err != nil {

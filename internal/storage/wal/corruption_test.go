@@ -10,6 +10,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
+// These tests check that recovery tells a torn write (one that a crash interrupted), which it must
+// discard, from corruption of durable data, which it must report. Most of them build a log in
+// memory with buildLog, locate its batches with extents, and overwrite some bytes with patch.
+// CrashClone(nil) provides a fresh copy of the disk for each case.
+
 // tryOpen opens a log that may be corrupt and returns the replayed records. If Open succeeds, it
 // closes the log again.
 func tryOpen(tb testing.TB, fs vfs.FS) (got []Record, err error) {
@@ -121,6 +126,8 @@ func TestDamage_IsLocatedInAnySegment(t *testing.T) {
 	}
 }
 
+// Corruption of the last batch normally looks like a torn write. It becomes detectable once a sync
+// mark, an empty batch that Open and Close append, confirms that the batch was durable.
 func TestDamage_InLastBatchIsDetectedAfterRestart(t *testing.T) {
 	m := builtLog(t, simpleBatches(3, 60))
 	all := extents(t, m)
@@ -183,6 +190,7 @@ func TestDamage_MisplacedBlockIsDetected(t *testing.T) {
 	}
 }
 
+// Checksums depend on the offset, so a copy of a valid batch at the end of the log must be ignored.
 func TestDamage_BatchCopiedPastTheEndIsNotReplayed(t *testing.T) {
 	batches := simpleBatches(4, 60)
 	m := builtLog(t, batches)

@@ -11,6 +11,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file tests crash recovery against a model. A crashRun applies random operations to a log on
+// an in-memory disk and records every Append in the model. Before each disk modification, it clones
+// the disk as a power failure would leave it, recovers the clone, and compares the replayed records
+// with the model.
+
 // A model records the Append calls made on a log, in order, so that the test can work out what must
 // survive a crash.
 type model struct {
@@ -23,13 +28,14 @@ type model struct {
 // A call holds the records of one Append call.
 type call struct{ recs []Record }
 
-// A promise describes what the log must contain if it crashes at a particular moment.
+// An expectation describes what the log must contain if it crashes at a particular moment.
 type promise struct {
 	durable       int               // number of calls that must survive
 	calls         []call            // all calls that may survive, in order
 	lowWatermarks map[uint32]uint64 // indexes up to which truncation may remove records
 }
 
+// expect returns the expectation for a crash at which the open log is durable up to durablePos.
 func (m *model) promise(durablePos uint64) promise {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -40,7 +46,7 @@ func (m *model) promise(durablePos uint64) promise {
 	return p
 }
 
-// check compares the records replayed after a crash with the promise. It returns the number of
+// check compares the records replayed after a crash with the expectation. It returns the number of
 // calls up to and including the last one replayed.
 func (p promise) check(got []Record) (int, error) {
 	// The replayed records must be a contiguous run of whole calls. Find the first call, then
@@ -105,9 +111,9 @@ type crashRun struct {
 	durablePos func() uint64 // returns the durable position of the current log
 }
 
-// boundary is called before each disk operation. If the operation modifies the disk, boundary
-// simulates a power failure and checks that the log keeps its promise. It tries one clone that
-// loses all unsynced data and one that loses a random part.
+// beforeDiskOp is called before each disk operation. If the operation modifies the disk, it
+// simulates a power failure and checks the result of recovery. It tries one clone that loses all
+// unsynced data and one that loses a random part.
 func (r *crashRun) boundary(op vfs.Op) error {
 	if !op.Kind.Changes() {
 		return nil
@@ -117,8 +123,8 @@ func (r *crashRun) boundary(op vfs.Op) error {
 	if !r.live {
 		return nil
 	}
-	// Read the durable position before cloning, so that the clone can only contain more than was
-	// promised, never less.
+	// Read the durable position before cloning, so that the clone can only contain more than is
+	// expected, never less.
 	durable := r.durablePos()
 	strict := r.disk.CrashClone(nil)
 	loose := r.disk.CrashClone(r.crash)
@@ -170,6 +176,7 @@ func (r *crashRun) verify(disk *vfs.Mem, p promise, op vfs.Op) {
 	}
 }
 
+// open opens or reopens the log, with crash simulation enabled.
 func (r *crashRun) open() {
 	o := small(vfs.Inject(r.disk, r.boundary), r.policy)
 	o.OnFatal = func(err error) { r.t.Errorf("unexpected call to OnFatal: %v", err) }
@@ -238,6 +245,8 @@ func (r *crashRun) append(large bool) uint64 {
 	}
 }
 
+// step performs one random operation: an append, a kick, a flush, a sync, a snapshot or a restart.
+// pos is the position of the latest append, and step returns its new value.
 func (r *crashRun) step(pos uint64) uint64 {
 	switch n := r.rng.Intn(20); {
 	case n < 12:

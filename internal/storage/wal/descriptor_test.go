@@ -56,8 +56,10 @@ func (f *reportedOnceFile) Sync() error {
 	return f.File.Sync()
 }
 
-// The goroutine that writes zeros also syncs the segment. Its sync must not consume a write-back
-// error that the writer needs to see.
+// Under policy Always, the log's prepare goroutine writes zeros ahead of the records and syncs the
+// segment. If that sync shared a file descriptor with the writer, it could consume a write-back
+// error that the writer needs to see. The test injects such an error, and checks that the log fails
+// instead of acknowledging the record.
 func TestDescriptors_ZeroingDoesNotHideWriteBackErrors(t *testing.T) {
 	disk := &reportedOnceFS{FS: vfs.NewMem(), failed: map[*reportedOnceFile]bool{}}
 	o := small(disk, Always)

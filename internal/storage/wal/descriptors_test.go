@@ -32,8 +32,8 @@ func TestDescriptors_TooManyOpenFilesIsNotFatal(t *testing.T) {
 			defer mustClose(t, l)
 			short.Store(true)
 			index := uint64(0)
-			// fill appends records until Append returns want. It retries after ErrBusy, which only
-			// means that the next segment is not ready yet.
+			// appendUntil appends records until Append returns want, which may be nil. It retries
+			// after ErrBusy and ErrNoSpace, which mean that the next segment is not ready yet.
 			fill := func(want error) {
 				for ; ; index++ {
 					switch _, err := l.Append(rec(1, index+1, 1000)); {

@@ -16,6 +16,8 @@ type cacheCountingFS struct {
 	cached, direct atomic.Int64
 }
 
+// A cacheCountingFile adds each write to one of its file system's counters. It uses the cached
+// counter until BypassCache is called, and the direct counter afterward.
 type cacheCountingFile struct {
 	vfs.File
 	fs     *cacheCountingFS
@@ -37,8 +39,8 @@ func (f *cacheCountingFile) WriteAt(p []byte, off int64) (int, error) {
 	return f.File.WriteAt(p, off)
 }
 
-// The other policies must use the page cache, because a reply waits for the write but must not wait
-// for the disk.
+// Policy Always syncs every write immediately, so it uses direct I/O. The other policies must use
+// the page cache, because a reply waits for the write but must not wait for the disk.
 func TestDirectIO_OnlyPolicyAlwaysBypassesThePageCache(t *testing.T) {
 	for _, policy := range []SyncPolicy{Always, EverySec, Never} {
 		fs := &cacheCountingFS{FS: vfs.NewMem()}
@@ -58,8 +60,9 @@ func TestDirectIO_OnlyPolicyAlwaysBypassesThePageCache(t *testing.T) {
 	}
 }
 
-// An event loop calls SyncHere only while SyncTime is short. On a disk without a write cache, all
-// the time is spent in the direct write rather than in fsync, so SyncTime must include the write.
+// The server's event loops sync the log in their own goroutine (with SyncHere) only while SyncTime
+// is short. On a disk without a write cache, all the time is spent in the direct write rather than
+// in fsync, so SyncTime must include the write.
 func TestDirectIO_SyncTimeIncludesTheWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const slow = 5 * time.Millisecond

@@ -14,6 +14,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
+// These tests check how the log behaves when the disk fails, fills up or stalls. They run on an
+// in-memory file system: vfs.Inject intercepts its operations to fail or block them, SetLimit caps
+// its size, and CrashClone returns what a power failure would leave behind.
+
 // A single EIO from fsync must stop the log permanently.
 func TestDisk_FailedFsyncIsFatalAndNothingIsAcknowledgedAfterIt(t *testing.T) {
 	for _, p := range policies {

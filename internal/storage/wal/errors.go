@@ -6,6 +6,7 @@ import (
 	"os"
 )
 
+// Errors returned by the log. They may be wrapped, so test for them with [errors.Is].
 var (
 	// ErrBusy signals backpressure. Nothing was appended, and the caller may retry shortly. The
 	// returned error is a [BusyError] that describes the cause.

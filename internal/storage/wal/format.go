@@ -8,6 +8,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 )
 
+// This file encodes and decodes the contents of a segment, which is one file of the log. A segment
+// starts with a header, followed by batches. Each batch is a run of records and a commit record
+// that holds their checksum. See doc.go for the byte layout.
+
 // Sizes and field offsets of the file format, which is described in doc.go.
 const (
 	formatVersion = 1
@@ -60,6 +64,7 @@ func appendRecord(dst []byte, r *Record) []byte {
 // caller must already have verified the batch's checksum. The payload aliases b.
 func decodeRecord(b []byte) (r Record, size int64) {
 	n := int(le.Uint32(b))
+	// The type occupies the low byte of this word, and the term the other 56 bits.
 	kind := le.Uint64(b[8:])
 	r = Record{
 		Group:   le.Uint32(b[4:]),
@@ -99,13 +104,15 @@ type commit struct {
 }
 
 // appendCommit appends the commit record to batch, which holds encoded records and will be written
-// at offset off.
+// at offset off. See commit for the meaning of seq and synced.
 func appendCommit(batch []byte, id identity, off int64, seq, synced uint64) []byte {
 	n := len(batch)
 	batch = le.AppendUint32(batch, commitMarker)
 	batch = le.AppendUint32(batch, uint32(n))
 	batch = le.AppendUint64(batch, seq)
 	batch = le.AppendUint64(batch, synced)
+	// The first checksum covers only the commit record, so that recovery can cheaply test any
+	// offset for one. The second covers the whole batch.
 	batch = le.AppendUint32(batch, crc32.Update(id.seed(off+int64(n)), castagnoli, batch[n:]))
 	return le.AppendUint32(batch, crc32.Update(id.seed(off), castagnoli, batch))
 }
@@ -143,6 +150,7 @@ type header struct {
 	created int64 // Unix time in milliseconds
 }
 
+// encode returns the header block, including its checksum.
 func (h header) encode() []byte {
 	b := make([]byte, headerBytes)
 	copy(b, headerMagic)

@@ -104,6 +104,8 @@ func TestFormat_LayoutStaysTheSame(t *testing.T) {
 		7, 0, 0, 0, 0, 0, 0, 0, // batch number
 		6, 0, 0, 0, 0, 0, 0, 0, // newest durable batch
 	}
+	// The batch ends with two 4-byte checksums, which want omits. The second one covers the first,
+	// and is checked below.
 	if !bytes.Equal(b[:len(want)], want) || len(b) != len(want)+8 {
 		t.Fatalf("the layout has changed:\n%x\nwant\n%x", b[:len(want)], want)
 	}

@@ -49,6 +49,7 @@ func FuzzSegment(f *testing.F) {
 		if payload > len(body) {
 			t.Fatalf("replayed %d payload bytes from a body of only %d bytes", payload, len(body))
 		}
+		// Allow a small multiple of the file size, plus a fixed overhead.
 		if got, limit := allocated()-before, uint64(16*(headerBytes+len(body))+64<<10); got > limit {
 			t.Fatalf("allocated %d bytes for a body of %d bytes, want at most %d", got, len(body), limit)
 		}
@@ -73,6 +74,7 @@ func FuzzHeader(f *testing.F) {
 	})
 }
 
+// allocated returns the total number of bytes that the process has allocated so far.
 func allocated() uint64 {
 	var s runtime.MemStats
 	runtime.ReadMemStats(&s)

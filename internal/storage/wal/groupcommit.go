@@ -35,7 +35,7 @@ const (
 	// groupCommitYields limits how often the writer yields while it waits. The time limits alone
 	// are not enough, because a simulated clock does not advance during the wait.
 	groupCommitYields = 5000
-	groupCommitDecay  = 8 // each round, expected drops by 1/8 of its excess
+	groupCommitDecay  = 8 // expected decays by 1/8 of its excess per round
 
 	pauseDivisor = 8 // a pause lasts 1/8 of a sync; see pause
 	maxPause     = 15 * time.Millisecond
@@ -64,8 +64,8 @@ func (g *groupCommit) shouldWait(pending int, sinceFirst, sinceLast time.Duratio
 		sinceFirst < min(g.sync, groupCommitLimit)
 }
 
-// pause returns how long a replicated log should sleep before it syncs a slow disk. If the result
-// is zero, shouldWait applies instead.
+// pause returns how long the writer of a replicated log (see Options.Replicated) should sleep
+// before it syncs a slow disk. If the result is zero, shouldWait applies instead.
 //
 // The rules of shouldWait do not suit this case. The clients released by a sync take a millisecond
 // or two to come back, and the number of appends is a poor measure of load because one append can

@@ -5,6 +5,11 @@ import (
 	"time"
 )
 
+// These tests cover groupCommit, which decides how long the log waits for more appends so that they
+// can share one fsync. They use no real log or clock. Instead, synced(released, arrived, took)
+// reports a finished sync, and shouldWait(pending, sinceFirst, sinceLast) asks whether to keep
+// waiting before the next one.
+
 func TestGroupCommit_SingleCallerNeverWaits(t *testing.T) {
 	var g groupCommit
 	for range 100 {
@@ -15,6 +20,8 @@ func TestGroupCommit_SingleCallerNeverWaits(t *testing.T) {
 	}
 }
 
+// After a sync that released 50 callers, the writer should wait until half of them have appended
+// again.
 func TestGroupCommit_WaitsForHalfOfLockstepCallers(t *testing.T) {
 	var g groupCommit
 	g.synced(50, 0, 200*time.Microsecond)
@@ -59,6 +66,8 @@ func TestGroupCommit_EstimateDecaysWhenCallersLeave(t *testing.T) {
 	}
 }
 
+// The cases are a single caller on a slow disk, two callers on a slow disk (the pause is 1/8 of the
+// sync), many callers on a fast disk, and a disk so slow that the pause is capped.
 func TestGroupCommit_PausesOnlyForASlowDiskWithSeveralCallers(t *testing.T) {
 	for _, c := range []struct {
 		released, arrived int

@@ -6,8 +6,11 @@ import (
 )
 
 // BlockedFor returns how long the write or fsync in progress has been running, or zero if there is
-// none. Under policy Never, an fsync is counted only while appends are waiting for a new segment.
-// BlockedFor itself never waits for the disk.
+// none. Callers use it to detect a disk that has hung, so BlockedFor itself never waits for the
+// disk.
+//
+// Under sync policy Never, writes are acknowledged without waiting for an fsync. A slow fsync is
+// therefore counted only while appends are waiting for a new segment file.
 func (l *Log) BlockedFor() time.Duration {
 	l.mu.Lock()
 	needsSegment := l.wantBytes > 0
@@ -34,6 +37,7 @@ func (s *stopwatch) set(started time.Time) {
 	s.started = started
 }
 
+// elapsed returns the time since start was called, or zero if the stopwatch is stopped.
 func (s *stopwatch) elapsed() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -15,12 +15,13 @@ import (
 
 const testDir = "/data/wal"
 
-// small returns options under which a few records fill a segment.
+// smallOptions returns options under which a few records fill a segment.
 func small(fs vfs.FS, policy SyncPolicy) Options {
 	return Options{FS: fs, Dir: testDir, Policy: policy, SegmentBytes: 16 << 10, MaxRecordBytes: 2 << 10}
 }
 
-// rec returns a record whose payload is derived from its group and index.
+// rec returns a record with a payload of size bytes. Its type, term and payload are derived from
+// its group and index, so that a test can recreate the record for comparison.
 func rec(group uint32, index uint64, size int) *Record {
 	return &Record{Group: group, Type: 1 + uint8(index%3), Term: 1 + index/10, Index: index, Payload: payload(group, index, size)}
 }
@@ -146,8 +147,9 @@ func extents(tb testing.TB, fs vfs.FS) []extent {
 	return out
 }
 
-// builtLog writes the given batches to a new log and returns the disk as a power failure would
-// leave it. The log has no final sync mark, so nothing confirms that its last batch is durable.
+// buildLog writes the given batches to a new log and returns the disk as a power failure would
+// leave it. The log is not closed first, so it does not end with the empty batch (the sync mark)
+// that would confirm that its last batch is durable.
 func builtLog(tb testing.TB, batches [][]*Record) *vfs.Mem {
 	tb.Helper()
 	m := vfs.NewMem()
@@ -174,6 +176,7 @@ func simpleBatches(n, size int) [][]*Record {
 	return out
 }
 
+// flatten returns the records of all batches, in order.
 func flat(batches [][]*Record) []Record {
 	var out []Record
 	for _, b := range batches {
@@ -202,6 +205,7 @@ func patch(tb testing.TB, fs vfs.FS, name string, off int64, b []byte) []byte {
 	return old
 }
 
+// readFile returns the contents of a file.
 func contents(tb testing.TB, fs vfs.FS, name string) []byte {
 	tb.Helper()
 	f, err := fs.Open(name)
@@ -216,8 +220,8 @@ func contents(tb testing.TB, fs vfs.FS, name string) []byte {
 	return b
 }
 
-// tree returns the names and contents of all files in the log directory as a string, so that tests
-// can detect changes.
+// dumpDir returns the names and contents of all files in the log directory as a string, so that
+// tests can detect changes.
 func tree(tb testing.TB, fs vfs.FS) string {
 	tb.Helper()
 	names, err := fs.List(testDir)

@@ -13,6 +13,11 @@ import (
 
 // A Log is an open write-ahead log. All of its methods are safe for concurrent use.
 //
+// A record passes through three stages. Append adds it to a batch in an in-memory queue, the batch
+// is written to a segment file, and an fsync makes it durable. Each Append call is identified by a
+// position, and AppendedPos, WrittenPos and DurablePos report how far each stage has progressed.
+// See the package documentation for the other terms.
+//
 // Open starts two goroutines, and Close waits for both. The run goroutine syncs the log and reports
 // durability, and under policy Always it also does the writing. SyncHere does the same work in the
 // caller's goroutine, and syncMu ensures that only one of them does so at a time. The prepare
@@ -46,7 +51,7 @@ type Log struct {
 	// The progress of writing and syncing. Guarded by mu.
 	writtenSeq uint64     // newest batch passed to the operating system
 	syncedSeq  uint64     // newest batch known to be durable
-	marked     bool       // whether the newest written batch is a sync mark
+	marked     bool       // whether the last write was a sync mark; see writeSyncMark
 	sinceOpen  int64      // bytes written since Open
 	batchBytes int64      // moving average of the size of written batches
 	dirty      []*segment // segments written since their last sync, oldest first

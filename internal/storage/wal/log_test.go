@@ -14,6 +14,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
+// These tests cover appending, syncing and replay on a healthy disk, most of them under each sync
+// policy. smallOptions makes segments so small that a few records fill one, rec(group, index, size)
+// builds a record, and CrashClone(nil) returns only the synced contents of the in-memory disk, as
+// after a power failure.
+
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 var policies = []SyncPolicy{Always, EverySec, Never}
@@ -215,6 +220,7 @@ func TestNotifyDurable_CallsEachWaiterOnce(t *testing.T) {
 func TestSync_ReturnsWhenContextIsCanceled(t *testing.T) {
 	release := make(chan struct{})
 	stall := func(op vfs.Op) error {
+		// Block only the writes of batches, which are short and follow the header.
 		if op.Kind == vfs.OpWrite && op.Len < headerBytes && op.Off >= headerBytes {
 			<-release
 		}
@@ -420,6 +426,8 @@ func TestLog_InvalidOptionsAreRejected(t *testing.T) {
 	}
 }
 
+// Four goroutines, one per group, append, flush, sync and truncate concurrently. After a restart,
+// each group's remaining records must be consecutive and end at index 300.
 func TestLog_SurvivesConcurrentUseOfEverything(t *testing.T) {
 	for _, p := range policies {
 		t.Run(p.String(), func(t *testing.T) {

@@ -118,7 +118,8 @@ const (
 	maxBatchBytes = 1 << 20
 )
 
-// withDefaults fills in the defaults and rejects invalid options.
+// withDefaults fills in the defaults, adjusts the sizes to fit each other and the disk, and rejects
+// invalid options.
 func (o Options) withDefaults() (Options, error) {
 	if o.FS == nil || o.Dir == "" {
 		return o, fmt.Errorf("wal: FS and Dir are required")
@@ -133,6 +134,8 @@ func (o Options) withDefaults() (Options, error) {
 		return o, fmt.Errorf("wal: MaxRecordBytes %d exceeds the format's limit of %d",
 			o.MaxRecordBytes, FormatRecordBytes)
 	}
+	// A segment must hold two batches that each contain a record of the maximum size, and the queue
+	// must hold one.
 	frame := recordSize(int(o.MaxRecordBytes)) + commitBytes
 	o.SegmentBytes = alignUp(max(o.SegmentBytes, headerBytes+2*frame), headerBytes)
 	o.QueueBytes = max(o.QueueBytes, frame)
@@ -159,10 +162,12 @@ func (o Options) withDefaults() (Options, error) {
 	return o, nil
 }
 
+// setDefault sets *v to def unless *v is already positive.
 func setDefault(v *int64, def int64) {
 	if *v <= 0 {
 		*v = def
 	}
 }
 
+// alignUp rounds n up to a multiple of align.
 func alignUp(n, to int64) int64 { return (n + to - 1) / to * to }

@@ -10,8 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// This file implements the goroutine that prepares segments ahead of the tail. Preparation has two
-// steps.
+// This file implements the goroutine that prepares segments (log files) ahead of the tail, which is
+// the segment currently being appended to. Preparation has two steps.
 //
 // First, all of a segment's blocks are allocated before the segment is used, and an append is
 // accepted only if it fits into allocated space. A full disk can thus prevent the creation of a
@@ -70,6 +70,7 @@ func (l *Log) prepare() {
 	}
 }
 
+// stopping reports whether the log has been closed or has failed.
 func (l *Log) stopping() bool {
 	select {
 	case <-l.stop:
@@ -122,7 +123,7 @@ func (l *Log) needsSegment() bool {
 	return l.ahead() < want
 }
 
-// ahead returns the number of prepared bytes that are still unused. l.mu must be held.
+// bytesAhead returns the number of prepared bytes that are still unused. l.mu must be held.
 func (l *Log) ahead() int64 {
 	spares := int64(len(l.segments) - 1 - l.tailAt)
 	return l.tail().capacity - l.tailEnd + spares*l.o.SegmentBytes
@@ -148,6 +149,7 @@ func (l *Log) addSegment(number uint64, size int64) (worked bool, err error) {
 		return false, fmt.Errorf("prepare log: %w", err)
 	}
 	l.mu.Lock()
+	// If the segment was only a precaution, stop preparing ahead without reporting a full disk.
 	if full && !l.mustHaveSegment() {
 		l.diskIsTight = true
 		l.mu.Unlock()
@@ -212,7 +214,7 @@ func isNoSpace(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// zerosHelp reports whether zeroing ahead makes the log faster. Zeroing saves one file system
+// zeroingHelps reports whether zeroing ahead makes the log faster. Zeroing saves one file system
 // journal commit per sync, but causes every byte to be written twice, which is a net loss for large
 // batches. l.mu must be held.
 func (l *Log) zerosHelp() bool { return l.o.Policy == Always && l.batchBytes <= zeroBatchMax }

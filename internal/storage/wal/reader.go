@@ -8,9 +8,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// A reader reads a segment sequentially through a sliding window. The window grows to fit the batch
-// being read, but never beyond the size of the file, so a corrupt length field cannot cause a huge
-// allocation.
+// A reader reads a segment (one file of the log) sequentially through a sliding window. It finds
+// and verifies batches, each of which is a run of records followed by a commit record that holds
+// their checksum.
+//
+// The window grows to fit the batch being read, but never beyond the size of the file, so a corrupt
+// length field cannot cause a huge allocation.
 type reader struct {
 	f    vfs.File
 	size int64  // file size
@@ -80,8 +83,12 @@ func (r *reader) fill(keep, end int64) error {
 	return nil
 }
 
-// batchAt reads and verifies the batch that begins at offset off. It returns a nil b if there is no
-// valid batch there. b is valid only until the next call.
+// batchAt reads and verifies the batch that begins at offset off, and returns its bytes and its
+// decoded commit record. It returns a nil b if there is no valid batch there. b is valid only until
+// the next call.
+//
+// A batch does not start with its length, so batchAt steps from one record header to the next until
+// it reaches the commit record.
 func (r *reader) batchAt(id identity, off int64) (b []byte, c commit, err error) {
 	at := off
 	for {
@@ -110,7 +117,8 @@ func (r *reader) batchAt(id identity, off int64) (b []byte, c commit, err error)
 	}
 }
 
-// A remainder summarizes the bytes that follow a segment's last usable batch.
+// A remainder summarizes the bytes that follow a segment's last usable batch. Recovery uses it to
+// tell a write that a crash interrupted from the corruption of durable data.
 type remainder struct {
 	dirtyFrom, dirtyTo int64  // range of the non-zero bytes; empty if there are none
 	batches            int    // number of valid batches
@@ -143,7 +151,7 @@ func (r *reader) remainderFrom(id identity, off int64) (remainder, error) {
 
 // commitsIn looks for commit records at each multiple of recordAlign in the block at offset off,
 // and adds the batches that pass verification to out. It ignores batches that would begin before
-// offset watermark.
+// offset minOffset.
 func (r *reader) commitsIn(id identity, watermark, off int64, out *remainder) error {
 	for at := off; at < min(off+headerBytes, r.size); at += recordAlign {
 		h, err := r.view(at, at, commitBytes)

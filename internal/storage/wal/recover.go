@@ -9,6 +9,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
+// This file implements recovery, the part of Open that turns the segment files on disk into a log
+// that is ready for appends. A read-only walk (see walk.go) first finds the end of the log.
+// Anything after that point is a torn write, one that a crash interrupted before it was
+// acknowledged as durable, and is erased.
+
 // load replays the log, discards any torn write at its end, and makes the replayed records durable.
 // The last step is necessary because a killed process can leave records that exist only in the page
 // cache, and clients may observe those records as soon as they have been replayed.
@@ -39,10 +44,12 @@ func (l *Log) load(replay func(Record) error) error {
 	if err := o.FS.SyncDir(o.Dir); err != nil {
 		return fmt.Errorf("fsync log directory: %w", err)
 	}
+	// Record on disk that the replayed batches are durable, so that later corruption of the last
+	// one is not mistaken for a torn write.
 	return l.writeSyncMark()
 }
 
-// begin creates the first segment of a new log.
+// createFirstSegment initializes a new log by creating segment 1.
 func (l *Log) begin() error {
 	s, err := createSegment(l.o.FS, l.o.Dir, 1, l.o.SegmentBytes, l.o.Clock())
 	if isNoSpace(err) {
@@ -102,6 +109,8 @@ func (l *Log) adopt(w *walk) error {
 		}
 		l.segments = append(l.segments, s)
 		full := i < len(w.kept)-1
+		// A full segment is never written again. If a later batch confirms that it is durable, it
+		// does not need to be opened at all.
 		if full && s.lastSeq <= w.synced {
 			continue
 		}
@@ -130,9 +139,9 @@ func (l *Log) adopt(w *walk) error {
 	return nil
 }
 
-// reserve allocates the blocks of a segment that will be written to, because a file that was copied
-// may be sparse. If the disk is full, the segment is treated as ending at offset end, and the log
-// starts out waiting for space.
+// allocateBlocks allocates the blocks of a segment that will be written to, because a file that was
+// copied may be sparse. If the disk is full, the segment is treated as ending at offset end, and
+// the log starts out waiting for space.
 func (l *Log) reserve(s *segment, end int64) error {
 	err := s.f.Allocate(0, s.capacity)
 	switch {

@@ -11,9 +11,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// This test fills a log on a full disk. Append must be rejected once only the reserve is left,
-// AppendReserved must be able to use all of the reserve, and Append must succeed again when space
-// becomes available.
+// The reserve (Options.ReserveBytes) is log space set aside for records that must be written even
+// on a full disk, such as Raft votes. This test fills a log on a full disk. Append must be rejected
+// once only the reserve is left, AppendReserved must be able to use all of the reserve, and Append
+// must succeed again when space becomes available.
 func TestReserve_OnlyAppendReservedMayUseTheReserve(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const reserve = 2000
@@ -58,8 +59,9 @@ func TestReserve_OnlyAppendReservedMayUseTheReserve(t *testing.T) {
 	})
 }
 
-// The disk is one byte short of the space needed for a new segment plus SpareBytes. The log must
-// not create the segment until SpareBytes is lowered by one.
+// Options.SpareBytes is disk space that the log must leave free for snapshots. Here the disk is one
+// byte short of the space needed for a new segment plus SpareBytes. The log must not create the
+// segment until SpareBytes is lowered by one.
 func TestReserve_NewSegmentLeavesSpareBytesFree(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := vfs.NewMem()
@@ -95,6 +97,7 @@ func TestReserve_SpaceIsPreparedBeforeRecordsAreAccepted(t *testing.T) {
 		disk := vfs.NewMem()
 		o := small(disk, Always)
 		l, _ := mustOpen(t, o)
+		// prepare calls Prepare, and retries while a segment is being created.
 		prepared := func(size, largest int64) error {
 			for range 100 {
 				if err := l.Prepare(size, largest); !errors.Is(err, ErrBusy) {

@@ -6,6 +6,11 @@ import (
 	"slices"
 )
 
+// This file reads records back from an open log, for example to send them to a replica that has
+// fallen behind. Locate finds a starting point in the segments' sparse in-memory indexes, whose
+// entries are called seek points, and Scan reads forward from there. A group is one of the record
+// streams that share the log, typically a partition's Raft group.
+
 // A Position is the location of a batch in the log. The high bits hold the segment number and the
 // low offsetBits bits hold the offset. Later batches have higher Positions, and zero precedes all
 // batches. A Position is unrelated to the sequence numbers that Append returns.
@@ -33,9 +38,9 @@ func (l *Log) Locate(group uint32, index uint64) (Position, bool) {
 	segments := l.allSegments()
 	l.indexMu.Lock()
 	defer l.indexMu.Unlock()
-	// A later record with the same or a lower index would have replaced the wanted record. Every
-	// seek point with such an index therefore precedes the wanted record, and the last of them is
-	// the closest.
+	// A record replaces all earlier records of its group that have the same or a higher index.
+	// Since the requested record is the newest with its index, every seek point with the same or a
+	// lower index lies at or before it, and the last such point is the closest.
 	for _, s := range slices.Backward(segments) {
 		if lowest := s.indexes.lowest.get(group); lowest == 0 || lowest > index {
 			continue
@@ -114,6 +119,8 @@ func (l *Log) scanSegment(r *reader, s *segment, offset int64, visit func(Positi
 			records = records[size:]
 		}
 		offset += int64(len(batch))
+		// The visitor may have retained a large payload, so give up this buffer and allocate a new
+		// one.
 		if len(batch) >= OwnedBytes {
 			r.buf = nil
 			r.reset(f, end)

@@ -25,8 +25,9 @@ func find(l *Log, index uint64) (found Record, passed int, err error) {
 	return found, passed, err
 }
 
-// Snapshots cover the whole log, so only Retain keeps records from being truncated. Every retained
-// record must be found after a short scan, even after a restart, and Scan must detect corruption.
+// Snapshots cover the whole log (the low watermarks are at the last index), so only Retain keeps
+// records from being truncated. Every retained record must be found after a short scan, even after
+// a restart, and Scan must detect corruption.
 func TestScan_FindsRetainedRecordsQuicklyAndVerifiesThem(t *testing.T) {
 	const count = 1000
 	m := vfs.NewMem()
@@ -39,6 +40,9 @@ func TestScan_FindsRetainedRecordsQuicklyAndVerifiesThem(t *testing.T) {
 	}
 	l.SetLowWatermark(1, count)
 	l.SetLowWatermark(2, count)
+	// check truncates the log, and verifies that every index from firstKept onward can be found and
+	// that index truncated cannot. With two groups, the in-memory index has an entry every 64 KiB,
+	// so a scan should skip fewer than 70 of these 1 KB records.
 	check := func(when string, first, gone uint64) {
 		t.Helper()
 		if _, err := l.Truncate(); err != nil {
@@ -57,6 +61,7 @@ func TestScan_FindsRetainedRecordsQuicklyAndVerifiesThem(t *testing.T) {
 	at, _ := l.Locate(1, 300)
 	l.Retain(at, 1<<30)
 	check("below the limit", 300, 150)
+	// Lower the limit, so that only the last few segments stay protected.
 	l.Retain(at, 2*o.SegmentBytes)
 	check("at the limit", 750, 500)
 	mustClose(t, l)

@@ -19,7 +19,8 @@ const (
 	cutSuffix     = ".cut" // marks data that Repair has moved aside
 )
 
-// A segment is one file of the log. The locks named in the field comments belong to Log.
+// A segment is one file of the log. It holds a header and a series of numbered batches of records.
+// The locks named in the field comments belong to Log.
 type segment struct {
 	identity             // immutable
 	name     string      // path; immutable
@@ -146,7 +147,9 @@ type seekPoint struct {
 // of the log's size, no matter how many groups share the log.
 const seekBytesPerGroup = 32 << 10
 
-// add indexes one record of batch seq, which must begin at offset r.end.
+// add indexes one record of batch seq, which must begin at offset r.end. It adds a seek point if
+// the record lowers the group's lowest index, or if the group's previous seek point is far enough
+// behind.
 func (r *indexRanges) add(group uint32, index, seq uint64) {
 	if index == 0 {
 		return

@@ -20,6 +20,7 @@ type histogram struct {
 	sum    atomic.Uint64
 }
 
+// observe records one duration.
 func (h *histogram) observe(d time.Duration) {
 	us := d.Microseconds()
 	i, _ := slices.BinarySearch(syncBuckets[:], us)
@@ -27,6 +28,8 @@ func (h *histogram) observe(d time.Duration) {
 	h.sum.Add(uint64(max(0, us)))
 }
 
+// snapshot returns a copy of the histogram, converted to seconds. The counters are read one at a
+// time, so the sum and the counts may disagree slightly while observe is running.
 func (h *histogram) read() stats.Histogram {
 	out := stats.Histogram{SumSeconds: float64(h.sum.Load()) / 1e6}
 	for _, micros := range syncBuckets {
@@ -38,7 +41,9 @@ func (h *histogram) read() stats.Histogram {
 	return out
 }
 
-// counters holds the statistics that are updated atomically, without holding Log.mu.
+// counters holds the log's statistics that are updated atomically, without holding Log.mu: the
+// number of batches and bytes written, of fsync calls and of truncated segments, and the fsync
+// latencies. [Log.Stats] reports them.
 type counters struct {
 	batches, writtenBytes, fsyncs, truncated atomic.Uint64
 	syncTime                                 histogram

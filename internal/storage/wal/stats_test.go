@@ -8,6 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
+// Upper bounds are inclusive. The durations lie on either side of the first bound (50 µs) and the
+// last bound (10 s), beyond which an extra bucket counts everything slower.
 func TestStats_HistogramPutsDurationsInTheirBuckets(t *testing.T) {
 	var h histogram
 	for _, us := range []int64{0, 50, 51, 10_000_000, 10_000_001} {
@@ -29,6 +31,8 @@ func TestStats_HistogramPutsDurationsInTheirBuckets(t *testing.T) {
 	}
 }
 
+// One Append of two records stays in the queue until Sync, which writes the records as a single
+// batch (adding one commit record) and calls fsync once.
 func TestStats_CountAppendsWritesAndSyncs(t *testing.T) {
 	l, _ := mustOpen(t, small(vfs.NewMem(), Never))
 	mustAppend(t, l, rec(1, 1, 100), rec(1, 2, 4))

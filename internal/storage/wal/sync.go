@@ -9,8 +9,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/mutant"
 )
 
-// sync makes the written records durable and reports the new durable position. If everything is
-// false, the newest segment is left unsynced. l.syncMu must be held, except during Open.
+// This file makes written records durable. A sync calls fsync on each segment (log file) that has
+// been written to since the last sync, advances the durable position, notifies the callers that
+// wait for it, and closes the segments that are full.
+
+// sync makes the written records durable and reports the new durable position. If all is false, the
+// newest segment is left unsynced, so that only full segments are synced. l.syncMu must be held,
+// except during Open.
 //
 // started is the time at which the preceding write began. With direct I/O the write also waits for
 // the disk, so its duration is counted as part of the sync.
@@ -42,6 +47,7 @@ func (l *Log) sync(everything bool, started time.Time) error {
 			return err
 		}
 	}
+	// Update the moving average, giving the new sample a weight of 1/8.
 	if usual := l.syncTime.Load(); usual == 0 {
 		l.syncTime.Store(int64(took))
 	} else {
@@ -103,7 +109,8 @@ func (l *Log) guardStall() (end func()) {
 }
 
 // publish records that everything up to position pos and batch seq is durable, and then calls
-// OnDurable and the waiters.
+// OnDurable and the waiters. took is the duration of the sync, from which group commit estimates
+// how long to wait for more appends.
 func (l *Log) publish(pos, seq uint64, took time.Duration) {
 	l.mu.Lock()
 	before := l.durable.Load()
@@ -136,8 +143,8 @@ func (l *Log) notify(pos uint64) {
 	}
 }
 
-// retire closes the files of segments that will not be written or synced again, namely the synced
-// segments that precede the one containing the newest written batch.
+// closeFullSegments closes the files of segments that will not be written or synced again, namely
+// the synced segments that precede the one containing the newest written batch.
 func (l *Log) retire() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

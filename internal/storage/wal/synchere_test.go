@@ -10,7 +10,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// Records synced by SyncHere must survive a power failure, and a failed sync must stop the log.
+// SyncHere writes and syncs the log in the caller's goroutine instead of waking the log's own. The
+// records that it syncs must survive a power failure, which CrashClone simulates. If its fsync
+// fails, the log must stop permanently, even when the disk works again.
 func TestSyncHere_SyncsInTheCallersGoroutine(t *testing.T) {
 	disk := vfs.NewMem()
 	var fails atomic.Bool

@@ -8,6 +8,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/invariants"
 )
 
+// This file reclaims disk space by removing the oldest segments (log files). Several groups,
+// typically the partitions' Raft groups, share each segment. Each group has a low watermark, the
+// index up to which a snapshot covers its records, and a segment can be removed once no group needs
+// any record in it.
+
 // SetLowWatermark records that a published snapshot covers a group's records up to index, so that
 // the log no longer needs them. A low watermark never decreases. For example, after taking a
 // snapshot of group 7 at index 1000, call SetLowWatermark(7, 1000) and then Truncate.
@@ -79,10 +84,11 @@ func (l *Log) GroupsBlockingTruncation() []uint32 {
 	})
 }
 
-// oldest returns the oldest segment if it is a candidate for removal, and nil otherwise. The
-// segment must not be retained or in the process of being zeroed, and the next segment must contain
-// a durable batch. The last condition guarantees that a truncated log starts with a batch that was
-// durable, so recovery can treat an invalid first batch as corruption rather than as a torn write.
+// oldestRemovable returns the oldest segment if it is a candidate for removal, and nil otherwise.
+// The segment must not be retained or in the process of being zeroed, and the next segment must
+// contain a durable batch. The last condition guarantees that a truncated log starts with a batch
+// that was durable, so recovery can treat an invalid first batch as corruption rather than as a
+// torn write.
 func (l *Log) oldest() *segment {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -104,7 +110,8 @@ func (l *Log) Truncate() (removed int, err error) { return l.TruncateBefore(math
 // Truncatable reports whether Truncate would remove anything.
 func (l *Log) Truncatable() bool { return l.oldest() != nil && !l.pinned() }
 
-// pinned reports whether a group needs the oldest segment because no snapshot covers its records.
+// truncationBlocked reports whether a group needs the oldest segment because no snapshot covers its
+// records.
 func (l *Log) pinned() bool {
 	return len(l.GroupsBlockingTruncation()) > 0
 }
@@ -144,7 +151,8 @@ func (l *Log) hasRecordsAfter(s *segment, pos uint64) bool {
 	return s.lastPos > pos
 }
 
-// forget removes s, the oldest segment, from the segment list after its file has been deleted.
+// removeFromList removes s, the oldest segment, from the segment list after its file has been
+// deleted.
 func (l *Log) forget(s *segment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

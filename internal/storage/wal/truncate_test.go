@@ -10,6 +10,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
+// These tests cover the removal of old segments. Several groups share the log, and a segment may be
+// removed only when each group's low watermark (the index up to which a snapshot covers the group)
+// has passed the group's records in it. The tests use 16 KiB segments, and rec(group, index, size)
+// builds a record.
+
 // Three groups have records in the oldest segment. The segment must be kept until the low
 // watermarks of all three cover their records, and the remaining records must be replayed without
 // gaps.
@@ -170,6 +175,8 @@ func TestTruncate_DoesNotWaitForAnIndexThatWasReplaced(t *testing.T) {
 	}
 }
 
+// groupIndexes stores small group numbers in a slice and large ones in a map. This test compares it
+// with a plain map, using group numbers on both sides of the boundary.
 func TestGroupIndexes_BehaveLikeAMap(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		var g, lowWatermarks groupIndexes
@@ -224,6 +231,8 @@ func TestEndSegment_LetsTruncationRemoveEveryRecord(t *testing.T) {
 	mustClose(t, l)
 }
 
+// On a 1 GiB disk, segments shrink to 1/32 of the free space, but the size limit for a single
+// Append must still follow the configured segment size.
 func TestOptions_SmallDiskGetsSmallSegmentsAndTheSameLimits(t *testing.T) {
 	m := vfs.NewMem()
 	m.SetLimit(1 << 30)

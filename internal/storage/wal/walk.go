@@ -13,6 +13,10 @@ import (
 // A walk is the result of a read-only pass over a log on disk. Open, Check and Repair all start
 // with a walk, so they agree on where the log ends.
 //
+// The log is a series of numbered batches, each ending in a commit record. The walk reads batches
+// until it finds one that is invalid or out of sequence, and must then decide whether a crash
+// interrupted that write or durable data was corrupted.
+//
 // Let E be the number of the batch that should follow the last readable batch. The walk searches
 // all remaining bytes for valid commit records, each of which names the newest batch that was
 // durable when it was written. If any of them names E or a later batch, then batch E was once
@@ -28,7 +32,7 @@ type walk struct {
 	unread     []string       // base names of the first unreadable segment and its successors
 	leftover   []string       // base names of leftover temporary files
 	next       uint64         // E, the number of the next batch
-	marked     bool           // whether the last batch is a sync mark
+	marked     bool           // whether the last batch is a sync mark (an empty batch)
 	synced     uint64         // newest batch confirmed durable by a readable batch
 	corruption *CorruptError  // nil if the log is intact
 }
@@ -101,6 +105,7 @@ func (w *walk) readAll(numbers []uint64, visit func(Record) error) error {
 		if err != nil {
 			return err
 		}
+		// If a segment does not start with the expected batch, the log ended in the previous one.
 		if i > 0 && s.firstSeq == 0 {
 			ended = true
 		}
@@ -113,8 +118,8 @@ func (w *walk) readAll(numbers []uint64, visit func(Record) error) error {
 	return nil
 }
 
-// missing records as corruption that a segment is absent although later segments exist. A crash
-// cannot cause this, because segments are created and removed in order, and each step is made
+// recordMissing records as corruption that a segment is absent although later segments exist. A
+// crash cannot cause this, because segments are created and removed in order, and each step is made
 // durable before the next.
 func (w *walk) missing(number uint64, after []uint64) {
 	w.corruption = &CorruptError{
@@ -124,6 +129,7 @@ func (w *walk) missing(number uint64, after []uint64) {
 	w.skip(after)
 }
 
+// skip adds the given segments to w.unread.
 func (w *walk) skip(numbers []uint64) {
 	for _, n := range numbers {
 		w.unread = append(w.unread, filepath.Base(segmentName(w.dir, n)))
@@ -157,6 +163,8 @@ func (w *walk) readSegment(number uint64, ended bool, visit func(Record) error) 
 	return s, w.readBatches(s, visit)
 }
 
+// readBatches replays the batches of s, stopping at the first one that is invalid or out of
+// sequence. It advances s.end and w.next past each batch that it accepts.
 func (w *walk) readBatches(s *diskSegment, visit func(Record) error) error {
 	for {
 		b, c, err := w.r.batchAt(s.identity, s.end)

@@ -13,13 +13,16 @@ import (
 )
 
 const (
+	// hostIP is the address of the only host on the simulated network.
 	machine = "127.0.0.1"
 	// latency is the one-way network latency. It limits how many requests a looping client can send
 	// per simulated second, and therefore how much CPU time a test uses.
 	latency = time.Millisecond
 )
 
-// Test runs test in a new bubble with its own network.
+// Test runs test in a new testing/synctest bubble, an isolated group of goroutines with a fake
+// clock, and gives it its own simulated network. The test reaches that network through [Network],
+// [Dial] and [Listen].
 func Test(t *testing.T, test func(t *testing.T)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {

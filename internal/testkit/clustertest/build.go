@@ -49,6 +49,7 @@ func Client(t testing.TB) string { return program(t, builtClient) }
 // Router builds vega-router and returns its path.
 func Router(t testing.TB) string { return program(t, builtRouter) }
 
+// binaryPath returns the path that built provides, and fails the test if the build failed.
 func program(t testing.TB, built func() (string, error)) string {
 	t.Helper()
 	path, err := built()
@@ -81,6 +82,8 @@ func build(name, source string) (string, error) {
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("go build ./%s: %w\n%s", source, err, out)
 	}
+	// Register the binary's sources as inputs of the test, so that changing them invalidates go
+	// test's cached result.
 	return path, sources.TrackLike(cmd, "-tags", tags, "./"+source)
 }
 

@@ -14,7 +14,7 @@ import (
 // Cgroups runs each process in a new cgroup with a memory limit and no swap, as a container runtime
 // would. It requires Linux and root.
 type Cgroups struct {
-	Prefix []string // the value to use for Options.Prefix
+	Prefix []string // wrapper command to assign to Options.Prefix
 
 	path   string // path prefix of the cgroups; the process ID is appended
 	events string // name of the file that counts OOM kills
@@ -28,6 +28,7 @@ func NewCgroups(parent string, bytes int) (*Cgroups, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Detect the cgroup version, since the two use different control files.
 	v1 := regexp.MustCompile(`(?m)^\d+:memory:(.*)`).FindSubmatch(own)
 	v2 := regexp.MustCompile(`(?m)^0::(.*)`).FindSubmatch(own)
 	g := &Cgroups{}
@@ -49,6 +50,8 @@ func NewCgroups(parent string, bytes int) (*Cgroups, error) {
 		return nil, errors.New("this machine has no memory cgroup controller")
 	}
 	g.path = fmt.Sprintf("%s/vegadb-%d-", parent, os.Getpid())
+	// The wrapper creates a cgroup named after g.path ($0) and its own process ID ($$), sets the
+	// limit, joins the cgroup, and then replaces itself with the server.
 	script := `mkdir -p "$0$$"; (cd "$0$$"; ` + limit + `; echo $$ >cgroup.procs); exec "$@"`
 	g.Prefix = []string{"sh", "-ec", fmt.Sprintf(script, bytes), g.path}
 	return g, nil

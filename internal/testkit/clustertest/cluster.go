@@ -97,7 +97,8 @@ func Start(t testing.TB, o Options) *Cluster {
 	return c
 }
 
-// Open starts a cluster and waits until it has converged. The caller must call Close.
+// Open starts a cluster and waits until it has settled (see [Cluster.WaitSettled]). The caller must
+// call Close.
 func Open(ctx context.Context, o Options) (*Cluster, error) {
 	c, err := newCluster(o)
 	if err != nil {
@@ -111,6 +112,8 @@ func Open(ctx context.Context, o Options) (*Cluster, error) {
 	return c, nil
 }
 
+// newCluster applies the test defaults, builds the server if necessary, and creates the cluster's
+// network and directory. It does not start any nodes.
 func newCluster(o Options) (c *Cluster, err error) {
 	if !o.ServerDefaults {
 		o.Replicas = cmp.Or(o.Replicas, min(3, o.Nodes), 1)
@@ -138,7 +141,7 @@ func newCluster(o Options) (c *Cluster, err error) {
 	return c, err
 }
 
-// Grow adds nodes until the cluster has the given number, and then waits for it to converge.
+// Grow adds nodes until the cluster has the given number, and then waits for it to settle.
 func (c *Cluster) Grow(ctx context.Context, nodes int) error {
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
@@ -163,6 +166,8 @@ func (c *Cluster) Add(ctx context.Context) (*Node, error) {
 	return n, n.Start(ctx)
 }
 
+// newNode sets up the next node's directory, disk, network and flags, and adds the node to the
+// cluster without starting it.
 func (c *Cluster) newNode() (*Node, error) {
 	n := &Node{Number: len(c.Nodes()) + 1, cluster: c, binary: c.options.Server}
 	n.dir = filepath.Join(c.dir, fmt.Sprintf("node-%d", n.Number))
@@ -220,7 +225,7 @@ func (c *Cluster) configure(n *Node) error {
 	return err
 }
 
-// join adds the flags that let n connect to the other nodes.
+// addPeerFlags adds the flags that let n connect to the other nodes.
 func (c *Cluster) join(n *Node) (err error) {
 	n.args = append(n.args, "--peer-addr", n.Peer, "--replicas", strconv.Itoa(cmp.Or(c.options.Replicas, 3)))
 	if c.options.Network == Direct {

@@ -11,10 +11,15 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	// The namespace test runs this binary as a helper process, in which case this call never
+	// returns.
 	echoIfAsked()
 	os.Exit(Main(m))
 }
 
+// This is a smoke test of the test kit itself. Torment runs a workload against a single server
+// while a Nemesis injects two faults, each of which kills or pauses the server. It fails the test
+// if the recorded operations are inconsistent. The one-minute duration is only an upper limit.
 func TestTorment_FindsNoViolationInAHealthyNode(t *testing.T) {
 	t.Parallel()
 	c := Start(t, Options{})

@@ -30,7 +30,8 @@ type disk struct {
 // which sweepMounts uses to find abandoned mounts.
 const mountPrefix = "vegadb-disk-"
 
-// newDisk creates a file system of roughly the given size and mounts it below the directory under.
+// newDisk creates a file system of roughly the given size and mounts it in a subdirectory of
+// parent.
 func newDisk(under string, size int64) (*disk, error) {
 	sweepMounts()
 	image := filepath.Join(under, "disk.img")
@@ -47,6 +48,7 @@ func newDisk(under string, size int64) (*disk, error) {
 	return &disk{dir: dir, ballast: filepath.Join(dir, "ballast")}, command("mount", "-o", "loop", image, dir)
 }
 
+// canMount returns an error if this process lacks the privileges or tools to create disks.
 func canMount() error {
 	if os.Geteuid() != 0 {
 		return errors.New("not running as root")
@@ -60,6 +62,7 @@ func canMount() error {
 	return err
 }
 
+// runCommand runs a command and includes its output in the error if it fails.
 func command(name string, args ...string) error {
 	if out, err := exec.Command(name, args...).CombinedOutput(); err != nil {
 		return fmt.Errorf("%s %s: %w: %s", name, strings.Join(args, " "), err, strings.TrimSpace(string(out)))

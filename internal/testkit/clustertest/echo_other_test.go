@@ -2,5 +2,7 @@
 
 package clustertest
 
-// echoIfAsked does nothing here, because the namespace test that needs it runs only on Linux.
+// runHelperIfRequested is called by TestMain. On Linux, it turns the test binary into a helper
+// process for the network namespace test. That test does not run on other systems, so this version
+// does nothing.
 func echoIfAsked() {}

@@ -15,6 +15,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/faultfs"
 )
 
+// This file injects disk and clock faults into nodes that were started with Options.Faulty. Such a
+// server includes package faultfs, and receives "orders", the list of faults to inject, from the
+// test over a Unix socket.
+
 // listenForOrders opens the control socket through which n receives fault injection orders. It does
 // nothing unless Options.Faulty is set.
 func (c *Cluster) listenForOrders(n *Node) error {
@@ -62,14 +66,16 @@ func (n *Node) CutPower(rng *rand.Rand) error {
 	return faultfs.Cut(n.DataDir, oldrand.New(oldrand.NewSource(rng.Int64())))
 }
 
-// PowerCut returns a fault that simulates a power failure on one node.
+// PowerCut returns a fault that simulates a power failure on the node that pick selects. The node
+// is restarted after downtime.
 func PowerCut(pick Pick, down time.Duration) Fault {
 	return picked("power failure", pick, down, func(_ context.Context, n *Node, rng *rand.Rand) (Heal, error) {
 		return n.cluster.cutPower(rng, n)
 	})
 }
 
-// PowerCutOfAll returns a fault that simulates a simultaneous power failure on all nodes.
+// PowerCutOfAll returns a fault that simulates a simultaneous power failure on all running nodes.
+// They are restarted after downtime.
 func PowerCutOfAll(down time.Duration) Fault {
 	return Fault{
 		Name: "power failure on all nodes",
@@ -85,6 +91,7 @@ func PowerCutOfAll(down time.Duration) Fault {
 func (c *Cluster) cutPower(rng *rand.Rand, nodes ...*Node) (heal Heal, err error) {
 	c.Event("power failure: %v", nodes)
 	for _, n := range nodes {
+		// Signal every node before waiting for any, so that they die at nearly the same moment.
 		n.current(true).Signal(syscall.SIGKILL)
 	}
 	for _, n := range nodes {
@@ -103,8 +110,8 @@ func (c *Cluster) cutPower(rng *rand.Rand, nodes ...*Node) (heal Heal, err error
 	}, err
 }
 
-// ClockSkew returns a fault that shifts a node's wall clock by the given offset. Healing it
-// restores the clock.
+// ClockSkew returns a fault that shifts the wall clock of the node that pick selects by offset, for
+// the given duration. Healing the fault restores the clock.
 func ClockSkew(pick Pick, during, by time.Duration) Fault {
 	return onNode(fmt.Sprintf("clock off by %v", by), pick, during, func(n *Node) (Heal, error) {
 		correct := func(context.Context) error { return n.Order(faultfs.Orders{}) }

@@ -13,9 +13,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Flood pipelines count requests to the node over one connection, and calls reply for each
-// response. The request function returns the i-th request, which is sent with ID i. If the node
-// rejects the handshake, reply is called only once, with the status of the rejection.
+// Flood pipelines count requests to the node over one connection, using the native protocol
+// (package wire), and calls reply for each response. It bypasses the client library, so nothing is
+// retried or throttled. The request function returns the i-th request, which is sent with ID i. If
+// the node rejects the handshake, reply is called only once, with the status of the rejection.
 func (n *Node) Flood(
 	ctx context.Context,
 	count int,
@@ -55,6 +56,8 @@ const maxReply = 64 << 20
 
 // receive reads the server hello and count responses from conn, and passes each response to reply.
 func receive(conn net.Conn, count int, reply func(i int, r wire.Response)) error {
+	// The hello is framed differently from the responses, so parse is replaced once it has been
+	// read.
 	parse := wire.ParseHello
 	in := bufio.NewScanner(conn)
 	in.Buffer(nil, 2*maxReply)

@@ -16,6 +16,10 @@ import (
 
 // A Link represents the connections that one node opens to another on a Proxied network, and holds
 // the faults that apply to them. It is safe for concurrent use.
+//
+// The proxy forwards each of these connections with a relay. For each direction, one goroutine
+// reads chunks of data and stamps them with a delivery time, and another writes them once the
+// link's faults allow it.
 type Link struct {
 	blocked atomic.Bool  // whether data is held back until the link is unblocked
 	delay   atomic.Int64 // a time.Duration
@@ -47,7 +51,8 @@ func (l *Link) Reset() {
 	}
 }
 
-// A relay forwards one connection over a link.
+// A relay forwards one connection over a link. ends holds the connection from the caller, followed
+// by the connection to the destination.
 type relay struct {
 	link   *Link
 	ends   [2]net.Conn
@@ -55,7 +60,7 @@ type relay struct {
 	cancel context.CancelFunc
 }
 
-// cut closes both ends of the connection.
+// close closes both ends of the connection.
 func (r *relay) cut() {
 	r.cancel()
 	r.ends[0].Close()
@@ -72,7 +77,7 @@ func (r *relay) run(first []byte) {
 	wg.Wait()
 }
 
-// A piece is a chunk of data in flight on a link.
+// A chunk is a run of bytes in flight on a link.
 type piece struct {
 	bytes []byte
 	due   time.Time // earliest delivery time
@@ -80,10 +85,10 @@ type piece struct {
 
 const (
 	pieceBytes = 32 << 10
-	maxPieces  = 32 // pieces in flight before the sender blocks
+	maxPieces  = 32 // chunks in flight before the sender blocks
 )
 
-// carry copies data in one direction, starting with first, and applies the link's faults. If s is
+// forward copies data in one direction, starting with first, and applies the link's faults. If s is
 // non-nil, it may duplicate and reorder the frames that follow first.
 func (r *relay) carry(from, to net.Conn, first []byte, s *shuffler) {
 	inFlight := make(chan piece, maxPieces)
@@ -120,9 +125,10 @@ func (r *relay) carry(from, to net.Conn, first []byte, s *shuffler) {
 	wg.Wait()
 }
 
+// due returns the earliest delivery time for data that is read now.
 func (r *relay) due() time.Time { return time.Now().Add(time.Duration(r.link.delay.Load())) }
 
-// deliver writes each piece to the connection when it is due, and then closes the connection's
+// deliver writes each chunk to the connection when it is due, and then closes the connection's
 // write side.
 func (r *relay) deliver(to net.Conn, inFlight <-chan piece) {
 	for p := range inFlight {

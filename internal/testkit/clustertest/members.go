@@ -13,6 +13,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file contains administrative operations, such as draining or upgrading a node, and wraps
+// them as faults so that a Nemesis can run them during a workload. A fault's Inject function starts
+// it, and the Heal function that it returns ends it. Operations that must run to completion do
+// their work in Heal, which is not interrupted when the workload ends.
+
 // Drain moves all replicas and leaderships off a node, and waits until no replica is left on it.
 func (c *Cluster) Drain(ctx context.Context, n *Node) error {
 	id, err := c.commandAbout(ctx, n, wire.AdminRequest{Op: wire.AdminDrain})
@@ -36,8 +41,8 @@ func (c *Cluster) Remove(ctx context.Context, n *Node, force bool) error {
 	return err
 }
 
-// commandAbout sends an administrative request concerning n, retrying until the cluster accepts it.
-// It returns the node's ID.
+// commandForNode sends an administrative request concerning n, retrying until the cluster accepts
+// it. It returns the node's ID.
 func (c *Cluster) commandAbout(ctx context.Context, n *Node, req wire.AdminRequest) (id string, err error) {
 	c.Event("%s %s", req.Op, n)
 	req.Node, err = n.ID()
@@ -55,6 +60,7 @@ func Replacement(pick Pick) Fault {
 	})
 }
 
+// replace adds a new node to the cluster, and then drains, removes and stops n.
 func (n *Node) replace(ctx context.Context) error {
 	c := n.cluster
 	fresh, err := c.Add(ctx)
@@ -109,8 +115,8 @@ func PartitionSplit() Fault {
 	}
 }
 
-// Snapshots returns a fault that makes a random node write snapshots, which become new bases for
-// its history.
+// Snapshots returns a fault that makes a random node write snapshots and waits until they are
+// complete.
 func Snapshots() Fault {
 	return Fault{
 		Name: "snapshots",

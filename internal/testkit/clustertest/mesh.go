@@ -11,8 +11,10 @@ import (
 	"time"
 )
 
-// mesh implements the Proxied network. It puts a proxy in front of each node's peer port, and
-// forwards every connection over the Link from the calling node to the destination.
+// mesh implements the Proxied network. It puts a proxy in front of each node's peer port, and the
+// node advertises the proxy's address instead of its own. The proxy identifies the calling node
+// from the first bytes of each connection, and forwards the connection over the Link that holds the
+// faults for that pair of nodes.
 type mesh struct {
 	direct // the nodes themselves listen on loopback
 
@@ -45,6 +47,7 @@ func (m *mesh) advertise(n *Node) (string, error) {
 	return l.Addr().String(), nil
 }
 
+// accept serves the connections to the proxy of node to until l is closed.
 func (m *mesh) accept(l net.Listener, to *Node) {
 	for {
 		conn, err := l.Accept()
@@ -108,6 +111,7 @@ func (m *mesh) callerOf(hello []byte) int {
 	return 0
 }
 
+// link returns the link between two node numbers, creating it on first use.
 func (m *mesh) link(from, to int) *Link {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -13,8 +13,12 @@ import (
 	"time"
 )
 
-// peer starts a fake node that has an ID and echoes everything sent to its peer port. It returns
-// the address of the node's proxy.
+// These tests exercise the mesh, the set of proxies that injects network faults between nodes,
+// without starting real servers. Each fake node echoes what it receives, so a test checks whether a
+// link works by sending text over it and waiting for the echo.
+
+// startPeer starts a fake node that has an ID and echoes everything sent to its peer port. It
+// returns the address of the node's proxy.
 func peer(t *testing.T, m *mesh, number int) (advertised string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -45,10 +49,11 @@ func peer(t *testing.T, m *mesh, number int) (advertised string) {
 	return advertised
 }
 
+// fakeNodeID returns the 32-digit ID of the fake node with the given number.
 func identity(number int) string { return strings.Repeat("0", 31) + string(rune('0'+number)) }
 
-// call connects to the address to and sends a hello that identifies it as node from. The hello ends
-// in "the rest", which tests wait for in the echo.
+// dialAs connects to the address to and sends a hello that identifies it as node from. The hello
+// ends in "the rest", which tests wait for in the echo.
 func call(t *testing.T, from int, to string) *net.TCPConn {
 	t.Helper()
 	conn, err := net.Dial("tcp", to)
@@ -57,8 +62,9 @@ func call(t *testing.T, from int, to string) *net.TCPConn {
 	}
 	t.Cleanup(func() { conn.Close() })
 	id, _ := hex.DecodeString(identity(from))
-	// The hello's purpose field marks this connection as a call, so the proxy forwards its bytes
-	// without parsing frames.
+	// The hello's purpose byte (3) marks this connection as a call, so the proxy forwards its bytes
+	// without parsing frames. The dashed strings fill the 16-byte IDs of the cluster and the
+	// destination.
 	hello := append([]byte("VNODE\x01\x01\x03----the cluster-"), id...)
 	say(t, conn, string(hello)+"----the called---and the rest")
 	return conn.(*net.TCPConn)
@@ -86,6 +92,7 @@ func receives(conn net.Conn, want string, within time.Duration) bool {
 	return true
 }
 
+// longWait is the timeout for data that should arrive, and shortWait for data that should not.
 const (
 	long  = 20 * time.Second
 	short = 100 * time.Millisecond
@@ -184,6 +191,8 @@ func TestMesh_ForwardsTheEndOfAStream(t *testing.T) {
 	}
 }
 
+// Closing the mesh must not wait for a connection that is blocked, or for one that has not sent its
+// hello.
 func TestMesh_CloseStopsAllGoroutines(t *testing.T) {
 	t.Parallel()
 	m := newMesh()

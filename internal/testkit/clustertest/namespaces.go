@@ -29,9 +29,12 @@ type namespaces struct {
 	nodes  atomic.Int64 // highest node number so far
 }
 
-// nowhere is a hardware address that does not belong to any interface.
+// blackholeMAC is a hardware address that does not belong to any interface.
 const nowhere = "02:00:00:00:ff:ff"
 
+// newNamespaces creates the bridge, on a subnet that is not in use. The bridge is named "vg",
+// followed by the process ID in hexadecimal and a random letter, so that sweepNamespaces can tell
+// which process created it.
 func newNamespaces() (*namespaces, error) {
 	sweepNamespaces()
 	n := &namespaces{bridge: fmt.Sprintf("vg%x%c", os.Getpid(), 'a'+rand.IntN(26))}
@@ -99,7 +102,7 @@ func (n *namespaces) prepare(node int) error {
 func (n *namespaces) Block(from, to int) error   { return n.neighbor(from, to, nowhere) }
 func (n *namespaces) Unblock(from, to int) error { return n.neighbor(from, to, n.hardware(to)) }
 
-// neighbor sets the hardware address that node from uses to reach node to.
+// setNeighbor sets the hardware address that node from uses to reach node to.
 func (n *namespaces) neighbor(from, to int, hardware string) error {
 	name := n.name(from)
 	return IP("-n " + name + " neighbour replace " + n.host(to) + " lladdr " + hardware + " dev eth0 nud permanent")

@@ -13,14 +13,15 @@ import (
 )
 
 // These environment variables turn the test binary into a helper that can run inside a namespace.
-// With echoEnv, it runs an echo server on the given address. With sayEnv, it connects to the given
+// With echoEnv, it runs an echo server on the given address. With dialEnv, it connects to the given
 // address and exits with status 0 if its message is echoed.
 const (
 	echoEnv = "VEGADB_TEST_ECHO"
 	sayEnv  = "VEGADB_TEST_SAY"
 )
 
-// echoIfAsked runs the helper selected by echoEnv or sayEnv, and returns only if neither is set.
+// runHelperIfRequested runs the helper selected by echoEnv or dialEnv, and returns only if neither
+// is set.
 func echoIfAsked() {
 	if addr := os.Getenv(echoEnv); addr != "" {
 		l, err := net.Listen("tcp", addr)
@@ -47,6 +48,8 @@ func echoIfAsked() {
 	}
 }
 
+// Three network namespaces each run an echo server. Dropping the packets from node 1 to node 2 must
+// break TCP between those two nodes, without affecting node 3 or the test's own connections.
 func TestNamespaces_DropPacketsInOneDirection(t *testing.T) {
 	t.Parallel()
 	need(t, "network namespaces", canUseNamespaces())
@@ -75,6 +78,7 @@ func TestNamespaces_DropPacketsInOneDirection(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { server.Process.Kill(); server.Wait() })
+		// The helper prints a line once it is listening.
 		if _, err := out.Read(make([]byte, 1)); err != nil {
 			t.Fatal(err)
 		}

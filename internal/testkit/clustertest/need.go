@@ -7,11 +7,13 @@ import (
 	"testing"
 )
 
-// requireEnv names the environment variable that makes tests fail instead of being skipped.
+// requireEnv names the environment variable that turns skips into failures. A make target sets it
+// to guarantee that the tests actually ran.
 const requireEnv = "VEGADB_TEST_REQUIRE"
 
-// need skips the test if missing is non-nil, meaning that the machine does not provide the feature
-// described by what. If requireEnv is set, it fails the test instead.
+// requireFeature skips the test if the machine does not provide a feature, such as network
+// namespaces. err is the result of checking for the feature, and is nil if it is available. If the
+// variable named by requireEnv is set, the test fails instead.
 func need(t testing.TB, what string, missing error) {
 	t.Helper()
 	if missing == nil {

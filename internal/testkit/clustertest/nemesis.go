@@ -28,7 +28,8 @@ type Fault struct {
 // A Heal undoes a fault.
 type Heal = func(context.Context) error
 
-// A Nemesis injects randomly chosen faults into a cluster, one at a time.
+// A Nemesis injects randomly chosen faults into a cluster, one at a time. It repeatedly waits,
+// injects a fault, lets the fault last for a while, and heals it.
 type Nemesis struct {
 	Seed   uint64 // seed for all random choices; the test should print it
 	Faults []Fault
@@ -59,6 +60,8 @@ func (n Nemesis) Run(ctx context.Context, c *Cluster) (injected int, err error) 
 	return injected, nil
 }
 
+// injectOnce injects f, waits for its duration, and heals it. It heals the fault even if the
+// injection failed or ctx is done.
 func (n Nemesis) injectOnce(ctx context.Context, c *Cluster, f Fault, rng *rand.Rand) error {
 	c.Event("%s", f.Name)
 	heal, err := f.Inject(ctx, c, rng)
@@ -80,7 +83,7 @@ func (n Nemesis) injectOnce(ctx context.Context, c *Cluster, f Fault, rng *rand.
 	return nil
 }
 
-// around returns a random duration between 0.5*d and 1.5*d.
+// jitter returns a random duration between 0.5*d and 1.5*d.
 func around(rng *rand.Rand, d time.Duration) time.Duration {
 	return d/2 + time.Duration(rng.Int64N(int64(d)+1))
 }
@@ -124,8 +127,8 @@ func Terminate(pick Pick, down time.Duration) Fault {
 // starvation.
 func Pause(pick Pick, during time.Duration) Fault { return onNode("pause", pick, during, pause) }
 
-// Stutter returns a fault that repeatedly suspends a node for short periods, simulating a slow disk
-// or a busy machine.
+// Stutter returns a fault that suspends and resumes a node once per interval, for the given total
+// duration. It simulates a slow disk or a busy machine.
 func Stutter(pick Pick, during, each time.Duration) Fault {
 	return repeated("stutter", pick, during, each, pause)
 }
@@ -145,10 +148,10 @@ func StalledDisk(pick Pick, stalled time.Duration) Fault {
 	})
 }
 
-// healBy adapts a function that does not take a context to a Heal.
+// asHeal adapts a function that does not take a context to a Heal.
 func healBy(end func() error) Heal { return func(context.Context) error { return end() } }
 
-// picked returns a fault that applies inject to the node chosen by pick.
+// nodeFault returns a fault that applies inject to the node chosen by pick.
 func picked(
 	name string, pick Pick, during time.Duration, inject func(context.Context, *Node, *rand.Rand) (Heal, error),
 ) Fault {
@@ -166,8 +169,8 @@ func picked(
 	}
 }
 
-// repeated returns a fault that is injected and healed over and over. The faulty and healthy phases
-// both last for the duration each.
+// repeatedFault returns a fault that is injected and healed over and over for the given duration.
+// The faulty and healthy phases each last for interval.
 func repeated(name string, pick Pick, during, each time.Duration, inject func(*Node) (Heal, error)) Fault {
 	return picked(name, pick, 0, func(ctx context.Context, n *Node, _ *rand.Rand) (Heal, error) {
 		ctx, cancel := context.WithTimeout(ctx, during)
@@ -184,7 +187,7 @@ func repeated(name string, pick Pick, during, each time.Duration, inject func(*N
 	})
 }
 
-// onNode is like picked, for faults that need neither a context nor random numbers.
+// onNode is like nodeFault, for faults that need neither a context nor random numbers.
 func onNode(name string, pick Pick, during time.Duration, inject func(*Node) (Heal, error)) Fault {
 	return picked(name, pick, during, func(_ context.Context, n *Node, _ *rand.Rand) (Heal, error) { return inject(n) })
 }

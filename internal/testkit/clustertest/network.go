@@ -46,7 +46,8 @@ func newNetwork(kind NetworkKind) (Network, error) {
 	return direct{}, nil
 }
 
-// direct is a Network without faults.
+// direct implements the Direct network, in which the nodes connect to each other over loopback and
+// faults cannot be injected. The other networks embed it for its default methods.
 type direct struct{}
 
 func (direct) Block(int, int) error              { return errNoFaults }

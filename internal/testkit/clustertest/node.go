@@ -41,7 +41,7 @@ type Node struct {
 
 	releasePorts func()
 
-	commander *faultfs.Commander // nil unless Options.Faulty is set
+	commander *faultfs.Commander // sends disk and clock faults; nil unless Options.Faulty
 	socket    string             // path of the commander's socket
 
 	mu           sync.Mutex
@@ -140,8 +140,9 @@ func Fetch(ctx context.Context, address string) ([]byte, error) {
 	return io.ReadAll(resp.Body)
 }
 
-// current returns the node's most recent process, or nil if it has never been started. If end is
-// true, it also records that the process is expected to exit.
+// current returns the node's most recent process, or nil if it has never been started. If
+// expectExit is true, it also records that the process is about to be stopped, so that
+// Cluster.Close does not report its exit as a failure.
 func (n *Node) current(end bool) *Program {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -165,7 +166,8 @@ func (n *Node) Retire() {
 	n.Kill()
 }
 
-// Wipe deletes the node's data directory. The node must not be running.
+// Wipe deletes the node's data directory, along with the journal that faultfs keeps of it. The node
+// must not be running.
 func (n *Node) Wipe() error { return errors.Join(os.RemoveAll(n.DataDir), faultfs.Forget(n.DataDir)) }
 
 // Terminate sends SIGTERM to request a graceful shutdown, and waits for the process to exit. It

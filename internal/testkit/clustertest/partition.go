@@ -12,7 +12,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
-// cut blocks traffic from each sender to each receiver, and also in the opposite direction if
+// This file defines faults that partition the network between the nodes. (They are unrelated to
+// partitions of the key space.) They require a Proxied or Namespaces network, and never affect
+// clients. Where a function has a pick argument, it selects the affected node each time the fault
+// is injected.
+
+// block blocks traffic from each sender to each receiver, and also in the opposite direction if
 // bothWays is true. The returned function unblocks it.
 func (c *Cluster) cut(senders, receivers []*Node, bothWays bool) (Heal, error) {
 	each := func(change func(from, to int) error) (err error) {
@@ -83,13 +88,14 @@ func Split(during time.Duration) Fault {
 	}
 }
 
-// Flap returns a fault that repeatedly isolates and reconnects a node.
+// Flap returns a fault that alternately isolates and reconnects a node, switching once per
+// interval, for the given total duration.
 func Flap(pick Pick, during, each time.Duration) Fault {
 	return repeated("flap", pick, during, each, (*Node).isolate)
 }
 
-// Lossy returns a fault that repeatedly resets connections between random nodes and delays their
-// traffic by random amounts. It requires a Proxied network.
+// Lossy returns a fault that, for the given duration, repeatedly resets connections between random
+// nodes and delays their traffic by random amounts of up to delay. It requires a Proxied network.
 func Lossy(during, delay time.Duration) Fault {
 	return Fault{
 		Name: "lossy network",

@@ -11,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
-// pollEvery is the interval between Poll's attempts.
+// pollInterval is the time between Poll's attempts.
 const pollEvery = 10 * time.Millisecond
 
 // A stopError wraps an error that makes Poll give up.
@@ -20,8 +20,9 @@ type stopError struct{ error }
 // Stop marks err as permanent, so that Poll returns it instead of retrying.
 func Stop(err error) error { return stopError{err} }
 
-// Poll calls try repeatedly until it returns nil, it returns an error created by Stop, or ctx is
-// done. In the last two cases, Poll returns the most recent error.
+// Poll waits for a condition by calling try until it returns nil. If try returns an error created
+// by [Stop], Poll gives up and returns the underlying error. If ctx is done first, Poll returns
+// try's last error together with the context's cause.
 func Poll(ctx context.Context, try func() error) error {
 	for {
 		err := try()

@@ -4,5 +4,7 @@ package clustertest
 
 import "syscall"
 
-// dieWithParent returns nil, because the parent death signal is used only on Linux.
+// dieWithParent returns the attributes for a child process. On Linux they make the kernel kill the
+// child when its parent exits. On other systems there are none, so a server can outlive a test
+// binary that crashes.
 func dieWithParent() *syscall.SysProcAttr { return nil }

@@ -18,6 +18,8 @@ import (
 // panicEnv names the environment variable that makes TestHelper_Dies start a server and then panic.
 const panicEnv = "VEGADB_TEST_PANIC"
 
+// TestHelper_Dies is not a real test. It runs as a subprocess that starts a server, prints the
+// server's process ID, and panics in another goroutine so that no cleanup runs.
 func TestHelper_Dies(t *testing.T) {
 	if os.Getenv(panicEnv) == "" {
 		t.Skip("helper process for TestServer_DiesWithATestThatPanics")
@@ -28,6 +30,8 @@ func TestHelper_Dies(t *testing.T) {
 	select {}
 }
 
+// A server must not outlive a test binary that crashes. This test runs TestHelper_Dies in a
+// subprocess, and waits for the server that it started to disappear.
 func TestServer_DiesWithATestThatPanics(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Second)

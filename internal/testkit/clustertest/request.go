@@ -11,6 +11,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file sends requests directly to one node, using the native protocol (package wire). Tests
+// use these methods instead of a client when they need to see that particular node's reply, which
+// may be a redirect or an error status.
+
 // Ask sends one request to the node over a new connection and returns the reply. Unlike a client,
 // it does not follow redirects or retry. It returns an error only if no reply was received.
 func (n *Node) Ask(ctx context.Context, req wire.Request) (r wire.Response, err error) {
@@ -26,7 +30,8 @@ func (n *Node) Get(ctx context.Context, key string, level wire.Consistency) (wir
 	return n.Ask(ctx, wire.Request{Op: wire.OpGet, Flags: wire.FlagConsistency, Consistency: level, Body: []byte(key)})
 }
 
-// Put writes a key on this node.
+// Put sends a write of one key to this node. A rejection is reported in the response's status, not
+// as an error.
 func (n *Node) Put(ctx context.Context, key, value string) (wire.Response, error) {
 	return n.Ask(ctx, wire.Request{Op: wire.OpPut, Body: wire.AppendPut(nil, 0, key, value, 0, 0)})
 }

@@ -18,16 +18,17 @@ const (
 	frameHeader  = 8
 )
 
-// A shuffler parses the byte stream of a peer connection into frames. While shuffling is enabled on
-// its link, it duplicates some frames and swaps others with their successors.
+// A shuffler tests that nodes tolerate duplicated and reordered messages. It runs inside the proxy
+// between two nodes, and parses the byte stream of their connection into frames. While shuffling is
+// enabled on its link, it duplicates some frames and swaps others with their successors.
 type shuffler struct {
 	link   *Link
 	rng    *rand.Rand
 	buf    []byte
 	passed int    // number of hello bytes forwarded so far
 	kept   []byte // a frame held back until after the next one
-	// greeted is set once the first frame has been forwarded. That frame completes the handshake,
-	// so it is never duplicated or reordered.
+	// handshakeDone is set once the first frame has been forwarded. That frame completes the
+	// handshake, so it is never duplicated or reordered.
 	greeted bool
 }
 
@@ -37,6 +38,7 @@ func newShuffler(l *Link, hello []byte) *shuffler {
 	if hello[helloPurpose] != forFrames {
 		return nil
 	}
+	// The seed is the last 8 bytes of the calling node's ID.
 	return &shuffler{
 		link:   l,
 		rng:    rand.New(rand.NewPCG(binary.LittleEndian.Uint64(hello[helloPeek-8:]), 0x5f)),
@@ -44,7 +46,7 @@ func newShuffler(l *Link, hello []byte) *shuffler {
 	}
 }
 
-// pass consumes received bytes and returns the bytes to forward. An incomplete frame is buffered
+// process consumes received bytes and returns the bytes to forward. An incomplete frame is buffered
 // until the rest arrives.
 func (s *shuffler) pass(b []byte) (out []byte) {
 	if n := min(len(b), helloBytes-s.passed); n > 0 {
@@ -64,9 +66,10 @@ func (s *shuffler) pass(b []byte) (out []byte) {
 	return out
 }
 
-// frame duplicates, holds back or simply forwards one frame, and appends the resulting bytes to
-// out.
+// processFrame duplicates, holds back or simply forwards one frame, and appends the resulting bytes
+// to out.
 func (s *shuffler) frame(out, frame []byte) []byte {
+	// A draw of 0 duplicates the frame, 1 holds it back, and any other value forwards it unchanged.
 	draw := 10
 	if s.greeted && s.link.shuffling.Load() {
 		draw = s.rng.IntN(10)
@@ -99,7 +102,7 @@ func (c *Cluster) ShuffleFrames(on bool) (frames int64) {
 }
 
 // Shuffled returns a fault that turns on ShuffleFrames. The fault is never healed, so it lasts for
-// the rest of the Torment.
+// the rest of the test.
 func Shuffled() Fault {
 	return Fault{
 		Name: "shuffled frames",

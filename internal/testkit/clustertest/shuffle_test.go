@@ -9,8 +9,10 @@ import (
 	"testing"
 )
 
-// This test feeds a stream of frames to a shuffler, 7 bytes at a time. Every frame must come out
-// intact at least once, and the link must count the frames that were duplicated or reordered.
+// A shuffler duplicates and reorders the frames on a connection between two nodes. This test feeds
+// it a stream of numbered frames, 7 bytes at a time so that frames arrive in pieces. Every frame
+// must come out intact at least once, and the link must count the frames that were duplicated or
+// reordered.
 func TestShuffle_DuplicatesAndReordersWholeFramesWithoutLoss(t *testing.T) {
 	hello := make([]byte, helloBytes)
 	copy(hello, helloMagic)
@@ -18,6 +20,7 @@ func TestShuffle_DuplicatesAndReordersWholeFramesWithoutLoss(t *testing.T) {
 	stream := slices.Clone(hello)
 	const count = 500
 	for i := range count {
+		// A frame is a 4-byte length, a 4-byte checksum (faked as "sum!") and the payload.
 		payload := fmt.Sprintf("%05d%*s", i, i%40, "")
 		stream = binary.LittleEndian.AppendUint32(stream, uint32(len(payload)))
 		stream = append(stream, "sum!"+payload...)
@@ -31,6 +34,7 @@ func TestShuffle_DuplicatesAndReordersWholeFramesWithoutLoss(t *testing.T) {
 		out = append(out, s.pass(rest[:n])...)
 		rest = rest[n:]
 	}
+	// Send a final, empty frame to flush any frame that is still held back.
 	l.shuffling.Store(false)
 	out = append(out, s.frame(nil, append(make([]byte, 4), "end!"...))...)
 	if string(out[:helloBytes]) != string(hello) {

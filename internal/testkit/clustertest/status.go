@@ -19,7 +19,8 @@ import (
 // replies.
 const requestTimeout = time.Second
 
-// PartitionOf returns the partition that a key belongs to.
+// PartitionOf returns the partition that a key belongs to. It assumes the initial layout, so the
+// result may be wrong after a partition has been split.
 func (c *Cluster) PartitionOf(key string) int {
 	return ring.Even(c.options.Partitions).Of([]byte(key))
 }
@@ -49,12 +50,14 @@ func (c *Cluster) Others(n *Node) []*Node {
 	return slices.DeleteFunc(c.running(), func(other *Node) bool { return other == n })
 }
 
-// AnyLeader is a Pick that chooses the leader of a random partition.
+// AnyLeader is a [Pick], a function that selects the target of a fault. It chooses the leader of a
+// random partition.
 func AnyLeader(ctx context.Context, c *Cluster, rng *rand.Rand) (*Node, error) {
 	return c.Leader(ctx, rng.IntN(c.options.Partitions))
 }
 
-// MetaLeader is a Pick that chooses the leader of the meta group.
+// MetaLeader is a Pick that chooses the leader of the meta group, the Raft group that stores the
+// cluster's membership and replica placement.
 func MetaLeader(ctx context.Context, c *Cluster, _ *rand.Rand) (leader *Node, err error) {
 	err = c.awaitStatus(ctx, func(s *wire.ClusterStatus) error {
 		for _, n := range c.Nodes() {

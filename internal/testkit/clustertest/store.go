@@ -19,6 +19,7 @@ func (c *Cluster) Client(t testing.TB) *client.Client {
 	return openClient(t, c.ClientOptions())
 }
 
+// openClient opens a client that is closed when the test finishes. It fails the test on error.
 func openClient(t testing.TB, o client.Options) *client.Client {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), readyTimeout)
@@ -46,7 +47,7 @@ func (c *Cluster) ClientOptions() client.Options {
 }
 
 // lossyDial returns a dial function whose connections are closed after a random time that averages
-// life. A connection can break in the middle of a request, so replies get lost.
+// lifetime. A connection can break in the middle of a request, so replies get lost.
 func lossyDial(
 	rng *rand.Rand, life time.Duration,
 ) func(ctx context.Context, network, address string) (net.Conn, error) {

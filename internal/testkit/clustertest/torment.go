@@ -30,10 +30,10 @@ const artifactsEnv = "VEGADB_TEST_ARTIFACTS"
 // the check would prove little.
 const minSuccesses = 100
 
-// Torment runs a workload for the given duration while the nemeses inject faults in parallel. It
-// then heals all faults, reads every key once more, and fails the test unless the recorded history
-// is legal, that is, free of consistency violations. It returns the checker's report for further
-// inspection.
+// Torment runs a workload for the given duration while each [Nemesis] injects faults in parallel.
+// Every client operation is recorded in a history. Torment then heals all faults, reads every key
+// once more, and fails the test unless the history is legal, that is, free of consistency
+// violations. It returns the checker's report for further inspection.
 //
 // If every nemesis has a Count, the workload stops early, once the nemeses have finished and
 // minSuccesses operations have succeeded. The second condition allows for a busy machine.
@@ -62,6 +62,7 @@ func (c *Cluster) Torment(t testing.TB, w history.Workload, during time.Duration
 	return r
 }
 
+// countSuccesses returns the number of recorded operations that have succeeded.
 func succeeded(rec *history.Recorder) (n int) {
 	for _, op := range rec.History() {
 		if op.Outcome == history.OK {

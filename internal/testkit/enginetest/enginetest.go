@@ -44,6 +44,8 @@ func Standalone(t testing.TB) *dataset.Dataset { return open(t, "") }
 // Raft groups of its four partitions.
 func Replicated(t testing.TB) *dataset.Dataset { return open(t, "127.0.0.1:0") }
 
+// open opens a node on an in-memory disk and waits until it leads all of its partitions. If
+// peerAddr is empty, the node is standalone.
 func open(t testing.TB, peerAddr string) *dataset.Dataset {
 	commands := types.Table()
 	n, err := node.Open(node.Options{
@@ -113,7 +115,8 @@ type Client struct {
 	request.Client
 	// Account tracks the memory charged to the client.
 	Account budget.Account
-	// Delivered holds the deferred replies that Next has not returned yet.
+	// Delivered holds the deferred replies (those that the engine completes after the call that
+	// started them has returned) that Next has not returned yet.
 	Delivered chan *request.Reply
 	// Finished counts the calls to Finish.
 	Finished int
@@ -182,6 +185,8 @@ func (c *Client) Defer() *request.Reply {
 	return out
 }
 
+// deliverFunc adapts a function to the interface through which the engine delivers a deferred
+// reply.
 type deliverer func()
 
 func (deliver deliverer) Deliver() { deliver() }

@@ -14,6 +14,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
+// This file implements both ends of the control socket, over which a test tells a server process
+// which faults to inject. The test listens (see Commander) and the server connects (see Connect).
+// Each message from the test is a JSON-encoded Orders value, and the server replies with the number
+// of mutating disk operations that it has issued.
+
 // Variable is the name of the environment variable that holds the path of the test's control
 // socket.
 const Variable = "VEGADB_FAULTFS"
@@ -21,7 +26,8 @@ const Variable = "VEGADB_FAULTFS"
 // exchangeTimeout limits one request and its reply on the control socket.
 const exchangeTimeout = 20 * time.Second
 
-// World holds the fault-injecting file system and clocks that a server should use.
+// World holds the fault-injecting file system and clocks that a server should use. Clock is the
+// wall clock, which orders can shift. Elapsed is a monotonic clock, which they do not affect.
 type World struct {
 	FS      vfs.FS
 	Clock   func() time.Time
@@ -111,7 +117,7 @@ func (c *Commander) accept() {
 	}
 }
 
-// greet makes conn the current connection and sends the current orders to the new process.
+// attach makes conn the current connection and sends the current orders to the new process.
 func (c *Commander) greet(conn net.Conn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -160,7 +166,7 @@ func (c *Commander) Order(o Orders) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.orders = o
-	c.exchange(&o) // on failure, greet sends them to the next process
+	c.exchange(&o) // on failure, attach sends them to the next process
 }
 
 // Ops returns the number of mutating operations that the current process has issued, that is,

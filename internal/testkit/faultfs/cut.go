@@ -14,6 +14,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
+// This file simulates a power failure for a real data directory. The server records every disk
+// operation in a journal (see journal.go). Replaying the journal on an in-memory disk, which tracks
+// what has been synced, shows which data a power failure could lose.
+
 // Cut simulates a power failure by rewriting the data directory root. Synced data always survives.
 // If rng is nil, all unsynced data is lost; otherwise a random subset of it survives. Whatever
 // remains is treated as synced from then on. The server process must have exited.
@@ -87,7 +91,7 @@ func replayProcess(disk vfs.FS, in *gob.Decoder) error {
 	}
 }
 
-// export replaces the real data directory with the contents of its in-memory model.
+// writeBack replaces the real data directory with the contents of its in-memory model.
 func export(disk vfs.FS, root string) error {
 	return errors.Join(os.RemoveAll(root), copyTree(disk, root, vfs.OS(), root))
 }

@@ -19,6 +19,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// These tests cover Cut, which simulates a power failure in a real directory by replaying a journal
+// of the operations on it and discarding unsynced data.
+
 // disks applies every operation to both a journaled real directory and an in-memory vfs.Mem, so
 // that a test can compare the two.
 type disks struct {
@@ -58,6 +61,7 @@ func (d *disks) restart() {
 	d.real = s
 }
 
+// both runs do on each disk, and fails the test if only one of them returns an error.
 func (d *disks) both(do func(vfs.FS) error) {
 	d.t.Helper()
 	if a, b := do(d.real), do(d.model); (a == nil) != (b == nil) {
@@ -184,6 +188,7 @@ func contents(t *testing.T, fs vfs.FS, dir string, all map[string]string) map[st
 	return all
 }
 
+// formatFiles summarizes a result of contents for a failure message.
 func show(all map[string]string) string {
 	var lines []string
 	for name, text := range all {
@@ -288,7 +293,7 @@ func TestCut_TearsWritesButNotRenames(t *testing.T) {
 	}
 }
 
-// journaled creates a journaled directory that contains one empty file, and syncs the file's
+// newJournaledFile creates a journaled directory that contains one empty file, and syncs the file's
 // directory entry.
 func journaled(t *testing.T) (root string, f vfs.File) {
 	t.Helper()
@@ -308,7 +313,7 @@ func journaled(t *testing.T) (root string, f vfs.File) {
 	return root, f
 }
 
-// wantFile checks the contents of the file created by journaled.
+// wantFile checks the contents of the file created by newJournaledFile.
 func wantFile(t *testing.T, root, want string) {
 	t.Helper()
 	if got, err := os.ReadFile(filepath.Join(root, "f")); err != nil || string(got) != want {
@@ -365,6 +370,8 @@ func TestCut_KeepsSequentialWritesAtTheirOffsets(t *testing.T) {
 	wantFile(t, root, "abXYef")
 }
 
+// Truncating the journal simulates a process that was killed while recording its second write. The
+// next process must roll that write back.
 func TestJournal_NextProcessUndoesAnOperationWithATornRecord(t *testing.T) {
 	root, f := journaled(t)
 	_, err1 := f.Write([]byte("whole"))

@@ -61,7 +61,8 @@ func (r *record) execute(disk vfs.FS, file *vfs.File) (err error) {
 }
 
 // journal is a vfs.FS that wraps the operating system's file system and records every change made
-// under root.
+// under root. To simulate a power failure, Cut later replays the records on an in-memory disk,
+// which tracks the changes that were never synced.
 type journal struct {
 	vfs.FS
 	root  string
@@ -89,8 +90,8 @@ func openJournal(root string, after func(vfs.Op)) (*journal, error) {
 	return &journal{FS: vfs.OS(), root: root, after: after, out: gob.NewEncoder(file)}, err
 }
 
-// do performs an operation and records it if it succeeds. It holds the mutex order across both
-// steps, so that records appear in the order in which the operations ran.
+// do performs an operation and records it if it succeeds and its path is under root. It holds mu
+// across both steps, so that records appear in the order in which the operations ran.
 func (j *journal) do(order *sync.Mutex, r record, file *vfs.File) error {
 	order.Lock()
 	defer order.Unlock()
@@ -105,11 +106,12 @@ func (j *journal) do(order *sync.Mutex, r record, file *vfs.File) error {
 	return nil
 }
 
-// onName performs an operation that refers to a path rather than to an open file.
+// doPathOp performs an operation that refers to a path rather than to an open file.
 func (j *journal) onName(kind vfs.Kind, name, to string) error {
 	return j.do(&j.names, record{Kind: kind, Name: name, To: to}, new(vfs.File))
 }
 
+// open opens or creates a file, and assigns it the number by which later records refer to it.
 func (j *journal) open(kind vfs.Kind, name string) (vfs.File, error) {
 	f := &journaledFile{journal: j, number: j.opened.Add(1)}
 	if err := j.do(&j.names, record{Kind: kind, Name: name, File: f.number}, &f.File); err != nil {
@@ -141,8 +143,8 @@ type journaledFile struct {
 	vfs.File
 	journal *journal
 	number  int64
-	// changing serializes changes to the file. A write waits for a sync in progress, so the journal
-	// never shows the write as covered by that sync.
+	// mu serializes changes to the file. A write waits for a sync in progress, so the journal never
+	// shows the write as covered by that sync.
 	changing sync.Mutex
 	offset   int64 // position of the next Read or Write
 }

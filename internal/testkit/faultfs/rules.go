@@ -46,6 +46,8 @@ type Rule struct {
 	After bool
 }
 
+// matches reports whether the rule selects op. relPath is the file's path relative to the data
+// directory, and after is true if the operation has already been performed.
 func (r *Rule) matches(op vfs.Op, within string, after bool) bool {
 	hasKind := slices.Contains(r.Kinds, op.Kind) || (len(r.Kinds) == 0 && op.Kind.Changes())
 	hasPath, _ := path.Match(r.Path, within) // an invalid pattern matches nothing
@@ -67,7 +69,7 @@ type rules struct {
 	mu     sync.Mutex
 	orders Orders  // guarded by mu
 	seen   []int64 // matches per rule; guarded by mu
-	ops    int64   // guarded by mu
+	ops    int64   // mutating operations so far; guarded by mu
 }
 
 func newRules(root string) *rules { return &rules{root: root, kill: killSelf} }
@@ -78,6 +80,7 @@ func killSelf() {
 	select {}
 }
 
+// set replaces the orders and resets the rules' match counts.
 func (r *rules) set(o Orders) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -149,7 +152,7 @@ func (r *rules) find(op vfs.Op, within string, after bool) (found Rule) {
 	return found
 }
 
-// inside returns the path of name relative to root, and reports whether name is inside root.
+// relativePath returns the path of name relative to root, and reports whether name is inside root.
 func inside(root, name string) (string, bool) {
 	within, err := filepath.Rel(root, name)
 	return within, err == nil && filepath.IsLocal(within)

@@ -13,7 +13,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
-// connected returns a Commander with the orders o, together with the World that it controls.
+// connect sets up both ends of a control socket in this process. It returns the Commander that the
+// test uses to send orders (the faults to inject), starting with o, and the World that holds the
+// affected file system and clocks.
 func connected(t *testing.T, root string, o Orders) (*Commander, World) {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "faultfs-") // socket paths must be short
@@ -34,6 +36,8 @@ func connected(t *testing.T, root string, o Orders) (*Commander, World) {
 	return c, w
 }
 
+// The rule skips one match and then fails one, so only the second sync of a file under "log" must
+// fail.
 func TestRules_ApplyOnlyToMatchingOperations(t *testing.T) {
 	root := t.TempDir()
 	c, w := connected(t, root, Orders{Rules: []Rule{
@@ -58,6 +62,7 @@ func TestRules_ApplyOnlyToMatchingOperations(t *testing.T) {
 			t.Errorf("Sync of a file that matches no rule returned %v, want nil", err)
 		}
 	}
+	// There were 9 mutating operations: 1 mkdir, 2 creates and 6 syncs.
 	ops, err := c.Ops()
 	if err != nil || ops != 9 {
 		t.Errorf("Ops() = %d, %v, want 9", ops, err)
@@ -69,6 +74,8 @@ func TestRules_ApplyOnlyToMatchingOperations(t *testing.T) {
 	}
 }
 
+// The test replaces the kill with a function that records the file's name at that moment, which
+// shows whether the rename had already happened.
 func TestRules_KillHappensBeforeOrAfterTheOperation(t *testing.T) {
 	for _, after := range []bool{false, true} {
 		root := t.TempDir()

@@ -17,6 +17,8 @@ import (
 
 func main() { os.Exit(servercmd.MainWith(launch)) }
 
+// launch starts the node. If a test has provided a control socket and the node has a data
+// directory, the node uses the fault-injecting disk and clocks of package faultfs.
 func launch(cfg vegadb.Config) (*vegadb.Node, error) {
 	socket := os.Getenv(faultfs.Variable)
 	if socket == "" || cfg.InMemory {

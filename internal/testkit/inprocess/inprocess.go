@@ -14,6 +14,7 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// partitions is the number of partitions in a cluster started by OneServer.
 const partitions = 12
 
 // OneServer starts a single node, or a cluster with 12 partitions, and returns an address that a

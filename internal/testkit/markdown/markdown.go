@@ -15,6 +15,8 @@ type Block struct {
 	Lines    []string
 }
 
+// fence matches a line that opens or closes a code block, and captures its indentation and
+// language.
 var fence = regexp.MustCompile("^( *)```(\\w*)$")
 
 // Read returns the code blocks in the Markdown file at path.

@@ -88,6 +88,9 @@ func matchOne(reply string, want any) bool {
 	panic(fmt.Sprintf("resptest: unsupported type %T for an expected reply", want))
 }
 
+// matchText reports whether r is a string or an error whose text equals want, or starts with it if
+// want ends in "...". Except for bulk and verbatim strings, the text includes the type prefix, as
+// in "+OK".
 func matchText(r resp.Reply, want string) bool {
 	if r.Null || r.Kind == ':' || isAggregate(r) {
 		return false
@@ -102,6 +105,7 @@ func matchText(r resp.Reply, want string) bool {
 	return got == want
 }
 
+// isAggregate reports whether r is a non-null array, set, map or push message.
 func isAggregate(r resp.Reply) bool { return !r.Null && strings.IndexByte("*~%>", r.Kind) >= 0 }
 
 // Format renders replies on one line, as in "OK [a 1 (nil)] -ERR syntax error".

@@ -54,6 +54,8 @@ type failures struct {
 
 func (f *failures) Fatalf(string, ...any) { f.count++ }
 
+// The fake server ignores its input, sends "+first" and "+second", and keeps the connection open.
+// Each check expects something else, so it must fail exactly once.
 func TestClient_ChecksFailOnAWrongReply(t *testing.T) {
 	for name, check := range map[string]func(c *Client){
 		"Want":         func(c *Client) { c.Want("+OK", "PING") },

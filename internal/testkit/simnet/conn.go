@@ -28,8 +28,9 @@ type conn struct {
 	accepted           bool  // counts toward the process's socket limit
 	closed             bool  // closed by the process
 	err                error // non-nil if the connection is broken
-	heard              time.Duration
-	probes             int // unacknowledged keepalive probes
+	// lastActive is when the peer was last heard from, measured from the creation of the network.
+	heard  time.Duration
+	probes int // unacknowledged keepalive probes
 }
 
 // newConn creates a connection endpoint that has no peer yet. The caller must hold Network.mu.

@@ -14,7 +14,8 @@ const (
 	two = "10.0.0.2"
 )
 
-// connect dials from machine two to machine one and returns both ends of the connection.
+// connect dials from the client machine to the server machine and returns both ends of the
+// connection.
 func connect(t testing.TB, n *Network) (server, caller net.Conn) {
 	t.Helper()
 	l, err := n.Start(one).Listen(one+":0", net.KeepAliveConfig{})

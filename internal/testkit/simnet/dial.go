@@ -18,7 +18,9 @@ func (p *Process) DialContext(ctx context.Context, _, address string) (net.Conn,
 	return p.Dial(ctx, address, net.KeepAliveConfig{})
 }
 
-// Dial implements network.Network.
+// Dial implements network.Network. It simulates TCP's three-way handshake, whose steps run as
+// network events: sendSYN, receiveSYN, establish and sendFinalACK. Dial blocks until the connection
+// is established, is refused or times out, or until ctx is done.
 func (p *Process) Dial(ctx context.Context, address string, keepAlive net.KeepAliveConfig) (net.Conn, error) {
 	h := p.host
 	to, err := h.resolve(address)
@@ -127,8 +129,8 @@ func (c *conn) establish(l *listener, to netip.AddrPort) {
 	c.confirm(l, 0)
 }
 
-// confirm sends the final ACK of the handshake, retransmitting it if it is lost. On arrival, it
-// adds the server end to the listener's accept queue.
+// sendFinalACK sends the final ACK of the handshake, retransmitting it if it is lost. On arrival,
+// it adds the server end to the listener's accept queue.
 func (c *conn) confirm(l *listener, try int) {
 	n := c.host.net
 	way := c.out.way

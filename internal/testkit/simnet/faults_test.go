@@ -13,12 +13,12 @@ import (
 	"time"
 )
 
-// world is a test fixture that consists of a network running on simulated time and one established
-// connection.
+// fixture consists of a network running on simulated time and one established connection. Because
+// time is simulated, the tests can check exactly how long each operation takes.
 type world struct {
 	*testing.T
 	net            *Network
-	server, caller net.Conn // on machines one and two, respectively
+	server, caller net.Conn // on serverIP and clientIP, respectively
 }
 
 // simulate runs f inside a testing/synctest bubble, on a network with a latency of one millisecond.
@@ -87,6 +87,7 @@ func TestFaults_LatencyAndBandwidthDelayDelivery(t *testing.T) {
 		w.wantDuration(w.receive(w.server, 1), time.Millisecond)
 		w.net.SetPath(two, one, Path{Latency: time.Second, Bandwidth: 100_000})
 		go w.send(w.caller, 1_000_000)
+		// Sending takes 10 s at this bandwidth, and the latency adds 1 s.
 		w.wantDuration(w.receive(w.server, 1_000_000), 11*time.Second)
 		w.send(w.server, 1)
 		w.wantDuration(w.receive(w.caller, 1), time.Millisecond)
@@ -112,6 +113,8 @@ func TestFaults_LongCutTimesOutTheSender(t *testing.T) {
 	simulate(t, func(w *world) {
 		w.net.SetPath(two, one, Path{Cut: true})
 		w.send(w.caller, 1)
+		// The sender gives up after 16 retransmission timeouts, which double from 0.2 s up to a
+		// limit of 120 s.
 		w.wantEnd(w.caller, syscall.ETIMEDOUT, 924600*time.Millisecond)
 	})
 }

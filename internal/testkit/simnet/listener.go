@@ -13,6 +13,8 @@ import (
 // connection attempts, which makes the dialers retry.
 const backlog = 4096
 
+// listener is a simulated listening socket. It implements net.Listener. The dialing side performs
+// the handshake and adds the established connection to queue, from which Accept removes it.
 type listener struct {
 	process   *Process
 	at        netip.AddrPort

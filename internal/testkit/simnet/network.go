@@ -11,7 +11,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
-// Network is a simulated network. Its methods are safe for concurrent use.
+// Network is a simulated network. Everything that takes time, such as the arrival of a segment or a
+// retransmission, is scheduled as an event, and a single goroutine runs the events in order. Its
+// methods are safe for concurrent use.
 type Network struct {
 	began time.Time
 	wake  chan struct{} // capacity 1; signals a new earliest event

@@ -56,6 +56,7 @@ func (n *Network) path(r route) *path {
 // loopback describes traffic that stays within one machine.
 var loopback = Path{Latency: 10 * time.Microsecond}
 
+// conditions returns the Path that currently applies to r.
 func (n *Network) state(r route) Path {
 	switch own := n.path(r).own; {
 	case own != nil:
@@ -66,8 +67,8 @@ func (n *Network) state(r route) Path {
 	return n.defaultPath
 }
 
-// leave reserves bandwidth for size bytes sent now, and returns the time at which they will have
-// left the sender.
+// reserveBandwidth reserves the link for size bytes sent now, and returns the time at which they
+// will have left the sender.
 func (n *Network) leave(r route, size int) time.Duration {
 	p := n.path(r)
 	now := n.now()

@@ -15,8 +15,8 @@ const (
 	maxTries    = 16 // about 15 minutes in total, as on Linux
 )
 
-// pauseAfter returns the delay before the next retransmission. The delay doubles with each try, up
-// to longestWait.
+// retransmitDelay returns the delay before the next retransmission. The delay doubles with each
+// try, up to maxRTO.
 func pauseAfter(try int) time.Duration { return min(firstPause<<min(try, 20), longestWait) }
 
 // A stream carries one direction of a connection. Segments wait in queue until they arrive, and
@@ -137,6 +137,8 @@ func (s *stream) sendReset() {
 	s.net.after(s.net.latency(s.back()), func() { s.from.fail(syscall.ECONNRESET) })
 }
 
+// deliver makes a segment, or the end of the stream, available to the receiver and wakes any
+// blocked readers.
 func (s *stream) deliver(g segment) {
 	s.tap(g.data, true)
 	s.to.markActive()
@@ -163,6 +165,8 @@ func (s *stream) acknowledge() {
 	s.net.after(s.net.latency(s.back()), func() {
 		switch {
 		case s.from.err != nil || s.from.host.off:
+		// If the receiving machine has rebooted, it responds to the retransmitted data with a
+		// reset.
 		case s.to.host.off && s.net.hosts[s.way.to] != nil && !s.net.loses(s.way, 0):
 			s.from.fail(syscall.ECONNRESET)
 		case !s.to.host.off && !s.net.loses(s.back(), 0):

@@ -2,5 +2,5 @@
 
 package suite
 
-// Long reports whether the tests were built with the tag long.
+// Long reports whether the tests were built with the "long" build tag.
 const Long = false

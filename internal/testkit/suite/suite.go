@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// Size returns long if the tests were built with the tag long, and quick otherwise.
+// Size returns long if the tests were built with the "long" build tag, and quick otherwise.
 func Size[T any](quick, long T) T {
 	if Long {
 		return long
@@ -32,8 +32,8 @@ func Seed(t testing.TB) uint64 {
 	return seed
 }
 
-// Eventually polls holds until it returns true. After one minute it fails the test, using what to
-// describe the condition.
+// Eventually polls cond until it returns true. If that takes more than a minute, it fails the test
+// with a message that includes description.
 func Eventually(t testing.TB, what string, holds func() bool) {
 	t.Helper()
 	EventuallySucceeds(t, func() error {

@@ -41,8 +41,9 @@ func Claim(n int) (first int, release func(), err error) {
 	return 0, nil, fmt.Errorf("could not find %d consecutive free ports", n)
 }
 
-// claim tries to claim the given number of consecutive blocks, starting at port first. The caller
-// must call release even if ok is false.
+// claim tries to claim the given number of consecutive blocks, starting at port first. It claims a
+// block by binding a UDP socket to the block's first port, which locks out other test processes but
+// leaves the TCP port available. The caller must call release even if ok is false.
 func claim(first, blocks int) (release func(), ok bool) {
 	var sockets []net.PacketConn
 	release = func() {

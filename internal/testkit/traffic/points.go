@@ -38,8 +38,9 @@ func (w *Traffic) CheckUndo(db *client.Client, points int) {
 }
 
 // CheckPoints restores the given number of random points in time during the workload and checks
-// each one with CheckAt. It then checks another points/4 within a millisecond of a base snapshot,
-// since those are the hardest to restore correctly.
+// each one with CheckAt. It then checks 25% more points, each within a millisecond of a base
+// snapshot (a snapshot from which a restore starts), since those are the hardest to restore
+// correctly.
 func (w *Traffic) CheckPoints(past *undo.Past, points int) {
 	w.t.Helper()
 	rng := rand.New(rand.NewPCG(w.seed, uint64(points)))

@@ -35,7 +35,9 @@ const (
 	ClockError = 25 * time.Millisecond
 )
 
-// Traffic is a running or stopped workload. Its methods must be called from the test's goroutine.
+// Traffic is a background workload in which several concurrent callers run transactions against a
+// cluster and record their history. Once it has stopped, a test can check a restored state against
+// that history. Its methods must be called from the test's goroutine.
 type Traffic struct {
 	Began, Ended time.Time // Ended is set by Halt
 

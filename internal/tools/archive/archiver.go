@@ -43,8 +43,8 @@ type Node interface {
 // Options configures an Archiver.
 type Options struct {
 	Node Node
-	// Open opens the archive location place, which is a path or an s3:// URL. Canceling ctx may
-	// abort requests made through the returned folder.
+	// Open opens an archive location, which is a path or an s3:// URL. Canceling ctx may abort
+	// requests made through the returned folder.
 	Open   func(ctx context.Context, place string) (backup.Folder, error)
 	Logger *slog.Logger
 }
@@ -71,13 +71,19 @@ const claimTimeout = 4 * time.Second
 var errSlowStore = errors.New("the object store did not respond in time: check the server's " +
 	"AWS_ENDPOINT_URL, credentials and network, and try again")
 
-// notBegun is the problem reported between a change of the archive setting and the node's first
-// uploads to the new location.
+// problemNotStarted is the problem reported between a change of the "archive" setting and the
+// node's first uploads to the new location.
 const notBegun = "the location is new, and the first uploads have not finished yet"
 
-// An Archiver uploads the change logs of the partitions that its node leads. The work is divided
-// into jobs, each with its own goroutine: one per partition, plus a few node-wide jobs. Its methods
-// are safe for concurrent use.
+// An Archiver uploads the change logs of the partitions that its node leads, so that the data can
+// be restored even if every node is lost.
+//
+// The work is divided into jobs, each with its own goroutine: one per partition, plus a few
+// node-wide jobs. The jobs run within a session (see serve), which is replaced when the location
+// changes or fails. Once a second, the node also uploads a progress report, which tells readers how
+// far each partition has been archived.
+//
+// The methods of an Archiver are safe for concurrent use.
 type Archiver struct {
 	o        Options
 	started  int64           // in Unix ms; set by Start
@@ -135,8 +141,8 @@ func New(o Options) *Archiver {
 	return a
 }
 
-// Claim marks the location place as the archive of this node's cluster. The location must be empty
-// or already belong to the cluster.
+// Claim marks location as the archive of this node's cluster. The location must be empty or already
+// belong to the cluster.
 func (a *Archiver) Claim(ctx context.Context, place string) error {
 	m, err := a.newMarker()
 	if err != nil {

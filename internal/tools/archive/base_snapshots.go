@@ -7,6 +7,14 @@ import (
 	"time"
 )
 
+// This file decides when a partition needs a new base snapshot, and uploads it. A restore loads a
+// base snapshot and replays the change log records that follow it. A new one is needed when the
+// archived records have a gap, when replaying them would take too long, or when the current one is
+// so old that it keeps expired objects from being deleted.
+//
+// A base snapshot consists of two objects: the data file, which is uploaded first, and a
+// descriptor, which makes it visible to readers.
+
 const (
 	// maxBaseAge is the age at which a base snapshot is replaced if the partition has newer
 	// records. A fresh base snapshot allows old objects to be deleted.
@@ -19,8 +27,8 @@ const (
 	// justify a new base snapshot.
 	minWeight     = 64 << 10
 	minBaseWeight = 64 << 20
-	// basePause is the minimum delay between base snapshot uploads. It is needed because a node
-	// with a full disk can produce one gap after another.
+	// minBaseInterval is the minimum delay between base snapshot uploads. It is needed because a
+	// node with a full disk can produce one gap after another.
 	basePause = 3 * time.Second
 )
 
@@ -68,8 +76,8 @@ func (u *uploader) wantsBase() (atLeast uint64) {
 		return u.cursor
 	}
 	// Take a new base snapshot if a restore would have to read more records than snapshot data, or
-	// if the periodic check has too many chapters to list. Any snapshot from the second half of
-	// those records will do, and the node may already have one.
+	// if the periodic check has too many chapters (directories of record objects) to list. Any
+	// snapshot from the second half of those records will do, and the node may already have one.
 	heavy := u.bases.weight >= max(base.bytes, minBaseWeight) && age >= minBaseAge
 	if heavy || len(u.chapters) >= maxChapters {
 		half := (u.cursor - max(base.file.index, u.from)) / 2
@@ -123,6 +131,8 @@ func (u *uploader) advanceBaseUpload(leads bool) error {
 	return nil
 }
 
+// uploadSnapshot uploads the data file of a partition snapshot whose index is at least minIndex. It
+// returns the snapshot's descriptor, which the caller writes later.
 func (s *session) uploadSnapshot(partition int, atLeast uint64) (Base, error) {
 	if err := s.acquire(s.baseSemaphore); err != nil {
 		return Base{}, err

@@ -14,6 +14,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
+// Different kinds of object share a folder, so no name may parse as more than one kind, and a
+// temporary file must not parse at all.
 func FuzzNames_ParseOnlyTheirOwnForm(f *testing.F) {
 	f.Add(object{after: 1, last: 7, complete: 1766080012345, bytes: 90, origin: origin{1, 0xeb}, events: true}.String())
 	f.Add(baseName{snapshotName{7, origin{1, 0xba5e}}, 1766080012345, 300}.String())
@@ -50,8 +52,8 @@ func FuzzUnseal_RejectsAnyChange(f *testing.F) {
 	})
 }
 
-// racingFolder is a Folder that runs other just before each Put, so that another cluster can win
-// the race to claim it.
+// racingFolder is a Folder that calls beforePut just before each Put, so that another cluster can
+// win the race to claim it.
 type racingFolder struct {
 	backup.Folder
 	other func()
@@ -75,6 +77,8 @@ func TestClaim_ConcurrentClaimsLeaveOneOwner(t *testing.T) {
 	}
 }
 
+// Old and new leaders may upload overlapping ranges of records. Each pair below is the range
+// (after, last] of one object, and the reader must return every record exactly once.
 func TestReader_DeduplicatesOverlappingUploads(t *testing.T) {
 	s := store{backup.Local(vfs.NewMem(), "/archive")}
 	err := claim(s.root, marker{Format: formatName, Version: 1, ClusterID: strings.Repeat("a", 32), Partitions: 1})

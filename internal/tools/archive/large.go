@@ -11,7 +11,9 @@ import (
 )
 
 // putLarge uploads an object whose last record is too large to hold in memory, and sets o.bytes.
-// The content is start followed by unread, stored in the same format as by store.put.
+// The content consists of prefix, which is already encoded in memory, followed by unread, which is
+// the part of the record that is still on disk. It is stored in the same format as by store.put: an
+// S2 block followed by a checksum.
 //
 // The compressed size is part of the object's name, so it must be known before the upload begins. A
 // node at its memory limit cannot buffer the compressed data, so putLarge compresses the content

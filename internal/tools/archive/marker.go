@@ -75,6 +75,7 @@ func readMarker(dir backup.Folder) (m marker, err error) {
 	}
 	m.bytes = int64(len(text))
 	err = json.Unmarshal(text, &m)
+	// These format names were used only by development builds.
 	if m.Format == "vegadb-archive" || m.Format == "vega-archive" {
 		return m, fmt.Errorf("%s: %w", dir, version.ErrDevelopmentFormat)
 	}

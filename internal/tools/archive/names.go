@@ -61,8 +61,10 @@ func (o origin) String() string { return fmt.Sprintf("%v-%v", o.timeline, o.proc
 type object struct {
 	chapter     chapter
 	after, last uint64
-	complete    int64 // see head.Complete; zero if unknown
-	bytes       int64
+	// complete is a time in Unix milliseconds before which every acknowledged write has an index of
+	// at most last. It is zero if unknown.
+	complete int64
+	bytes    int64
 	origin
 	events bool // contains a flush or a swap
 }
@@ -129,7 +131,8 @@ type Base changelog.ArchivedSnapshot
 
 func (b *Base) name() baseName { return baseName{snapshotOf(b.BaseSnapshot), b.At, b.Bytes} }
 
-// Reaches reports whether the cursor c is at or past need, which is an element of Base.Needs.
+// Reaches reports whether the cursor c is at or past need. Needs come from Base.Needs, which lists
+// how far other partitions must be restored for the transactions in a base snapshot to be complete.
 func Reaches(c, need changelog.Cursor) bool {
 	return c.Index >= need.Index && c.Passed.Compare(need.Passed) >= 0
 }

@@ -11,9 +11,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file defines the progress reports that server processes upload to the archive. Readers use
+// them to learn how far each partition has been archived, and on which timeline. A timeline
+// identifies one branch of a log's history, so two logs that assign different timelines to the same
+// index have diverged.
+
 // A head records how much of one partition's log has been archived.
 type head struct {
-	Index   uint64
+	Index uint64
+	// Lineage maps each index of the log to its timeline.
 	Lineage changelog.TimelineHistory
 	// Complete is a time in Unix milliseconds. Every write that was acknowledged before that time
 	// has an index of at most Index.
@@ -47,7 +53,7 @@ type report struct {
 	changelog.Process
 	Started, Time int64        // in Unix ms
 	Heads         map[int]head // for the partitions that it leads or has led
-	Functions     string       // path of the libraries that it last uploaded
+	Functions     string       // path of the last function libraries uploaded
 	VersionOffset wire.VersionOffset
 	// Rivals lists the processes that archived writes unknown to this process while it was running.
 	// Without this list, the writes of a cloned cluster would look like a continuation of the
@@ -94,4 +100,6 @@ func (s store) readReports(ctx context.Context) (reports []*report, corrupt []er
 	return reports, corrupt, err
 }
 
+// isTemporary reports whether name belongs to an unfinished upload. It applies only to folders
+// whose regular object names contain no dot.
 func isTemporary(name string) bool { return strings.Contains(name, ".") }

@@ -14,11 +14,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
-// aheadBytes limits the read-ahead for each partition, in compressed bytes.
+// readAheadBytes limits the read-ahead for each partition, in compressed bytes.
 const aheadBytes = 256 << 10
 
-// A Reader reads one timeline of an archive, as it was when the Reader was opened. It is safe for
-// concurrent use.
+// A Reader reads one timeline of an archive (one branch of the cluster's history), as it was when
+// the Reader was opened. Open builds an in-memory index from the object listings and the nodes'
+// progress reports, and Read downloads the records on demand. A Reader is safe for concurrent use.
 type Reader struct {
 	changelog.Inventory
 	Ends changelog.Position // end of each partition; Cursor.Passed is not set
@@ -79,6 +80,7 @@ func Open(ctx context.Context, dir backup.Folder, timeline string) (*Reader, err
 	}
 	for partition := range max(count, r.Roots) {
 		_, reported := r.timeline.heads[partition]
+		// Skip the objects of a partition that only other timelines have reported.
 		foreign := !reported && slices.ContainsFunc(reports, func(r *report) bool { return r.Heads[partition].Lineage != nil })
 		t := &track{}
 		if !foreign {
@@ -106,6 +108,8 @@ func Open(ctx context.Context, dir backup.Folder, timeline string) (*Reader, err
 	return r, r.readRequests()
 }
 
+// readTrack lists and indexes the objects of one partition. Missing or corrupt objects do not cause
+// an error, but are added to r.problems.
 func (r *Reader) readTrack(ctx context.Context, partition int) (*track, error) {
 	h := r.timeline.heads[partition]
 	stored, err := r.list(partition, h)
@@ -221,6 +225,8 @@ func (r *Reader) isMissing(partition int) bool {
 	return partition >= len(r.tracks) || len(r.tracks[partition].objects)+len(r.tracks[partition].bases) == 0
 }
 
+// readRequests loads the flush requests that the nodes uploaded into r.Requests, without
+// duplicates.
 func (r *Reader) readRequests() error {
 	names, err := r.folder(requestsDir).List()
 	if err != nil {

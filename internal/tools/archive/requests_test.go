@@ -62,7 +62,7 @@ func (*idleNode) DumpFunctions(context.Context) (uint64, func() []byte, error) {
 	return 0, func() []byte { return nil }, nil
 }
 
-// metered is a Folder that counts the requests that its operations would send to S3.
+// countingFolder is a Folder that counts the requests that its operations would send to S3.
 type metered struct {
 	backup.Folder
 	requests *atomic.Int64
@@ -87,6 +87,7 @@ func (m metered) Open(name string) (snapshot.File, error) {
 	return meteredFile{f, sync.OnceFunc(func() { m.requests.Add(1) })}, err
 }
 
+// countingFile counts one download request when it is first read.
 type meteredFile struct {
 	snapshot.File
 	download func()
@@ -97,14 +98,16 @@ func (f meteredFile) ReadAt(p []byte, offset int64) (int, error) {
 	return f.File.ReadAt(p, offset)
 }
 
-// The cost of the periodic check must not grow with the age of the archive. The test builds an
-// archive with 1,000 chapters, which corresponds to ten days at one write per second, and varies
-// the number of chapters after the newest base snapshot.
+// The cost of the periodic check for lost objects must not grow with the age of the archive. The
+// test builds an archive with 1,000 chapters (directories of record objects), which corresponds to
+// ten days at one write per second, and varies the number of chapters after the newest base
+// snapshot.
 func TestCheck_NeedsFewRequestsInAnOldArchive(t *testing.T) {
 	const chapters = 1000
 	for _, c := range []struct{ afterBase, requests, newBases int64 }{
 		// Each check interval has a fixed cost of ten requests: five for reports, one for the
-		// marker, one for the functions, and three for the survey.
+		// marker, one for the functions, and three for the survey. Checking the base snapshot adds
+		// two, and each chapter after it adds one listing.
 		{afterBase: 1, requests: 10 + 2 + 1},
 		{afterBase: maxChapters - 1, requests: 10 + 2 + maxChapters - 1},
 		{afterBase: maxChapters, requests: 10 + 2 + 1, newBases: 1},

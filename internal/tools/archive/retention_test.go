@@ -24,6 +24,9 @@ func (n clockedNode) Now() int64                             { return n.clock.No
 func (n clockedNode) Ago(age time.Duration) int64            { return n.clock.Ago(age) }
 func (clockedNode) ArchiveSettings() (string, time.Duration) { return "/archive", time.Hour }
 
+// Retention must measure age by elapsed time. Otherwise, a wall clock that jumps forward would
+// delete objects that are still needed. The test sets the wall clock two hours ahead and later
+// corrects it.
 func TestRetention_IgnoresWallClockJumps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var ahead atomic.Int64

@@ -33,7 +33,9 @@ const (
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // store reads and writes the objects in an archive, addressing them by slash-separated paths
-// relative to root.
+// relative to root. Except for snapshots and the marker, each object is stored in sealed form: its
+// S2-compressed content followed by a checksum. The checksum also covers the path, which detects an
+// object that was stored under the wrong name.
 type store struct{ root backup.Folder }
 
 func (s store) folder(path string) backup.Folder {
@@ -139,6 +141,8 @@ func (s store) get(path string) ([]byte, error) {
 	return content, nil
 }
 
+// unseal verifies the checksum of the object stored at path, and decompresses its content. It
+// reports false if the object is corrupt.
 func unseal(path string, sealed []byte) (content []byte, ok bool) {
 	end := len(sealed) - checksumBytes
 	if end < 0 || checksum(path, sealed[:end]) != binary.LittleEndian.Uint32(sealed[end:]) {
@@ -197,15 +201,15 @@ func (s store) getBase(partition int, name baseName) (b Base, err error) {
 	return b, err
 }
 
-// contents holds the parsed names in a partition's folder, each list sorted by index.
+// listing holds the parsed names in a partition's folder, each list sorted by index.
 type contents struct {
 	chapters  []chapter
 	bases     []baseName
 	snapshots []snapshotName
 }
 
-// list lists a partition's folder, omitting base snapshot descriptors that are not part of the log
-// described by the head in.
+// list lists a partition's folder, omitting base snapshot descriptors that belong to a different
+// timeline than the log described by h.
 func (s store) list(partition int, in head) (c contents, err error) {
 	names, err := s.folder(partitionDir(partition)).List()
 	for _, name := range names {
@@ -224,8 +228,9 @@ func (s store) chapter(partition int, c chapter) backup.Folder {
 	return s.folder(partitionDir(partition)).Sub(c.String())
 }
 
-// listChapters returns the record objects in the given chapters that are part of the log described
-// by the head in. The result has been passed through removeRedundant.
+// listChapters returns the record objects in the given chapters (directories of record objects)
+// that are part of the log described by h. They are sorted by index, and redundant objects are
+// omitted.
 func (s store) listChapters(ctx context.Context, partition int, in head, chapters []chapter) ([]object, error) {
 	objects := make([][]object, len(chapters))
 	err := forEach(ctx, len(chapters), func(i int) (err error) {

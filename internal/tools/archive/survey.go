@@ -8,9 +8,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/changelog"
 )
 
-// The survey is a job in which the leader of partition 0 reads the reports of all nodes. It catches
-// two problems that no node can see from its own uploads: a fork, and nodes that see different
-// directories under the same path.
+// The survey is a periodic job in which the leader of partition 0 reads the progress reports that
+// all nodes upload to the archive. It catches two problems that no node can see from its own
+// uploads: a fork, in which two different histories are uploaded to one archive, and nodes that see
+// different directories under the same path.
 
 // surveyor holds the state of the survey job. It is used by a single goroutine.
 type surveyor struct {
@@ -24,9 +25,9 @@ type surveyor struct {
 	times map[changelog.Timeline]int64 // report times seen in that survey
 }
 
-// ownTimeline reads all reports. It returns the group that this process belongs to, and the full
-// timeline that ends with that group. Both are empty until the process has uploaded its first
-// report.
+// ownTimeline reads all reports. It returns the group of processes that this process belongs to
+// (see timelines.go), and the full timeline that ends with that group. Both are empty until the
+// process has uploaded its first report.
 func (s *session) ownTimeline() (own, all *timeline, reports []*report, err error) {
 	reports, _, err = s.readReports(s.ctx)
 	groups := currentGroups(reports)
@@ -37,7 +38,7 @@ func (s *session) ownTimeline() (own, all *timeline, reports []*report, err erro
 	return own, follow(own, groups), reports, err
 }
 
-// round runs one survey if one is due. It checks that the archive has not forked and that every
+// runOnce runs one survey if one is due. It checks that the archive has not forked and that every
 // partition has made progress since the last successful survey.
 func (s *surveyor) round() (done bool, err error) {
 	if !s.leads(0) || s.isStopping() {

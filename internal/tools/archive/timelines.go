@@ -13,13 +13,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
-// This file determines which history an archive describes, and detects forks.
+// This file determines which history an archive describes, and detects forks. A fork occurs when
+// two different histories are uploaded to one archive, for example because someone started a copy
+// of the data directories.
 //
-// Each partition has its own timeline history, but a restore needs a single timeline for the whole
-// cluster. The reports are therefore first sorted into groups. A group consists of the processes
-// that ran together, from one full startup of the cluster until the next time that all nodes were
-// down. A later group continues an earlier one if its logs include everything that the earlier
-// group archived. If no group continues all of the others, the archive has a fork.
+// Each server process uploads a report that holds a head for each of its partitions: the last
+// archived index and the log's timeline history. Those histories are per partition, but a restore
+// needs a single timeline for the whole cluster. The reports are therefore first sorted into
+// groups. A group consists of the processes that ran together, from one full startup of the cluster
+// until the next time that all nodes were down. A later group continues an earlier one if its logs
+// include everything that the earlier group archived. If no group continues all of the others, the
+// archive has a fork.
 
 // ErrFork is returned if an archive contains several timelines and none has been chosen.
 var ErrFork = errors.New("has forked")
@@ -35,8 +39,8 @@ type timeline struct {
 	others []*timeline // groups that this timeline does not continue
 }
 
-// group partitions reports into groups, newest first. A report joins a group if it shares a boot
-// number with one of the members (see changelog.Process) and its logs do not diverge from the
+// groupReports partitions reports into groups, newest first. A report joins a group if it shares a
+// boot number with one of the members (see changelog.Process) and its logs do not diverge from the
 // group's.
 func group(reports []*report) (groups []*timeline) {
 	reports = slices.SortedFunc(slices.Values(reports), func(a, b *report) int { return cmp.Compare(b.Time, a.Time) })
@@ -88,10 +92,14 @@ func (t *timeline) has(process changelog.Timeline) bool {
 	return slices.ContainsFunc(t.reports, func(r *report) bool { return r.Timeline == process })
 }
 
+// isRivalOf reports whether one of t's processes saw one of other's archiving different writes
+// while it was running (see report.Rivals).
 func (t *timeline) isRivalOf(other *timeline) bool {
 	return slices.ContainsFunc(t.reports, func(r *report) bool { return slices.ContainsFunc(r.Rivals, other.has) })
 }
 
+// continues reports whether t extends the history of earlier: its logs agree with everything that
+// earlier archived, and the two are not rivals.
 func (t *timeline) continues(earlier *timeline) bool {
 	for partition, h := range earlier.heads {
 		if !t.heads[partition].has(h.Index, h.Lineage.At(h.Index)) {
@@ -126,8 +134,8 @@ func newestRevision(paths []string) []string {
 	return slices.DeleteFunc(paths, func(path string) bool { return path == "" || !strings.HasPrefix(path, revision) })
 }
 
-// follow returns the timeline that ends with the group last, by merging in every group that it
-// continues.
+// timelineEndingAt returns the timeline that ends with the group last, by merging in every group
+// that it continues.
 func follow(last *timeline, groups []*timeline) *timeline {
 	t := &timeline{reports: slices.Clone(last.reports), named: last.named, heads: maps.Clone(last.heads)}
 	for _, g := range groups {
@@ -157,7 +165,7 @@ func groupOf(process string, groups []*timeline) *timeline {
 
 func isAbandoned(r *report) bool { return r.Abandoned }
 
-// currentGroups is like group, but ignores abandoned processes.
+// currentGroups is like groupReports, but ignores abandoned processes.
 func currentGroups(reports []*report) []*timeline {
 	return group(slices.DeleteFunc(slices.Clone(reports), isAbandoned))
 }

@@ -9,7 +9,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
-// aged holds the objects of one partition while trim decides which of them have expired.
+// This file implements retention. The horizon is the oldest time that must remain restorable. A
+// restore starts from a base snapshot and replays the records after it, so each partition keeps its
+// newest usable base snapshot from before the horizon. Everything that precedes that snapshot is
+// deleted.
+
+// trimState holds the objects of one partition while trim decides which of them have expired.
 type aged struct {
 	contents
 	old    []Base           // bases from before the horizon, oldest first
@@ -54,6 +59,8 @@ func (s store) trim(ctx context.Context, t *timeline, reports []*report, horizon
 	return forEach(ctx, oldest-spare, func(i int) error { return s.remove(revisions[i]) })
 }
 
+// loadTrimState lists a partition's objects into a. It downloads the descriptors of the usable base
+// snapshots that precede the horizon, and of the newest one.
 func (s store) readAged(partition int, own head, horizon int64, a *aged) (err error) {
 	a.contents, err = s.list(partition, head{}) // include objects from abandoned timelines
 	if err != nil {

@@ -27,6 +27,11 @@ const (
 )
 
 // An uploader archives the change log of one partition. It is used by a single goroutine.
+//
+// About once a second, runOnce uploads the new records as objects, which are grouped into
+// directories called chapters. The uploader also maintains the partition's newest restore point,
+// which consists of a base snapshot and all later records. It periodically checks that these
+// objects still exist, and uploads a new base snapshot if records have been lost.
 type uploader struct {
 	*session
 	partition int
@@ -46,9 +51,10 @@ type uploader struct {
 	bases     baseUploads
 }
 
-// round makes one pass, in which it uploads all new records. It returns done only when the node is
-// no longer the leader and has uploaded everything in its log. A former leader finishes its uploads
-// because the new leader may have been initialized from a snapshot and may not have those records.
+// runOnce makes one pass, in which it uploads all new records. It returns done only when the node
+// is no longer the leader and has uploaded everything in its log. A former leader finishes its
+// uploads because the new leader may have been initialized from a snapshot and may not have those
+// records.
 func (u *uploader) round() (done bool, err error) {
 	began := u.node.Now()
 	leads := u.leads(u.partition)
@@ -162,9 +168,9 @@ func (u *uploader) resume() error {
 	return err
 }
 
-// unbroken returns the lowest index from such that objects cover every record in (from, last], and
-// reports whether that range starts at the beginning of the partition. The objects must have been
-// passed through removeRedundant.
+// contiguousFrom returns the lowest index from such that objects cover every record in (from,
+// last], and reports whether that range starts at the beginning of the partition. The objects must
+// have been passed through removeRedundant.
 func unbroken(objects []object, last uint64) (from uint64, startsAtBeginning bool) {
 	from = last
 	for _, o := range slices.Backward(objects) {

@@ -14,6 +14,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
+// This file checks whether an archive can be restored. Gaps uses only the listings to find periods
+// that no base snapshot and contiguous run of records covers, while Verify also downloads every
+// object and checks its content.
+
 // span extends changelog.Span with its end time, in Unix milliseconds.
 type span struct {
 	changelog.Span
@@ -133,7 +137,7 @@ func (r *Reader) Verify(ctx context.Context, progress func(backup.Progress)) (pr
 }
 
 // checkChildren returns an error if page records a split whose child partition has no objects, even
-// though it should have been archived by the given time.
+// though it should have been archived by the time asOf, in Unix milliseconds.
 func (r *Reader) checkChildren(page *changelog.Page, by int64) error {
 	for _, record := range page.Records {
 		overdue := by-record.Time > failureGrace.Milliseconds()
@@ -145,6 +149,7 @@ func (r *Reader) checkChildren(page *changelog.Page, by int64) error {
 	return nil
 }
 
+// verifyBase checks the checksums of a base snapshot's data file, and that its header matches b.
 func (r *Reader) verifyBase(ctx context.Context, b *Base) error {
 	f, err := r.OpenBase(ctx, b.BaseSnapshot)
 	if err != nil {

@@ -36,16 +36,19 @@ const (
 	peersCA   = "peers-ca"
 )
 
-// local lists the host names that a client on the node's own machine may use to reach it.
+// localHosts lists the host names that a client on the node's own machine may use to reach it.
 var local = []string{"localhost", "127.0.0.1", "::1"}
 
 var (
+	// The extended key usages of peer, server and client certificates.
 	both   = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
 	server = both[:1]
 	client = both[1:]
 )
 
-// An Authority issues certificates from the CAs stored in a directory.
+// An Authority issues TLS certificates from the two certificate authorities (CAs) stored in a
+// directory. One CA signs the certificates used between clients and servers, and the other signs
+// those used between nodes.
 type Authority struct {
 	dir string
 	now time.Time
@@ -83,7 +86,7 @@ func Open(dir string, now time.Time) (*Authority, error) {
 	return a, nil
 }
 
-// names matches the node and client names that are valid file names on every platform.
+// validName matches the node and client names that are valid file names on every platform.
 var names = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
 
 // Node creates a node's files in a subdirectory with the given name. It issues a peer certificate,
@@ -168,6 +171,7 @@ func (a *Authority) Renew(within time.Duration) ([]Certificate, error) {
 	return found, err
 }
 
+// caRank returns 1 for a CA certificate and 0 for any other, so that the CAs can be sorted first.
 func isCA(file string) int {
 	if file == clientsCA+".crt" || file == peersCA+".crt" {
 		return 1
@@ -175,6 +179,7 @@ func isCA(file string) int {
 	return 0
 }
 
+// renew replaces old with a certificate for the same name, hosts and usage, signed by the same CA.
 func (a *Authority) renew(file string, old *x509.Certificate) (*x509.Certificate, error) {
 	ca := clientsCA
 	if peers, err := a.read(peersCA); err != nil {

@@ -42,6 +42,8 @@ func connect(t *testing.T, server, client *tls.Config) error {
 	return errors.Join(err, <-accepted)
 }
 
+// load loads the certificate and key whose base name is pair. If ca is not empty, it names the CA
+// file used to verify the other side.
 func load(t *testing.T, dir, pair, ca string) *certs.Certificates {
 	t.Helper()
 	files := certs.Files{Cert: filepath.Join(dir, pair+".crt"), Key: filepath.Join(dir, pair+".key")}

@@ -17,8 +17,8 @@ import (
 // cluster.
 type Composer struct{ t *taker }
 
-// Compose starts a backup that represents the given cluster at the given moment. The folder dir
-// must be empty or not exist. Call Add for each partition, and then either Finish or Abandon.
+// Compose starts a backup that represents the given cluster at the point in time moment. The folder
+// dir must be empty or not exist. Call Add for each partition, and then either Finish or Abandon.
 //
 // If dir is already in use, the error matches ErrComplete, ErrIncomplete or ErrNotEmpty.
 func Compose(dir Folder, clusterID string, partitions int, moment time.Time, o Options) (*Composer, error) {
@@ -33,8 +33,9 @@ func Compose(dir Folder, clusterID string, partitions int, moment time.Time, o O
 	return &Composer{t}, t.makeFolder()
 }
 
-// Add writes the file for one partition. No entry may have a version greater than index. If entries
-// is nil, the partition is empty.
+// Add writes the snapshot file for one partition, where index is the log index that the snapshot
+// reflects. No entry may have a version greater than index. If entries is nil, the partition is
+// empty.
 func (c *Composer) Add(ctx context.Context, partition int, index uint64, entries snapshot.Source) error {
 	t := c.t
 	meta := snapshot.Meta{Group: uint32(partition + 1), Index: index, Timestamp: t.m.Moment.UnixMilli(), Partitions: 1}

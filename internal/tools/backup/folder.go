@@ -55,7 +55,7 @@ var ErrUploadLost = errors.New("the object store lost part of the upload")
 // ObjectScheme is the URL prefix of a folder in object storage.
 const ObjectScheme = "s3://"
 
-// IsObjectURL reports whether the location place refers to object storage.
+// IsObjectURL reports whether location refers to object storage.
 func IsObjectURL(place string) bool { return strings.HasPrefix(place, ObjectScheme) }
 
 // CheckPlace validates a location entered by a user, which must be a local path or an s3:// URL.
@@ -75,6 +75,8 @@ const (
 // Local returns a Folder for the directory dir in fs.
 func Local(fs vfs.FS, dir string) Folder { return directory{fs, dir} }
 
+// directory implements Folder for a local directory. Put writes a temporary file, syncs it and
+// renames it into place, and every change ends by syncing the directory.
 type directory struct {
 	fs  vfs.FS
 	dir string

@@ -12,6 +12,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
+// This file backs up and restores Redis function libraries (see FUNCTION LOAD). They belong to the
+// whole cluster rather than to a partition, so they are stored in the manifest.
+
 // Libraries returns the number of function libraries in the backup.
 func (m *Manifest) Libraries() int { return len(m.LibrarySources()) }
 
@@ -34,7 +37,7 @@ func (t *taker) addFunctions(ctx context.Context) error {
 }
 
 // dumpFunctions runs FUNCTION DUMP. It retries for up to Options.RetryTimeout, because the meta
-// group may be in the middle of an election.
+// group, the Raft group that stores the libraries, may be in the middle of an election.
 func (t *taker) dumpFunctions(ctx context.Context) ([]byte, error) {
 	begun := t.o.Now()
 	var pause backoff.Pause
@@ -71,8 +74,8 @@ func (b *Backup) RestoreFunctions(ctx context.Context, db Cluster, replace bool)
 	return fmt.Errorf("restore the function libraries: %w", err)
 }
 
-// function executes a FUNCTION subcommand and returns its reply. The protocol treats every such
-// subcommand as a write.
+// doFunctionCommand executes a FUNCTION subcommand and returns its reply. The protocol treats every
+// such subcommand as a write.
 func function(ctx context.Context, db Cluster, words ...string) ([]byte, error) {
 	reply, err := db.DoRaw(ctx, resp.Args(words...), false, 2)
 	if err != nil {

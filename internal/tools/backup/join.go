@@ -14,7 +14,7 @@ type joiner struct {
 
 	table *store.Table // scratch table; created on first use
 	key   []byte
-	open  bool // a collection is being assembled
+	open  bool // the collection named key is incomplete
 }
 
 // add processes the next entry or collection part.

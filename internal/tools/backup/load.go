@@ -16,8 +16,10 @@ func (m *Manifest) LibrarySources() [][]byte {
 	return sources
 }
 
-// Load streams the entries of every file to sinks, in the form that store.Table.Load expects. It
-// reads up to workers files concurrently, calling newSink before each file and done after it.
+// Load streams the entries of every file to sinks, which are callbacks that receive batches of
+// entries in the form that store.Table.Load expects. It reads up to workers files concurrently. It
+// calls newSink before each file, and calls done with the file's size afterward, even if the file
+// could not be read.
 //
 // Each file is read only once, so a sink may receive entries before corruption is detected. If Load
 // returns an error, the caller must discard everything that the sinks received.

@@ -50,7 +50,9 @@ type File struct {
 	maxKind uint8 // highest value type in the file; set by Verify
 }
 
-// Manifest describes a backup.
+// A Manifest describes a backup, which consists of one snapshot file for each partition. It is
+// stored as BACKUP.partial.json while the backup is being written, and as BACKUP.json once the
+// backup is complete.
 type Manifest struct {
 	Format     string    `json:"format"`
 	Version    int       `json:"version"`
@@ -200,7 +202,7 @@ func (m *Manifest) NextVersionOffset(now time.Time) wire.VersionOffset {
 	return m.VersionOffset.Next(index, now.Sub(m.Moment))
 }
 
-// sum recomputes the Entries and Bytes totals.
+// computeTotals recomputes Entries and Bytes from Files.
 func (m *Manifest) sum() {
 	m.Entries = 0
 	m.Bytes = 0
@@ -227,7 +229,7 @@ func (m *Manifest) write(dir Folder, name string) error {
 	return nil
 }
 
-// state classifies the contents of a folder.
+// folderState classifies the contents of a folder.
 type state int
 
 const (

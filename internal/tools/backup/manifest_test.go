@@ -6,6 +6,8 @@ import (
 	"testing"
 )
 
+// A manifest is untrusted input. If parseManifest accepts one, its files must be sorted by
+// partition, and their names must not lead outside the backup's folder.
 func FuzzManifest(f *testing.F) {
 	f.Add([]byte(`{"format":"vega-backup","version":1,"cluster_id":"00112233445566778899aabbccddeeff","partitions":2,"begun":"2030-01-31T12:00:00Z",
 		"files":[{"partition":0,"name":"partition-00000.snap","sha256":"` + strings.Repeat("0", 64) + `"}]}`))

@@ -17,8 +17,8 @@ import (
 // upload, the backup picks a new moment and downloads all files again.
 
 const (
-	// keepEvery is the interval between keepalive requests for the snapshots that have not been
-	// downloaded yet. A node releases its snapshot after a minute without any request.
+	// keepAliveInterval is the interval between keepalive requests for the snapshots that have not
+	// been downloaded yet. A node releases its snapshot after a minute without any request.
 	keepEvery = 15 * time.Second
 	// releaseTimeout limits the time spent releasing the snapshots of an abandoned moment.
 	releaseTimeout = 2 * time.Second
@@ -53,6 +53,8 @@ func (t *taker) beginMoment(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// In the reply to BackupAll, Size holds the number of partitions and Index holds the version
+	// offset.
 	if piece.Size < 1 || piece.Size > maxPartitions {
 		return fmt.Errorf("the node started a backup with an invalid number of partitions: %d", piece.Size)
 	}
@@ -68,7 +70,7 @@ func (t *taker) beginMoment(ctx context.Context) error {
 	return t.m.write(t.dir, partialName)
 }
 
-// keepingSnapshots calls receive. While it runs, a background goroutine sends keepalives for the
+// withKeepAlive calls receive. While it runs, a background goroutine sends keepalives for the
 // snapshots that have not been downloaded yet.
 func (t *taker) keepingSnapshots(ctx context.Context, receive func(context.Context) error) error {
 	keep, cancel := context.WithCancel(ctx)

@@ -53,6 +53,7 @@ func (f *remoteFile) ReadAt(p []byte, offset int64) (n int, err error) {
 	return n, nil
 }
 
+// loadPiece replaces the cached piece with the one that starts at offset.
 func (f *remoteFile) moveTo(offset int64) error {
 	f.piece = nil // even a failed fetch may overwrite it
 	piece, size, err := f.fetch(offset)

@@ -13,13 +13,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// An rdbConverter writes the entries of one snapshot to an RDB file without holding large
-// collections in memory.
+// An rdbConverter writes the entries of one snapshot to a file in Redis's RDB format, without
+// holding large collections in memory.
 //
-// The RDB format stores a collection's element count before its elements, but in a snapshot the
-// count is known only after the last part has been read. The converter therefore makes several
-// passes over each collection. It replays a small collection from a buffer, and rereads a large one
-// from the snapshot.
+// A snapshot stores a large collection as a sequence of parts. The RDB format needs the element
+// count before the elements, but the count is known only after the last part has been read. The
+// converter therefore makes several passes over each collection. It replays a small collection from
+// a buffer, and rereads a large one from the snapshot.
 type rdbConverter struct {
 	ctx    context.Context
 	out    *rdb.Writer
@@ -74,11 +74,14 @@ func (c *rdbConverter) add(e *store.Entry) error {
 	if c.current == nil {
 		return c.joiner.add(e)
 	}
+	// Buffer one byte beyond the limit, which tells readElements that the collection did not fit.
 	free := maxBufferedBytes + 1 - len(c.parts)
 	c.parts = append(c.parts, e.Value[:min(len(e.Value), free)]...)
 	return nil
 }
 
+// writeWhole writes an entry whose complete value is in memory. An entry that holds metadata is
+// moved to c.meta instead.
 func (c *rdbConverter) writeWhole(e *store.Entry) error {
 	if e.Kind == store.KindString && c.meta.Take(e.Key, e.Value) {
 		return nil

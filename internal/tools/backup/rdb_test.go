@@ -100,7 +100,9 @@ func TestConvert_StreamsCollectionsOfAnySize(t *testing.T) {
 		table := store.New(store.Options{})
 		defer table.Close()
 		want := map[string][]byte{}
-		for _, n := range []int{2, 50, 2000, 30_000} { // packed, single part, buffered, reread
+		// The sizes yield a collection that is packed into one entry, one with a single part, one
+		// that the converter buffers, and one that it must reread from the snapshot.
+		for _, n := range []int{2, 50, 2000, 30_000} {
 			want[fmt.Sprint(n)] = restore(table, fmt.Sprint(n), kind, sampleValue(kind, n))
 		}
 		fs := vfs.NewMem()

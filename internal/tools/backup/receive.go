@@ -30,8 +30,8 @@ const (
 // retryBackoff bounds the delay between retries of a request. It must not be modified.
 var retryBackoff = backoff.Bounds{First: 50 * time.Millisecond, Last: 2 * time.Second}
 
-// errGone means that the node no longer recognizes the backup's token, because leadership has moved
-// or the node has restarted.
+// errSnapshotGone means that the node no longer holds the snapshot that it took for this backup,
+// because leadership has moved or the node has restarted.
 var errGone = errors.New("the node no longer holds the backup's snapshot")
 
 // receive downloads, stores and verifies the file for one partition.
@@ -65,8 +65,8 @@ type download struct {
 	piece wire.BackupPiece
 }
 
-// newDownload returns a download positioned at the start of the partition's file for the current
-// moment.
+// newDownload returns a download positioned at the start of the partition's file. The manifest's
+// token identifies the snapshot to read (see moment.go).
 func (t *taker) newDownload(partition int) *download {
 	return &download{t: t, partition: partition, sum: sha256.New(), piece: wire.BackupPiece{Token: t.m.Token}}
 }
@@ -130,7 +130,8 @@ func (r *download) request(ctx context.Context, flags uint8) (wire.BackupPiece, 
 	}
 }
 
-// requestOnce sends req without retrying. On failure, again reports whether a retry might succeed.
+// requestOnce sends req without retrying. On failure, retryable reports whether a retry might
+// succeed.
 func (r *download) requestOnce(
 	ctx context.Context, within time.Duration, req *wire.Request,
 ) (piece wire.BackupPiece, again bool, err error) {

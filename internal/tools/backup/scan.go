@@ -16,11 +16,10 @@ import (
 // entries.
 var ErrInterrupted = errors.New("a leader changed during the transfer: try again")
 
-// Scan calls each for every entry in a consistent snapshot of the cluster, without storing a
-// backup. The returned manifest contains the snapshot's change feed position and the function
-// libraries.
+// Scan calls fn for every entry in a consistent snapshot of the cluster, without storing a backup.
+// The returned manifest contains the snapshot's change feed position and the function libraries.
 //
-// Scan returns any error from each or from the cluster. If a leader changes after entries have been
+// Scan returns any error from fn or from the cluster. If a leader changes after entries have been
 // delivered, it returns ErrInterrupted.
 func Scan(ctx context.Context, db Cluster, o Options, each func(Entry) error) (*Manifest, error) {
 	t := newTaker(db, nil, o)
@@ -50,8 +49,9 @@ func ScanParts(ctx context.Context, db Cluster, sink snapshot.Sink) error {
 // A readFile function consumes the open file in, which f describes, and closes it.
 type readFile func(ctx context.Context, in snapshot.File, f *File) error
 
-// scanAll calls read for the file of every partition. It can restart with a new moment only until
-// read sets *passed to indicate that entries have been delivered.
+// scanAll calls read for the file of every partition. If a leader loses its snapshot, scanAll
+// starts over with new snapshots. That would deliver entries twice once read has set *delivered, so
+// it then returns ErrInterrupted instead.
 func (t *taker) scanAll(ctx context.Context, passed *bool, read readFile) (*Manifest, error) {
 	return t.withoutFolder(ctx, func(ctx context.Context, partition int) (*File, error) {
 		f, err := t.scan(ctx, partition, read)

@@ -11,6 +11,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/vfs"
 )
 
+// This file manages a series: a folder of scheduled backups, each in a subfolder named after its
+// start time, from which the oldest backups are removed as new ones are added.
+
 const (
 	// seriesLayout is the time format used to name each backup in a series after its UTC start
 	// time. The names sort chronologically.

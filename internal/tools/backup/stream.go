@@ -68,6 +68,7 @@ func (t *taker) withoutFolder(ctx context.Context, receive receiver) (*Manifest,
 	return t.m, nil
 }
 
+// receiveSequentially downloads the missing partitions one after another.
 func (t *taker) oneAtATime(ctx context.Context, receive receiver) error {
 	for _, partition := range t.missing() {
 		if err := t.receiveOne(ctx, partition, receive); err != nil {
@@ -89,6 +90,8 @@ func (t *taker) stream(ctx context.Context, archive *tar.Writer, partition int) 
 	if !errors.Is(err, errGone) {
 		return nil, err
 	}
+	// The leader lost its snapshot, so the backup will start over. Finish this file with padding to
+	// keep the archive well formed.
 	t.received(-r.off)
 	if err := out.pad(); err != nil {
 		return nil, err
@@ -96,7 +99,7 @@ func (t *taker) stream(ctx context.Context, archive *tar.Writer, partition int) 
 	return nil, err
 }
 
-// member writes one file in the tar archive. It delays the header until the first Write, because
+// tarMember writes one file in the tar archive. It delays the header until the first Write, because
 // the file's size is not known until the first piece arrives.
 type member struct {
 	archive *tar.Writer

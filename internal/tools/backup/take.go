@@ -87,12 +87,15 @@ func (t *taker) newManifest(topology *client.Topology) *Manifest {
 		Partitions: len(topology.Partitions), Begun: t.timestamp(), Program: t.o.Program}
 }
 
-// taker holds the state of a backup in progress.
+// taker holds the state of a backup in progress. It writes a partial manifest, asks the cluster to
+// snapshot all partitions at one point in time (see moment.go), downloads each snapshot from its
+// partition's leader, and finally writes the complete manifest. The partial manifest lists the
+// files received so far, so that an interrupted backup can be resumed.
 type taker struct {
 	db  Cluster
 	dir Folder // nil for Stream and Scan
 	o   Options
-	// made reports whether Take created dir.
+	// createdDir reports whether Take created dir.
 	made bool
 
 	mu       sync.Mutex
@@ -228,7 +231,8 @@ func (t *taker) receiveOne(ctx context.Context, partition int, receive receiver)
 	return t.m.write(t.dir, partialName)
 }
 
-// received adds n bytes to the progress count. A negative n accounts for bytes that were discarded.
+// addProgress adds n bytes to the progress count. A negative n accounts for bytes that were
+// discarded.
 func (t *taker) received(n int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -42,7 +42,7 @@ func (b *Backup) Verify(ctx context.Context, progress func(Progress)) (problems 
 }
 
 // checkFile checks a file's size and SHA-256 against the manifest, and verifies it as a snapshot.
-// If read is not nil, it is called with the size of each chunk that is read.
+// If onRead is not nil, it is called with the size of each chunk that is read.
 func checkFile(ctx context.Context, dir Folder, m *Manifest, f *File, read func(int64)) error {
 	path := dir.Path(f.Name)
 	in, err := dir.Open(f.Name)
@@ -181,8 +181,8 @@ func (b *Backup) All(ctx context.Context) iter.Seq2[Entry, error] {
 	}
 }
 
-// walk calls each for every entry in the open file in, after checking its header against the
-// manifest m and the description f. It closes in.
+// walk calls fn for every entry in the open file in, after checking its header against the manifest
+// m and the description f. It closes in.
 func walk(ctx context.Context, in snapshot.File, m *Manifest, f *File, each func(Entry) error) error {
 	j := joiner{path: in.Name(), emit: func(e *store.Entry) error {
 		if ctx.Err() != nil {

@@ -61,6 +61,7 @@ const (
 )
 
 const (
+	// Colors for primary and secondary text.
 	ink   = "#1f2933"
 	faint = "#616e7c"
 )
@@ -84,6 +85,7 @@ func (c *Chart) SVG() string {
 	return d.String()
 }
 
+// draw adds the panel to d, with the upper edge of its plot area at the y coordinate top.
 func (p *Panel) draw(d *drawing, top float64) {
 	bottom := top + panelHeight
 	xs, ys := p.ranges()
@@ -140,6 +142,8 @@ func (i interval) fraction(v float64) float64 {
 	return (v - i.low) / (i.high - i.low)
 }
 
+// ranges returns the smallest intervals that contain all of the panel's points and horizontal
+// ticks.
 func (p *Panel) ranges() (xs, ys interval) {
 	xs = interval{math.Inf(1), math.Inf(-1)}
 	ys = xs

@@ -7,6 +7,8 @@ import (
 	"testing"
 )
 
+// The test covers degenerate and extreme data on both scales. The titles contain "<" to check that
+// text is escaped, and the last path in the document is the plotted line.
 func TestSVG_KeepsEachPointWithinItsPanel(t *testing.T) {
 	for name, points := range map[string][]Point{
 		"none":       nil,

@@ -20,8 +20,8 @@ type ApplyLag struct {
 	marks []appliedMark // guarded by mu
 }
 
-// An appliedMark records that every write acknowledged before the time before had been applied on
-// all partitions by the time by.
+// An appliedMark records that every write acknowledged before ackedBefore had been applied on all
+// partitions by appliedBy.
 type appliedMark struct{ before, by time.Duration }
 
 // Observe takes one measurement by waiting until all partitions have applied the writes

@@ -7,6 +7,10 @@ import (
 	"strconv"
 )
 
+// This file implements the bank workload, which checks that transactions are atomic. Callers
+// transfer random amounts between accounts that start at zero, and audit later verifies that a copy
+// of the data contains each transfer either completely or not at all.
+
 const accounts = 12
 
 // A transfer moves an amount between two accounts and atomically appends a unique value to a list.
@@ -17,6 +21,7 @@ type transfer struct {
 	list, value      string
 }
 
+// transferForm sends a single list append together with a random transfer.
 var transferForm = &form{
 	name: "transfer", fewest: 1, most: 1, only: listKey, writeOnly: true, send: (*Caller).sendTransfer,
 }
@@ -30,6 +35,8 @@ func (w *Transactions) account(number int) string {
 	return fmt.Sprintf("%saccount-%d", w.opts.Prefix, number)
 }
 
+// sendTransfer runs a random transfer that is identified by the append in steps[0]. It records the
+// transfer before sending it, because it may take effect even if no reply arrives.
 func (c *Caller) sendTransfer(ctx context.Context, steps []step) ([]any, error) {
 	w := c.w
 	t := transfer{

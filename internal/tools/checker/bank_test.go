@@ -2,6 +2,8 @@ package checker
 
 import "testing"
 
+// The history holds one transfer of 5 from account 0 to account 1, which also appends "1" to the
+// list "journal". A state is legal only if it contains all three changes or none of them.
 func TestCheckPrefix_DetectsAPartialTransfer(t *testing.T) {
 	w := NewTransactions(TransactionOptions{Bank: true})
 	w.transfers = []transfer{{from: 0, to: 1, amount: 5, list: "journal", value: "1"}}

@@ -16,8 +16,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/listappend"
 )
 
-// A Caller is one client of a Transactions workload. It sends one request at a time and must be
-// used by a single goroutine.
+// A Caller is one client of a Transactions workload. It sends random requests and records their
+// outcomes, which are later checked for strict serializability. Each transaction is a list of steps
+// (reads and appends) that is sent in one of several forms, such as MULTI/EXEC or a script (see
+// forms.go).
+//
+// A Caller sends one request at a time and must be used by a single goroutine.
 type Caller struct {
 	w      *Transactions
 	number int
@@ -37,6 +41,7 @@ func (w *Transactions) RedisCaller(rng *rand.Rand, dial func(context.Context) (n
 	return w.add(&Caller{rng: rng, redis: &redisConn{dial: dial}})
 }
 
+// add registers c with the workload, and creates the text keys that belong to it.
 func (w *Transactions) add(c *Caller) *Caller {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -83,9 +88,9 @@ func (c *Caller) TryEachForm(ctx context.Context) error {
 	return nil
 }
 
-// ReadAll reads every list and looks up every token, retrying each until it succeeds or ctx is
-// canceled. It returns the number of keys that it could not read. Call it after the other callers
-// have stopped.
+// ReadAll reads every list and looks up every token (see token.go), retrying each until it succeeds
+// or ctx is canceled. It returns the number of keys that it could not read. Call it after the other
+// callers have stopped.
 func (c *Caller) ReadAll(ctx context.Context) (unread int) {
 	retryUntilDone := func(try func() error) {
 		for try() != nil {
@@ -200,7 +205,7 @@ func outcomeOf(err error) history.Outcome {
 	return history.Failed
 }
 
-// number converts a reply to an integer, or returns -1 if the reply is not a number.
+// replyInt converts a reply to an integer, or returns -1 if the reply is not a number.
 func number(reply any) int {
 	text, isText := reply.(string)
 	if !isText {

@@ -8,8 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// counting wraps a history.Store to count the outcomes of operations and to measure the longest
-// period without a successful one.
+// countingStore wraps a history.Store to count the outcomes of operations and to measure the
+// longest period without a successful one.
 type counting struct {
 	store history.Store
 	now   func() time.Duration
@@ -18,7 +18,7 @@ type counting struct {
 	mu      sync.Mutex
 	counts  Counts        // guarded by mu
 	lastOK  time.Duration // guarded by mu
-	silence time.Duration // guarded by mu; longest gap between successes
+	silence time.Duration // guarded by mu; longest time between successes
 }
 
 func newCounting(store history.Store, now func() time.Duration) *counting {
@@ -54,14 +54,16 @@ func (c *Counts) add(outcome history.Outcome) {
 	}
 }
 
-// longest returns the longest period without a successful operation, including the period that is
-// still running at the time now.
+// longestGap returns the longest period without a successful operation, including the period that
+// is still running at the time now.
 func (c *counting) longest(now time.Duration) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return max(c.silence, now-c.lastOK)
 }
 
+// tick returns the current counts for a progress report. It includes the time since the last
+// success only if that is at least one second.
 func (c *counting) tick() Tick {
 	c.mu.Lock()
 	defer c.mu.Unlock()

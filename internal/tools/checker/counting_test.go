@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// outcomes is a fake history.Store that replies with a fixed sequence of outcomes.
+// scriptedStore is a fake history.Store that replies with a fixed sequence of outcomes.
 type outcomes []history.Outcome
 
 func (o *outcomes) Do(context.Context, history.Op) history.Reply {
@@ -17,6 +17,8 @@ func (o *outcomes) Do(context.Context, history.Op) history.Reply {
 	return history.Reply{Outcome: next}
 }
 
+// Operations succeed at 1 s and 8 s. The failed and unknown operations in between must not end the
+// gap.
 func TestLongestSilence_IsMeasuredBetweenSuccesses(t *testing.T) {
 	now := time.Duration(0)
 	c := newCounting(&outcomes{history.OK, history.Failed, history.Unknown, history.OK}, func() time.Duration { return now })

@@ -12,7 +12,9 @@ import (
 )
 
 // A form is one way of sending a transaction, such as MULTI and EXEC or a script, along with the
-// constraints on the steps that it can carry.
+// constraints on the steps that it can carry. A step is a read of one key or an append to it. The
+// workload varies the form so that the same consistency check covers each of the server's
+// transaction mechanisms.
 type form struct {
 	name                string
 	fewest, most        int     // bounds on the number of steps
@@ -97,6 +99,7 @@ func (c *Caller) sendExec(ctx context.Context, steps []step) ([]any, error) {
 // sendWatched runs an optimistic transaction. It executes the reads one at a time, and then
 // executes the writes only if none of the keys that were read has changed.
 func (c *Caller) sendWatched(ctx context.Context, steps []step) (replies []any, err error) {
+	// Move the reads, whose Value is zero, before the writes.
 	slices.SortStableFunc(steps, func(a, b step) int { return min(a.Value, 1) - min(b.Value, 1) })
 	if c.db != nil {
 		return c.sendTransact(ctx, steps)
@@ -117,6 +120,7 @@ func (c *Caller) sendWatched(ctx context.Context, steps []step) (replies []any, 
 	return append(replies, written...), err
 }
 
+// sendTransact runs the steps in an optimistic transaction of the Go client.
 func (c *Caller) sendTransact(ctx context.Context, steps []step) ([]any, error) {
 	replies := make([]any, len(steps))
 	return replies, c.db.Transact(ctx, func(tx *client.Txn) (err error) {
@@ -159,6 +163,8 @@ while i <= #ARGV do
 end
 return replies`
 
+// sendScript returns a send function that runs the steps in a script, using the command eval (EVAL
+// or EVAL_RO). If declare is false, the script accesses its keys without listing them in KEYS.
 func sendScript(eval string, declare bool) func(*Caller, context.Context, []step) ([]any, error) {
 	return func(c *Caller, ctx context.Context, steps []step) ([]any, error) {
 		var keys, args []string

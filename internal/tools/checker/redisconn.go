@@ -69,6 +69,7 @@ func (c *redisConn) prepare(ctx context.Context, args []string) error {
 	return nil
 }
 
+// exchange sends one command and reads its reply. An error reply is returned as an error.
 func (c *redisConn) exchange(ctx context.Context, args []string) (any, error) {
 	deadline, _ := ctx.Deadline()
 	if err := c.conn.SetDeadline(deadline); err != nil {

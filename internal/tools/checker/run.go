@@ -87,8 +87,9 @@ type Result struct {
 	Clean  error // the last error from deleting keys
 }
 
-// Run runs a workload and checks its history. It returns an error only if ctx is done before the
-// first operation.
+// Run runs a workload against the cluster and checks the recorded history. It then deletes the
+// workload's keys, unless they are needed as evidence. Run returns an error only if ctx is done
+// before the first operation; consistency violations are reported in the Result.
 func Run(ctx context.Context, c *client.Client, o Options) (*Result, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -201,6 +202,8 @@ func (r *Result) work(ctx context.Context, c *client.Client, rec *history.Record
 	r.Silence = count.longest(rec.Now())
 }
 
+// check checks the history against the read level that was used and, if that level is weaker, also
+// against linearizability.
 func (r *Result) judge(o Options) {
 	bounds := history.Options{Slack: clockSlack}
 	r.Promised = history.Check(r.History, bounds)

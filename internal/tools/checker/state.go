@@ -17,8 +17,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/undo"
 )
 
-// A State is a copy of all keys. It maps a list to its elements, and a string to its
-// comma-separated parts.
+// A State is a copy of all keys, such as a backup or a restored point in time, that can be checked
+// against the history of a Transactions workload. It maps the key of a list to its elements, and
+// the key of a string to its comma-separated parts.
 type State map[string][]string
 
 // StateOf returns the state stored in a backup.
@@ -124,8 +125,8 @@ func (w *Transactions) readOfAll(name string, s State, since, until time.Duratio
 	return t
 }
 
-// findIn represents a state as an operation that searches for the token. The operation takes its
-// name and times from read.
+// findIn represents a state as an operation that searches for the token, a value that must exist in
+// exactly one key (see token.go). The operation takes its name and times from read.
 func (t *token) findIn(s State, read *listappend.Txn) history.Op {
 	times := 0
 	for _, key := range t.keys {

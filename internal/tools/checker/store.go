@@ -11,6 +11,8 @@ import (
 // Store returns a history.Store that executes its operations through cl.
 func Store(cl *client.Client) history.Store { return store{cl} }
 
+// store adapts the Go client to the history.Store interface, so that package history can run its
+// workload without depending on the client.
 type store struct{ c *client.Client }
 
 // Do executes op and converts the result.
@@ -37,6 +39,8 @@ func (s store) Do(ctx context.Context, op history.Op) history.Reply {
 		return reply
 	case history.CompareAndPut:
 		_, err := s.c.CompareAndPut(ctx, op.Key, op.Expect, []byte(op.Value), client.WithReceipt(&r))
+		// A version mismatch is a valid reply rather than a failure, and reveals the current
+		// version.
 		if e, ok := errors.AsType[*client.Error](err); ok && errors.Is(err, client.ErrVersionMismatch) {
 			return history.Reply{Outcome: history.OK, Version: e.Version, Node: e.Node}
 		}
@@ -71,6 +75,7 @@ var levels = map[history.Level]client.Consistency{
 	history.Local:        client.LocalReads,
 }
 
+// writeReply converts the result of a write into a history.Reply.
 func written(r client.Receipt, err error) history.Reply {
 	if err != nil {
 		return Failed(err)

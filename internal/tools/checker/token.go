@@ -35,8 +35,8 @@ const (
 
 const requestsPerToken = 30
 
-// tokenModel is the sequential specification of a token. The reply is the number of times that the
-// request finds it.
+// tokenModel is the sequential specification of a token. The state is "x" while the token exists
+// and empty otherwise. The reply is the number of times that the request finds the token.
 func tokenModel(state, request string) (reply, next string) {
 	found := fmt.Sprint(len(state))
 	switch request, _, _ = strings.Cut(request, " "); request {
@@ -76,6 +76,8 @@ func (c *Caller) nextTokenRequest() (t *token, requests int) {
 	return t, t.requests - 1
 }
 
+// useToken sends the next request in the current token's life cycle. The second request creates the
+// token, later ones move it or look for it at random, and the last one deletes it.
 func (c *Caller) useToken(ctx context.Context) error {
 	t, requests := c.nextTokenRequest()
 	switch {

@@ -147,7 +147,8 @@ func (s *step) setReply(reply any) {
 	}
 }
 
-// plan randomly generates the steps of a transaction that fits the form f.
+// plan randomly generates the steps of a transaction that fits the form f, which describes how the
+// transaction will be sent (see forms.go).
 func (w *Transactions) plan(rng *rand.Rand, caller int, f *form) (steps []step) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -172,8 +173,8 @@ func (w *Transactions) plan(rng *rand.Rand, caller int, f *form) (steps []step) 
 		steps = append(steps, s)
 	}
 	// Add a timer read only to transactions that write. Read-only requests judge expiration by the
-	// node's clock, whereas writes use log time, and only log time is ordered consistently with all
-	// other writes.
+	// node's clock, whereas writes use log time (the timestamp in the Raft log), and only log time
+	// is ordered consistently with all other writes.
 	if w.timer != nil && f.timers && slices.ContainsFunc(steps, func(s step) bool { return !s.Reads() }) {
 		steps = append(steps, readOf(w.timer))
 	}

@@ -12,11 +12,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
+// sessionValue returns a typical web session: JSON with a fixed structure and a few random fields.
 func session(random *rand.Rand) []byte {
 	return fmt.Appendf(nil, `{"cookie":{"originalMaxAge":86400000,"secure":true,"httpOnly":true,"path":"/"},`+
 		`"csrfSecret":"%016x","passport":{"user":%d}}`, random.Uint64(), random.Uint32())
 }
 
+// To protect private data, a dictionary may contain only byte runs that occur in at least MinValues
+// different values.
 func TestTrain_UsesOnlyRunsThatEnoughValuesShare(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	var values [][]byte

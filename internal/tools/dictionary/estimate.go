@@ -11,6 +11,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// This file estimates how much memory compression would save. It loads the sampled entries of each
+// group of keys into a real table, measures the table, and scales the result up to the group's full
+// size. A quarter of each group is held out from training, so that the dictionary is evaluated on
+// values that it has not seen.
+
 // A Report is the result of training.
 type Report struct {
 	Estimate                               // totals for all keys
@@ -118,7 +123,8 @@ func (s *Sample) stratify() (strata, stratumOf map[groupName]*stratum) {
 // estimate extrapolates the memory use of the sampled entries to the whole group. If no entries
 // were sampled, it assumes that compression saves nothing.
 func (g *stratum) estimate(trained *compression.Codec) (e Estimate, err error) {
-	// perWeight loads entries into a table, and returns their memory per unit of weight.
+	// perWeight loads entries into a table, and returns their memory per unit of weight, which
+	// approximates their uncompressed size.
 	perWeight := func(entries []*store.Entry, codec *compression.Codec) float64 {
 		if len(entries) == 0 || err != nil {
 			return 1

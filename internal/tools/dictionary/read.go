@@ -18,6 +18,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// This file fills a Sample from the supported sources: a running cluster, a backup, or a single
+// snapshot file.
+
 // ErrCorrupt is returned, possibly wrapped, when a backup or snapshot file is corrupt.
 var ErrCorrupt = snapshot.ErrCorrupt
 
@@ -92,6 +95,7 @@ func (s *Sample) ReadSnapshot(ctx context.Context, fs vfs.FS, path string) error
 // BytesRead returns the size of the keys and values read so far. It may be called from any goroutine.
 func (s *Sample) BytesRead() int64 { return s.bytesRead.Load() }
 
+// sink returns a callback that adds snapshot entries to s until ctx is canceled.
 func (s *Sample) sink(ctx context.Context) snapshot.Sink {
 	return snapshot.Each(func(e *store.Entry) error {
 		s.add(e)

@@ -13,6 +13,9 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// ReadCluster normally reads a backup stream, and falls back to scanKeys on an in-memory node that
+// cannot stage one. Both methods must produce the same totals for the three groups of keys:
+// strings, hashes and one list.
 func TestSample_ScanningKeysFindsTheSameDataAsABackup(t *testing.T) {
 	db := inprocess.Open(t, client.Options{Addresses: []string{vegadbtest.Start(t).Addr()}})
 	random := rand.New(rand.NewPCG(1, 2))

@@ -26,8 +26,14 @@ const (
 )
 
 // A Sample is a uniform random sample of entries, along with exact totals for all entries seen. It
-// is deterministic: the same entries in the same order produce the same sample. It is not safe for
-// concurrent use.
+// is the input for training a compression dictionary.
+//
+// Each entry draws a random number and is kept if that number is below the sampling probability.
+// Whenever the sample exceeds its size limit, the probability is lowered and the entries that no
+// longer qualify are discarded.
+//
+// A Sample is deterministic: the same entries in the same order produce the same sample. It is not
+// safe for concurrent use.
 type Sample struct {
 	random      *rand.Rand
 	probability float64
@@ -143,6 +149,7 @@ func appendValues(values [][]byte, e *store.Entry) ([][]byte, error) {
 		}
 	}
 	if e.Part == store.Whole {
+		// Skip Bloom filters and HyperLogLogs.
 		if e.Kind != store.KindBloom && !bytes.HasPrefix(e.Value, []byte("HYLL")) {
 			add(e.Value)
 		}

@@ -22,13 +22,18 @@ const (
 	gramBits    = 23
 )
 
-// A trainer chooses the content of a dictionary greedily, like the COVER algorithm (Liao, Petri, Moffat and Wirth,
-// "Effective Construction of Relative Lempel-Ziv Dictionaries", 2016). A gram is a sequence of gramBytes bytes. The
-// score of a run is the number of values that contain its grams, per byte. Grams that are already in the dictionary
-// count as zero.
+// A trainer chooses the content of a compression dictionary greedily, like the COVER algorithm
+// (Liao, Petri, Moffat and Wirth, "Effective Construction of Relative Lempel-Ziv Dictionaries",
+// 2016).
 //
-// Grams are counted in a hash table that ignores collisions, which is good enough to rank runs. Whether a run may be
-// used at all is decided exactly, with a suffix array.
+// The dictionary is assembled from runs, which are byte ranges of the sample values. A gram is a
+// sequence of gramBytes bytes. To score a run, the trainer adds up, for each of its grams, the
+// number of values that contain the gram, and divides by the run's length. Grams that are already
+// in the dictionary count as zero.
+//
+// Grams are counted in a hash table that ignores collisions, which is good enough to rank runs. A
+// run may be used only if at least MinValues values contain all of it, which keeps rare and
+// possibly private data out of the dictionary. That check is exact, and uses a suffix array.
 type trainer struct {
 	text  []byte // all values, concatenated
 	ends  []int  // end offset of each value in text

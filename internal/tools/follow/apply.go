@@ -16,6 +16,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// This file replays the replication stream of the source (the Redis server being migrated) in
+// VegaDB, one unit at a time. A unit is a single command or a transaction. Most units are forwarded
+// unchanged. If a unit fails or cannot be replayed safely, its keys are repaired instead: their
+// values are fetched from the source and written to VegaDB (see repair.go). Data that cannot be
+// copied at all is recorded as an omission (see omitted.go).
+
 // apply sends a unit to VegaDB. If the unit is a transaction that contains a command that VegaDB
 // cannot run inside one, its commands are sent individually.
 func (f *Follower) apply(u *unit) error {
@@ -87,8 +93,8 @@ func (f *Follower) send(s sent) {
 	f.target.database = s.after
 }
 
-// fetchLater schedules a repair for keys that are stale as of the command that ends at offset end.
-// Keys that have been omitted are not repaired.
+// scheduleRepair schedules a repair for keys that are stale as of the command that ends at offset
+// end. Keys that have been omitted are not repaired.
 func (f *Follower) fetchLater(places []databaseKey, end int64) {
 	for _, p := range places {
 		if !f.omitted.has(p) {
@@ -98,8 +104,8 @@ func (f *Follower) fetchLater(places []databaseKey, end int64) {
 }
 
 // examine returns the keys of a command that this Follower is responsible for. It also reports
-// whether the command is repeatable, meaning that replaying it in VegaDB would have the same effect
-// as on the source.
+// whether the command is replayable, meaning that it would have the same effect in VegaDB as on the
+// source.
 func (f *Follower) examine(r *request) (places []databaseKey, repeatable bool, err error) {
 	places, known := keysOf(r)
 	if !known {
@@ -278,7 +284,7 @@ func (f *Follower) loadValue(v *restored) {
 	}
 }
 
-// restoreAgain schedules another repair of a key after a short delay.
+// retryRepair schedules another repair of a key after a short delay.
 func (f *Follower) restoreAgain(p databaseKey) {
 	f.repairs.rejected[p] = true
 	f.repairs.add(p, unfetched-1)
@@ -308,6 +314,9 @@ func (f *Follower) handleFailures() error {
 	return nil
 }
 
+// unitFailed handles a unit that failed in VegaDB. It schedules repairs for the unit's keys, and
+// records commands without keys as omissions. A failed flush or SWAPDB cannot be repaired, so it
+// returns errFullResync.
 func (f *Follower) unitFailed(x *failure) error {
 	for i := range x.requests {
 		r := &x.requests[i]

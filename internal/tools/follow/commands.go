@@ -11,8 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// A request is one command from the source's replication stream. Its slices remain valid
-// indefinitely (see commands).
+// A request is one command from the replication stream of the source, the Redis server being
+// migrated. Its slices remain valid indefinitely (see streamParser).
 type request struct {
 	args [][]byte
 	raw  []byte
@@ -74,13 +74,15 @@ type unit struct {
 	partial bool
 }
 
-// commands parses the source's replication stream into units. The units point directly into the
+// streamParser parses the source's replication stream into units. The units point directly into the
 // receive buffers, which are never reused, because a unit may still be needed after its reply
 // arrives.
 type commands struct {
-	in       *spool
-	parser   resp.Parser
-	block    []byte // unparsed input; new data is appended in place
+	in     *spool
+	parser resp.Parser
+	block  []byte // unparsed input; new data is appended in place
+	// slab is shared backing storage for the argument lists, which avoids an allocation per
+	// command.
 	slab     [][]byte
 	open     []request // commands since MULTI
 	offset   int64     // stream offset after the last command
@@ -89,8 +91,8 @@ type commands struct {
 
 const blockBytes = 256 << 10
 
-// newCommands returns a parser that starts at the given stream offset and database. The slice first
-// holds bytes that have already been read from in.
+// newStreamParser returns a parser that starts at the given stream offset and database. The slice
+// first holds bytes that have already been read from in.
 func newCommands(in *spool, first []byte, offset int64, db int) *commands {
 	c := &commands{in: in, offset: offset, database: db}
 	c.parser.Limits = resp.DefaultLimits()
@@ -122,6 +124,8 @@ func (c *commands) next(wait time.Duration) (u unit, ok bool, err error) {
 	}
 }
 
+// request parses the next command, tracks the selected database, and rewrites the command for
+// replay (see simplify). It returns false if no more data arrives within wait.
 func (c *commands) request(wait time.Duration) (r request, ok bool, err error) {
 	for {
 		before := len(c.slab)

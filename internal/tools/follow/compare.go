@@ -63,10 +63,13 @@ type comparison struct {
 	withoutReadCounts bool // see omitsReadCounts
 }
 
-// Compare checks that keys have the same values and expiration times on the source and in VegaDB.
-// It compares up to sample keys from each source server. If sample is 0, it compares all keys,
-// including any that exist only in VegaDB. It reports progress by calling tell with the number of
-// keys compared so far.
+// Compare checks that keys have the same values and expiration times on the source (the Redis
+// servers being migrated) and in VegaDB. Both sides may be changing, so a key that differs is
+// compared again several times before it is reported.
+//
+// Compare checks up to sample keys from each source server. If sample is 0, it compares all keys,
+// including any that exist only in VegaDB. It calls progress with the number of keys compared so
+// far.
 func Compare(
 	ctx context.Context, shards []Shard, target redis.Server, sample int, tell func(keys int64),
 ) (Compared, error) {
@@ -200,9 +203,9 @@ func (c *comparison) selectDB(db int) error {
 	return nil
 }
 
-// databases parses the key count of each database from INFO keyspace. Nonempty databases that are
-// out of range for VegaDB are returned in further. A Follower cannot always detect them, because
-// MOVE and COPY can write to them without a SELECT.
+// parseKeyspace parses the key count of each database from INFO keyspace. Nonempty databases that
+// are out of range for VegaDB are returned in outOfRange. A Follower cannot always detect them,
+// because MOVE and COPY can write to them without a SELECT.
 func databases(info []byte) (sizes [database.Count]int64, total int64, further []Omission) {
 	for line := range strings.Lines(string(info)) {
 		var db uint
@@ -336,7 +339,7 @@ func (c *comparison) compareOnce(keys []string) (different []Difference, err err
 }
 
 // differs compares the DUMP and PTTL replies from the source with those from VegaDB. It returns a
-// description of the difference, or "" if they match. The TTLs may differ by within, the time that
+// description of the difference, or "" if they match. The TTLs may differ by elapsed, the time that
 // it took to read them.
 func (c *comparison) differs(old, vega []resp.Value, within time.Duration) string {
 	switch {

@@ -4,7 +4,7 @@
 // switch-over.
 //
 //	shards, err := follow.Shards(ctx, old)
-//	m := follow.Migration{Options: follow.Options{Source: old, Target: vega, Client: db, Load: …, Tell: log}}
+//	m := follow.Migration{Options: follow.Options{Source: old, Target: vega, Client: db, Load: …, Logf: log}}
 //	err = m.Run(ctx, shards)
 //
 // # How it works

@@ -72,7 +72,7 @@ func (e *expiries) store(p databaseKey, at int64, fieldsExpire bool) {
 	e.set(p, at)
 }
 
-// sooner returns the earlier of two times, ignoring their signs. Zero means never.
+// earliest returns the earlier of two times, ignoring their signs. Zero means never.
 func sooner(a, b int64) int64 {
 	a = max(a, -a)
 	b = max(b, -b)

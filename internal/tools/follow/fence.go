@@ -9,9 +9,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
-// A Fence stops a source primary from accepting writes after the switch-over. It sets
-// min-replicas-to-write higher than any server can satisfy, so that every write fails with
-// NOREPLICAS.
+// A Fence stops the Redis primary that is being migrated from accepting writes, so that none are
+// lost when clients switch over to VegaDB. It sets min-replicas-to-write higher than any server can
+// satisfy, which makes every write fail with NOREPLICAS.
 type Fence struct {
 	Address  string // address of the primary
 	Replicas bool   // it has other replicas, so it could fail over

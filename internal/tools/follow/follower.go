@@ -28,7 +28,7 @@ type Options struct {
 	// Slots lists the slots that Source owns if it is part of a cluster. It is nil for a standalone
 	// server.
 	Slots []SlotRange
-	// Tell is called with progress messages and warnings for the user.
+	// Logf is called with progress messages and warnings for the user.
 	Tell func(format string, args ...any)
 }
 
@@ -38,17 +38,23 @@ var ErrSwitched = errors.New("following has stopped because of the switch-over")
 // errFullResync closes the replication link because VegaDB needs a new full copy.
 var errFullResync = errors.New("VegaDB needs a new full copy")
 
-// A Follower replicates one source server into VegaDB. Use [New] to create one.
+// A Follower replicates one Redis server, the source, into VegaDB. It connects as a replica, loads
+// the source's snapshot, and then replays the replication stream in units, each of which is a
+// command or a transaction. If a unit fails or its outcome is unknown, the Follower repairs the
+// unit's keys by fetching them from the source (see repairs). It periodically saves its offset in
+// VegaDB, so that a new Follower can resume.
+//
+// Use [New] to create a Follower.
 type Follower struct {
 	o        Options
 	ctx      context.Context
 	id       string // source's replication ID; empty forces a full copy
 	owned    bool   // VegaDB's data was copied from this source
-	resumed  bool   // resuming a previous Follower's state (see gap)
+	resumed  bool   // resuming a previous Follower's state
 	database int    // database selected in the stream at offset
 	offset   int64  // stream offset after the last handled unit
-	// A previous Follower may have executed any command up to the offset gap, so those commands are
-	// repaired rather than replayed.
+	// A previous Follower may have executed any command up to the offset uncertainUntil, so the
+	// keys of those commands are repaired instead of replaying the commands.
 	gap     int64
 	selects []selected // the last SELECT applied, and all later ones
 
@@ -96,7 +102,7 @@ func (f *Follower) Run(ctx context.Context) (err error) {
 		return err
 	}
 	defer f.repairs.source.close()
-	defer func() { f.target.close() }() // reopenIfEnded may replace f.target
+	defer func() { f.target.close() }() // reconnectIfLost may replace f.target
 	if err := f.readState(); err != nil {
 		return err
 	}
@@ -256,8 +262,8 @@ func (f *Follower) maintain() error {
 	return f.saveState()
 }
 
-// reopenIfEnded reconnects to VegaDB if the connection has been lost. Commands that never received
-// a reply count as failed, so their keys will be repaired.
+// reconnectIfLost reconnects to VegaDB if the connection has been lost. Commands that never
+// received a reply count as failed, so their keys will be repaired.
 func (f *Follower) reopenIfEnded() error {
 	old := f.target
 	if !old.ended() {

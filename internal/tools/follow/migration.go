@@ -11,8 +11,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
-// A Migration runs one Follower for a standalone source, or one for each primary of a source
-// cluster.
+// A Migration copies a Redis deployment, the source, into VegaDB and keeps it up to date. It runs
+// one Follower for a standalone source, or one for each primary of a source cluster.
 //
 // When a slot moves, the old owner replicates deletions and the new owner replicates writes, and
 // the two streams cannot be ordered relative to each other. The Migration therefore stops all

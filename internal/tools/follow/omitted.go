@@ -12,7 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/database"
 )
 
-// An Omission describes data on the source that could not be copied to VegaDB.
+// An Omission describes data on the source, the Redis server being migrated, that could not be
+// copied to VegaDB.
 type Omission struct {
 	// Database is the key's database, or noKey if Reason describes something other than a key, such
 	// as a command.
@@ -40,7 +41,8 @@ const omissionFormat = "%d %q %.200q"
 // omissions tracks everything that a Follower could not copy. It is saved as part of the state, so
 // that the switch-over and the next Follower can see it.
 type omissions struct {
-	keys   map[databaseKey]string // maps each key to the reason
+	keys map[databaseKey]string // maps each key to the reason
+	// others holds the descriptions of omissions that are not keys.
 	others map[string]bool
 	text   string // cached result of lines; empty if invalidated
 }

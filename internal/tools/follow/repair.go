@@ -30,7 +30,7 @@ func splitKey(stored []byte) databaseKey {
 
 func (p databaseKey) slot() uint16 { return ring.Slot(database.AppendKey(nil, 0, []byte(p.key))) }
 
-// restored is the value that a key had at a particular offset in the source's stream.
+// fetchedValue is the value that a key had at a particular offset in the source's stream.
 type restored struct {
 	databaseKey
 	offset   int64
@@ -121,7 +121,7 @@ func (r *repairs) due(offset int64) (v restored, ok bool) {
 	return v, true
 }
 
-// nextBatch returns a prefix of the wanted keys that can be read in a single transaction.
+// nextBatch returns a prefix of the keys in toFetch that can be read in a single transaction.
 func (r *repairs) nextBatch() []databaseKey {
 	batch := r.wanted[:min(fetchBatch, len(r.wanted))]
 	for i, p := range batch {
@@ -132,7 +132,7 @@ func (r *repairs) nextBatch() []databaseKey {
 	return batch
 }
 
-// fetch reads the next batch of wanted keys from the source. It returns errMoved if they now belong
+// fetch reads the next batch of stale keys from the source. It returns errMoved if they now belong
 // to another node.
 func (r *repairs) fetch(ctx context.Context) error {
 	if _, err := r.source.connect(ctx); err != nil {
@@ -238,7 +238,7 @@ func infoField(info []byte, name string) string {
 	return value
 }
 
-// soonest returns the earliest time at which the value or any of its fields expires, or 0 if
+// earliestExpiry returns the earliest time at which the value or any of its fields expires, or 0 if
 // nothing expires.
 func (v *restored) soonest() int64 {
 	if value, err := rdb.Restore(v.payload); err == nil {

@@ -49,8 +49,9 @@ func rejectingServer(t *testing.T, release chan struct{}) redis.Server {
 	return redis.Server{Address: l.Addr().String()}
 }
 
-// The saved offset must not advance past a key whose repair is still in flight or has failed.
-// Otherwise a restarted Follower would never repair that key.
+// A repair overwrites a key in VegaDB with a value fetched from the source. The saved offset must
+// not advance past a key whose repair is still in flight or has failed, because a restarted
+// Follower would then never repair that key.
 func TestRepair_StateWaitsForRepairs(t *testing.T) {
 	release := make(chan struct{})
 	f := New(Options{Target: rejectingServer(t, release), Tell: t.Logf})

@@ -6,9 +6,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 )
 
-// Search index definitions are not copied from the snapshot, so later changes to them are not
-// replayed either. Each index is recorded as an omission, which the switch-over reports to the
-// user.
+// This file handles the commands that modify search indexes. Index definitions are not copied from
+// the source's snapshot, so later changes to them are not replayed either. Instead, each index is
+// recorded as an Omission, which the switch-over reports to the user.
 
 // indexChange returns "create", "alter", "alias" or "drop" if the command modifies a search index,
 // and "" otherwise. The source replicates these commands under internal names such as

@@ -16,6 +16,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
+// This file deals with a source (the Redis deployment being migrated) that runs in cluster mode. It
+// discovers the primaries and their hash slots, and detects slot migrations, which a Follower
+// cannot replay.
+
 // A SlotRange is an inclusive range of cluster slots.
 type SlotRange struct{ First, Last uint16 }
 
@@ -77,6 +81,7 @@ func Shards(ctx context.Context, s redis.Server) ([]Shard, error) {
 	return shards, nil
 }
 
+// isState reports whether key holds a Follower's saved state rather than user data.
 func isState(key string) bool { return strings.HasPrefix(key, statePrefix) }
 
 // foreign reports whether a key's slot belongs to another primary. MSETEX on Valkey 9.1 can store
@@ -122,6 +127,8 @@ func checkSlotsStable(ctx context.Context, shards []Shard) error {
 	return nil
 }
 
+// checkPrimary implements checkSlotsStable for one shard, using that primary's own view of the
+// cluster.
 func checkPrimary(ctx context.Context, shard *Shard) error {
 	view, err := Shards(ctx, shard.Server)
 	if err != nil {

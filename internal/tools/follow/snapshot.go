@@ -14,6 +14,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
+// This file performs the full copy that starts a migration. It clears VegaDB, loads the RDB
+// snapshot that the source (the Redis server being migrated) sends to a new replica, and saves the
+// first state, from which a later Follower can resume (see state.go).
+
 // copySnapshot loads the snapshot that starts a full resynchronization into VegaDB. It returns any
 // bytes that were read past the end of the snapshot, which are the start of the command stream.
 func (f *Follower) copySnapshot(link *redis.Link, in *spool) (rest []byte, err error) {
@@ -29,6 +33,8 @@ func (f *Follower) copySnapshot(link *redis.Link, in *spool) (rest []byte, err e
 	f.omitted = newOmissions()
 	f.target.takeFailed() // the snapshot supersedes earlier failures
 	body := io.Reader(loader.CountingReader{Reader: in, Count: &f.status.read})
+	// The source either announces the snapshot's size or, in diskless replication, ends it with a
+	// mark.
 	if link.Mark == "" {
 		body = io.LimitReader(body, link.Size)
 	}

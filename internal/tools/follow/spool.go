@@ -10,15 +10,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
-// A spool buffers the data that has been received from the source but not yet sent to VegaDB. The
-// source disconnects a replica that reads too slowly, so writing to the spool never waits for the
-// reader. Up to memoryBytes are buffered in memory, and the rest overflows to a temporary file.
+// A spool buffers the data that has been received from the source (the Redis server being migrated)
+// but not yet sent to VegaDB. The source disconnects a replica that reads too slowly, so writing to
+// the spool never waits for the reader. Up to memoryBytes are buffered in memory, and the rest
+// overflows to a temporary file.
 type spool struct {
 	mu       sync.Mutex
 	memory   [][]byte // precedes the data in file
 	size     int      // bytes in memory
 	file     *os.File // nil until first needed
-	read, at int64    // next read and write offsets in file
+	read, at int64    // next offsets in file
 	err      error    // the error that stopped the writer
 
 	exhausted bool // Read has returned an error; used only by the reader
@@ -35,6 +36,7 @@ func (s *spool) write(p []byte) (err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	defer timeutil.Signal(s.arrived)
+	// To preserve order, use memory only while the file holds no unread data.
 	if s.at == s.read && s.size < memoryBytes {
 		s.memory = append(s.memory, p)
 		s.size += len(p)
@@ -74,6 +76,8 @@ func (s *spool) readWithin(p []byte, wait time.Duration) (n int, err error) {
 	return s.take(p)
 }
 
+// take moves buffered data into p without blocking. It truncates the file once all of it has been
+// read.
 func (s *spool) take(p []byte) (n int, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

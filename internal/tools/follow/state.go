@@ -70,7 +70,7 @@ func parseState(text string) (s savedState, err error) {
 	return s, nil
 }
 
-// continues reports whether the state describes a complete copy of exactly these slots, from which
+// canResume reports whether the state describes a complete copy of exactly these slots, from which
 // a Follower can resume.
 func (s *savedState) continues(slots []SlotRange) bool {
 	return s.id != noReplicationID && s.slots == slotsSum(slots)
@@ -104,7 +104,7 @@ func (f *Follower) invalidateState() error {
 	}
 }
 
-// selected records a SELECT in the source's stream.
+// selectRecord records a SELECT in the source's stream.
 type selected struct {
 	offset int64 // stream offset after the SELECT
 	db     int

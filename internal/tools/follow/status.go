@@ -38,8 +38,9 @@ func (f *Follower) Status() Status {
 	}
 }
 
-// Watch measures the replication lag for Status until ctx is canceled. Call it on its own
-// goroutine, concurrently with Run.
+// Watch measures the replication lag for Status until ctx is canceled. It periodically samples the
+// source's replication offset, and takes the lag to be the age of the oldest sample that VegaDB has
+// not reached. Call it on its own goroutine, concurrently with Run.
 func (f *Follower) Watch(ctx context.Context) {
 	type moment struct {
 		offset int64
@@ -82,6 +83,7 @@ func (m *lazyConn) connect(ctx context.Context) (_ *redis.Conn, err error) {
 	return m.conn, err
 }
 
+// offset returns the server's current replication offset.
 func (m *lazyConn) offset(ctx context.Context) (n int64, err error) {
 	if _, err := m.connect(ctx); err != nil {
 		return 0, err

@@ -47,9 +47,10 @@ type switchOver struct {
 	deadline time.Time
 }
 
-// Switch completes a migration. It pauses writes on the source primaries, waits until VegaDB has
-// applied every write, fences the primaries so that they reject further writes, and stops the
-// Followers of all shards.
+// Switch completes a migration from the source Redis servers to VegaDB. It pauses writes on the
+// source primaries and waits until VegaDB has applied every write. It then fences the primaries,
+// which means configuring them to reject all further writes (see Fence), and stops the Followers of
+// all shards.
 //
 // If Switch fails, the primaries accept writes again as before, unless the error says otherwise.
 func Switch(ctx context.Context, shards []Shard, target redis.Server, o SwitchOptions) (Switched, error) {
@@ -112,6 +113,8 @@ func (s *switchOver) resetIdleTimes() (err error) {
 	return cmp.Or(err, selectErr)
 }
 
+// run performs the switch-over, and lifts the fences again if a reversible step fails. Its last
+// step overwrites each Follower's saved state, which makes that Follower stop.
 func (s *switchOver) run(ctx context.Context) error {
 	if err := s.prepare(ctx); err != nil {
 		for _, fence := range s.Fences {
@@ -205,8 +208,8 @@ func (s *switchOver) state(shard int) (state savedState, err error) {
 	return state, err
 }
 
-// caughtUp waits until VegaDB has reached the current offset of a shard's primary, and returns the
-// Follower's omissions.
+// awaitCatchUp waits until VegaDB has reached the current offset of a shard's primary, and returns
+// the Follower's omissions.
 func (s *switchOver) caughtUp(shard int) ([]Omission, error) {
 	primary := s.Fences[shard]
 	info, err := primary.conn.Do("INFO", "replication")

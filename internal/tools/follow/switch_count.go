@@ -9,10 +9,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
-// countKeys detects data loss that a Follower cannot see, such as keys that VegaDB evicted or that
-// its own clients deleted. The key counts cannot be compared exactly, because VegaDB may expire a
-// key before the source does. The check therefore requires only that VegaDB has at least as many
-// keys as the source has keys that never expire.
+// countKeys is the last check before VegaDB takes over from the source Redis servers. It detects
+// data loss that a Follower cannot see, such as keys that VegaDB evicted or that its own clients
+// deleted, and adds its findings to s.Missing.
+//
+// The key counts cannot be compared exactly, because VegaDB may expire a key before the source
+// does. The check therefore requires only that VegaDB has at least as many keys as the source has
+// keys that never expire.
 func (s *switchOver) countKeys() error {
 	stats, _ := s.vega.Do("INFO", "stats") // optional; the count works without it
 	if n := infoField(stats.Bulk, "evicted_keys"); n != "" && n != "0" {
@@ -34,6 +37,8 @@ func (s *switchOver) countKeys() error {
 		if want == 0 {
 			continue
 		}
+		// If VegaDB seems to be short of keys, discount those that a primary stores in another
+		// node's slots, because they are never copied.
 		have, err := s.size(db)
 		for i := 0; err == nil && have < want && i < len(s.shards); i++ {
 			var foreign int64

@@ -14,15 +14,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
-// sent describes a request that has been sent to VegaDB and is waiting for its reply.
+// sentRequest describes a request that has been sent to VegaDB and is waiting for its reply.
 type sent struct {
 	unit                   // the replayed commands, if any
 	keys     []databaseKey // keys that the request uses
 	restored *restored     // the value being written, for a repair
 	state    bool          // the request writes the Follower's state
 	replies  int           // number of replies to expect
-	// before is the time, in Unix milliseconds on VegaDB's clock, by which the request must execute
-	// for its result to be correct. Zero means that there is no deadline.
+	// deadline is the time, in Unix milliseconds on VegaDB's clock, by which the request must
+	// execute, because one of its keys expires then. Zero means that there is no deadline.
 	before int64
 }
 
@@ -32,9 +32,11 @@ type failure struct {
 	err error
 }
 
-// target sends commands to VegaDB over a single pipelined connection. The Follower's goroutine
-// writes the commands and queues a sent for each request in inFlight. A separate goroutine,
-// receive, reads the replies in the same order and records any failures.
+// target sends the commands of the source (the Redis server being migrated) to VegaDB over a single
+// pipelined connection. The Follower's goroutine writes the commands and queues each request in
+// inFlight. A separate goroutine, receive, reads the replies in the same order and records any
+// failures. The Follower later repairs the keys of failed requests by fetching their values from
+// the source.
 type target struct {
 	conn     *redis.Conn
 	database int
@@ -66,6 +68,8 @@ const (
 
 var errLost = errors.New("the connection to VegaDB was lost before the reply arrived")
 
+// openTarget connects to VegaDB, queries its clock and value size limit, and starts the receive
+// goroutine.
 func openTarget(ctx context.Context, s *redis.Server, applied *atomic.Int64) (*target, error) {
 	conn, err := s.Dial(ctx)
 	if err != nil {

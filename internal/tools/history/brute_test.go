@@ -10,9 +10,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-// brute decides linearizability by brute force. It tries every order that is consistent with real
-// time, with and without each operation whose outcome is unknown. It shares only the step function
-// with the real search, and uses none of its optimizations (sightings, ranks and omitted writes).
+// This file tests the linearizability search, and the code that shrinks an illegal history for
+// reporting, against a simple brute-force checker. The histories are random and have at most seven
+// operations, so that every order can be tried.
+
+// brute reports whether h is linearizable from state s. It tries every order that is consistent
+// with real time, with and without each operation whose outcome is unknown. It shares only the step
+// function with the real search, and uses none of that search's optimizations.
 func brute(h History, s State) bool {
 	if !slices.ContainsFunc(h, func(op Op) bool { return op.Outcome == OK }) {
 		return true
@@ -36,7 +40,8 @@ func mayBeNext(h History, i int) bool {
 }
 
 // drawHistory generates a short random history for one key. Some replies are deliberately
-// inconsistent, so that both legal and illegal histories occur.
+// inconsistent, so that both legal and illegal histories occur. If versions is false, the replies
+// carry no version numbers.
 func drawHistory(t *rapid.T, kinds []Kind, versions bool) History {
 	var h History
 	var now int64
@@ -141,7 +146,9 @@ func TestCheck_MinimizationIsSound(t *testing.T) {
 		h := drawHistory(t, []Kind{Get, Get, Put, Put, Delete, CompareAndPut, Increment}, rapid.Bool().Draw(t, "versions"))
 		slices.SortStableFunc(h, func(a, b Op) int { return cmp.Compare(a.Call, b.Call) })
 		legal := brute(h, State{})
-		// Apply each kind of shrinking step on its own. A legal history must remain legal.
+		// Apply each kind of shrinking step on its own: remove one operation, fold the oldest
+		// operation into the start state, or truncate the history. A legal history must remain
+		// legal.
 		for i := range h {
 			rest := slices.Delete(slices.Clone(h), i, i+1)
 			if observes(h[i]) || unobserved(h, i) {

@@ -104,6 +104,7 @@ func checkKeys(keys map[string]History, o Options) []keyResult {
 	return out
 }
 
+// checkKey runs both the linearizability search and the invariant checks on the history of one key.
 func checkKey(key string, h History, o Options) keyResult {
 	j := keyResult{key: key, verdict: search(h, State{}, o)}
 	j.problems = brokenPromises(key, h, o)

@@ -8,6 +8,11 @@ import (
 	"time"
 )
 
+// This file tests Check on small handwritten histories of a single key. Each operation is built
+// from the helpers below. For example, at(3, 4, by(1, got("a", 5))) is a read by client 1 that is
+// called at 3 ms, and returns at 4 ms with the value "a" and version 5. A "promise" is one of the
+// consistency guarantees that Check verifies, such as linearizability or durability.
+
 // at returns op with the given call and return times, in milliseconds.
 func at(from, to int64, op Op) Op {
 	op.Key = "k"
@@ -22,7 +27,8 @@ func at(from, to int64, op Op) Op {
 	return op
 }
 
-// The following functions build operations on the key k. By default, client 0 sends them and they succeed.
+// The following functions build operations on the key "k". By default, client 0 sends them and they
+// succeed.
 
 func put(value string, version uint64) Op {
 	return Op{Kind: Put, Value: value, Reply: Reply{Version: version}}
@@ -36,6 +42,7 @@ func got(value string, version uint64) Op {
 // gone returns a read that found no entry.
 func gone() Op { return Op{Kind: Get} }
 
+// by attributes op to the given client.
 func by(client int, op Op) Op {
 	op.Client = client
 	return op
@@ -60,6 +67,7 @@ func level(l Level, op Op) Op {
 	return op
 }
 
+// deleted returns a delete that removed an existing entry.
 func deleted(version uint64) Op { return Op{Kind: Delete, Reply: Reply{Found: true, Version: version}} }
 
 // plus returns an increment by one whose result was sum.
@@ -67,7 +75,7 @@ func plus(sum int64, version uint64) Op {
 	return Op{Kind: Increment, Delta: 1, Reply: Reply{Sum: sum, Version: version}}
 }
 
-// brokenIn returns the names of the promises that h violates.
+// violatedPromises returns the names of the promises that h violates, separated by semicolons.
 func brokenIn(h History) string {
 	var names []string
 	for _, p := range Check(h, Options{}).Problems {
@@ -121,7 +129,8 @@ var legalHistories = map[string]History{
 	},
 }
 
-// illegalHistories lists histories together with promises that each must be reported to violate.
+// illegalHistories lists histories together with the promises that Check must report as violated.
+// Check may report others as well.
 var illegalHistories = map[string]struct {
 	breaks  []string
 	history History
@@ -277,6 +286,8 @@ func TestCheck_AbandonedSearchIsUnknownAndNeverLegal(t *testing.T) {
 	}
 }
 
+// TestCheck_StaleReadShrinksToTwoOperations hides one stale read in a history of about 400
+// operations. minimize must reduce the history to that read and one newer write.
 func TestCheck_StaleReadShrinksToTwoOperations(t *testing.T) {
 	const writes, staleVersion = 200, 151
 	var h History

@@ -102,6 +102,8 @@ func ReadAll(ctx context.Context, rec *Recorder, store Store) (unread int) {
 	return unread
 }
 
+// readWithRetry repeats the read op, recording every attempt, until it succeeds or ctx is done. It
+// reports whether the read succeeded.
 func readUntil(ctx context.Context, rec *Recorder, store Store, op Op) bool {
 	for {
 		call := rec.Begin(op)
@@ -174,6 +176,7 @@ func (c *worker) next() Op {
 	return op
 }
 
+// kind chooses a kind of operation at random, weighted by the workload's Mix.
 func (c *worker) kind() Kind {
 	m := c.w.Mix
 	n := c.rng.IntN(m.Get + m.Put + m.Delete + m.CompareAndPut + m.Increment)

@@ -9,8 +9,11 @@ import (
 	"time"
 )
 
-// mapStore is a correct in-memory Store. If nth is positive, it loses the reply to every nth call
-// that is a write.
+// This file tests Workload, which runs random operations against a Store, and Recorder, which
+// collects those operations into a History.
+
+// mapStore is a correct in-memory Store. If loseEvery is positive, then every loseEvery-th call, if
+// it is a write, is applied but reported as having an unknown outcome.
 type mapStore struct {
 	mu      sync.Mutex
 	entries map[string]State
@@ -90,6 +93,8 @@ func TestWorkload_IsLegalAndCoversEveryOperation(t *testing.T) {
 			t.Fatalf("put value is %d bytes long, want 40: %s", len(op.Value), op.Value)
 		}
 	}
+	// Each label is an operation kind, followed by the consistency level for a read that is not
+	// linearizable.
 	for _, what := range []string{"get", "getsession", "getbounded", "getlocal", "getlease", "put", "delete", "increment",
 		"compare-and-put", "stored by compare-and-put"} {
 		if counts[what] < 20 {
@@ -131,6 +136,9 @@ func (s stopAfter) Do(ctx context.Context, op Op) Reply {
 	return r
 }
 
+// TestWorkload_HistoryIncludesOperationsInFlight takes a snapshot of the history while a put is
+// still running. The put must appear with an unknown outcome, because a concurrent read has already
+// returned its value. The fake clock advances by one on every reading.
 func TestWorkload_HistoryIncludesOperationsInFlight(t *testing.T) {
 	var now time.Duration
 	rec := NewRecorder(func() time.Duration { now++; return now })

@@ -7,9 +7,10 @@ import (
 	"time"
 )
 
-// minimize shrinks the illegal history of one key as far as it can within o.MinimizeTime. It
-// returns the initial state of the shrunken history and the history itself. Every shrinking step
-// preserves legality, so an illegal result proves that the original history is illegal too.
+// minimize shrinks the illegal (not linearizable) history of one key as far as it can within
+// o.MinimizeTime, so that a person can see what went wrong. It returns the initial state of the
+// shrunken history and the history itself. Every shrinking step turns a legal history into a legal
+// one, so an illegal result proves that the original history is illegal too.
 func minimize(h History, o Options) (State, History) {
 	m := &minimizer{limits: o, until: time.Now().Add(o.MinimizeTime)}
 	m.h = h.ByCall()
@@ -83,7 +84,7 @@ func prefix(h History, at int64) History {
 	return out
 }
 
-// dropObservers removes read-only operations, starting with large ranges and halving the range size
+// dropReads removes read-only operations, starting with large ranges and halving the range size
 // after each pass. Removing a read never makes a legal history illegal.
 func (m *minimizer) dropObservers() {
 	for size := len(m.h) / 2; size > 0; size /= 2 {
@@ -105,15 +106,15 @@ func (m *minimizer) dropRange(from, size int) bool {
 	return m.try(slices.Concat(m.h[:from], kept, m.h[to:]), m.start)
 }
 
-// observes reports whether op succeeded without changing anything: it is a read, a delete of a
+// isReadOnly reports whether op succeeded without changing anything: it is a read, a delete of a
 // missing key, or a compare-and-put that did not match.
 func observes(op Op) bool {
 	missed := (op.Kind == Delete || op.Kind == CompareAndPut) && !op.Found
 	return op.Outcome == OK && (op.Kind == Get || missed)
 }
 
-// absorb folds the oldest writes into the initial state. It leaves at least one write in the
-// history, so that someone reading the report can see where the value came from.
+// foldOldestWrites folds the oldest writes into the initial state. It leaves at least one write in
+// the history, so that someone reading the report can see where the value came from.
 func (m *minimizer) absorb() {
 	for !m.timedOut() && acknowledged(m.h) > 1 {
 		i := oldest(m.h)
@@ -127,7 +128,7 @@ func (m *minimizer) absorb() {
 	}
 }
 
-// acknowledged returns the number of successful writes that changed the key.
+// countWrites returns the number of successful writes that changed the key.
 func acknowledged(h History) int {
 	n := 0
 	for _, op := range h {
@@ -138,8 +139,8 @@ func acknowledged(h History) int {
 	return n
 }
 
-// oldest returns the index of the acknowledged write with the lowest version, or -1 if there is no
-// such write. If versions are unknown, it picks the write that returned first.
+// oldestWrite returns the index of the acknowledged write with the lowest version, or -1 if there
+// is no such write. If versions are unknown, it picks the write that returned first.
 func oldest(h History) int {
 	at := -1
 	for i, op := range h {
@@ -169,7 +170,7 @@ func isFirst(h History, oldest int) bool {
 	return true
 }
 
-// after returns the state of the key after the acknowledged write w.
+// stateAfter returns the state of the key after the acknowledged write w.
 func after(w Op) (State, bool) {
 	switch w.Kind {
 	case Increment:

@@ -5,6 +5,11 @@ import (
 	"strconv"
 )
 
+// This file defines the sequential model of one key. The linearizability search tries possible
+// orders of a history's operations, and calls step to find out whether each operation could have
+// received its recorded reply at that point. A write whose outcome is unknown is open-ended: it may
+// take effect at any time after its call, or never.
+
 // State is the model's view of one key after the operations that have been applied so far.
 //
 // Some replies do not include a version, so Version is in general only a lower bound on the version
@@ -176,6 +181,7 @@ func (s State) overwrite(value string) State {
 	return s
 }
 
+// remove applies a delete. A nonzero version must be greater than all earlier versions.
 func (s State) remove(version uint64) (State, bool) {
 	if version != 0 && version <= s.Version {
 		return s, false

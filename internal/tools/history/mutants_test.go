@@ -6,6 +6,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/suite"
 )
 
+// This file tests the checker itself, using a simulated store into which named bugs can be injected
+// (see simulation_test.go). Check must accept every history of the correct store, and reject every
+// history in which a bug is visible.
+
 var simSeeds = suite.Size(20, 60)
 
 func TestCheck_HistoriesOfACorrectStoreAreLegal(t *testing.T) {
@@ -47,9 +51,9 @@ func TestCheck_BugsAreCaughtWithoutVersionsToo(t *testing.T) {
 	}
 }
 
-// catch runs the simulation with the given bug over many seeds. Every history in which the bug is
-// visible must be reported as illegal, and the bug must be visible for at least three quarters of
-// the seeds.
+// catch runs the simulation with the given bug over many seeds, calling configure before each run.
+// Every history in which the bug is visible must be reported as illegal, and the bug must be
+// visible for at least three quarters of the seeds.
 func catch(t *testing.T, bug string, set func(*simulation)) {
 	showed := 0
 	for seed := range uint64(simSeeds) {

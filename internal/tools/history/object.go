@@ -30,6 +30,8 @@ func CheckObject(h History, object Object, o Options) (Verdict, *Problem) {
 	for i, op := range h {
 		ops[i] = porcupine.Operation{ClientId: op.Client, Input: i, Call: op.Call, Return: op.Return}
 	}
+	// Track the furthest operation that the search reaches, which shows where an illegal history
+	// fails.
 	reached := 0
 	before := ""
 	verdict := decide(porcupine.Model{

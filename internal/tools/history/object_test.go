@@ -2,8 +2,9 @@ package history
 
 import "testing"
 
-// bank models an object with two accounts. The request "move" transfers 1 from the first account to
-// the second, and any other request reads both balances.
+// bank models an object with two accounts, whose state is the two balances, initially "1 0". The
+// request "move" transfers 1 from the first account to the second, and any other request reads both
+// balances.
 func bank(state, request string) (reply, next string) {
 	if state == "" {
 		state = "1 0"
@@ -17,6 +18,9 @@ func bank(state, request string) (reply, next string) {
 	return "nothing left", state
 }
 
+// TestCheck_TransactionsOnAnObjectAreStrictlySerializable checks CheckObject against handwritten
+// histories of the bank model. The helpers do and read take the reply that the client received. The
+// helpers at, by, lost and rejected are defined in check_test.go.
 func TestCheck_TransactionsOnAnObjectAreStrictlySerializable(t *testing.T) {
 	do := func(reply string) Op {
 		return Op{Kind: Do, Value: "move", Reply: Reply{Got: reply}}

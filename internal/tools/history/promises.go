@@ -9,6 +9,10 @@ import (
 	"time"
 )
 
+// This file checks the consistency guarantees, called promises, that can be verified directly from
+// the versions and timestamps in one key's history. These checks need no linearizability search, so
+// they work even if the search gives up, and they also cover reads at weaker consistency levels.
+
 // These are the names under which the consistency guarantees appear in reports.
 const (
 	promiseLinearizable = "linearizable"
@@ -38,7 +42,7 @@ func brokenPromises(key string, h History, o Options) []Problem {
 	return out
 }
 
-// broken returns a Problem for the given promise, with ops as the evidence.
+// newProblem returns a Problem for the given promise, with ops as the evidence.
 func broken(promise string, ops []Op, format string, args ...any) *Problem {
 	return &Problem{Promise: promise, Ops: ops, Text: fmt.Sprintf(format, args...)}
 }
@@ -76,14 +80,14 @@ func checkSources(h History, _ Options) *Problem {
 	return nil
 }
 
-// couldShow reports whether read could have returned the value written by w.
+// couldReturn reports whether read could have returned the value written by w.
 func couldShow(w, read Op) bool {
 	sameVersion := w.Outcome != OK || w.Version == 0 || read.Version == 0 || w.Version == read.Version
 	return w.Outcome != Failed && w.Call <= read.Return && sameVersion
 }
 
-// written returns the version that an acknowledged write assigned to the key. It returns 0 if the
-// write changed nothing or its version is unknown.
+// writtenVersion returns the version that an acknowledged write assigned to the key. It returns 0
+// if the write changed nothing or its version is unknown.
 func written(op Op) uint64 {
 	if op.Outcome != OK || observes(op) {
 		return 0
@@ -91,8 +95,8 @@ func written(op Op) uint64 {
 	return op.Version
 }
 
-// shown returns the version of the entry that op read or wrote. It returns 0 if op did not succeed
-// or found no entry.
+// seenVersion returns the version of the entry that op read or wrote. It returns 0 if op did not
+// succeed or found no entry.
 func shown(op Op) uint64 {
 	if noEntry := (op.Kind == Delete || op.Kind == Get) && !op.Found; noEntry || op.Outcome != OK {
 		return 0
@@ -260,7 +264,7 @@ func checkSessions(h History, _ Options) *Problem {
 	return nil
 }
 
-// notOlder returns a Problem if read saw a state older than minVersion, which is the version
+// checkNotOlder returns a Problem if read saw a state older than minVersion, which is the version
 // established by the operation known. A read that found no entry is acceptable if a sufficiently
 // recent delete explains it.
 func notOlder(promise string, h History, known, read Op, minVersion uint64) *Problem {

@@ -14,7 +14,9 @@ func Monotonic() func() time.Duration {
 	return func() time.Duration { return time.Since(start) }
 }
 
-// Recorder records the operations of concurrent clients. Its methods are safe for concurrent use.
+// A Recorder records the operations of concurrent clients, with their call and return times, so
+// that Check can verify them later. Each client calls Begin before sending a request, and End when
+// the reply arrives. The methods are safe for concurrent use.
 type Recorder struct {
 	now func() time.Duration
 

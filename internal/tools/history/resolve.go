@@ -5,8 +5,13 @@ import (
 	"slices"
 )
 
-// unseen replaces the value of any put that no client read. The model has no need to tell such puts
-// apart, so giving them the same value makes them interchangeable.
+// This file reduces the cost of the linearizability search. A write whose outcome is unknown may
+// take effect at any later time, so each one multiplies the number of orders to try. If a client
+// read the write's value, however, the write must have taken effect by then, and it can be treated
+// as an ordinary successful write.
+
+// unseenValue replaces the value of any put that no client read. The model has no need to tell such
+// puts apart, so giving them the same value makes them interchangeable.
 const unseen = "(a value that no client has read)"
 
 // events prepares the history of one key for the search. It omits operations that do not constrain
@@ -82,7 +87,7 @@ func sightings(h History, start State) map[int]sighting {
 	return seen
 }
 
-// proven returns a copy of op that is marked as successful, with the version and return time
+// asSuccessful returns a copy of op that is marked as successful, with the version and return time
 // implied by s.
 func proven(op *Op, s sighting) *Op {
 	known := *op
@@ -115,8 +120,8 @@ func commonDelta(h History) (delta int64, hasIncrements bool) {
 	return delta, hasIncrements
 }
 
-// rank assigns ranks to the uncertain events that are interchangeable (see event.rank). The events
-// must be sorted by call time.
+// assignRanks assigns ranks to the uncertain events that are interchangeable (see event.rank). The
+// events must be sorted by call time.
 func rank(events []event, delta int64, hasIncrements bool) {
 	var puts, deletes, increments int
 	next := func(n *int) int { *n++; return *n - 1 }

@@ -33,7 +33,8 @@ func searchEvents(list []event, start State, o Options) Verdict {
 	return decide(model(start), operations(list), o)
 }
 
-// decide runs porcupine's search, subject to the limits in o.
+// decide runs the search of the porcupine linearizability checker, subject to the limits in o. It
+// returns Undecided if the search reaches one of them.
 func decide(m porcupine.Model, ops []porcupine.Operation, o Options) Verdict {
 	stepsLeft := o.stepsFor(len(ops))
 	step := m.Step
@@ -56,6 +57,7 @@ func decide(m porcupine.Model, ops []porcupine.Operation, o Options) Verdict {
 // stepsFor returns the step limit for a history of n operations. The limit also enforces o.Memory,
 // since each step may store an n-bit set and a state.
 func (o Options) stepsFor(n int) int {
+	// stateBytes estimates the memory needed to store one state.
 	const state = 160
 	return min(o.Steps, o.Memory/(n/8+state))
 }

@@ -6,13 +6,13 @@ import (
 	"strconv"
 )
 
-// A simulation runs a store and its clients in virtual time. In each step, a randomly chosen client
-// starts an operation, has its operation applied, or receives its reply. The run is fully
-// determined by the seed.
+// A simulation generates histories for testing the checker (see mutants_test.go). It runs a store
+// and its clients in virtual time. In each step, a randomly chosen client starts an operation, has
+// its operation applied, or receives its reply. The run is fully determined by the seed.
 //
 // If bug is set, the store has the named defect. The bug is triggered only in situations where it
 // is certain to be visible in the history, so that no operation with an unknown outcome can explain
-// it away. The field shown counts how often it was triggered.
+// it away. The exposed field counts how often it was triggered.
 type simulation struct {
 	rng        *rand.Rand
 	bug        string
@@ -67,6 +67,8 @@ func newSimulation(seed uint64, bug string) *simulation {
 	return s
 }
 
+// run executes the simulation, finishes the outstanding operations, reads every key one last time,
+// and returns the history.
 func (s *simulation) run() History {
 	for range simSteps {
 		s.advance(s.rng.IntN(simClients))
@@ -91,7 +93,7 @@ func (s *simulation) run() History {
 // chance returns true with a probability of 1/n.
 func (s *simulation) chance(n int) bool { return s.rng.IntN(n) == 0 }
 
-// triggers decides whether the given bug occurs now. The caller passes shows to indicate whether
+// triggers reports whether the given bug occurs now. The caller passes visible to indicate whether
 // the bug would be visible in the history; if not, it never occurs.
 func (s *simulation) triggers(bug string, shows bool) bool {
 	if s.bug != bug || !shows || !s.chance(6) {
@@ -101,6 +103,7 @@ func (s *simulation) triggers(bug string, shows bool) bool {
 	return true
 }
 
+// advance moves client i to the next stage of its operation.
 func (s *simulation) advance(i int) {
 	s.now++
 	switch c := &s.clients[i]; {
@@ -116,6 +119,8 @@ func (s *simulation) advance(i int) {
 	}
 }
 
+// begin starts a random operation on client i. One write in 12 gets no reply, and half of those
+// never reach the store.
 func (s *simulation) begin(i int) {
 	c := &s.clients[i]
 	op := s.draw(c)
@@ -136,6 +141,7 @@ func (s *simulation) begin(i int) {
 	}
 }
 
+// end delivers the reply to c, unless the reply is lost.
 func (s *simulation) end(c *simClient) {
 	op := &s.h[c.op]
 	c.op = -1
@@ -158,7 +164,8 @@ func (s *simulation) end(c *simClient) {
 	s.lose(c, *op)
 }
 
-// lose simulates the bugs that lose an acknowledged write, and adds a read that exposes the loss.
+// maybeLoseWrite simulates the bugs that lose an acknowledged write, and adds a read that exposes
+// the loss.
 func (s *simulation) lose(c *simClient, op Op) {
 	switch list := s.entries[op.Key]; {
 	case c.wrote < 0 && op.Kind == Put: // acknowledged but never applied
@@ -188,6 +195,8 @@ func (s *simulation) observe(key string) {
 	s.now++
 }
 
+// draw returns a random operation for c. Increments use "counter" keys, and all other writes use
+// "register" keys.
 func (s *simulation) draw(c *simClient) Op {
 	op := Op{Kind: []Kind{Get, Get, Get, Put, Put, Put, Increment, Increment, Delete, CompareAndPut}[s.rng.IntN(10)]}
 	if op.Kind == CompareAndPut && s.noVersions {
@@ -227,6 +236,7 @@ func (s *simulation) last(key string) simEntry {
 	return simEntry{}
 }
 
+// write appends a new entry for key and returns its version.
 func (s *simulation) write(c *simClient, key string, present bool, value string) uint64 {
 	s.index++
 	version := s.index
@@ -289,6 +299,8 @@ func (s *simulation) increment(c *simClient, op Op) Reply {
 	return Reply{Outcome: OK, Sum: n, Version: version}
 }
 
+// read executes a read. A weak read returns a random entry among those that its consistency level
+// allows.
 func (s *simulation) read(c *simClient, op Op) Reply {
 	call := s.h[c.op].Call
 	list := append([]simEntry{{}}, s.entries[op.Key]...)
@@ -320,7 +332,8 @@ func (s *simulation) read(c *simClient, op Op) Reply {
 	return show(s.last(op.Key))
 }
 
-// mustShow reports whether a read must return e or a newer entry.
+// mustSee reports whether the consistency level of the read op requires it to return e or a newer
+// entry.
 func (s *simulation) mustShow(c *simClient, op Op, e simEntry, call int64) bool {
 	switch op.Level {
 	case Linearizable:

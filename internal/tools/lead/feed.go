@@ -20,6 +20,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/metadata"
 )
 
+// This file implements the sending side of Redis replication, with VegaDB acting as the primary of
+// a Redis or Valkey replica. It sends a snapshot of all keys in RDB format, and then translates the
+// changes reported by a VegaDB watch into SET, RESTORE and DEL commands. The watch starts before
+// the snapshot, so that no change is missed.
+
 // feed sends the replica a snapshot and then streams changes to it, until an error occurs or ctx is
 // done. psync is false if the replica used the legacy SYNC command, which is not supported.
 func (r *replica) feed(ctx context.Context, psync bool) error {
@@ -153,6 +158,7 @@ func (r *replica) reportLeftOut(missing []string) {
 // unixMs returns t in Unix milliseconds, or 0 for the zero time.
 func unixMs(t time.Time) int64 { return max(t.UnixMilli(), 0) }
 
+// send buffers a command for the replica.
 func (r *replica) send(args ...string) {
 	_, _ = r.w.Write(resp.AppendCommand(nil, args)) // any error is reported by Flush
 }
@@ -172,8 +178,9 @@ func (r *replica) sendChanges(ctx context.Context, list []client.Change) error {
 // dumpBatchSize is the number of values that are fetched concurrently.
 const dumpBatchSize = 64
 
-// dumps fetches the values that the watch did not deliver: non-string values, and values that were
-// omitted from their change. payloads[i] corresponds to list[i].
+// fetchPayloads fetches DUMP payloads for the values that the watch did not deliver: non-string
+// values (Typed), and values that were omitted from their change (LeftOut). payloads[i] corresponds
+// to list[i].
 func (r *replica) dumps(ctx context.Context, list []client.Change) (payloads []string, err error) {
 	payloads = make([]string, len(list))
 	errs := make([]error, len(list))
@@ -187,7 +194,8 @@ func (r *replica) dumps(ctx context.Context, list []client.Change) (payloads []s
 	return payloads, errors.Join(errs...)
 }
 
-// sendCommands sends a SET, RESTORE or DEL for each change. payloads is the result of dumps.
+// sendCommands sends a SET, RESTORE or DEL for each change. payloads is the result of
+// fetchPayloads.
 func (r *replica) sendCommands(list []client.Change, payloads []string) {
 	for i := range list {
 		c := &list[i]

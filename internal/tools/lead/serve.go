@@ -25,7 +25,8 @@ import (
 type Options struct {
 	Client   *client.Client
 	Password string // password that replicas must send (masterauth), if any
-	Tell     func(format string, args ...any)
+	// Logf reports progress and replica errors to the user.
+	Tell func(format string, args ...any)
 }
 
 // Serve accepts replica connections on l and replicates to each of them. It runs until ctx is done,
@@ -51,6 +52,7 @@ func Serve(ctx context.Context, l net.Listener, o Options) error {
 			}
 			err := r.serve(ctx)
 			switch {
+			// Report nothing during shutdown, or for a connection that never started to replicate.
 			case ctx.Err() != nil || !r.synced:
 			case errors.Is(err, client.ErrPermission), errors.Is(err, client.ErrUnauthenticated):
 				cancel(err) // otherwise replicas would reconnect forever
@@ -72,11 +74,13 @@ type replica struct {
 	// valkey is true for Valkey 9 or later, which has its own encoding for hashes with expiring
 	// fields.
 	valkey bool
+	// syncStarted is true once the replica has sent PSYNC or SYNC.
 	synced bool
 	// libraries holds the function libraries that were last sent to the replica.
 	libraries [][]byte
 	// leftOut lists the metadata that could not be replicated, as last reported to the user.
-	leftOut  []string
+	leftOut []string
+	// database is the database that is currently selected on the replica.
 	database int
 	loaded   chan struct{} // signaled by REPLCONF ACK; capacity 1
 }
@@ -87,6 +91,8 @@ const (
 	pingEvery = 5 * time.Second
 )
 
+// serve reads and handles the replica's commands until the connection fails or ctx is done. Once
+// the replica has sent PSYNC, a separate goroutine (see feed) does all the writing.
 func (r *replica) serve(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -159,8 +165,8 @@ func (r *replica) command(ctx context.Context, cancel context.CancelCauseFunc, a
 	return r.w.Flush()
 }
 
-// options parses the name/value pairs of a REPLCONF command. Valkey announces its version this way,
-// whereas Redis does not.
+// parseReplconf parses the name/value pairs of a REPLCONF command. Valkey announces its version
+// this way, whereas Redis does not.
 func (r *replica) options(pairs [][]byte) {
 	for ; len(pairs) > 1; pairs = pairs[2:] {
 		if resp.EqualFold(pairs[0], "version") {
@@ -171,7 +177,7 @@ func (r *replica) options(pairs [][]byte) {
 	}
 }
 
-// randomName returns 40 random hexadecimal digits, the format that replicas expect for replication
+// randomID returns 40 random hexadecimal digits, the format that replicas expect for replication
 // IDs and EOF marks.
 func randomName() string {
 	b := make([]byte, 20)

@@ -8,6 +8,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
+// This file checks a history in which transactions append unique values to lists and read whole
+// lists. Because lists only grow, the longest read of a key reveals the order of its appends. The
+// checker first validates each key against that order. It then derives the dependencies between
+// transactions, and looks for a cycle among them, which proves that no serial order exists.
+
 // Check returns the problems in a history, at most one for each kind of anomaly. The result is
 // empty if the history is strictly serializable. The running time is roughly linear in the size of
 // the history.
@@ -169,6 +174,7 @@ func (c *checker) addEdges(g *graph, l *list) {
 			unseen = append(unseen, a.Value)
 		}
 	}
+	// after returns the values that may directly follow a list of the given length.
 	after := func(length int) []int {
 		if length < len(l.order) {
 			return l.order[length : length+1]
@@ -190,6 +196,7 @@ func (c *checker) addEdges(g *graph, l *list) {
 	}
 }
 
+// reportCycle records a problem that lists the transactions and edges of cycle.
 func (c *checker) reportCycle(cycle []edge) {
 	p := Problem{Anomaly: Cycle, Text: fmt.Sprintf("these %d transactions have no serial order", len(cycle))}
 	for i, e := range cycle {

@@ -38,6 +38,9 @@ func parse(text string) (txns []Txn) {
 	return txns
 }
 
+// TestCheck_NamesEachAnomaly checks the first problem that Check reports for each history (see
+// parse for the notation). An empty anomaly means that the history is legal. The last column is the
+// expected length of the cycle.
 func TestCheck_NamesEachAnomaly(t *testing.T) {
 	for _, c := range []struct {
 		name, history string
@@ -113,6 +116,8 @@ func TestCheck_AgreesWithBruteForce(t *testing.T) {
 	}
 }
 
+// interleaved returns a random history of up to four transactions whose operations interleave
+// without isolation, followed by a transaction that reads every key.
 func interleaved(rng *rand.Rand) []Txn {
 	lists := map[string][]int{}
 	txns := make([]Txn, 4)

@@ -8,6 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
+// An edgeKind is the reason why one transaction must precede another. The package documentation
+// defines the four kinds.
 type edgeKind uint8
 
 const (
@@ -38,10 +40,12 @@ func (e edge) String() string {
 	return "real time, it received its reply before the other was sent"
 }
 
-// graph is the dependency graph, with one node per transaction.
+// graph is the dependency graph, with one node per transaction. The history is strictly
+// serializable only if the graph has no cycle.
 //
 // There can be quadratically many real-time edges, so they are represented implicitly. Transaction
-// i has a real-time edge to every committed transaction whose index is at least later[i].
+// i has a real-time edge to every committed transaction whose index is at least later[i], the first
+// transaction that was called after i returned.
 type graph struct {
 	committed []bool
 	edges     [][]edge
@@ -176,6 +180,7 @@ func (s *search) cycleThrough(start, limit int) []edge {
 	return nil
 }
 
+// pathTo reconstructs the cycle through start by following s.via backward.
 func (s *search) pathTo(start int) []edge {
 	path := []edge{s.via[start]}
 	for at := path[0].from; at != start; at = s.via[at].from {

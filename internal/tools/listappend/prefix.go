@@ -6,15 +6,18 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// CheckPrefix checks a captured state, such as a restored backup, against the history txns. The
-// state is given as a transaction that reads every list. It must be the result of a prefix of some
-// serial order of the writing transactions. That prefix must include every transaction that was
-// acknowledged before state.Call, and none that was sent after state.Return.
+// CheckPrefix checks a captured state, such as a restored backup, against the history txns, and
+// returns the problems that it finds. The state is given as a transaction that reads every list. It
+// must be the result of a prefix of some serial order of the writing transactions. That prefix must
+// include every transaction that was acknowledged before state.Call, and none that was sent after
+// state.Return.
 //
 // Apart from these bounds, the order does not have to match real time or the order that read-only
-// transactions observed. For example, if a client appends to a and then to b, the state may contain
-// only the second append.
+// transactions observed. For example, if a client appends to list A and then to list B, the state
+// may contain only the second append.
 func CheckPrefix(txns []Txn, state Txn) []Problem {
+	// Add the state to the history under a reserved client number, so that it can be found again
+	// after the history has been sorted.
 	const stateClient = -1
 	state.Client = stateClient
 	state.Outcome = history.OK
@@ -24,6 +27,7 @@ func CheckPrefix(txns []Txn, state Txn) []Problem {
 	}
 	at := slices.IndexFunc(c.txns, func(t Txn) bool { return t.Client == stateClient })
 	g := newGraph(c.txns, c.committed)
+	// Remove all real-time edges except those that start or end at the state.
 	for i := range c.txns {
 		if i == at {
 			continue
@@ -33,6 +37,7 @@ func CheckPrefix(txns []Txn, state Txn) []Problem {
 			g.add(edge{from: i, to: at, kind: realTime})
 		}
 	}
+	// Ignore the reads of read-only transactions, other than the state itself.
 	for _, l := range c.lists {
 		l.reads = slices.DeleteFunc(l.reads, func(r opRef) bool { return r.txn != at && !c.txns[r.txn].writes() })
 		c.addEdges(g, l)
@@ -43,6 +48,7 @@ func CheckPrefix(txns []Txn, state Txn) []Problem {
 	return c.problems
 }
 
+// writes reports whether t contains an append.
 func (t *Txn) writes() bool {
 	return slices.ContainsFunc(t.Ops, func(op Op) bool { return !op.Reads() })
 }

@@ -2,6 +2,12 @@ package listappend
 
 import "testing"
 
+// TestCheckPrefix_AllowsOnlyPrefixesOfASerialOrder checks captured states, such as backups, against
+// the history that produced them. An empty anomaly means that the state is valid.
+//
+// The notation is defined by parse. For example, "1 2 ok a+1 b=" is a successful transaction that
+// runs from time 1 to time 2, appends 1 to list a and finds list b empty. An "unknown write" is one
+// whose outcome the client never learned.
 func TestCheckPrefix_AllowsOnlyPrefixesOfASerialOrder(t *testing.T) {
 	for _, c := range []struct {
 		name, history, state string

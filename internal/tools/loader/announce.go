@@ -10,9 +10,11 @@ import (
 )
 
 // Announce notifies the cluster that data is about to be restored. The cluster records the
-// description what, such as "undo --exact", in its audit log, and raises its version offset to at
-// least offset. Announce returns the cluster's resulting offset. If what is empty and offset is 0,
-// it only reads the current offset. The user must be an administrator.
+// description, such as "undo --exact", in its audit log, and raises its version offset to at least
+// offset (see wire.VersionOffset). Announce returns the cluster's resulting offset. If description
+// is empty and offset is 0, it only reads the current offset.
+//
+// The user must be an administrator. Transient errors are retried as directed by Retry.
 func Announce(
 	ctx context.Context, db *client.Client, what string, offset wire.VersionOffset,
 ) (wire.VersionOffset, error) {

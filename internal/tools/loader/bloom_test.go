@@ -7,6 +7,9 @@ import (
 	"testing"
 )
 
+// TestEntries_ReturnsBloomFiltersAsPayloads checks that a Bloom filter can be dumped. It has no
+// readable JSON form, so it must be exported as a DUMP payload under its RedisBloom type name,
+// "MBbloom--".
 func TestEntries_ReturnsBloomFiltersAsPayloads(t *testing.T) {
 	db := openNode(t)
 	if _, err := db.DoRaw(t.Context(), bytes.Fields([]byte("BF.MADD k a b")), false, 2); err != nil {

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// show renders each record as "line:key=value", followed by each invalid line as "!line".
+// formatRecords renders each record as "line:key=value", followed by each invalid line as "!line".
 func show(records []Record, bad []*LineError) string {
 	var parts []string
 	for _, r := range records {
@@ -19,6 +19,9 @@ func show(records []Record, bad []*LineError) string {
 	return strings.Join(parts, " ")
 }
 
+// TestFormats_AreReadAsDescribed parses small inputs in each text format. The expected results use
+// the notation of formatRecords. For example, "2:b=y !1" means that line 2 sets b to y and that
+// line 1 is invalid.
 func TestFormats_AreReadAsDescribed(t *testing.T) {
 	for _, c := range []struct {
 		name, text, want string

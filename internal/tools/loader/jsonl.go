@@ -14,7 +14,12 @@ import (
 	"unicode/utf8"
 )
 
-// jsonRecord is one line of a dump.
+// jsonRecord is one line of the jsonl format, which stores one key per line as a JSON object:
+//
+//	{"key":"user:1","value":"Ada","expire_at_ms":1700000000000}
+//
+// A key or value that is not valid UTF-8 uses the corresponding base64 field instead. ValueType
+// names the Redis type of a value that is not a string (see typed.go).
 type jsonRecord struct {
 	Key         *string         `json:"key,omitempty"`
 	KeyBase64   *string         `json:"key_base64,omitempty"`
@@ -59,6 +64,7 @@ func (j *jsonlReader) Read(r *Record) error {
 	}
 }
 
+// parse decodes one nonblank line into r.
 func (j *jsonlReader) parse(line []byte, r *Record) error {
 	// encoding/json would replace invalid bytes with U+FFFD, silently changing the key. Reject the
 	// line instead.
@@ -78,6 +84,7 @@ func (j *jsonlReader) parse(line []byte, r *Record) error {
 	return rec.fill(r)
 }
 
+// fill validates rec and decodes it into r.
 func (rec *jsonRecord) fill(r *Record) (err error) {
 	switch {
 	case rec.Key != nil && rec.KeyBase64 != nil:
@@ -125,7 +132,8 @@ func (rec *jsonRecord) fill(r *Record) (err error) {
 	return nil
 }
 
-// parseChosen takes the key and value from the fields that the caller selected.
+// parseCustomFields takes the key and value from the fields that the caller selected. The value
+// field "." selects the whole line.
 func (j *jsonlReader) parseChosen(line []byte, r *Record) error {
 	var fields map[string]json.RawMessage
 	if err := json.Unmarshal(line, &fields); err != nil {
@@ -169,6 +177,8 @@ func jsonBytes(raw json.RawMessage) ([]byte, error) {
 // checkSurrogates rejects unpaired \uD800–\uDFFF escapes, which do not represent a character.
 func checkSurrogates(line []byte) error {
 	for i := bytes.IndexByte(line, '\\'); i >= 0 && i+1 < len(line); {
+		// An ordinary escape is skipped as 2 bytes, and a surrogate pair as 12. The high half,
+		// which is below 0xDC00, must come first.
 		step := 2
 		if half, ok := surrogate(line[i:]); ok {
 			second, paired := surrogate(line[min(i+6, len(line)):])
@@ -229,6 +239,7 @@ func (j *jsonlWriter) Write(r *Record) error {
 		}
 		return j.enc.Encode(&out)
 	}
+	// Write the value as readable JSON if possible, and otherwise as its DUMP payload in base64.
 	name, readable, err := typedJSON(r.Value)
 	if err != nil {
 		return err

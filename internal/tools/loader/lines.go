@@ -43,7 +43,7 @@ func (l *lineReader) next() ([]byte, error) {
 	return part, nil
 }
 
-// trimBreak removes a trailing LF or CR LF.
+// trimLineEnding removes a trailing LF or CR LF.
 func trimBreak(b []byte) []byte {
 	b = bytes.TrimSuffix(b, []byte{'\n'})
 	return bytes.TrimSuffix(b, []byte{'\r'})
@@ -69,12 +69,13 @@ func (l *lineReader) readLongLine(part []byte) ([]byte, error) {
 	}
 }
 
-// bad wraps err in a LineError for the most recently read line.
+// lineError wraps err in a LineError for the most recently read line.
 func (l *lineReader) bad(err error) error {
 	return &LineError{File: l.name, Line: l.line, Err: err}
 }
 
-// plainReader reads the lines format.
+// plainReader reads the "lines" format, in which each nonempty line is a key. The value is the line
+// number, or is empty if emptyValues is set.
 type plainReader struct {
 	lines *lineReader
 	empty bool

@@ -97,6 +97,7 @@ func (p *Progress) begin(first, read int64) {
 	p.read = read
 }
 
+// finish records that the batch that starts at record first is no longer in flight.
 func (p *Progress) stored(first int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -187,6 +188,7 @@ func (l *load) read(ctx context.Context, in Reader, full chan<- *recordBatch) er
 	var b *recordBatch
 	var r Record
 	n := int64(0) // number of records read
+	// send passes the current batch to a worker. It returns false if the load was canceled.
 	send := func() bool {
 		if len(b.records) == 0 {
 			return true
@@ -259,7 +261,7 @@ func (l *load) normalizeExpiry(r *Record) bool {
 	return true
 }
 
-// bad counts an invalid line or rejected record, and reports whether the load must stop.
+// recordBad counts an invalid line or rejected record, and reports whether the load must stop.
 func (l *load) bad(err error) bool {
 	l.p.Bad.Add(1)
 	if !l.o.SkipBad {
@@ -273,7 +275,7 @@ func (l *load) bad(err error) bool {
 	return false
 }
 
-// present counts a record that was skipped because its key already exists.
+// recordPresent counts a record that was skipped because its key already exists.
 func (l *load) present(key []byte) {
 	l.p.Present.Add(1)
 	if l.o.OnPresent != nil {
@@ -288,6 +290,7 @@ func (l *load) store(ctx context.Context, b *recordBatch) {
 	var rejected []*LineError // from the latest attempt only; a retry resends all records
 	fail := func(i int, err error) {
 		r := &b.records[i]
+		// A key that exists because an earlier attempt wrote it counts as loaded.
 		if r.written && errors.Is(err, ErrPresent) {
 			return
 		}

@@ -12,7 +12,8 @@ import (
 	"time"
 )
 
-// memory is a fake server that stores records in a map.
+// fakeStore stands in for a server in tests of Load. It stores records in a map, and can be set up
+// to reject individual keys or to fail whole batches.
 type memory struct {
 	mu      sync.Mutex
 	values  map[string]string
@@ -45,6 +46,8 @@ func (m *memory) store(_ context.Context, batch []Record, fail func(int, error))
 	return nil
 }
 
+// loadText loads text into m as a file named "f", in batches of 10, with the clock fixed at 1000
+// ms. If configure is not nil, it may adjust the options first.
 func loadText(t *testing.T, text string, f Format, m *memory, change func(*LoadOptions)) (*Progress, error) {
 	t.Helper()
 	in, err := NewInput(strings.NewReader(text), Options{Name: "f", Format: f})
@@ -59,6 +62,8 @@ func loadText(t *testing.T, text string, f Format, m *memory, change func(*LoadO
 	return p, Load(context.Background(), in, o, p)
 }
 
+// manyLines returns n lines, starting with "key0". In the lines format, each key's value is its
+// 1-based line number.
 func manyLines(n int) string {
 	var b strings.Builder
 	for i := range n {
@@ -191,7 +196,7 @@ func TestLoad_StopsWhenCanceled(t *testing.T) {
 	}
 }
 
-// endless is a reader that produces an infinite sequence of lines.
+// endlessReader produces an infinite sequence of 8-byte lines.
 type endless struct{}
 
 func (endless) Read(p []byte) (int, error) {
@@ -212,6 +217,7 @@ func TestLoad_KeepsMemoryBounded(t *testing.T) {
 	}
 	var highest uint64
 	store := func(_ context.Context, batch []Record, _ func(int, error)) error {
+		// Sample the heap about once every 65,536 lines.
 		if batch[0].Line%(1<<16) < 256 {
 			var stats runtime.MemStats
 			runtime.ReadMemStats(&stats)
@@ -247,6 +253,7 @@ func BenchmarkLoad(b *testing.B) {
 	}
 }
 
+// repeatReader produces text the given number of times.
 type repeat struct {
 	text  []byte
 	times int

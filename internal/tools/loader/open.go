@@ -52,6 +52,7 @@ func NewInput(src io.Reader, o Options) (*Input, error) {
 	return in, err
 }
 
+// newReader returns a Reader that parses the decompressed input in format f.
 func newReader(plain io.Reader, f Format, o Options) (Reader, error) {
 	switch f {
 	case JSONL:
@@ -64,6 +65,8 @@ func newReader(plain io.Reader, f Format, o Options) (Reader, error) {
 	return nil, fmt.Errorf("cannot read the format %q: use jsonl, lines or rdb", f)
 }
 
+// decompress wraps r in a decompressor if it starts with the magic number of gzip (1F 8B) or zstd
+// (28 B5 2F FD). Otherwise it returns r.
 func (in *Input) decompress(r *bufio.Reader) (*bufio.Reader, error) {
 	head, _ := r.Peek(4)
 	switch {

@@ -9,6 +9,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 )
 
+// TestPieces_ListThatIsLargerThanAFrameIsLoadedAndDumped round-trips a 130 MiB list, which does not
+// fit in one frame of the native protocol. Both the load and the dump must split it into several
+// requests.
 func TestPieces_ListThatIsLargerThanAFrameIsLoadedAndDumped(t *testing.T) {
 	db := openNode(t)
 	v := rdb.Value{Type: rdb.List}

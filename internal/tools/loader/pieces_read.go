@@ -13,8 +13,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// Large collections are read in pieces of roughly pieceElements elements or pieceBytes bytes,
-// whichever is reached first.
+// A large collection is read with several commands, so that no single reply has to hold all of it.
+// Each piece holds roughly pieceElements elements or pieceBytes bytes, whichever is reached first.
 const (
 	pieceElements = 4096
 	pieceBytes    = 256 << 10
@@ -30,6 +30,7 @@ func Entries(ctx context.Context, db *client.Client, options ...client.Option) i
 	return func(yield func(client.Entry, error) bool) {
 		for e, err := range db.Scan(ctx,
 			append(slices.Clip(options), client.WithAllTypes(), client.WithoutLargeValues())...) {
+			// The scan returns a large collection without its value.
 			if err == nil && e.Typed && len(e.Value) == 0 {
 				e.Value, err = readInPieces(ctx, db, e.Key)
 				if err == nil && e.Value == nil {
@@ -86,8 +87,8 @@ func bulkBytes(parts []resp.Value) (size int) {
 	return size
 }
 
-// scan reads all elements using a cursor command such as HSCAN. parts is the number of reply items
-// per element.
+// scan reads all elements using a cursor command such as HSCAN. itemsPerElement is the number of
+// reply items that make up one element.
 func (k *remoteKey) scan(t rdb.Type, command string, parts int) rdb.Value {
 	v := rdb.Value{Type: t}
 	seen := map[string]struct{}{}
@@ -115,6 +116,7 @@ func (k *remoteKey) scan(t rdb.Type, command string, parts int) rdb.Value {
 // withExpiries fills in the expiration time of each hash field, and removes the fields that no
 // longer exist.
 func (k *remoteKey) withExpiries(fields []rdb.Element) []rdb.Element {
+	// HPEXPIRETIME returns -2 for a missing field, and -1 for a field that does not expire.
 	const absent = -2
 	kept := fields[:0]
 	for len(fields) > 0 && k.err == nil {
@@ -139,7 +141,8 @@ func (k *remoteKey) withExpiries(fields []rdb.Element) []rdb.Element {
 var errListChanges = errors.New("the list changes faster than it can be read: stop its writers, or take a backup")
 
 // list reads all elements of a list. A concurrent write could shift their positions, so list starts
-// over unless the key has the same version before and after the read.
+// over unless the key has the same version before and after the read. It gives up after five
+// attempts.
 func (k *remoteKey) list() (all []rdb.Element) {
 	for range 5 {
 		all = all[:0]

@@ -11,6 +11,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
+// This file reads a stream that is too large for a single DUMP. It reconstructs the stream from the
+// replies to XINFO, XRANGE and XPENDING, while other clients may still be modifying it. Errors are
+// recorded in remoteKey.err rather than returned.
+
 // stream reads a stream in pieces. It returns nil if the key does not exist.
 //
 // The stream's counters and the consumer groups' positions all come from the first request. This
@@ -41,8 +45,8 @@ func (k *remoteKey) stream() *rdb.Stream {
 	return s
 }
 
-// producers reads the stream's record of idempotent requests, for entries up to the ID last. info
-// is the reply to XINFO STREAM.
+// producers reads the requests that the stream retains to deduplicate idempotent writes (XADD
+// IDMP), for entries up to the ID last. info is the reply to XINFO STREAM.
 func (k *remoteKey) producers(info resp.Value, last rdb.StreamID) *rdb.Producers {
 	number := func(name string) uint64 { return uint64(info.Field(name).N) }
 	p := &rdb.Producers{
@@ -57,6 +61,7 @@ func (k *remoteKey) producers(info resp.Value, last rdb.StreamID) *rdb.Producers
 	}
 	places := map[string]int{}
 	for _, r := range k.do(true, resp.Args("XINFO", "STREAM", string(k.key), "REQUESTS")).Elements {
+		// Each request is the array [producer, idempotency key, entry ID].
 		name := nth(r, 0).Bulk
 		id := k.streamID(nth(r, 2))
 		if cmp.Or(cmp.Compare(id.Ms, last.Ms), cmp.Compare(id.Seq, last.Seq)) > 0 {
@@ -129,12 +134,14 @@ func (k *remoteKey) readPending(g *rdb.Group, first resp.Value, last rdb.StreamI
 			appendStreamID(nil, last), decimal(pieceElements)).Elements
 		k.ignore("NOGROUP") // the group was deleted concurrently
 		for _, p := range page {
+			// Each entry is the array [ID, consumer, idle time, delivery count].
 			id := k.streamID(nth(p, 0))
 			idle := nth(p, 2).N
 			if id == known.ID && known.Delivered != 0 && idle != released {
 				now = max(now, known.Delivered+idle)
 			}
 			switch {
+			// Consecutive pages overlap by one entry, which has already been added.
 			case id == known.ID && len(g.Pending) > 0:
 			case idle == released:
 				g.Pending = append(g.Pending, rdb.Pending{ID: id, Consumer: rdb.NoConsumer, Count: uint64(nth(p, 3).N)})
@@ -155,8 +162,8 @@ func (k *remoteKey) readPending(g *rdb.Group, first resp.Value, last rdb.StreamI
 	}
 }
 
-// consumerOf returns the index of the named consumer in g, adding the consumer if it joined during
-// the dump.
+// consumerIndex returns the index of the named consumer in g, adding the consumer if it joined
+// during the dump.
 func consumerOf(g *rdb.Group, name []byte, seen int64) int {
 	if i := slices.IndexFunc(g.Consumers, func(c rdb.Consumer) bool { return bytes.Equal(c.Name, name) }); i >= 0 {
 		return i

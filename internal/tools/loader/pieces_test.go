@@ -14,6 +14,10 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
+// This file tests, against a real node, that values written in chunks (storeStaged) and read back
+// with several commands (readInPieces) arrive unchanged.
+
+// openNode starts a node and returns a client that is connected to it.
 func openNode(t *testing.T) *client.Client {
 	node := vegadbtest.Start(t)
 	db, err := client.Open(t.Context(), client.Options{Addresses: []string{node.Addr()}, Timeout: time.Minute})
@@ -24,7 +28,9 @@ func openNode(t *testing.T) *client.Client {
 	return db
 }
 
-// manyPieces returns a value of the given type that is large enough to need three pieces.
+// largeValue returns a value of the given type with more than twice as many elements as are read in
+// one piece. A hash has an expiration time on every other field. A stream has one consumer group
+// with one pending entry.
 func manyPieces(t rdb.Type) *rdb.Value {
 	const n = 2*pieceElements + 10
 	v := &rdb.Value{Type: t}
@@ -69,6 +75,9 @@ func TestPieces_EachTypeRoundTrips(t *testing.T) {
 	}
 }
 
+// TestPieces_StreamMatchesDump gives a stream every kind of auxiliary state: consumer groups,
+// pending, deleted and released entries, and idempotent producers. Reading it in pieces must
+// produce exactly the same bytes as DUMP.
 func TestPieces_StreamMatchesDump(t *testing.T) {
 	k := &remoteKey{ctx: t.Context(), db: openNode(t), key: []byte("large")}
 	stream := manyPieces(rdb.StreamType)

@@ -53,6 +53,8 @@ func (r *RDBReader) Read(out *Record) (err error) {
 		out.Value, err = f.Text()
 		return err
 	}
+	// Any other type is passed on without being decoded. Appending the RDB version and a checksum
+	// turns its raw bytes into a DUMP payload.
 	r.value = rdb.Seal(append(r.value[:0], f.Raw...), uint16(f.Version))
 	out.Value = r.value
 	out.Typed = true
@@ -91,4 +93,5 @@ func (o *Output) OldestRedis() string {
 	return w.w.OldestRedis()
 }
 
+// Flush finishes the snapshot. No records may be written afterward.
 func (w rdbWriter) Flush() error { return w.w.Close() }

@@ -19,10 +19,12 @@ type remoteKey struct {
 	err error // a resp.ServerError if the server rejected a command
 }
 
+// read runs the read-only command "command key args..." and returns its reply.
 func (k *remoteKey) read(command string, args ...[]byte) resp.Value {
 	return k.do(true, append([][]byte{[]byte(command), k.key}, args...))
 }
 
+// do runs a complete command and returns its RESP2 reply. It records any error in k.err.
 func (k *remoteKey) do(readOnly bool, args [][]byte) (v resp.Value) {
 	if k.err != nil {
 		return v
@@ -44,4 +46,5 @@ func (k *remoteKey) ignore(prefix string) bool {
 	return ok
 }
 
+// decimal formats n as a command argument.
 func decimal[N int | int64](n N) []byte { return strconv.AppendInt(nil, int64(n), 10) }

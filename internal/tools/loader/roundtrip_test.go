@@ -52,6 +52,8 @@ func anyBytes() *rapid.Generator[[]byte] {
 	)
 }
 
+// TestDump_RoundTripsExactly writes random records as JSONL, with and without compression, and
+// checks that reading the file returns the same records.
 func TestDump_RoundTripsExactly(t *testing.T) {
 	const f = JSONL
 	for _, extension := range []string{"", ".gz", ".zst"} {

@@ -16,6 +16,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// This file writes values that are too large for a single request. Such a value is staged: it is
+// uploaded in chunks with VEGA STAGE, during which it is invisible to other clients, and is then
+// made the key's value in one step with VEGA INSTALL.
+
 // chunkBytes is the amount of data sent in each VEGA STAGE command. A chunk of this size fits
 // within a node's lowest possible limits, even with the longest key.
 const chunkBytes = 256 << 10
@@ -27,6 +31,8 @@ const chunkBytes = 256 << 10
 // The error is either the one returned by send, or a resp.ServerError if the value is one that no
 // node could store.
 func Stage(key []byte, v *rdb.Value, send func(args [][]byte) error) (sum int64, err error) {
+	// The chunks use the store's own entry format, so first import the value into a temporary
+	// table.
 	table := store.New(store.Options{Stripes: 1})
 	defer table.Close()
 	// Use the oldest format, because the server may be running an older version.
@@ -99,6 +105,7 @@ func storeStaged(ctx context.Context, db *client.Client, r *Record, ifAbsent boo
 		return err
 	}
 	if err != nil {
+		// Try to discard the chunks that were already uploaded.
 		cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), discardTimeout)
 		defer cancel()
 		_, _ = db.DoKey(cleanup, r.Key, InstallCommand(r.Key, 0, 0, true), false, 2)
@@ -122,8 +129,8 @@ func storeStaged(ctx context.Context, db *client.Client, r *Record, ifAbsent boo
 	return k.err
 }
 
-// deleteIfLarger deletes key if doing so would free more than the given number of bytes, and
-// reports whether it did.
+// deleteIfLarger deletes key if doing so would free more than minBytes, and more than one chunk. It
+// reports whether it deleted the key.
 func deleteIfLarger(ctx context.Context, db *client.Client, key []byte, bytes int) bool {
 	k := &remoteKey{ctx: ctx, db: db, key: key}
 	usage := k.do(true, append(resp.Args("MEMORY", "USAGE"), key))

@@ -99,6 +99,7 @@ func (w *orderedJSON) join(brackets string, n int, item func(i int)) {
 	w.WriteByte(brackets[1])
 }
 
+// text writes s as a JSON string.
 func (w *orderedJSON) text(s []byte) {
 	w.binary = w.binary || !utf8.Valid(s)
 	e := json.NewEncoder(w)
@@ -119,7 +120,8 @@ func (w *orderedJSON) streamEntry(e *rdb.StreamEntry) {
 	w.join("{}", len(e.Fields)/2, func(i int) { w.pair(e.Fields[2*i], e.Fields[2*i+1]) })
 }
 
-// typedPayload is the inverse of typedJSON.
+// typedPayload is the inverse of typedJSON. It converts the readable form of a value of the named
+// type to a DUMP payload.
 func typedPayload(name string, readable json.RawMessage) ([]byte, error) {
 	v := rdb.Value{}
 	switch name {
@@ -159,6 +161,7 @@ func typedPayload(name string, readable json.RawMessage) ([]byte, error) {
 		v.Type = rdb.Sorted
 		for _, m := range members {
 			score, err := strconv.ParseFloat(m[1], 64)
+			// The comparison score != score rejects NaN.
 			if err != nil || score != score {
 				return nil, fmt.Errorf("%q is not a score", m[1])
 			}

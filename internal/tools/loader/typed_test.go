@@ -9,9 +9,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 )
 
+// farFuture is an expiration time in the year 2096, in Unix milliseconds.
 const farFuture = 4_000_000_000_000
 
-// typedLines contains values of several types, formatted as dump writes them.
+// typedLines contains "typed" (non-string) values and one string, formatted exactly as a JSONL dump
+// writes them.
 const typedLines = `{"key":"l","value_type":"list","value":["a","","b"],"expire_at_ms":4000000000000}
 {"key":"s","value_type":"set","value":["m\n"]}
 {"key":"z","value_type":"zset","value":[["a","-Inf"],["b","1.5"]]}
@@ -39,6 +41,7 @@ func TestTypedValues_RoundTrip(t *testing.T) {
 	}
 }
 
+// copyAll writes every record from in to out in format f.
 func copyAll(t *testing.T, in Reader, out io.Writer, f Format) {
 	t.Helper()
 	w, err := NewWriter(out, f)
@@ -61,6 +64,9 @@ func copyAll(t *testing.T, in Reader, out io.Writer, f Format) {
 	}
 }
 
+// TestTypedValues_FallBackToDumpPayload checks that a set with a non-UTF-8 member, which has no
+// readable JSON form, round-trips as a DUMP payload. It also checks the errors for malformed
+// readable values.
 func TestTypedValues_FallBackToDumpPayload(t *testing.T) {
 	payload := rdb.Dump(&rdb.Value{Type: rdb.Set, Elements: []rdb.Element{{Key: []byte{0xff}}}})
 	var file bytes.Buffer

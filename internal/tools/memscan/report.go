@@ -10,8 +10,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// Report is the result of a scan. Sizes are for a single replica, and lists are sorted by size,
-// largest first.
+// Report is the result of a scan: a breakdown of memory usage by data type, key prefix and
+// individual key. Sizes count one replica of each key, and lists are sorted by size, largest first.
 type Report struct {
 	Complete bool    `json:"complete"`
 	Scanned  float64 `json:"scanned"`           // fraction of the key space, from 0 to 1
@@ -121,6 +121,8 @@ func (s *Scan) prefixTree(t *keystats.Tally, top int) []Prefix {
 	}
 	for depth := keystats.MaxDepth - 1; depth >= 0; depth-- {
 		t.EachPrefix(depth, func(p keystats.Prefix) {
+			// Find the parent by dropping the trailing separator and the last component. For
+			// example, the parent of "a:b:" is "a:".
 			name := string(p.Name[:max(len(p.Name)-1, 0)])
 			above := parent{p.Database, name[:strings.LastIndexAny(name, s.request.Separators)+1]}
 			children[above] = append(children[above], build(p))
@@ -135,6 +137,7 @@ func (s *Scan) prefixTree(t *keystats.Tally, top int) []Prefix {
 	return largest(databases, len(databases))
 }
 
+// largest sorts all in place by decreasing size, and returns at most n prefixes.
 func largest(all []Prefix, n int) []Prefix {
 	slices.SortFunc(all, func(a, b Prefix) int {
 		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), strings.Compare(a.Text, b.Text))

@@ -30,7 +30,11 @@ var (
 	errRestarts = errors.New("the partition's leader keeps changing: see vega-client cluster status")
 )
 
-// Scan is a scan in progress. It is not safe for concurrent use.
+// A Scan measures the memory usage of a cluster's keys. It visits one partition (a contiguous range
+// of slots) at a time, and fetches its statistics in pages. The current partition is tallied
+// separately, so that its results can be discarded if it has to be restarted.
+//
+// A Scan is not safe for concurrent use.
 type Scan struct {
 	db      *client.Client
 	request keystats.Request // request for the next page
@@ -79,6 +83,8 @@ func (s *Scan) Next(ctx context.Context) (more bool) {
 	return s.request.Slot < keystats.Slots && s.failures < maxFailures
 }
 
+// fetch requests the next page from a partition and adds it to the tally. After the partition's
+// last page, it advances to the next partition.
 func (s *Scan) fetch(ctx context.Context, partition int) error {
 	var reply wire.Response
 	frame := wire.Request{Op: wire.OpMemory, Body: s.request.Encode()}
@@ -94,6 +100,8 @@ func (s *Scan) fetch(ctx context.Context, partition int) error {
 	if err != nil {
 		return err
 	}
+	// If the page comes from a different table, as it does after a leader change or a split, the
+	// scan of this partition has started over.
 	if s.request.Cursor != 0 && page.Table != s.request.Table {
 		s.restarts++
 		if s.restarts > maxRestarts {
@@ -116,6 +124,7 @@ func (s *Scan) fetch(ctx context.Context, partition int) error {
 	return nil
 }
 
+// startPartition resets the per-partition state to scan from firstSlot.
 func (s *Scan) startPartition(firstSlot uint16) {
 	s.request.Slot = firstSlot
 	s.request.Cursor = 0

@@ -14,7 +14,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/search/definitions"
 )
 
-// Set is the metadata of all databases of a cluster. The zero value is empty.
+// Set holds a cluster's metadata: the function libraries and search index definitions, which a scan
+// of the keys does not return. Tools that copy data use a Set to carry the metadata along, or to
+// warn that it was omitted. The zero value is empty.
 type Set struct {
 	// Libraries holds the source code of each function library. After Read, it is nil only if the
 	// libraries could not be read.
@@ -46,6 +48,7 @@ func (s *Set) readLibraries(ctx context.Context, db *client.Client) error {
 	}
 	sources, err := rdb.RestoreLibraries(payload.Bulk)
 	if err == nil {
+		// Keep the slice non-nil even if there are no libraries.
 		s.Libraries = append([][]byte{}, sources...)
 	}
 	return err
@@ -73,7 +76,7 @@ func (s *Set) Take(key, value []byte) bool {
 	return true
 }
 
-// OfRDB returns the metadata of a snapshot file that has been read to its end.
+// FromRDB returns the metadata of a snapshot file that has been read to its end.
 func OfRDB(r *rdb.Reader) Set { return Set{Libraries: r.Libraries, Indexes: r.Indexes} }
 
 // WriteRDB adds all of s to a snapshot file. Only VegaDB loads all of it: see UnknownToRedis.

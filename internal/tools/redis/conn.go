@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// Server holds the address and credentials needed to connect to a server.
+// Server holds the address and credentials needed to connect to a Redis-compatible server.
 type Server struct {
 	Address            string // host:port, or the path of a Unix socket
 	Username, Password string
@@ -31,7 +31,8 @@ type Conn struct {
 	*resp.ReplyReader
 	out     []byte // commands buffered until the next Flush
 	timeout time.Duration
-	stop    func() bool
+	// stop unregisters the callback that closes the connection when Dial's context is done.
+	stop func() bool
 }
 
 // Dial connects to the server and authenticates. The connection is closed when ctx is done.
@@ -120,6 +121,7 @@ func (c *Conn) Flush() error {
 	}
 	_, err := c.Write(c.out)
 	c.out = c.out[:0]
+	// Do not retain an unusually large buffer.
 	if cap(c.out) > 4<<20 {
 		c.out = nil
 	}
@@ -203,7 +205,8 @@ func (c *Conn) RandomKeys(n int, seen map[string]bool) (keys []string, err error
 	return keys, nil
 }
 
-// Scan iterates over the keys of the selected database, calling each once per page.
+// Scan iterates over the keys of the selected database, calling fn once per page. It stops at the
+// first error.
 func (c *Conn) Scan(each func(keys []string) error) error {
 	for cursor := "0"; ; {
 		page, err := c.Do("SCAN", cursor, "COUNT", "1000")

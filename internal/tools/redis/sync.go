@@ -55,6 +55,8 @@ func (c *Conn) CheckFollowable() error {
 	return c.checkBloomDefaults()
 }
 
+// handshake announces the replica's capabilities, sends PSYNC and parses the reply. After a full
+// resynchronization reply, it also reads the snapshot's header.
 func (l *Link) begin() error {
 	if _, err := l.Do("PING"); err != nil {
 		return err
@@ -99,7 +101,8 @@ func (l *Link) begin() error {
 	return fmt.Errorf("PSYNC: %w", resp.ServerError(strings.TrimPrefix(reply, "-")))
 }
 
-// snapshot reads the snapshot's header, which gives either its length or its EOF mark.
+// readSnapshotHeader reads the line that precedes the snapshot, which gives either its length or
+// its EOF mark.
 func (l *Link) snapshot() error {
 	head, err := l.line()
 	if err != nil {
@@ -123,7 +126,7 @@ func (l *Link) snapshot() error {
 // after that.
 const syncTimeout = 60 * time.Second
 
-// line returns the next nonempty line. Empty lines are keepalives.
+// readLine returns the next nonempty line. Empty lines are keepalives.
 func (l *Link) line() (string, error) {
 	for {
 		if err := l.SetReadDeadline(time.Now().Add(syncTimeout)); err != nil {

@@ -5,6 +5,8 @@ import (
 	"testing"
 )
 
+// TestAddress_IsParsedInEachForm checks ParseURL. Each expected value is either "address username
+// password", followed by "TLS" if TLS is enabled, or a fragment of the error message.
 func TestAddress_IsParsedInEachForm(t *testing.T) {
 	for text, want := range map[string]string{
 		"old":                          "old:6379  ",

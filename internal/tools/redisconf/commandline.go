@@ -15,25 +15,27 @@ import (
 // Stdin is the path that Apply passes to Options.ReadFile to read standard input.
 const Stdin = "-"
 
-// CommandLine holds the server arguments that must be interpreted by Redis's rules, such as:
+// CommandLine lets vega-server accept a redis-server command line. It holds the arguments that must
+// be interpreted by Redis's rules, such as:
 //
 //	redis.conf --save 60 1 "--appendonly yes" --LogLevel=warning -
 //
 // As in Redis, the file is applied first, then standard input, and then each flag as if it were an
-// additional line.
+// additional line. Call Take to collect these arguments, and then Apply to convert them to
+// settings.
 type CommandLine struct {
 	Files []string // may include Stdin
 	flags []*Line
 }
 
-// dependent lists the flags that vega-server also defines, but whose meaning depends on other
+// dependentFlags lists the flags that vega-server also defines, but whose meaning depends on other
 // directives.
 const dependent = "dir bind port appendfsync aclfile unixsocket unixsocketperm proto-max-bulk-len"
 
-// Take extracts the Redis flags from args and returns the remaining arguments. own holds the
-// server's own flags, which Take normalizes from Redis's syntax. For example, the single argument
-// "--MaxMemory 1gb" becomes --maxmemory=1gb. Unknown flags are also returned, so that the server
-// can report them.
+// Take extracts the Redis flags from args and returns the remaining arguments. These include
+// vega-server's own flags, as defined by serverFlags, which Take normalizes from Redis's syntax.
+// For example, the single argument "--MaxMemory 1gb" becomes "--maxmemory=1gb". Unknown flags are
+// also returned, so that the server can report them.
 func (l *CommandLine) Take(args []string, own *pflag.FlagSet) (others []string) {
 	// A single dash means standard input only as the first or the last argument.
 	isStdin := func(i int) bool { return args[i] == Stdin && (i == 0 || i == len(args)-1) }
@@ -124,7 +126,7 @@ func (l *Line) setWords(text []byte) bool {
 	return true
 }
 
-// forServer formats the line as arguments for package pflag.
+// pflagArgs formats the line as arguments for package pflag.
 func (l *Line) forServer() []string {
 	if len(l.args) == 0 {
 		return []string{"--" + l.Name}

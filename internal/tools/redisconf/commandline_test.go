@@ -6,6 +6,8 @@ import (
 	"testing"
 )
 
+// TestDirectives_AllOfRedisAndValkeyAreKnown checks that isDirective accepts every name in
+// testdata/directives.txt, whose first line is a header, and rejects a misspelling of each.
 func TestDirectives_AllOfRedisAndValkeyAreKnown(t *testing.T) {
 	text, err := os.ReadFile("testdata/directives.txt")
 	if err != nil {
@@ -22,6 +24,9 @@ func TestDirectives_AllOfRedisAndValkeyAreKnown(t *testing.T) {
 	}
 }
 
+// TestDirectives_ConvertedOnesGetASpecificVerdict checks that every directive listed in converted
+// is really handled by the conversion. Each one is tested as the fourth line of a file, after three
+// lines that enable TLS. The empty file "1" serves as the target of include and aclfile.
 func TestDirectives_ConvertedOnesGetASpecificVerdict(t *testing.T) {
 	const tls = "tls-port 1;tls-cert-file c;tls-key-file k;"
 	values := map[string]string{

@@ -14,6 +14,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 )
 
+// This file drives the conversion of a Redis configuration to VegaDB settings. All directives are
+// first read into Lines. Several passes then each convert a group of related directives, and give
+// every line that they handle a Verdict and a reason to show to the user. Any remaining line gets
+// its verdict from the tables in reasons.go.
+
 // Options provides Convert and CommandLine.Apply with access to files.
 type Options struct {
 	ReadFile func(path string) ([]byte, error)
@@ -46,7 +51,8 @@ const (
 // Verdict describes what the conversion did with a directive.
 type Verdict string
 
-// These are the possible verdicts.
+// These are the possible verdicts. Taken means that the directive was converted, NotNeeded that it
+// serves no purpose in VegaDB, and NotPossible that VegaDB cannot do what it asks.
 const (
 	Taken       Verdict = "taken"
 	Lowered     Verdict = "lowered" // converted, but capped at VegaDB's maximum
@@ -65,7 +71,7 @@ type Line struct {
 	unclosedQuote bool     // the flag's values could not be parsed
 }
 
-// place identifies the line in messages, as in "redis.conf:7: maxmemory", or "--maxmemory" for a
+// location identifies the line in messages, as in "redis.conf:7: maxmemory", or "--maxmemory" for a
 // flag.
 func (l *Line) place() string {
 	if l.File == "" {
@@ -81,8 +87,8 @@ func (l *Line) String() string {
 // joined returns all values of the line, separated by spaces.
 func (l *Line) joined() string { return strings.Join(l.args, " ") }
 
-// judge sets the line's verdict and reason. It does nothing if l is nil, so callers need not check
-// whether the directive was present.
+// setVerdict sets the line's verdict and reason. It does nothing if l is nil, so callers need not
+// check whether the directive was present.
 func (l *Line) judge(v Verdict, format string, args ...any) {
 	if l != nil {
 		l.Verdict = v
@@ -133,6 +139,7 @@ func (c *converter) convert() {
 	}
 }
 
+// fail makes the whole conversion fail because of line. Only the first error is retained.
 func (c *converter) fail(line *Line, reason string) {
 	if c.err == nil {
 		c.err = fmt.Errorf("%s %s", line.place(), reason)
@@ -143,8 +150,9 @@ func (c *converter) warn(format string, args ...any) {
 	c.Warnings = append(c.Warnings, fmt.Sprintf(format, args...))
 }
 
-// take sets a parameter on behalf of line, provided that the settings remain valid. The line's
-// reason lists every setting that changed as a result.
+// applySetting sets a parameter on behalf of line, and records the verdict. If the resulting
+// settings would be invalid, it leaves them unchanged and the verdict is NotPossible. Otherwise the
+// line's reason lists every setting that changed.
 func (c *converter) take(line *Line, name, value string) {
 	now := c.Settings
 	err := config.SetParameter(&now, name, value)
@@ -221,6 +229,7 @@ func (c *converter) convertPlainLines() {
 			line.judge(NotNeeded, "it is off")
 		}
 	}
+	// If a directive is repeated, c.last marks all but its last line as replaced.
 	for name := range strings.FieldsSeq(sameMeaning + " loglevel availability-zone databases") {
 		c.last(name)
 	}
@@ -236,6 +245,7 @@ func (c *converter) convertOutputLimit(line *Line, value string) {
 	}
 }
 
+// convertModule sets the verdict of a loadmodule directive, guessing the module from its file name.
 func judgeModule(line *Line) {
 	file := ""
 	if len(line.args) > 0 {
@@ -315,7 +325,7 @@ func (c *converter) convertDurability() {
 	}
 }
 
-// fileName returns the value of a directive that names one of Redis's files, or otherwise if the
+// fileName returns the value of a directive that names one of Redis's files, or fallback if the
 // directive is absent.
 func (c *converter) fileName(directive, otherwise string) string {
 	line, name := c.text(directive, otherwise)

@@ -18,8 +18,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// convert converts a configuration in which semicolons separate the lines. more holds alternating
-// paths and contents of additional files.
+// convert converts a Redis configuration in which semicolons separate the lines. extraFiles holds
+// alternating paths and contents of additional files.
 func convert(text string, more ...string) (*Result, error) {
 	files := map[string]string{"redis.conf": text}
 	for pair := range slices.Chunk(more, 2) {
@@ -43,8 +43,8 @@ func convert(text string, more ...string) (*Result, error) {
 	})
 }
 
-// summary returns the changed settings, and one character for each line's verdict: t for taken, -
-// for not needed, and ! for not possible.
+// summary returns the changed settings, and one character for each line's verdict: 't' for Taken,
+// '-' for NotNeeded, and '!' for NotPossible.
 func summary(r *Result) (settings, verdicts string) {
 	settings = strings.NewReplacer(" = ", "=", `"`, "", "\n", " ").Replace(config.ServerTable().ChangedText(&r.Settings))
 	for _, line := range r.Lines {
@@ -53,6 +53,9 @@ func summary(r *Result) (settings, verdicts string) {
 	return strings.TrimSpace(settings), verdicts
 }
 
+// TestConvert_GivesSettingsVerdictsAndWarnings converts small configurations. Each case lists the
+// input, the settings that must differ from the defaults, one verdict character per directive (see
+// summary), and a fragment of an expected warning.
 func TestConvert_GivesSettingsVerdictsAndWarnings(t *testing.T) {
 	const local, tls = "addr=127.0.0.1:6379", "tls-port 6380;tls-cert-file c;tls-key-file k;"
 	for _, test := range []struct{ text, settings, verdicts, warning string }{
@@ -186,6 +189,8 @@ func TestConvert_RequirePassBecomesAHashInTheUsersFile(t *testing.T) {
 	}
 }
 
+// FuzzConvert checks that a successful conversion warns about unsafe settings, and gives every line
+// a verdict and a reason.
 func FuzzConvert(f *testing.F) {
 	f.Add("bind * -::*;protected-mode no;save '';user a on (~x +get);rename-command get '';tls-port 0")
 	f.Fuzz(func(t *testing.T, text string) {

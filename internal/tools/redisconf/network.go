@@ -8,10 +8,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 )
 
+// This file converts Redis's network directives. Redis can listen on several addresses, and on both
+// a plaintext and a TLS port, whereas VegaDB has a single client address. Where the two cannot be
+// matched, the conversion chooses the more restrictive option, usually loopback only. The verdict
+// set on each line tells the user what happened.
+
 const alwaysTCP = "VegaDB always has a TCP port: bind it to loopback, or protect it with a password"
 
-// convertNetwork converts the directives for the address, TLS and the Unix socket. open is true if
-// the default user does not need a password.
+// convertNetwork converts the directives for the address, TLS and the Unix socket. passwordless is
+// true if the default user does not need a password.
 func (c *converter) convertNetwork(open bool) {
 	port, needsCertificate := c.convertPorts()
 	socketLine, socket := c.text("unixsocket", "")
@@ -25,6 +30,9 @@ func (c *converter) convertNetwork(open bool) {
 		c.Settings.Addr = net.JoinHostPort(host, port)
 		return
 	}
+	// Keep a public address only if Redis would have accepted the same remote clients. The empty
+	// cases below keep the host unchanged, because it is loopback, or is protected by a password or
+	// by client certificates.
 	protectedLine, protected := c.yes("protected-mode", "yes")
 	protectedLine.judge(NotNeeded, "it matters only for a public address without a password")
 	switch {
@@ -120,7 +128,8 @@ func (c *converter) convertPorts() (port string, needsCertificate bool) {
 	return plain, false
 }
 
-// port returns the line and value of a port directive. The value is "" for port 0.
+// port returns the line and value of a port directive, or nil and fallback if the directive is
+// absent. The value is "" for port 0, which disables the port.
 func (c *converter) port(name, otherwise string) (*Line, string) {
 	line, value := c.text(name, otherwise)
 	if line == nil {

@@ -7,6 +7,9 @@ import (
 	"strings"
 )
 
+// This file parses Redis configuration files into Lines, one per directive, and provides the
+// helpers with which the conversion looks directives up.
+
 // These limits bound the input. They also stop the recursion if a file includes itself.
 const (
 	maxDepth = 16
@@ -81,7 +84,7 @@ func (c *converter) include(line *Line, depth int) (err error) {
 	return nil
 }
 
-// path resolves a path as Redis would, relative to the most recent dir directive.
+// resolvePath resolves a path as Redis would, relative to the most recent "dir" directive.
 func (c *converter) path(path string) string {
 	if path == "" || filepath.IsAbs(path) {
 		return path
@@ -121,8 +124,8 @@ func (c *converter) all(name string) (lines []*Line) {
 	return lines
 }
 
-// text returns the line and value of a directive. If the directive is absent, it returns nil and
-// otherwise, which should be Redis's default.
+// stringValue returns the line and value of a directive. If the directive is absent, it returns nil
+// and fallback, which should be Redis's default.
 func (c *converter) text(name, otherwise string) (*Line, string) {
 	line := c.last(name)
 	if line == nil {
@@ -131,7 +134,7 @@ func (c *converter) text(name, otherwise string) (*Line, string) {
 	return line, c.value(line)
 }
 
-// yes is like text, for a directive whose value is yes or no.
+// boolValue is like stringValue, for a directive whose value is "yes" or "no".
 func (c *converter) yes(name, otherwise string) (*Line, bool) {
 	line, value := c.text(name, otherwise)
 	yes := strings.EqualFold(value, "yes")

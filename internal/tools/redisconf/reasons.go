@@ -7,6 +7,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 )
 
+// This file classifies the Redis and Valkey configuration directives. For each directive that has
+// no VegaDB equivalent, it provides the reason that is shown to the user, where "it" refers to the
+// directive. Together, the lists also define which names count as directives, so that a misspelled
+// name is reported rather than ignored.
+
 const (
 	useCluster = "nodes replicate with Raft: start them with join (docs/cluster.md)"
 	useStderr  = "the log goes to standard error: let the service manager collect it"

@@ -9,6 +9,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// This file converts Redis's access control directives to the text of an ACL file (Result.Users).
+// VegaDB cannot rename commands, so each rename-command directive becomes a rule that denies the
+// command to every user. A directive that cannot be converted must never result in broader access.
+
 // convertUsers converts the user, aclfile, requirepass and rename-command directives. It reports
 // whether the default user can log in without a password.
 func (c *converter) convertUsers() (open bool) {
@@ -26,6 +30,8 @@ func (c *converter) convertUsers() (open bool) {
 		passwordLine = nil
 		password = ""
 	}
+	// If an ACL file is needed but the configuration does not define the default user, start from
+	// Redis's built-in definition.
 	changesDefault := len(lines)+len(forbidden) > 0 || password != ""
 	if changesDefault && !slices.ContainsFunc(lines, (*Line).isDefaultUser) {
 		lines = append(lines, &Line{args: []string{auth.DefaultName, "on", "nopass", "~*", "&*", "+@all"}})
@@ -79,6 +85,7 @@ func (c *converter) convertDefaultUser(parser *auth.Users, line *Line, forbidden
 	if !open || requirepass == nil || c.value(requirepass) == "" {
 		return open
 	}
+	// Discard the line that was just added, and convert the user again with the password.
 	c.Users = otherUsers
 	withPassword := &Line{args: append(slices.Clone(line.args), ">"+c.value(requirepass))}
 	if c.convertUser(parser, withPassword, forbidden) == nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/rdb"
 )
 
-// functionsEvery is how often the function libraries and the users are compared. They must be
-// polled because they are not in the change log.
+// pollInterval is how often the Follower compares the function libraries and the users of the
+// source and the standby. They must be polled because they are not in the change log.
 const functionsEvery = 500 * time.Millisecond
 
 // libraries holds a cluster's function libraries.
@@ -22,6 +22,7 @@ type libraries struct {
 	sources [][]byte // sorted by library name
 }
 
+// librariesOf fetches a cluster's libraries with FUNCTION DUMP.
 func librariesOf(ctx context.Context, db *client.Client) (l libraries, err error) {
 	l.dump, err = do(ctx, db, false, "FUNCTION", "DUMP")
 	if err == nil {

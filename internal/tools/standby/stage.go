@@ -13,13 +13,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// A value that is too large for a group is first staged in chunks (see loader.Stage). Its group
-// then contains only the op that installs it.
+// The Follower writes to the standby in groups: batches of ops that are applied atomically by one
+// VEGA REPLAY command. A value that is too large for a group is first staged, that is, uploaded
+// invisibly in chunks (see loader.Stage). Its group then contains only the op that installs it.
 //
 // VEGA REPLAY does not report the results of individual ops, so the install must never fail. Two
-// things ensure this. First, each chunk is committed as its own group, so the compare-and-set
-// prevents another Follower from interleaving its chunks. Second, the staged value cannot expire,
-// because the standby's log time stays behind the timestamp of the chunks.
+// things ensure this. First, each chunk is committed as its own group, so the compare-and-set in
+// target.commit prevents another Follower from interleaving its chunks. Second, the staged value
+// cannot expire, because the standby's log time stays behind the timestamp of the chunks.
 
 // stage uploads the value in a DUMP payload and appends the op that installs it to ops. The caller
 // must commit the returned ops before calling stage again.

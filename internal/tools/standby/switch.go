@@ -32,7 +32,8 @@ type Promoted struct {
 	Silent []string
 	// DifferingUsers lists the users that differ from the source's; see wire.StandbyStatus.
 	DifferingUsers string
-	opened         time.Time
+	// writableAt is when the cluster began to accept writes.
+	opened time.Time
 }
 
 // Promote makes a standby accept writes, which also stops its Follower. It does not contact the
@@ -67,7 +68,8 @@ func Promote(ctx context.Context, db *client.Client, force bool) (p Promoted, er
 		return p, err
 	}
 	p.Position = t.state.Position
-	if p.Position != "" && role.Standby != nil { // with an idle source, only the report advances
+	// If the source was idle, the Follower's last progress report is newer than the stored state.
+	if p.Position != "" && role.Standby != nil {
 		t.state.CompleteMs = max(t.state.CompleteMs, role.Standby.CompleteMs)
 	}
 	p.Complete = timeOf(t.state.CompleteMs)
@@ -75,7 +77,8 @@ func Promote(ctx context.Context, db *client.Client, force bool) (p Promoted, er
 	return p, err
 }
 
-// Switch swaps the roles of a source and its standby without losing any write. A Follower must be
+// Switch swaps the roles of a source and its standby without losing any write. It stops writes on
+// the source, waits for the standby to catch up, and then promotes the standby. A Follower must be
 // running. Afterward, the old source is a standby that has no Follower.
 //
 // paused is the time during which neither cluster accepted writes. If the pause would exceed limit,
@@ -90,7 +93,8 @@ func Switch(ctx context.Context, source, standby *client.Client, limit time.Dura
 	if role, err := adminAll(ctx, standby, ""); err != nil || role.Standby == nil {
 		return 0, cmp.Or(err, ErrNoStandby)
 	}
-	if err := within(ctx, limit, s.catchUp); err != nil { // keeps the pause short
+	// Catch up once before stopping writes, to keep the pause short.
+	if err := within(ctx, limit, s.catchUp); err != nil {
 		return 0, err
 	}
 	began := time.Now()
@@ -173,8 +177,8 @@ func (s *switcher) reached(ctx context.Context, ends *changelog.Position) (bool,
 	return dump == nil && err == nil, err
 }
 
-// reopen makes the source accept writes again, unless someone else has promoted the standby in the
-// meantime.
+// resumeSource makes the source accept writes again, unless someone else has promoted the standby
+// in the meantime.
 func (s *switcher) reopen(ctx context.Context) error {
 	var role wire.AdminStandbyReply
 	err := within(ctx, time.Second, func(ctx context.Context) (err error) {

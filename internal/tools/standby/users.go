@@ -15,7 +15,8 @@ import (
 // replicated, so without this check an operator might discover only during a failover that a new
 // password never reached the standby.
 func (f *Follower) compareUsers(ctx context.Context) error {
-	// Seen never matches "-", so the reply always includes the users and their password hashes.
+	// The server omits the users if they are still the same as those identified by Seen. "-" never
+	// matches, so the reply always includes the users and their password hashes.
 	request := wire.AdminRequest{Op: wire.AdminUsers, Seen: "-"}
 	var users [2]wire.AdminUsersReply
 	for i, db := range []*client.Client{f.Source, f.Target} {

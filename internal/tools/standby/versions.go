@@ -10,12 +10,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/loader"
 )
 
-// Key versions derive from log indexes, and a standby's indexes are unrelated to its source's.
-// Before the standby accepts writes, its versions must therefore be raised above any that the
-// source issued. The standby's version offset is kept at least as high as the source's, so that
-// Promote can compute the next offset without contacting the source.
+// A key's version is derived from a log index and the cluster's version offset. A standby's indexes
+// are unrelated to its source's, so before the standby accepts writes, its versions must be raised
+// above any that the source issued. The standby's version offset is kept at least as high as the
+// source's, so that Promote can compute the next offset without contacting the source.
 
-// copyVersionOffset reads the version offset of from, and raises the offset of to if it is lower.
+// copyVersionOffset raises the version offset of the cluster to, so that it is at least the offset
+// of the cluster from. (Calling loader.Announce with empty arguments only reads the offset.)
 func copyVersionOffset(ctx context.Context, from, to *client.Client) error {
 	offset, err := loader.Announce(ctx, from, "", 0)
 	if err != nil || offset == 0 {

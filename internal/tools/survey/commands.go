@@ -10,8 +10,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// different describes the commands that VegaDB supports, but with a difference that some
-// applications will notice. See docs/redis-compatibility.md for details.
+// commandDifferences describes the commands that VegaDB supports, but with a difference that some
+// applications will notice. Each text completes a sentence that starts with the command's name. See
+// docs/redis-compatibility.md for details.
 var different = map[string]string{
 	"wait":            "counts the followers of the partitions that the connection has written to",
 	"waitaof":         "counts the followers of the partitions that the connection has written to",
@@ -25,8 +26,8 @@ var different = map[string]string{
 	"swapdb":          "is rejected in transactions, in scripts and on the Redis Cluster port",
 }
 
-// renamed reports commands that the migration depends on and that rename-command has renamed or
-// disabled.
+// checkRenamed reports commands that the migration depends on and that rename-command has renamed
+// or disabled.
 func (s *survey) renamed() error {
 	if s.info["vegadb_version"] != "" {
 		return nil // VegaDB does not rename commands, and is followed without PSYNC
@@ -54,8 +55,9 @@ var adminCommands = []string{
 	"failover", "module", "lolwut", "pfselftest", "pfdebug", "restore-asking", "migrate",
 }
 
-// commands checks the commands that the server has executed since startup against VegaDB's command
-// table. It returns the names of the ones that VegaDB supports.
+// checkCommands checks the commands that the Redis server has executed since startup, according to
+// INFO commandstats, against VegaDB's command table. It returns the names of the ones that VegaDB
+// supports.
 func (s *survey) commands() (used []string) {
 	known := 0
 	for _, name := range slices.Sorted(maps.Keys(s.info)) {

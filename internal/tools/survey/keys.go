@@ -12,12 +12,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// namedKeys is the number of keys that a report lists by name for each kind of problem. Further
+// maxListedKeys is the number of keys that a report lists by name for each kind of problem. Further
 // keys are only counted.
 const namedKeys = 10
 
-// keyCheck scans the entire keyspace for keys that cannot be copied. Such keys are rare, so
-// sampling would miss them.
+// keyCheck scans the entire keyspace of a Redis server for keys that cannot be copied to VegaDB,
+// because of their type or size. Such keys are rare, so sampling would miss them.
 type keyCheck struct {
 	*survey
 	maxValue int64
@@ -25,7 +25,8 @@ type keyCheck struct {
 	found    map[string]int // number of keys with each problem
 }
 
-// allKeys checks the type and size of every key.
+// checkAllKeys checks the type and size of every key. It skips the check if maxValue is 0 or the
+// number of keys is unknown.
 func (s *survey) allKeys(maxValue int64) error {
 	if maxValue == 0 || s.report.Keys < 0 {
 		s.differs("not checked: the types and sizes of all keys")
@@ -59,6 +60,8 @@ func (k *keyCheck) database(db int) error {
 	return k.c.Scan(k.page)
 }
 
+// checkPage checks one page of SCAN results, with one pipeline for the types and another for the
+// sizes.
 func (k *keyCheck) page(keys []string) error {
 	for _, key := range keys {
 		k.c.Send("TYPE", key)
@@ -99,6 +102,8 @@ func (k *keyCheck) replies(n int) (all []resp.Value, replyErr error) {
 	return all, replyErr
 }
 
+// check reports key if VegaDB cannot store it. A collection may exceed the limit as long as none of
+// its elements does, so a large collection is fetched and examined.
 func (k *keyCheck) check(key, kind string, size int64) error {
 	const notCopied = ", so it is not copied, and the switch-over needs --force"
 	typ := types.Table().TypeNamed([]byte(kind))

@@ -15,9 +15,9 @@ import (
 // its COMMAND DOCS does not show this. The slice must not be modified.
 var fieldExpiries = []string{"hexpire", "hpexpire", "hexpireat", "hpexpireat"}
 
-// options reports the options that the server documents for the given commands but that VegaDB does
-// not support. These are only warnings, because the server's statistics do not show whether
-// applications use them.
+// checkOptions reports the options that the Redis server documents for the given commands but that
+// VegaDB does not support. These are only warnings, because the server's statistics do not show
+// whether applications use them.
 func (s *survey) options(commands []string) error {
 	if major, _, _ := strings.Cut(s.info["redis_version"], "."); len(major) == 1 && major < "7" {
 		return nil // no COMMAND DOCS, and all its options are supported
@@ -64,6 +64,7 @@ func addTokens(tokens map[string]bool, v resp.Value) {
 	}
 }
 
+// removeTokens deletes from tokens every token that occurs in args, at any depth.
 func removeTokens(tokens map[string]bool, args []syntax.Arg) {
 	for _, arg := range args {
 		delete(tokens, strings.ToUpper(arg.Token))

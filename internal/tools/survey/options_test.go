@@ -21,6 +21,9 @@ func list(elements ...any) (v resp.Value) {
 	return v
 }
 
+// TestUnsupportedOptions_AreFoundAtAnyDepth uses a fake COMMAND DOCS reply for SET, with the
+// made-up option IFOLDER in a nested argument. The word "token" also appears as a field value,
+// where it must not be mistaken for a field name.
 func TestUnsupportedOptions_AreFoundAtAnyDepth(t *testing.T) {
 	docs := list("set", list("summary", "token", "arguments", list(
 		list("name", "token", "type", "key"),

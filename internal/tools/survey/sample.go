@@ -15,10 +15,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// sampleBatch is the number of keys that are requested in one pipeline.
 const sampleBatch = 200
 
-// sample loads up to size random keys into a table, and extrapolates from them the memory that
-// VegaDB will need and the duration of the first copy.
+// sample loads up to size random keys from the Redis server into a local VegaDB table. From them,
+// it extrapolates the memory that VegaDB will need and the time that copying all keys will take.
 func (s *survey) sample(ctx context.Context, size int) error {
 	r := &s.report
 	if r.Keys <= 0 {
@@ -61,10 +62,11 @@ func (s *survey) sample(ctx context.Context, size int) error {
 	return ctx.Err()
 }
 
-// copiesFaster is the factor by which the first copy is faster than sampling, which requests each
-// key individually. It was measured with 100-byte strings.
+// copySpeedup is the factor by which a migration's initial copy is faster than sampling, which
+// requests each key individually. It was measured with 100-byte strings.
 const copiesFaster = 4
 
+// fetchSample fetches the type, encoding, TTL and value of each key, and adds them to m.
 func (s *survey) fetchSample(keys []string, m *measurement) error {
 	for _, key := range keys {
 		s.c.Send("TYPE", key)
@@ -93,6 +95,8 @@ type measurement struct {
 	types   map[string]*Type
 }
 
+// add counts a key in the statistics for its type, and stores it in the table by applying a RESTORE
+// command.
 func (m *measurement) add(key, kind, encoding string, ttl int64, payload []byte) {
 	t := m.types[kind+encoding]
 	if t == nil {

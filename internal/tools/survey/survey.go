@@ -12,7 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/redis"
 )
 
-// Report is the result of Take.
+// A Report describes what to expect when migrating a Redis-compatible server to VegaDB. It is the
+// result of Take.
 type Report struct {
 	Program string `json:"program"` // server name and version
 	Keys    int64  `json:"keys"`    // -1 if the server does not count its keys
@@ -55,7 +56,9 @@ type Options struct {
 	MaxValueBytes int64
 }
 
-// Take surveys a server.
+// Take inspects a running server, without writing to it, and reports how well it will migrate to
+// VegaDB. A check that fails, for example because of a missing permission, is listed in
+// Report.Differs as "not checked".
 func Take(ctx context.Context, server redis.Server, o Options) (*Report, error) {
 	c, err := server.Dial(ctx)
 	if err != nil {
@@ -102,6 +105,7 @@ func Take(ctx context.Context, server redis.Server, o Options) (*Report, error) 
 	return r, s.sample(ctx, o.Sample)
 }
 
+// infoInt returns a numeric field of the server's INFO reply.
 func (s *survey) number(name string) int64 {
 	n, _ := strconv.ParseInt(s.info[name], 10, 64) // 0 if the server does not report it
 	return n
@@ -151,7 +155,8 @@ func (s *survey) databases() {
 	}
 }
 
-// role warns if the server is a replica, because the switch-over must then connect to its primary.
+// checkRole warns if the server is a replica, because the switch-over to VegaDB must then connect
+// to its primary.
 func (s *survey) role() {
 	if s.info["role"] == "slave" {
 		s.differs("this is a replica: the switch-over must reach its primary %s:%s with the same user",
@@ -159,7 +164,7 @@ func (s *survey) role() {
 	}
 }
 
-// modules reports the loaded modules that VegaDB does not fully support.
+// checkModules reports the loaded modules that VegaDB does not fully support.
 func (s *survey) modules() error {
 	modules, err := s.c.Modules()
 	if err != nil {
@@ -205,7 +210,7 @@ func (s *survey) users() error {
 	return nil
 }
 
-// settings reports the settings that have a different name or meaning in VegaDB.
+// checkSettings reports the settings that have a different name or meaning in VegaDB.
 func (s *survey) settings() error {
 	for name, check := range map[string]func(value string){
 		"maxmemory-policy": func(value string) {

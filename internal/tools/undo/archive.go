@@ -14,6 +14,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// This file supports restoring from an archive, which is an uploaded copy of the change log.
+// Partitions upload independently, so their logs may end at different times. The code here
+// determines up to which time the restored state is complete, and explains any shortfall to the
+// operator. The package documentation defines the terms target, cut and base snapshot.
+
 // FromArchive returns the change log stored in an archive. It does not require a running cluster.
 func FromArchive(r *archive.Reader) *Past {
 	return &Past{Source: r, Inventory: r.Inventory, Ends: r.Ends, events: archivedEvents{r}, archive: r}

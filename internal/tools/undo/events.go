@@ -15,7 +15,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/changelog"
 )
 
-// An Event is a flush or a database swap.
+// An Event is a flush or a database swap that was found in the change log. Users list the events in
+// order to pick one to undo (see Before).
 type Event struct {
 	ID      uint64    `json:"id"` // index of its record in partition 0
 	Time    time.Time `json:"time"`
@@ -74,9 +75,9 @@ func (p *Past) newestEvents(ctx context.Context, end uint64, limit int) (events 
 	return p.withUsers(events), nil
 }
 
-// isRerun reports whether an earlier undo has a retention hold on the state before e, and no node
-// knows of a later event. In that case the hold itself may have caused the gap after e, and the gap
-// must not prevent the user from rerunning the same command.
+// isRerun reports whether an earlier undo has asked the nodes to retain the state before e (see
+// Past.Retain), and no node knows of a later event. In that case the retention hold itself may have
+// caused the gap after e, and the gap must not prevent the user from rerunning the same command.
 func (p *Past) isRerun(e *Event) bool {
 	at := e.Time.UnixMilli()
 	return slices.ContainsFunc(p.Holds, func(h changelog.RetentionHold) bool { return h.Time == at }) &&
@@ -84,6 +85,7 @@ func (p *Past) isRerun(e *Event) bool {
 }
 
 // spanFrom returns the start of the partition's first available span that begins at or after index.
+// A span is a contiguous range of records that some node still has.
 func (p *Past) spanFrom(partition int, index uint64) (after uint64, ok bool) {
 	after = math.MaxUint64
 	for _, s := range p.Spans {
@@ -95,6 +97,8 @@ func (p *Past) spanFrom(partition int, index uint64) (after uint64, ok bool) {
 	return after, ok
 }
 
+// appendEvent converts a record that contains flushes or swaps to an Event, and appends it to
+// events.
 func appendEvent(events []Event, r *changelog.Record) ([]Event, error) {
 	commands, err := changelog.DecodeCommands(r.Ops)
 	var texts []string

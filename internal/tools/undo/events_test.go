@@ -7,6 +7,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/changelog"
 )
 
+// This file tests how events (flushes found in the change log) are matched with the client requests
+// that the nodes recorded. The log does not say who sent a flush, so an event takes its user from
+// the request that is closest in time. All times are in milliseconds.
+
 func TestEvents_FlushWithoutARecordedRequestHasNoUser(t *testing.T) {
 	var past Past
 	past.Requests = []changelog.Request{{Time: 4999, Command: "FLUSHALL", User: "bob"}}

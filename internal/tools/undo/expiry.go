@@ -8,12 +8,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-// This file lets a replay skip keys that will have expired by the time the state is used.
+// A replay rebuilds an earlier state in memory by applying the ops in the change log. This file
+// reduces its memory usage, by skipping keys that will have expired by the time the state is used.
 //
 // An expiry is final if it passes before the state is used and no later op reads the key, as
 // PERSIST or another EXPIRE would. The replay treats a final expiry as a deletion and skips the
 // key's earlier writes, unless another key may have been derived from them. Conditions such as NX
 // can be ignored, because the log contains only the ops that took effect.
+//
+// Final expiries are found during the backward analysis of the log in needs.go.
 
 const (
 	// maxExpiryBytes limits the memory that one replay uses to track final expiries. Beyond this
@@ -41,7 +44,7 @@ type finalExpiry struct {
 	laterSwaps int
 }
 
-// expiresUnused reports whether a key with this expiration time will be gone before the state is
+// expiresBeforeUse reports whether a key with this expiration time will be gone before the state is
 // used.
 func (w *writer) expiresUnused(expireAt int64) bool {
 	return command.Expired(expireAt, max(w.Time.UnixMilli(), w.only.ExpiredBy))
@@ -50,6 +53,7 @@ func (w *writer) expiresUnused(expireAt int64) bool {
 // recordRead records that an op reads key, and remembers the op if it is the key's final expiry.
 // The analysis visits records in reverse order, but the ops within each record in forward order.
 func (w *writer) recordRead(n *needs, r *changelog.Record, at opPosition, op *redo.Op, key []byte) {
+	// This op reads the key after an expiry in the same record, so that expiry is not final.
 	if n.expiries[string(key)].index == r.Index {
 		delete(n.expiries, string(key))
 	}

@@ -31,7 +31,7 @@ func (p *Plan) Feed() (*client.Feed, error) {
 	return rawclient.Of(cluster.db).(feedMaker).FeedOf(commandSource{source}, after), nil
 }
 
-// feedMaker is an internal client method that rawclient.API cannot declare. See
+// feedFactory describes an internal method of the client that rawclient.API cannot declare. See
 // changelog.OpenHistory.
 type feedMaker interface {
 	FeedOf(changelog.History, changelog.Position) *client.Feed

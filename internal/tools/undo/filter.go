@@ -26,6 +26,7 @@ func (f *Filter) Selects(db int, args [][]byte) bool {
 	if err != nil {
 		return true // a command from a newer server, which may have changed the key
 	}
+	// Commands such as SWAPDB and MOVE take database numbers as arguments.
 	namesDatabase := spec.FindDatabases != nil && slices.ContainsFunc(spec.FindDatabases(args), func(arg []byte) bool {
 		return string(arg) == strconv.Itoa(f.Database)
 	})
@@ -33,6 +34,7 @@ func (f *Filter) Selects(db int, args [][]byte) bool {
 		flushesAll := db == database.All && spec.FindDatabases == nil
 		return db == f.Database || namesDatabase || flushesAll
 	}
+	// A command such as COPY may write to a database other than the one that it ran in.
 	if spec.TargetDatabase != nil {
 		if target, ok := spec.TargetDatabase(args); ok {
 			db = target

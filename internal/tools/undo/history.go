@@ -17,6 +17,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// This file lists the changes to a single key, for vega-client history. It scans the change log of
+// the key's partition, and of the partitions that held the key before a split. Where the nodes no
+// longer have some records, it reports a gap and continues.
+
 // HistoryOptions limits the size of a History, and therefore its memory usage.
 type HistoryOptions struct {
 	Since       time.Time // if zero, as far back as the history setting allows
@@ -160,6 +164,7 @@ func (s *historySearch) addGap(partition int, last uint64) {
 	s.Gaps[len(s.Gaps)-1].To = end
 }
 
+// visit closes any open gap, and adds the record's ops that affect the key to the history.
 func (s *historySearch) visit(partition int, r *changelog.Record) error {
 	if s.inGap {
 		gap := &s.Gaps[len(s.Gaps)-1]
@@ -267,6 +272,7 @@ func (p *Past) addEvents(ctx context.Context, cluster *running, changes []Change
 	return err
 }
 
+// isPartOf reports whether c belongs to the same transaction as e.
 func (c *Change) isPartOf(e Event) bool {
 	if c.partition == 0 {
 		return c.record.Index == e.ID

@@ -13,6 +13,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
+// This file implements the fast path for restoring or inspecting a single key. Instead of reading
+// the change log of every partition, it traces the key's slot through the partition splits, and
+// reads only the log ranges (spans) in which the key could have changed.
+
 // Key identifies a key in a specific database.
 type Key struct {
 	Database int

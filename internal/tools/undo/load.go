@@ -13,8 +13,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// Load is like backup.Backup.Load, for a state planned from an archive. Each worker holds one
-// partition in memory at a time.
+// Load rebuilds the planned state and passes its entries to sinks created by newSink. It is the
+// equivalent of backup.Backup.Load for a plan that comes from an archive. Each worker holds one
+// partition in memory at a time, and calls done with the size of that partition's base snapshot
+// when it has finished.
 func (p *Plan) Load(ctx context.Context, workers int, newSink func() snapshot.Sink, done func(bytes int64)) error {
 	bases := slices.Collect(maps.Values(p.bases))
 	return timeutil.Parallel(ctx, len(bases), workers, func(ctx context.Context, i int) error {
@@ -28,7 +30,7 @@ func (p *Plan) NextVersionOffset(now time.Time) wire.VersionOffset {
 	return p.past.VersionOffset.Next(p.past.Ends.MaxIndex(), now.Sub(p.Time))
 }
 
-// loading is an output that passes each partition's entries to a snapshot.Sink.
+// sinkOutput is an output that passes each partition's entries to a snapshot.Sink.
 type loading struct{ sink snapshot.Sink }
 
 func (l loading) Add(ctx context.Context, _ int, _ uint64, entries snapshot.Source) error {

@@ -12,15 +12,17 @@ var ErrMemory = errors.New("the earlier state does not fit into the free memory 
 // checkEveryBytes is how much a replay may grow between measurements of the free memory.
 const checkEveryBytes = 1 << 20
 
-// memoryGuard stops a replay before it runs out of memory. It measures the free memory instead of
-// counting its own allocations, because other processes may share the same memory.
+// memoryGuard stops a replay of the change log, which rebuilds keys in the client's memory, before
+// that memory runs out. It measures the free memory instead of counting its own allocations,
+// because other processes may share the same memory.
 type memoryGuard struct {
 	free    func() int64 // nil if there is no limit
 	checked int64        // size passed to check at the last measurement
 }
 
-// reserve returns ErrMemory unless the given number of additional bytes can be allocated. Small
-// allocations are always allowed.
+// reserve returns ErrMemory unless the given number of additional bytes can be allocated. It does
+// not set any memory aside. Small allocations are always allowed. Before failing, reserve forces a
+// garbage collection and measures again.
 func (g *memoryGuard) reserve(bytes int64) error {
 	if g.free == nil || bytes < checkEveryBytes || g.free() >= bytes {
 		return nil

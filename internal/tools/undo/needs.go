@@ -12,7 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/changelog/redo"
 )
 
-// A replay loads only the keys on which the selected keys depend. To find them, it first reads the
+// A replay rebuilds an earlier state by applying the change log to a base snapshot. To save memory,
+// it loads only the keys on which the selected keys depend. To find them, it first reads the
 // records backward, much like a compiler's liveness analysis. A key is live at a point in the log
 // if its value at that point can affect the result. For example, if only the key "price" is
 // selected:
@@ -58,6 +59,8 @@ func (set databases) before(s *step) databases {
 	if !s.isSwap {
 		return set &^ s.databases
 	}
+	// If exactly one of the swapped databases is live after the swap, the other one was live before
+	// it.
 	if both := set & s.databases; both != 0 && both != s.databases {
 		return set ^ s.databases
 	}
@@ -102,7 +105,7 @@ type step struct {
 	accesses  []redo.Access
 }
 
-// isSelected reports whether db is in the set in and name has one of the selection's prefixes.
+// isSelected reports whether db is in dbs and name has one of the selection's prefixes.
 func (n *needs) isSelected(in databases, db int, name []byte) bool {
 	return in&databaseSet(db) != 0 && n.only.hasPrefix(name)
 }
@@ -112,7 +115,7 @@ func (n *needs) isLive(stored []byte) bool {
 	return n.isSelected(n.selected, db, name) || n.isNamed(stored)
 }
 
-// isNamed reports whether a key is tracked individually in n.keys and is currently live.
+// isTracked reports whether a key is tracked individually in n.keys and is currently live.
 func (n *needs) isNamed(stored []byte) bool {
 	db, name := database.Split(stored)
 	l := n.keys[string(name)]
@@ -145,8 +148,9 @@ func (l *lifetime) set(live databases, index uint64) {
 	l.ever |= live
 }
 
-// revert moves the analysis backward over step s, which belongs to the record at index. If s writes
-// a live key, the keys that it overwrites stop being live and the keys that it reads become live.
+// stepBack moves the analysis backward over step s, which belongs to the record at index. If s
+// writes a live key, the keys that it overwrites stop being live and the keys that it reads become
+// live.
 func (n *needs) revert(s *step, index uint64) {
 	if s.accesses == nil {
 		n.selected = n.selected.before(s)
@@ -206,6 +210,8 @@ func (w *writer) analyze(ctx context.Context, partition int, after uint64) (*nee
 	return n, nil
 }
 
+// analyzePage moves the analysis backward over one page of records. It adds the page to n.pages
+// unless the replay can skip it entirely.
 func (w *writer) analyzePage(ctx context.Context, n *needs, page neededPage, records []changelog.Record) error {
 	isNeeded := false
 	for i := range slices.Backward(records) {

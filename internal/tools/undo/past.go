@@ -24,7 +24,8 @@ import (
 // node as down.
 const requestTimeout = 10 * time.Second
 
-// A Source provides the records and base snapshots of a cluster.
+// A Source provides a cluster's change log: the records of each partition's writes, and the base
+// snapshots from which those records can be replayed.
 type Source interface {
 	changelog.Source
 	OpenBase(ctx context.Context, base changelog.BaseSnapshot) (snapshot.File, error)
@@ -72,6 +73,7 @@ func OpenForKey(ctx context.Context, db *client.Client) (*Past, error) {
 	return p, err
 }
 
+// loadEnds fetches p.Ends from the cluster, unless it is already set.
 func (p *Past) loadEnds(ctx context.Context) (err error) {
 	if cluster, ok := p.Source.(*running); ok && p.Ends == nil {
 		p.Ends, err = cluster.Ends(ctx)
@@ -79,7 +81,8 @@ func (p *Past) loadEnds(ctx context.Context) (err error) {
 	return err
 }
 
-// inventory merges the inventories of all nodes that respond.
+// inventory merges the inventories of all nodes that respond. A node's inventory lists the base
+// snapshots and the ranges of records that it holds.
 func (r *running) inventory(ctx context.Context) (all changelog.Inventory, err error) {
 	pieces, err := r.queryAll(ctx, wire.HistoryInventory, wire.HistoryBody{})
 	if err != nil {
@@ -148,7 +151,7 @@ func (p *Past) Retain(ctx context.Context, target Target, readOnly bool) (releas
 	return func() { _ = ask(context.WithoutCancel(ctx), body) }, ask(ctx, begin)
 }
 
-// running is a Source that reads from a running cluster.
+// liveSource is a Source that reads from a running cluster.
 type running struct {
 	changelog.History
 	db *client.Client

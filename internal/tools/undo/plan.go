@@ -11,12 +11,21 @@ import (
 	"github.com/prakashpandey/vegadb/internal/changelog"
 )
 
+// This file plans the restoration of an earlier state. A plan consists of a base snapshot for each
+// partition, and a cut: the position in each partition's log up to which records are replayed. The
+// cut must include every cross-partition transaction either entirely or not at all.
+//
+// Planning starts with the newest snapshots that precede the target, and merges the partitions'
+// logs to find the cut. Since snapshots are taken at different times, one of them may turn out to
+// be "late", meaning that it already contains part of a transaction after the cut. Planning then
+// starts over with an older snapshot of that partition.
+
 // A Target identifies the state to restore: the state at a given time, just before an event, or
 // just before a change to one key.
 type Target struct {
 	time  int64           // in Unix milliseconds
 	event uint64          // Event.ID, or 0 if the target is not an event
-	batch changelog.Batch // the event's batch
+	batch changelog.Batch // cross-partition batch that contains the event
 	key   *Key            // nil means all keys
 	// change is the index of the first record to exclude from the key's partitions. It is 0 if the
 	// target is a time or an event.
@@ -198,6 +207,7 @@ func (p *Plan) cut(ctx context.Context) (late []int, err error) {
 	if latest != 0 {
 		p.Time = time.UnixMilli(latest)
 	}
+	// A snapshot is also late if its partition was split off only after the cut.
 	for _, c := range from {
 		if c.Partition >= p.past.Roots && !born[c.Partition] {
 			late = append(late, c.Partition)

@@ -9,7 +9,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/changelog"
 )
 
-// records is a fake Source that serves a fixed log for each partition, one record per page. A nil
+// This file tests how Plan chooses, for each partition, a base snapshot to start from and the log
+// index at which the replay stops (the cut). Each case spells out the partitions' logs record by
+// record. For example, writeAt(3) is an ordinary write at second 3, and the cut "/0:1,1:3" stops
+// partition 0 after its first record and partition 1 after its third.
+
+// fakeSource is a Source that serves a fixed log for each partition, one record per page. A nil
 // record represents a gap. A record whose batch has an ID but no members represents a part of a
 // cross-partition batch that had no ops and has since been discarded.
 type records struct {
@@ -90,6 +95,7 @@ func (c planCase) past() *Past {
 	return past
 }
 
+// check plans a restore to target and verifies the expected cut or gap.
 func (c planCase) check(t *testing.T, past *Past, target Target) {
 	t.Helper()
 	plan, err := past.Plan(t.Context(), target)

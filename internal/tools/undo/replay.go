@@ -26,7 +26,9 @@ const (
 	loadCopies = 4
 )
 
-// A replay rebuilds the live keys of one partition in a private table.
+// A replay rebuilds one partition's earlier state in a private table, by loading a base snapshot
+// and applying the change log records up to the plan's cut. To save memory, it handles only the
+// live keys, which are those that can affect the result (see needs.go).
 type replay struct {
 	*writer
 	needs  *needs
@@ -61,6 +63,8 @@ func (w *writer) newReplay(n *needs) *replay {
 	return &replay{writer: w, needs: n, table: store.New(store.Options{Memory: w.tables})}
 }
 
+// loadBase loads the live keys of a base snapshot. Large values that are not needed are skipped
+// without being read into memory.
 func (r *replay) loadBase(ctx context.Context, base changelog.BaseSnapshot) error {
 	f, err := r.past.Source.OpenBase(ctx, base)
 	if err != nil {
@@ -115,6 +119,8 @@ func (w *writer) isExpired(stored []byte, expireAt int64) bool {
 	return w.expiresUnused(expireAt) && !w.clockWentBack && !w.read.mayHave(stored)
 }
 
+// isInState reports whether a key with this expiration time still exists at the time of the
+// restored state.
 func (w *writer) isInState(expireAt int64) bool {
 	return !command.Expired(expireAt, w.Time.UnixMilli())
 }
@@ -199,7 +205,8 @@ func (r *replay) applyRecord(page *neededPage, record *changelog.Record) error {
 	return apply()
 }
 
-// add appends an op to r.wanted.
+// add appends an op to r.pendingOps. If the op's value will expire before the state is used, add
+// substitutes a deletion, followed by an empty placeholder if the key still belongs in the state.
 func (r *replay) add(op *redo.Op, at opPosition) (err error) {
 	setsValue := op.Name == "put" || op.Name == "store"
 	if (setsValue && r.isExpired(op.Key, op.At)) || r.finalExpiryOf(op.Key, at) == at {

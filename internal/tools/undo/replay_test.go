@@ -23,6 +23,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// This file tests the replay, which rebuilds selected keys from a snapshot and the change log while
+// loading as little else as possible. The tests execute real commands to produce a log, replay it,
+// and compare the result with the data that the commands left behind.
+
 // journal is a fake Source that executes commands and serves the resulting change log records. It
 // has a single partition until split is called.
 type journal struct {
@@ -81,6 +85,7 @@ func (j *journal) applyToAll(op []byte) {
 	j.commit(func() { j.Apply(nil) }, partitions...)
 }
 
+// takeSnapshot captures the current data as the base snapshot for later replays.
 func (j *journal) takeSnapshot() {
 	view := j.Data.NewView()
 	defer view.Close()
@@ -92,6 +97,7 @@ func (j *journal) takeSnapshot() {
 	}
 }
 
+// split moves the upper half of the slots to a new partition 1.
 func (j *journal) split() {
 	j.Index++
 	j.splitAt = ring.Slots / 2
@@ -168,6 +174,7 @@ func (j *journal) replay(only Selection, free func() int64) error {
 // history did.
 func TestReplay_SelectedKeysMatchTheFullState(t *testing.T) {
 	names := []string{"a", "ab", "b", "c"} // b and c hash to the lower half of the slots, a to the upper half
+	// In a template, A, B and C stand for random keys, and N for a random digit.
 	templates := []string{
 		"SET A N", "SET A N PX 40", "DEL A", "APPEND A N", "INCR A", "PEXPIRE A 40", "PERSIST A", "RENAME A B",
 		"RENAMENX A B", "COPY A B", "COPY A B REPLACE", "VEGA MOVE A B", "RPUSH A N", "LPOP A", "LMOVE A B LEFT LEFT",
@@ -291,6 +298,9 @@ func TestReplay_LoadsOnlyDependenciesOfSelectedKeys(t *testing.T) {
 	}
 }
 
+// TestReplay_FreesKeysAsTheyExpire writes 400 keys of 10 KB, one per millisecond, and replays them
+// without any free memory, which limits the replay to about 1 MiB. That is enough only if
+// short-lived keys are freed along the way.
 func TestReplay_FreesKeysAsTheyExpire(t *testing.T) {
 	for _, ttl := range []string{"5", "5000"} {
 		j := newJournal(t)

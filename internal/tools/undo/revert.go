@@ -11,6 +11,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
+// This file supports undoing the last write to a single key. It finds that write in the key's
+// History, and detects whether it was itself made by an earlier undo.
+
 // A Write is a nonempty list of changes to a key that were committed together, oldest first.
 //
 // The changes may come from several requests, because a cluster combines concurrent and pipelined
@@ -79,7 +82,7 @@ func (w Write) receipt(key Key) uint64 {
 	return binary.BigEndian.Uint64(sum[:]) | 1
 }
 
-// NoteReverted records on the nodes that an undo has restored the value from before w. See
+// MarkReverted records on the nodes that an undo has restored the value from before w. See
 // Reverted.
 func (p *Past) NoteReverted(ctx context.Context, key Key, w Write) error {
 	cluster, ok := p.Source.(*running)
@@ -94,9 +97,10 @@ func (p *Past) NoteReverted(ctx context.Context, key Key, w Write) error {
 // Reverted checks whether the newest write was made by an undo. If so, it returns the write that
 // was reverted, and otherwise nil. writes must be a nonempty result of FromLastChange.
 //
-// Records do not identify their author, so NoteReverted leaves a receipt in the form of a retention
-// hold, which survives restarts and failovers. A write counts as an undo if there is a receipt for
-// the key's previous change, and the write replaced the key with its value from before that change.
+// Records do not identify their author, so MarkReverted leaves a receipt on the nodes. The receipt
+// is the tag of a retention hold (see Past.Retain), because holds survive restarts and failovers. A
+// write counts as an undo if there is a receipt for the key's previous change, and the write
+// replaced the key with its value from before that change.
 func (p *Past) Reverted(ctx context.Context, key Key, writes []Write) (Write, error) {
 	last, older := writes[0], writes[1:]
 	at := slices.IndexFunc(older, func(w Write) bool {

@@ -35,8 +35,8 @@ func (p *Plan) Value(ctx context.Context, key Key, protocol int) (v Value, err e
 	return v, err
 }
 
-// withKey replays a single key and passes it to use. Expiration is evaluated as of now, in Unix
-// milliseconds.
+// withKey rebuilds a single key in a temporary table, by replaying the change log, and passes it to
+// fn. Expiration is evaluated as of now, in Unix milliseconds.
 func (p *Plan) withKey(ctx context.Context, key Key, now int64, use func(lockedKey) error) error {
 	return p.withReadableBases(ctx, func() error {
 		table := store.New(store.Options{Stripes: 1})
@@ -65,6 +65,7 @@ func (k lockedKey) Find(key []byte, e *store.Entry) (*store.Stripe, uint64, bool
 	return k.stripe, k.hash, k.stripe.Find(k.hash, key, e) && !command.Expired(e.ExpireAt, k.now)
 }
 
+// read returns the key's value by running the Redis command that reads its type in full.
 func (k lockedKey) read(key []byte, protocol int) (Value, error) {
 	absent := Value{Type: "none"}
 	absent.Reply.Null = true
@@ -88,6 +89,7 @@ func (k lockedKey) read(key []byte, protocol int) (Value, error) {
 	return v, err
 }
 
+// execute runs a read-only command against the key and parses its reply.
 func (k lockedKey) execute(args [][]byte, protocol int) (*command.Spec, resp.Value, error) {
 	spec, err := types.Table().Resolve(args)
 	if err != nil {

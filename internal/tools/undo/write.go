@@ -101,6 +101,7 @@ type baseError struct {
 
 func (e *baseError) Unwrap() error { return e.error }
 
+// write makes one attempt to write the backup, replaying one partition at a time.
 func (p *Plan) write(
 	ctx context.Context, dir backup.Folder, only Selection, o backup.Options,
 ) (*backup.Manifest, error) {
@@ -137,7 +138,9 @@ type output interface {
 	Add(ctx context.Context, partition int, index uint64, entries snapshot.Source) error
 }
 
-// writer holds the state shared by the replays in one call to Write.
+// writer holds the state shared by the replays in one call to Write. A replay rebuilds one
+// partition in memory from a base snapshot and the change log (see replay.go), and the writer
+// passes the resulting keys to its output.
 type writer struct {
 	*Plan
 	out     output
@@ -149,7 +152,7 @@ type writer struct {
 	memory  memoryGuard
 	size    Size // total size of the keys passed to out
 
-	// The following fields are results of the analysis.
+	// The following fields are results of the backward analysis of the log (see needs.go).
 	read          *nameSet // keys whose value or expiration time some op reads
 	recordReads   []uint32 // name hashes that the current record will add to read
 	sources       *nameSet // keys that are read by a multi-key op
@@ -221,7 +224,7 @@ func (w *writer) checkStandby(table *store.Table) error {
 		ahead.Round(time.Millisecond))
 }
 
-// filtered is a table view that returns only the entries accepted by keeps.
+// filteredView is a table view that returns only the entries for which keep returns true.
 type filtered struct {
 	*store.TableView
 	keeps func(*store.Entry) bool

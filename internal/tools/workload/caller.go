@@ -9,9 +9,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/timeutil"
 )
 
-// caller holds the state of one goroutine that sends requests. It sends them in groups, where a
-// group is a single request, a batch of records or a pipeline. A caller is not safe for concurrent
-// use.
+// A caller is one of the benchmark's load-generating goroutines. It sends requests in groups, where
+// a group is a single request, a batch of records or a pipeline. In a closed loop, it sends each
+// group as soon as the previous one completes. In an open loop, it follows a fixed schedule. A
+// caller is not safe for concurrent use.
 type caller struct {
 	run     *run
 	index   int
@@ -27,8 +28,8 @@ type caller struct {
 	interval time.Duration // time between groups, or zero in a closed loop
 
 	ops []Op
-	// as[i] is the kind under which ops[i] is reported. It differs from the op's own kind for the
-	// read half of a ReadModifyWrite.
+	// reportKinds[i] is the kind under which ops[i] is reported. It differs from the op's own kind
+	// for the read half of a ReadModifyWrite.
 	as     []Kind
 	second []Op // the write halves of ReadModifyWrite requests
 }
@@ -48,7 +49,9 @@ func (c *caller) begin(phase context.Context, start time.Time, paced bool) {
 }
 
 // pace waits until the next group is due and returns the time from which its latency should be
-// measured (see the package comment). It returns false if the phase finishes during the wait.
+// measured. If the caller is behind schedule, that is the time at which the group was due, so that
+// a stalled server shows up in the latencies. It returns false if the phase finishes during the
+// wait.
 func (c *caller) pace() (time.Time, bool) {
 	now := time.Now()
 	if c.interval == 0 {
@@ -68,7 +71,7 @@ func (c *caller) pace() (time.Time, bool) {
 // step sends one group of requests drawn from the mix.
 func (c *caller) step(ctx context.Context) bool { return c.requests(ctx, c.run.cfg.group()) }
 
-// requests sends a group of n random requests and records the results. It reports whether the
+// sendGroup sends a group of n random requests and records the results. It reports whether the
 // caller should continue.
 func (c *caller) requests(ctx context.Context, n int) bool {
 	begin, ok := c.pace()
@@ -183,6 +186,7 @@ func (c *caller) reset(n int) {
 	c.as = c.as[:n]
 }
 
+// prepare initializes c.ops[i] as a request for the given record, reusing the op's buffers.
 func (c *caller) prepare(i int, kind Kind, record int64) {
 	op := &c.ops[i]
 	*op = Op{Kind: kind, Record: record, Key: op.Key[:0], Got: op.Got[:0]}
@@ -229,6 +233,7 @@ func (c *caller) finish(op *Op) bool {
 	return true
 }
 
+// verify records a violation if a read missed an acknowledged write or returned a corrupt value.
 func (c *caller) verify(op *Op) {
 	switch {
 	case !op.Found:

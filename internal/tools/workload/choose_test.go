@@ -10,6 +10,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
+// These tests check the random choices of the load generator: which record a request accesses (with
+// a Zipfian, latest or uniform distribution) and which kind of request is sent (the mix). Each
+// statistical test draws many samples from a generator with a fixed seed and compares the observed
+// frequencies with the expected ones.
+
 func TestZipfian_RanksFollowZipfsLaw(t *testing.T) {
 	const n, draws = 1000, 2_000_000
 	rng := rand.New(rand.NewPCG(1, 2))
@@ -34,6 +39,9 @@ func TestZipfian_RanksFollowZipfsLaw(t *testing.T) {
 	}
 }
 
+// With very few or very many records, a full histogram is impractical, so this test checks only the
+// most popular rank. Its frequency must be within six standard deviations of 1/ζ(n, s), where ζ(n,
+// s) is the sum of 1/k^s for k from 1 to n and s is ZipfExponent.
 func TestZipfian_IsAccurateForExtremeRecordCounts(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 4))
 	for _, n := range []int64{1, 2, 3, 1e6, 1e12} {
@@ -66,6 +74,7 @@ func TestZipfian_IsAccurateForExtremeRecordCounts(t *testing.T) {
 	}
 }
 
+// A permutation maps popularity ranks to record numbers, so it must be a bijection on [0, n).
 func TestPermutation_ReachesEveryRecordOnce(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		n := rapid.Int64Range(1, 5000).Draw(t, "n")
@@ -95,6 +104,8 @@ func TestPopularRecords_AreScattered(t *testing.T) {
 	}
 }
 
+// The chooser is created for 1,000 records and then asked to choose among 2,000, as if the rest had
+// been inserted during the run. It must favor the newest record but still reach the old ones.
 func TestLatest_PrefersTheNewest(t *testing.T) {
 	c := newChooser(Latest, rand.New(rand.NewPCG(5, 6)), 1000)
 	newest := 0
@@ -127,6 +138,8 @@ func TestUniform_IsFlat(t *testing.T) {
 	}
 }
 
+// The letters name the core workloads A to F of the Yahoo! Cloud Serving Benchmark (YCSB), in
+// either case. The other mixes list explicit weights.
 func TestMixes_HaveTheProportionsOfYCSB(t *testing.T) {
 	for name, want := range map[string]map[Kind]float64{
 		"a": {Read: .5, Update: .5}, "b": {Read: .95, Update: .05}, "C": {Read: 1},

@@ -100,10 +100,10 @@ func (c *Config) complete() error {
 	return nil
 }
 
-// group returns the number of requests or records that a caller has in flight at a time.
+// groupSize returns the number of requests or records that a caller has in flight at a time.
 func (c *Config) group() int { return max(c.Batch, c.Pipeline) }
 
-// bulk returns the number of records per request in the load, verify and clean phases.
+// bulkSize returns the number of records per request in the load, verify and clean phases.
 func (c *Config) bulk() int {
 	return min(max(bulkBytes/max(c.ValueSizes.Max, 1), 1), bulkRecords)
 }

@@ -59,8 +59,10 @@ const checksumBytes = 8
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// values generates random values for one caller. It is not safe for concurrent use, but its pool is
-// read-only and is shared by all callers.
+// valueGenerator generates random values for one caller, which is one of the benchmark's
+// goroutines. If verify is set, each value starts with checksums that let a later read validate it.
+// A valueGenerator is not safe for concurrent use, but its pool is read-only and is shared by all
+// callers.
 type values struct {
 	sizes  Sizes
 	verify bool

@@ -11,6 +11,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
+// These tests cover the data that the load generator writes (keys, and values that carry a
+// checksum) and the bookkeeping that it uses to verify what it reads back.
+
+// A key is "user" followed by the record number, padded with zeros to the requested size. If the
+// number does not fit, the key grows instead of being truncated.
 func TestKeys_AreDistinctAndHaveTheRequestedSize(t *testing.T) {
 	if got := string(appendKey(nil, 42, 16)); got != "user000000000042" {
 		t.Fatalf("key of record 42 with size 16 = %q, want user000000000042", got)
@@ -57,6 +62,8 @@ func TestVerification_DetectsEveryChange(t *testing.T) {
 	})
 }
 
+// Concurrent inserts can finish out of order. A new record must become visible to readers only when
+// all earlier records have been inserted too, so that no read is sent for a missing key.
 func TestRecords_BecomeVisibleInOrder(t *testing.T) {
 	r := newRecords(10)
 	a := r.claim()
@@ -73,6 +80,9 @@ func TestRecords_BecomeVisibleInOrder(t *testing.T) {
 	}
 }
 
+// The receipts table stores the highest acknowledged version of each record, which is the oldest
+// version that a later read may return. Four goroutines acknowledge versions 0 to 3999 of one
+// record concurrently.
 func TestReceipts_KeepTheHighestVersion(t *testing.T) {
 	var r receipts
 	var callers sync.WaitGroup

@@ -58,6 +58,8 @@ func ParseMix(s string) (Mix, error) {
 	return parseShares(s)
 }
 
+// parseShares parses a list such as "read=90,update=10", and normalizes the shares so that they add
+// up to 1.
 func parseShares(s string) (Mix, error) {
 	m := Mix{Name: s, Distribution: Zipfian}
 	sum := 0.0

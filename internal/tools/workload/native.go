@@ -18,6 +18,8 @@ func (n Native) Conn(context.Context) (Conn, error) { return &nativeConn{client:
 // Close is a no-op, because the client is closed by its owner.
 func (n Native) Close() error { return nil }
 
+// nativeConn implements Conn on the shared client. It holds one caller's reusable buffers and scan
+// position.
 type nativeConn struct {
 	client *client.Client
 	batch  client.Batch
@@ -59,6 +61,7 @@ func (c *nativeConn) one(ctx context.Context, op *Op) {
 }
 
 func (c *nativeConn) read(ctx context.Context, op *Op) {
+	// Request the version only if there is an acknowledged write to verify it against.
 	if op.least == 0 {
 		op.Got, op.Err = c.client.GetInto(ctx, string(op.Key), op.Got)
 	} else {

@@ -38,6 +38,8 @@ func WritePlot(w io.Writer, r *Report) error {
 // percentile converts a number of nines to a percentile. For example, 0, 1 and 2 yield 0, 90 and 99.
 func percentile(nines float64) float64 { return 100 * (1 - math.Pow(10, -nines)) }
 
+// latencyPanel plots latency against percentile. The X axis is in nines (see percentile), which
+// stretches the tail of the distribution.
 func latencyPanel(r *Report) chart.Panel {
 	p := chart.Panel{
 		Title:  "Latency",
@@ -89,6 +91,7 @@ func throughputPanel(r *Report) chart.Panel {
 	return p
 }
 
+// subtitle summarizes the run's settings in one line.
 func subtitle(r *Report) string {
 	s := &r.Settings
 	parts := []string{}

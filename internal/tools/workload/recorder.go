@@ -18,8 +18,8 @@ func newHistogram() *hdrhistogram.Histogram {
 	return hdrhistogram.New(int64(latencyMin), int64(latencyMax), latencyDigits)
 }
 
-// recorder collects measurements from all callers. It is sharded to reduce lock contention between
-// them, and drain periodically merges the shards.
+// recorder collects the latencies and error counts of all the goroutines that send requests. It is
+// sharded to reduce lock contention between them, and drain periodically merges the shards.
 type recorder []recorderShard
 
 // tally accumulates the measurements for a period of time.
@@ -30,8 +30,9 @@ type tally struct {
 	errors  map[string]int64               // by class
 }
 
-// recorderShard is double-buffered. Callers add to now, and drain swaps it with spare so that it
-// can merge the measurements without holding the lock.
+// recorderShard is double-buffered. Callers add to active, and drain swaps it with spare so that it
+// can merge the measurements without holding the lock. The padding prevents false sharing between
+// shards.
 type recorderShard struct {
 	mu    sync.Mutex
 	now   *tally // guarded by mu

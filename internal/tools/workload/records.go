@@ -13,7 +13,7 @@ type records struct {
 	known atomic.Int64 // all inserts below this number have finished
 
 	mu       sync.Mutex
-	finished map[int64]bool // finished inserts beyond known; guarded by mu
+	finished map[int64]bool // finished inserts beyond numVisible; guarded by mu
 }
 
 func newRecords(loaded int64) *records {
@@ -30,6 +30,7 @@ func (r *records) visible() int64 { return r.known.Load() }
 // if the insert fails.
 func (r *records) claim() int64 { return r.next.Add(1) - 1 }
 
+// finish marks the insert of record as complete, and makes as many records visible as possible.
 func (r *records) finish(record int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -54,6 +55,8 @@ const (
 	receiptChunks = 1 << 14 // enough for 2^30 records
 )
 
+// slot returns the counter for record. It returns nil if the record is beyond the capacity, or if
+// its chunk does not exist and create is false.
 func (r *receipts) at(record int64, create bool) *atomic.Uint64 {
 	c := record / receiptChunk
 	if c >= receiptChunks {
@@ -70,7 +73,7 @@ func (r *receipts) at(record int64, create bool) *atomic.Uint64 {
 	return &chunk[record%receiptChunk]
 }
 
-// acknowledged notes that the server acknowledged a write to record with the given version.
+// acknowledge records that the server acknowledged a write to record with the given version.
 func (r *receipts) acknowledged(record int64, version uint64) {
 	slot := r.at(record, true)
 	if slot == nil {
@@ -84,7 +87,7 @@ func (r *receipts) acknowledged(record int64, version uint64) {
 	}
 }
 
-// least returns the lowest version that a read of record may return if it starts now.
+// minVersion returns the lowest version that a read of record may return if it starts now.
 func (r *receipts) least(record int64) uint64 {
 	if slot := r.at(record, false); slot != nil {
 		return slot.Load()

@@ -151,8 +151,11 @@ func newLatency(kind string, ops int64, h *hdrhistogram.Histogram) Latency {
 // ErrorClasses returns the classes of the errors that occurred, sorted by name.
 func (p *PhaseReport) ErrorClasses() []string { return slices.Sorted(maps.Keys(p.Errors)) }
 
+// micros converts d to microseconds, rounded to one decimal place.
 func micros(d time.Duration) float64 { return math.Round(float64(d)/100) / 10 }
 
+// seconds converts d to seconds, rounded to the millisecond.
 func seconds(d time.Duration) float64 { return math.Round(d.Seconds()*1000) / 1000 }
 
+// round rounds x to one decimal place.
 func round(x float64) float64 { return math.Round(x*10) / 10 }

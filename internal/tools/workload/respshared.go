@@ -5,16 +5,17 @@ import (
 	"sync"
 )
 
-// respShared multiplexes several callers over one connection. Whenever the connection becomes idle,
-// it sends all queued requests as a single pipeline.
+// respShared multiplexes several of the benchmark's goroutines (callers) over one RESP connection.
+// Each caller queues a job, which holds its requests, and waits. Whenever the connection becomes
+// idle, a background goroutine sends all queued jobs as a single pipeline.
 type respShared struct {
 	conn  *respConn
 	queue chan respJob
 	done  sync.WaitGroup
 }
 
-// sharedQueue is the maximum number of jobs that can be queued for a connection. It also limits the
-// number of jobs in a pipeline.
+// maxQueuedJobs is the maximum number of jobs that can be queued for a connection. It also limits
+// the number of jobs in a pipeline.
 const sharedQueue = 256
 
 func newRESPShared(conn *respConn) *respShared {

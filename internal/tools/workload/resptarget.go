@@ -176,6 +176,7 @@ func (c *respConn) request(ops []Op, batch bool) {
 	}
 }
 
+// batchRequest writes a single MGET, DEL or MSET for ops, which are all of the same kind.
 func (c *respConn) batchRequest(ops []Op) {
 	name := cmp.Or(map[Kind]string{Read: "MGET", Delete: "DEL"}[ops[0].Kind], "MSET")
 	c.args = c.args[:0]
@@ -217,6 +218,8 @@ func (c *respConn) singleReplies(ops []Op) error {
 	return nil
 }
 
+// batchReply reads the reply to a command from batchRequest. An error reply, or the reply to a
+// write, applies to all the ops.
 func (c *respConn) batchReply(ops []Op) error {
 	var reply resp.Reply
 	if err := c.conn.ReplyReader.Read(&reply); err != nil {
@@ -233,7 +236,7 @@ func (c *respConn) batchReply(ops []Op) error {
 	return c.singleReplies(ops)
 }
 
-// outcome sets the result fields of op from its reply.
+// setResult sets the result fields of op from its reply.
 func (c *respConn) outcome(op *Op, reply *resp.Reply) error {
 	op.Err = reply.Err()
 	if op.Err != nil {
@@ -249,7 +252,7 @@ func (c *respConn) outcome(op *Op, reply *resp.Reply) error {
 	return nil
 }
 
-// scanOutcome reads the cursor and the keys of a SCAN reply. It saves the keys in c.page, so that
+// readScanReply reads the cursor and the keys of a SCAN reply. It saves the keys in c.page, so that
 // do can fetch their values.
 func (c *respConn) scanOutcome(op *Op, outer *resp.Reply) error {
 	if outer.Kind != '*' || outer.N != 2 {

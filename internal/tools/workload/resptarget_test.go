@@ -16,7 +16,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// respServer is a minimal in-memory RESP2 server.
+// respServer is a minimal in-memory server that speaks RESP2, the Redis protocol. It implements
+// only the commands that the load generator's RESP target sends, so that the tests in this file can
+// run the target over real TCP connections.
 type respServer struct {
 	listener net.Listener
 	done     sync.WaitGroup
@@ -28,6 +30,7 @@ type respServer struct {
 	password string
 }
 
+// startRESPServer starts a server on a free local port and stops it when the test ends.
 func startRESPServer(t *testing.T) *respServer {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -145,6 +148,8 @@ func (s *respServer) execute(w *resp.Writer, args [][]byte) {
 	}
 }
 
+// Each case runs a YCSB mix ("a" to "f") with six concurrent callers and with verification on. The
+// callers share the given number of connections, or use one each if that number is 0.
 func TestRESP_MixesRunOverRESP(t *testing.T) {
 	for _, c := range []struct {
 		name        string
@@ -182,6 +187,7 @@ func TestRESP_MixesRunOverRESP(t *testing.T) {
 	}
 }
 
+// orDefault returns n, or fallback if n is zero.
 func cmpOr(n, otherwise int) int {
 	if n != 0 {
 		return n

@@ -80,6 +80,8 @@ func (r *run) closeCallers() {
 	}
 }
 
+// phases runs the load, warmup, measurement and verification phases, as far as they are enabled,
+// and stores their results in report.
 func (r *run) phases(ctx context.Context, report *Report) error {
 	if r.cfg.Load {
 		done, err := r.bulkPhase(ctx, PhaseLoad, Insert)
@@ -143,16 +145,16 @@ func (r *run) limited(count int64) step {
 // work.
 type step func(*caller, context.Context) bool
 
-// outcome is the result of a phase.
+// phaseResult is the result of a phase.
 type outcome struct {
 	total   tally
 	elapsed time.Duration
 	series  []Point
 }
 
-// phase calls do repeatedly on every caller until it runs out of work, limit has elapsed, or ctx is
-// canceled. A zero limit means no time limit. of is the expected number of requests, and is used
-// only for progress reports.
+// phase calls do repeatedly on every caller (a goroutine that sends requests) until it runs out of
+// work, limit has elapsed, or ctx is canceled. A zero limit means no time limit. total is the
+// expected number of requests, and is used only for progress reports.
 func (r *run) phase(ctx context.Context, name Phase, of int64, limit time.Duration, do step) (*outcome, error) {
 	ctx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
@@ -193,6 +195,8 @@ func (r *run) phase(ctx context.Context, name Phase, of int64, limit time.Durati
 
 var errGaveUp = errors.New("gave up")
 
+// giveUpCause returns the reason that ctx was canceled if the run was aborted because no request
+// succeeded, and otherwise nil.
 func gaveUp(ctx context.Context) error {
 	if cause := context.Cause(ctx); errors.Is(cause, errGaveUp) {
 		return cause

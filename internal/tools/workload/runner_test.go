@@ -13,7 +13,11 @@ import (
 	"time"
 )
 
-// fakeServer is an in-memory Target that can inject delays, errors and lost writes.
+// fakeServer is an in-memory Target that can inject delays, errors and lost writes. The tests in
+// this file run the load generator against it and check the resulting report. Tests that depend on
+// time run in a synctest bubble, where the clock is simulated.
+//
+// The delay and err hooks are optional. They receive the number of the call to Do, starting at 1.
 type fakeServer struct {
 	mu         sync.Mutex
 	values     map[string][]byte
@@ -61,6 +65,7 @@ func (f *fakeServer) Do(_ context.Context, ops []Op, batch bool) {
 	}
 }
 
+// execute runs a single op. The caller must hold f.mu.
 func (f *fakeServer) one(op *Op) {
 	f.counts[op.Kind]++
 	key := string(op.Key)
@@ -82,6 +87,10 @@ func (f *fakeServer) one(op *Op) {
 	}
 }
 
+// testConfig returns a configuration that loads 500 records and then sends 4,000 requests from four
+// concurrent callers. The mix is one of the YCSB core workloads: "a" (half reads, half updates),
+// "b" (mostly reads), "c" (only reads), "d" (reads and inserts), "e" (scans and inserts) or "f"
+// (reads and read-modify-writes).
 func testConfig(t *testing.T, mix string) Config {
 	t.Helper()
 	m, err := ParseMix(mix)
@@ -94,6 +103,7 @@ func testConfig(t *testing.T, mix string) Config {
 func TestRun_SendsTheConfiguredMix(t *testing.T) {
 	for _, mix := range []string{"a", "b", "c", "d", "e", "f"} {
 		for _, group := range []struct{ batch, pipeline int }{{1, 1}, {10, 1}, {1, 10}} {
+			// Scans cannot be batched.
 			if mix == "e" && group.batch > 1 {
 				continue
 			}
@@ -188,6 +198,8 @@ func TestVerification_FindsMissingAndCorruptRecords(t *testing.T) {
 	}
 }
 
+// In an open loop, requests are due at a fixed rate regardless of how fast the server replies.
+// Latency must be measured from the time a request was due, or a stall would be underreported.
 func TestOpenLoop_LatencyIncludesQueueingDelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := newFakeServer()
@@ -224,6 +236,8 @@ func TestOpenLoop_LatencyIncludesQueueingDelay(t *testing.T) {
 	})
 }
 
+// In a closed loop, each caller sends its next request as soon as the previous one completes. Four
+// callers at 1 ms per request complete 20,000 requests in the five measured seconds.
 func TestClosedLoop_WarmsUpAndRunsForTheConfiguredDuration(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server := newFakeServer()

@@ -21,7 +21,8 @@ type Op struct {
 	least uint64 // lowest version that a verified read may return
 }
 
-// Conn is one caller's connection to the target. It is not safe for concurrent use.
+// Conn is the connection of one caller, which is a goroutine that sends requests to the Target. It
+// is not safe for concurrent use.
 type Conn interface {
 	// Do executes ops and fills in their results. The ops never include a ReadModifyWrite, which
 	// the caller splits into a read and a write.

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// watch monitors a running phase. On each tick it collects the callers' measurements, reports
-// progress, and checks that requests are still succeeding.
+// phaseMonitor monitors a running phase of the benchmark. On each tick it collects the callers'
+// measurements, reports progress, and checks that requests are still succeeding.
 type watch struct {
 	run         *run
 	name        Phase
@@ -42,6 +42,8 @@ func (w *watch) tick(now time.Time, last bool) error {
 		w.lastSuccess = now
 	}
 	w.lastTick = now
+	// Leave a very short interval, such as the last one, out of the series unless it is the only
+	// one.
 	if since >= tickInterval.Seconds()/2 || len(w.out.series) == 0 {
 		w.out.series = append(w.out.series, Point{
 			Seconds: seconds(t.Elapsed), PerSecond: round(t.Rate),

@@ -54,7 +54,7 @@ func newPermutation(n int64) permutation {
 	return permutation{n: uint64(n), mask: 1<<width - 1, half: width / 2}
 }
 
-// of returns the image of x under the permutation. It repeatedly applies an invertible mixing
+// apply returns the image of x under the permutation. It repeatedly applies an invertible mixing
 // function to the bits within the mask until the result is less than n, which takes fewer than two
 // iterations on average. This technique is known as cycle walking (Black and Rogaway, "Ciphers with
 // arbitrary finite domains", CT-RSA 2002).

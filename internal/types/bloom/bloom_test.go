@@ -18,6 +18,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// executor runs commands against an in-memory store, without a server, and returns their replies as
+// raw RESP2. The tests in this file use it for the behavior that the conformance cases cannot
+// cover, such as the dump formats, error rates and limits.
 type executor struct {
 	*commandtest.Executor
 	t testing.TB
@@ -33,6 +36,7 @@ func (x executor) do(args ...string) string {
 	return x.Run(request)
 }
 
+// checkReply runs a command line and fails the test unless it returns the given reply.
 func (x executor) want(line, reply string) {
 	x.t.Helper()
 	if got := x.Line(line); got != reply {
@@ -71,7 +75,7 @@ func items(prefix string, n int) string {
 
 func errorReply(e *resp.Error) string { return "-" + e.Code + " " + e.Text + "\r\n" }
 
-// fromRedis is the payload that DUMP returns in Redis 8 after BF.INSERT k CAPACITY 50 ERROR 0.05
+// redisDump is the payload that DUMP returns in Redis 8 after BF.INSERT k CAPACITY 50 ERROR 0.05
 // EXPANSION 3 ITEMS a b c.
 var fromRedis, _ = hex.DecodeString("07813016e5a289bef80402030201020502030232049a9999999999993f0206" +
 	"040bd81f7830b61e400241800200053010000000000001200040200000c2000000000008001000000000008400000000" +
@@ -89,6 +93,8 @@ func TestDump_MatchesRedisByteForByte(t *testing.T) {
 	x.want("BF.MEXISTS restored a b c d", "*4\r\n:1\r\n:1\r\n:1\r\n:0\r\n")
 }
 
+// A filter with a capacity of 500 receives 40 times as many items, so it grows to six layers. Its
+// false positive rate must stay close to the requested rate.
 func TestBFAdd_KeepsTheErrorRateFarBeyondTheCapacity(t *testing.T) {
 	const added, asked, rate = 20_000, 50_000, 0.01
 	x := start(t)
@@ -128,6 +134,8 @@ func TestBFAdd_ChangesALargeFilterInPlace(t *testing.T) {
 	}
 }
 
+// A view is a point-in-time image of the store. BF.ADD normally sets bits in place, but it must not
+// change the bytes that an open view still refers to.
 func TestBFAdd_IsInvisibleToAnEarlierView(t *testing.T) {
 	x := start(t)
 	x.Line("BF.RESERVE k 0.01 1000000")
@@ -170,7 +178,7 @@ func TestBFScanDump_RoundTripsThroughLoadChunk(t *testing.T) {
 	x := start(t)
 	x.Line("BF.INSERT k CAPACITY 40 EXPANSION 30000 ITEMS" + items("i", 200))
 	chunks := x.scanDump("k")
-	if len(chunks) != 4 { // the outline, one small layer, and a large layer split in two
+	if len(chunks) != 4 { // the metadata, one small layer, and a large layer split in two
 		t.Fatalf("BF.SCANDUMP returned %d chunks, want 4", len(chunks))
 	}
 	for _, chunk := range chunks {
@@ -249,6 +257,8 @@ func TestLimits_FilterCannotExceedMaxValueBytes(t *testing.T) {
 	}
 }
 
+// The expected values are lower and upper bounds, in bytes, on the data that the command adds. A
+// full filter needs a new layer only if an item turns out to be new, so its lower bound is 0.
 func TestEstimate_IncludesTheNextLayer(t *testing.T) {
 	x := start(t)
 	x.Line("BF.INSERT full CAPACITY 100 EXPANSION 1000 ITEMS" + items("i", 100))
@@ -267,7 +277,7 @@ func TestEstimate_IncludesTheNextLayer(t *testing.T) {
 	}
 }
 
-// use runs a range of commands on the filter at key k, and then checks that its dump can be
+// exercise runs a range of commands on the filter at key k, and then checks that its dump can be
 // restored.
 func (x executor) use() {
 	x.ApplyLimited(command.Limits{Growth: 1 << 20}, nil, "BF.MADD k"+items("i", 20))
@@ -320,6 +330,8 @@ func FuzzRestore(f *testing.F) {
 	})
 }
 
+// The test runs every command of the other data types on a filter's key, with placeholder
+// arguments. A command may replace the key, but it must not modify the filter.
 func TestOtherTypes_CannotChangeAFilter(t *testing.T) {
 	x := start(t)
 	x.Line("BF.ADD k a")

@@ -29,6 +29,8 @@ func (f filter) bitsFrom(iterator int64) (from, to int) {
 	return 0, 0
 }
 
+// doScanDump implements BF.SCANDUMP. The client starts with iterator 0 and passes each returned
+// iterator to the next call. A returned iterator of 0 means that the dump is complete.
 func doScanDump(c *command.Call) {
 	f, ok := open(c)
 	if !ok {
@@ -58,14 +60,14 @@ func doScanDump(c *command.Call) {
 	c.W.Bulk(chunk)
 }
 
-// outline is a filter's metadata, without the bit arrays.
+// metadata holds a filter's header and layer descriptors, without the bit arrays.
 type outline struct {
 	header
 	descriptors []descriptor
 }
 
-// valid reports whether the outline, which comes from a client and is untrusted, describes a filter
-// that commands can safely use.
+// valid reports whether the metadata, which comes from a client and is untrusted, describes a
+// filter that commands can safely use.
 func (o *outline) valid() bool {
 	var items uint64
 	for _, d := range o.descriptors {
@@ -80,7 +82,7 @@ func (o *outline) valid() bool {
 	return known && expands && layered && items == o.items
 }
 
-// size returns the size of the filter, computed in the same way as summary.size. The outline must
+// size returns the size of the filter, computed in the same way as summary.size. The metadata must
 // be valid.
 func (o *outline) size() int64 {
 	size := int64(filterOverhead)
@@ -90,8 +92,8 @@ func (o *outline) size() int64 {
 	return size
 }
 
-// decodeFirstChunk decodes the outline in the first chunk of a dump. It returns an error if the
-// outline is invalid or the filter would be larger than maxBytes.
+// decodeFirstChunk decodes the metadata in the first chunk of a dump. It returns an error if the
+// metadata is invalid or the filter would be larger than maxBytes.
 func decodeFirstChunk(chunk []byte, maxBytes int64) (o outline, err *resp.Error) {
 	if len(chunk) < headerBytes {
 		return o, errBadData
@@ -112,6 +114,8 @@ func decodeFirstChunk(chunk []byte, maxBytes int64) (o outline, err *resp.Error)
 	return o, nil
 }
 
+// doLoadChunk implements BF.LOADCHUNK. The first chunk creates the filter with all bits cleared,
+// and each later chunk overwrites part of one layer's bit array.
 func doLoadChunk(c *command.Call) {
 	iterator, ok := resp.ParseInt(c.Args[2])
 	if !ok {
@@ -131,6 +135,7 @@ func doLoadChunk(c *command.Call) {
 		c.W.Error(errBadData)
 		return
 	}
+	// The iterator points just past the end of the chunk.
 	start := iterator - int64(len(chunk))
 	switch from, to := f.bitsFrom(start); {
 	case from == to:
@@ -151,6 +156,8 @@ func loadFirstChunk(c *command.Call, chunk []byte) {
 	}
 }
 
+// loadChunkGrowth returns bounds on the number of bytes that BF.LOADCHUNK would add. Only a first
+// chunk adds any, because it allocates the whole filter.
 func loadChunkGrowth(s *command.Sizes, args [][]byte) (least, most int64) {
 	if string(args[2]) != "1" || s.ValueBytes(args[1]) > 0 {
 		return 0, 0

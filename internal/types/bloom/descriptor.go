@@ -15,7 +15,7 @@ const (
 	filterOverhead = 32
 	layerOverhead  = 64
 
-	// tightening is the ratio of a layer's error rate to the previous layer's.
+	// tighteningRatio is the ratio of a layer's error rate to the previous layer's.
 	tightening = 0.5
 
 	// A float64 error rate underflows to zero after 1,075 halvings, which bounds both the number of
@@ -27,7 +27,11 @@ const (
 	maxCount = 1 << 40
 )
 
-// descriptor holds the decoded parameters of one layer.
+// descriptor holds the decoded parameters of one layer. A scalable Bloom filter is a sequence of
+// layers, each of which is an ordinary Bloom filter with a fixed capacity.
+//
+// The bytes and bits fields both give the size of the layer's bit array, and hashes is the number
+// of bits that are set for each item. If log2 is nonzero, only the first 2^log2 bits are used.
 type descriptor struct {
 	bytes, bits, items, capacity uint64
 	errorRate, bitsPerItem       float64
@@ -89,7 +93,8 @@ func newDescriptor(capacity uint64, errorRate float64) (descriptor, *resp.Error)
 	return d, nil
 }
 
-// next returns the descriptor for the layer after d.
+// next returns the descriptor for the layer after d, which has expansion times the capacity and a
+// lower error rate.
 func (d *descriptor) next(expansion uint32) (descriptor, *resp.Error) {
 	return newDescriptor(d.capacity*uint64(expansion), d.errorRate*tightening)
 }

@@ -15,13 +15,10 @@
 // # Storage format
 //
 // A filter is stored as a single blob (see store.Blob), and commands read and modify only the bytes
-// that they need. All numbers are little-endian.
+// that they need. The blob holds a header and then, for each layer, a descriptor and a bit array.
+// All numbers are little-endian.
 //
 //	header | descriptor, bits | descriptor, bits | …
-//
-//	header       items u64 | layers u32 | options u32 | expansion u32
-//	descriptor   bytes u64 | bits u64 | items u64 | error rate f64 | bits per item f64 |
-//	             hashes u32 | capacity u64 | log2 of the bits that are used u8 (0: all are)
 //
 //	header       items u64 | layers u32 | options u32 | expansion u32
 //	descriptor   bytes u64 | bits u64 | items u64 | error rate f64 | bits per item f64 |

@@ -17,6 +17,7 @@ const formatVersion = 4
 
 var errBadValue = errors.New("the Bloom filter is damaged")
 
+// dump converts a stored filter to Redis's format, for DUMP and for exported snapshot files.
 func dump(e *store.Entry) rdb.Value {
 	f := filter{e.Blob()}
 	h := f.header()
@@ -36,6 +37,8 @@ func dump(e *store.Entry) rdb.Value {
 	return rdb.Value{Type: rdb.Module, Module: module}
 }
 
+// restore converts a value in Redis's format to the blob that stores the filter. The value is
+// untrusted, so restore validates it and returns errBadValue if it is malformed.
 func restore(v *rdb.Value) ([]byte, error) {
 	if v.Module.Version != formatVersion {
 		return nil, v.Module.Unsupported()
@@ -86,6 +89,7 @@ func (r *itemReader) next(kind rdb.ItemKind) rdb.Item {
 	return item
 }
 
+// unsigned reads an unsigned integer, which must not exceed limit.
 func (r *itemReader) unsigned(most uint64) uint64 {
 	n := r.next(rdb.ItemUnsigned).Number
 	if n > most {

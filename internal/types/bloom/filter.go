@@ -61,10 +61,12 @@ func (h header) append(dst []byte) []byte {
 	return le.AppendUint32(dst, h.expansion)
 }
 
+// scales reports whether the filter gains a new layer when it is full.
 func (h header) scales() bool { return h.options&optionNonScaling == 0 }
 
-// filter provides access to the blob that stores a Bloom filter. The blob is empty if the key does
-// not exist.
+// filter provides access to the blob that stores a Bloom filter. The blob holds a header followed
+// by one or more layers, each of which is a fixed-capacity Bloom filter. Methods work directly on
+// the blob, without decoding the whole filter. The blob is empty if the key does not exist.
 type filter struct{ store.Blob }
 
 // layer is a descriptor together with the blob offset at which the layer's bit array starts. The
@@ -106,6 +108,8 @@ func (f filter) summary() summary {
 	return s
 }
 
+// mayContain reports whether the item with hash h was probably added. False positives are possible,
+// but false negatives are not.
 func (f filter) has(h hash) bool {
 	for l := range f.layers() {
 		if f.layerHas(&l, h) {
@@ -134,6 +138,7 @@ func (f filter) add(last *layer, h hash) {
 	f.increment(atTotalItems)
 }
 
+// increment adds 1 to the 64-bit counter at the given blob offset.
 func (f filter) increment(at int) {
 	var n [8]byte
 	le.PutUint64(n[:], le.Uint64(f.Read(at, at+len(n)))+1)

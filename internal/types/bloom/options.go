@@ -37,7 +37,9 @@ func redisError(text string) *resp.Error {
 	return resp.NewError(code, rest)
 }
 
-// settings holds the parameters for creating a filter.
+// settings holds the parameters for creating a filter. When a filter reaches its capacity, it gains
+// a new layer that is expansion times as large as the previous one, unless nonScaling is set or
+// expansion is 0.
 type settings struct {
 	errorRate  float64
 	capacity   int64
@@ -140,6 +142,8 @@ func parseInsert(args [][]byte) (in insertion, err *resp.Error) {
 		}
 		args = args[used:]
 	}
+	// The ITEMS list is missing or empty. An unknown last word takes precedence over the arity
+	// error.
 	if len(args) == 1 {
 		if _, err := in.option(args[0], nil); err == errUnknownOption {
 			return in, err
@@ -150,7 +154,7 @@ func parseInsert(args [][]byte) (in insertion, err *resp.Error) {
 
 var errUnknownOption = redisError("Unknown argument received")
 
-// option parses one BF.INSERT option and returns the number of arguments that it consumed. It
+// parseOption parses one BF.INSERT option and returns the number of arguments that it consumed. It
 // returns 0 for ITEMS, which ends the options.
 func (in *insertion) option(word, value []byte) (used int, err *resp.Error) {
 	var ok bool

@@ -19,6 +19,7 @@ func open(c *command.Call) (f filter, ok bool) {
 	return filter{blob}, ok && exists
 }
 
+// doMExists implements BF.MEXISTS, which wraps the replies of BF.EXISTS in an array.
 func doMExists(c *command.Call) {
 	c.W.Array(len(c.Args) - 2)
 	doExists(c)
@@ -40,6 +41,7 @@ func doExists(c *command.Call) {
 	}
 }
 
+// doCard implements BF.CARD, which returns the number of items added.
 func doCard(c *command.Call) {
 	switch blob, exists, ok := c.Blob(c.Args[1], kind); {
 	case !ok:
@@ -50,7 +52,8 @@ func doCard(c *command.Call) {
 	}
 }
 
-// infoField is one field of the BF.INFO reply.
+// infoField is one field of the BF.INFO reply. Clients select it by option, and the reply labels it
+// with name.
 type infoField struct {
 	option, name string
 	value        int64 // -1 is sent as null
@@ -75,6 +78,7 @@ func infoFields(f filter) []infoField {
 	}
 }
 
+// doInfo implements BF.INFO, which returns either all fields or the one that the client selects.
 func doInfo(c *command.Call) {
 	if len(c.Args) > 3 {
 		c.W.Error(parse.ErrArity("bf.info"))
@@ -88,6 +92,7 @@ func doInfo(c *command.Call) {
 	if len(c.Args) == 3 {
 		fields = slices.DeleteFunc(fields, func(x infoField) bool { return !resp.EqualFold(c.Args[2], x.option) })
 	}
+	// In RESP2, a single field is returned without its name.
 	named := len(fields) > 1 || c.W.Proto >= 3
 	switch {
 	case len(fields) == 0:
@@ -109,6 +114,7 @@ func doInfo(c *command.Call) {
 	}
 }
 
+// doDebug implements BF.DEBUG, which returns one line for the filter and one for each layer.
 func doDebug(c *command.Call) {
 	f, ok := open(c)
 	if !ok {

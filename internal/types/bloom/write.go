@@ -7,6 +7,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
 )
 
+// This file implements the commands that create filters and add items. Adding items can append
+// layers to a filter, and a command that exceeds a limit must leave the filter untouched. Each
+// command therefore first computes a plan of the layers that it may need, checks that plan against
+// its limits, and only then adds the items.
+
 // probesPerStep is the number of bit probes that count as one step toward Limits.Work.
 const probesPerStep = 8
 
@@ -201,6 +206,7 @@ func (a *adder) addLayer() {
 	a.editable = true
 }
 
+// countAbsent returns the number of items that are definitely not in f.
 func countAbsent(f filter, items [][]byte) (n uint64) {
 	for _, item := range items {
 		if !f.has(hashOf(item)) {
@@ -233,7 +239,8 @@ func (a *adder) add(item []byte) bool {
 	return true
 }
 
-// insertGrowth returns the Spec.Growth function for a command that adds items.
+// insertGrowth returns the Spec.Growth function for a command that adds items. That function
+// returns lower and upper bounds on the number of bytes that the command would add.
 func insertGrowth(read insertionParser) func(*command.Sizes, [][]byte) (least, most int64) {
 	return func(s *command.Sizes, args [][]byte) (least, most int64) {
 		in, err := read(args)
@@ -256,6 +263,7 @@ func insertGrowth(read insertionParser) func(*command.Sizes, [][]byte) (least, m
 	}
 }
 
+// reserveGrowth is the Spec.Growth function for BF.RESERVE.
 func reserveGrowth(s *command.Sizes, args [][]byte) (least, most int64) {
 	settings, err := parseReserve(args)
 	if err != nil || s.ValueBytes(args[1]) > 0 {

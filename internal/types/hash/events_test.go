@@ -10,7 +10,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// The expected events were recorded from Redis 8.8.
+// Each case runs one command on a hash in which field a has no expiry and field b has one. The name
+// n stands for a missing field or key. The expected value lists the keyspace events in order, as
+// recorded from Redis 8.8.
 func TestEvents_MatchRedis(t *testing.T) {
 	prepare := func(x *commandtest.Executor) {
 		x.Line("HSET h a 1 b 2")
@@ -58,6 +60,8 @@ func TestEvents_MatchRedis(t *testing.T) {
 	})
 }
 
+// Field b has expired but has not been removed yet. A write removes it first, so the "hexpired"
+// event must precede the command's own events.
 func TestEvents_ExpiredFieldsComeBeforeTheWrite(t *testing.T) {
 	prepare := func(x *commandtest.Executor) {
 		x.Line("HSET h a 1 b 2")
@@ -76,6 +80,8 @@ func TestEvents_ExpiredFieldsComeBeforeTheWrite(t *testing.T) {
 	})
 }
 
+// The background sweeper removes expired fields by writing a log entry. Applying that entry must
+// emit "hexpired", followed by "del" if the hash is now empty.
 func TestEvents_SweeperReportsExpiredFields(t *testing.T) {
 	x := commandtest.New(t, types.Table(), 2)
 	x.Line("HSET h a 1 b 2")
@@ -89,7 +95,8 @@ func TestEvents_SweeperReportsExpiredFields(t *testing.T) {
 	}
 }
 
-// The expected field names were recorded from Redis 8.8.
+// A field event consists of the event's name and the affected fields. The steps run in order on one
+// hash, first a small one and then a large one. The expected events were recorded from Redis 8.8.
 func TestEvents_NameTheChangedFields(t *testing.T) {
 	for _, large := range []string{"", " long " + strings.Repeat("v", 100_000)} {
 		x := commandtest.New(t, types.Table(), 2)

@@ -8,6 +8,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
+// This file implements the expiry of individual hash fields. Each field stores its expiry as a Unix
+// time in milliseconds, or 0 if it has none. Expired fields are removed lazily: reads skip them
+// (see liveField), and writes remove them (see openHash).
+
 // openHash opens the hash at the command's key for writing, and returns nil if the key holds
 // another type.
 //
@@ -60,7 +64,7 @@ func setExpiry(c *command.Call, h *store.Collection, field []byte, at int64) (re
 	return false
 }
 
-// fieldTime parses an expiry argument and returns it as a Unix time in milliseconds. name is the
+// parseExpiry parses an expiry argument and returns it as a Unix time in milliseconds. name is the
 // command name to use in errors.
 func fieldTime(name, number []byte, unit parse.ExpiryUnit, now int64) (at int64, err *resp.Error) {
 	v, ok := resp.ParseInt(number)
@@ -76,6 +80,9 @@ func fieldTime(name, number []byte, unit parse.ExpiryUnit, now int64) (at int64,
 	return at, nil
 }
 
+// doHExpire returns the Spec.Do function for HEXPIRE and its variants. The reply for each field is
+// -2 if the field is missing, 0 if the NX, XX, GT or LT condition is not met, 1 if the expiry was
+// set, and 2 if the field was deleted because the time has already passed.
 func doHExpire(unit parse.ExpiryUnit) func(*command.Call) {
 	return func(c *command.Call) {
 		h := openHash(c)
@@ -111,7 +118,7 @@ func doHExpire(unit parse.ExpiryUnit) func(*command.Call) {
 }
 
 // doHTTL returns the Spec.Do function for HTTL, HEXPIRETIME and their millisecond variants. The
-// reply for each field is its remaining time to live if left is true, and its expiry time
+// reply for each field is its remaining time to live if relative is true, and its expiry time
 // otherwise, rounded up to multiples of unit milliseconds. The reply is -1 for a field without an
 // expiry and -2 for a missing field.
 func doHTTL(left bool, unit int64) func(*command.Call) {
@@ -133,6 +140,8 @@ func doHTTL(left bool, unit int64) func(*command.Call) {
 	}
 }
 
+// doHPersist implements HPERSIST. The reply for each field is -2 if the field is missing, -1 if it
+// has no expiry, and 1 if its expiry was removed.
 func doHPersist(c *command.Call) {
 	h := openHash(c)
 	eachField(c, h, func(name []byte, e store.Element, found bool) {
@@ -178,6 +187,8 @@ func doHGetDel(c *command.Call) {
 	})
 }
 
+// doHGetEX implements HGETEX, which returns the values of fields and optionally sets their expiry
+// or, with the keyword PERSIST, removes it.
 func doHGetEX(c *command.Call) {
 	h := openHash(c)
 	if h == nil {
@@ -257,6 +268,9 @@ func (x *hsetexArgs) allowed(c *command.Call, h *store.Collection) bool {
 	return true
 }
 
+// doHSetEX implements HSETEX. It either sets all of the fields and replies with 1 or, if a
+// condition is not met, sets none and replies with 0. With the keyword KEEPTTL, each field retains
+// its expiry.
 func doHSetEX(c *command.Call) {
 	var x hsetexArgs
 	if c.ReplyIfError(x.parse(c.Args, c.Now)) {
@@ -290,8 +304,9 @@ func doHSetEX(c *command.Call) {
 	c.W.Int(1)
 }
 
-// overdraftOfHGetEx implements Spec.Overdraft for HGETEX, which needs additional memory only when
-// it sets an expiry time.
+// hgetexOverdraft implements Spec.Overdraft for HGETEX. The overdraft classifies writes that are
+// exempt from the memory limit even though they can add data. HGETEX adds data only when it sets an
+// expiry time.
 func overdraftOfHGetEx(args [][]byte) command.Overdraft {
 	if resp.EqualFold(args[2], "fields") || resp.EqualFold(args[2], "persist") {
 		return command.NoOverdraft

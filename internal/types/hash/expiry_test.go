@@ -11,7 +11,8 @@ import (
 )
 
 // A write removes only a limited number of expired fields. The test creates more than that number
-// and checks that the leftover fields are invisible to every command.
+// (f0, f1 and so on) along with four fields that never expire, and checks that the leftover expired
+// fields are invisible to every command. Each expected value is a prefix of the raw RESP reply.
 func TestHExpire_ManyExpiredFieldsAreAbsent(t *testing.T) {
 	const fields = 2*command.MaxExpiredPerWrite + 10
 	x := commandtest.New(t, types.Table(), 2)

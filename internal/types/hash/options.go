@@ -10,11 +10,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
-// This file parses the argument block FIELDS count field..., along with the options that may
-// surround it.
+// This file parses the argument block "FIELDS count field...", which the field expiry commands use,
+// along with the options that may surround it. For example, in "HEXPIRE key 60 NX FIELDS 2 a b", NX
+// is an option, and a and b are the fields. The error texts match Redis.
 
-// fieldsAfter parses FIELDS count field... for commands that have no options, and returns the
-// fields.
+// parsePlainFields parses "FIELDS count field..." for commands that have no options, and returns
+// the fields.
 func fieldsAfter(args [][]byte) (fields [][]byte, err *resp.Error) {
 	if !resp.EqualFold(args[0], "fields") {
 		return nil, resp.Err("Mandatory argument FIELDS is missing or not at the right position")
@@ -29,9 +30,9 @@ func fieldsAfter(args [][]byte) (fields [][]byte, err *resp.Error) {
 	return args[2:], nil
 }
 
-// eachField executes a command of the form KEY FIELDS count field... It writes an array header and
-// then calls reply to write the element for each field. It does nothing if h is nil, which means
-// that the key holds another type.
+// eachField executes a command of the form "key FIELDS count field...". It writes an array header
+// and then calls reply to write the element for each field. It does nothing if h is nil, which
+// means that the key holds another type.
 func eachField(c *command.Call, h *store.Collection, reply func(name []byte, e store.Element, found bool)) {
 	if h == nil {
 		return
@@ -61,8 +62,8 @@ var (
 	otherErrors = fieldErrors{"invalid number of fields", "wrong number of arguments"}
 )
 
-// parseFields parses FIELDS count field..., which may be preceded and followed by options. Each
-// field consists of width arguments.
+// parseFields parses "FIELDS count field...", which may be preceded and followed by options. Each
+// field consists of width arguments: 1 for a name alone, or 2 for a name and a value.
 //
 // The option callback parses one option at the start of its arguments. It returns the number of
 // arguments consumed, or 0 if it does not recognize the option.
@@ -106,7 +107,8 @@ func parseFields(
 	return fields, nil
 }
 
-// conditionOption parses NX, XX, GT or LT into flags.
+// conditionOption parses NX, XX, GT or LT into flags. It returns 1 if arg is one of those options,
+// and 0 otherwise.
 func conditionOption(flags *command.OpFlags, arg []byte) (used int, err *resp.Error) {
 	flag, bad := parse.ExpireConditions([][]byte{arg})
 	switch {

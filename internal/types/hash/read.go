@@ -6,6 +6,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
 )
 
+// This file implements the read-only hash commands. A hash can still contain fields that have
+// expired, because only writes remove them, so every read must skip such fields.
+
 // writeField writes a field's value to the reply, or null if the field is missing or has expired.
 func writeField(c *command.Call, h *store.Collection, field []byte) {
 	if e, found := liveField(c, h, field); found {
@@ -83,6 +86,7 @@ func doHRandField(c *command.Call) {
 	collection.Random(c, store.KindHash, "withvalues", func(e store.Element) { c.W.Bulk(e.Value) })
 }
 
-// readHash opens the hash at the command's key for reading. Unlike openHash, it does not remove
-// expired fields.
+// readHash opens the hash at the command's key for reading. A missing key is opened as an empty
+// hash. If the key holds another type, readHash replies with an error and returns nil. Unlike
+// openHash, it does not remove expired fields.
 func readHash(c *command.Call) *store.Collection { return c.Open(c.Args[1], store.KindHash) }

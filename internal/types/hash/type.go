@@ -32,6 +32,9 @@ func Type() *command.Type {
 	}
 }
 
+// encoding returns the reply to OBJECT ENCODING, which is the name of the encoding that Redis would
+// use for the hash. Redis calls a small hash "listpackex" if any field has an expiry. Counting the
+// fields that have expired at the latest possible time finds all such fields.
 func encoding(e *store.Entry) string {
 	name := collection.Encoding(e, collection.ListpackFields, "hashtable")
 	if name == "listpack" && collection.View(e).Expired(command.MaxFieldExpiry) > 0 {

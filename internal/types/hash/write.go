@@ -10,6 +10,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
+// This file implements the commands that set and increment hash fields. They open the hash with
+// openHash, which removes any expired fields that they name, and report each modified field to
+// Call.FieldChanged for keyspace notifications.
+
 func doHSet(c *command.Call) {
 	if created, ok := setFields(c); ok {
 		c.W.Int(created)
@@ -93,6 +97,7 @@ func doHIncrBy(c *command.Call) {
 		}
 	}
 	sum := v + by
+	// The sum has overflowed if it moved in the opposite direction from the increment.
 	if (sum > v) != (by > 0) {
 		c.W.Error(command.ErrOverflow)
 		return

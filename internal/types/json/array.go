@@ -2,8 +2,13 @@ package json
 
 import "bytes"
 
-// resolve converts an index, which counts from the end if negative, to an absolute index. ok is
-// false if v is not an array or the index is out of range.
+// This file reads and edits JSON arrays. A small array is inline, which means that its body is the
+// sequence of its encoded elements. A long array keeps its elements in a tree of pages, each stored
+// as a separate record, and its body lists the top-level pages (see pages.go). In this file,
+// "items" is a sequence of either elements or page references.
+
+// resolveIndex converts an index, which counts from the end if negative, to an absolute index. ok
+// is false if v is not an array or the index is out of range.
 func (d *document) resolve(v value, index int) (i int, ok bool) {
 	if !v.is(Array) {
 		return 0, false
@@ -45,7 +50,8 @@ func (d *document) element(v value, i int) value {
 	return found
 }
 
-// eachElement calls f for each element of the array v, starting at index from.
+// eachElement calls f for each element of the array v, starting at index from. It stops and returns
+// false if f returns false or the command has failed.
 func (d *document) eachElement(v value, from int, f func(i int, v value) bool) bool {
 	return d.eachIn(v.body(), 0, from, f)
 }
@@ -125,8 +131,8 @@ type spliceOp struct {
 	added    []byte
 }
 
-// splice applies c to the array v and returns the updated array. The caller must discard the
-// removed elements.
+// splice applies c to the array v and returns the updated array. The caller must call discard for
+// the removed elements.
 func (d *document) splice(v value, c spliceOp) value {
 	items := v.body()
 	if v.tag() == tagArray {
@@ -143,7 +149,7 @@ func (c *spliceOp) offsets(elements []byte) (from, to int) {
 }
 
 // fitArray returns an array that holds the given items, adding as many levels of pages as
-// necessary. The individual elements must already have been passed through fit.
+// necessary. Any large element must already have been moved into its own records by document.fit.
 func (d *document) fitArray(items []byte) value {
 	if !hasPages(items) && len(items) <= inlineBytes {
 		return d.scratch.build(tagArray, items, nil, nil)

@@ -10,21 +10,24 @@ import (
 )
 
 // budget charges one command's work and scratch memory against its command.Limits, and records the
-// command's first error. Once the command has failed, every method that reports success returns
-// false and no further changes are stored.
+// command's first error. Work is counted in steps, an abstract unit of CPU time. Once the command
+// has failed, every method that reports success returns false and no further changes are stored.
 type budget struct {
 	call *command.Call
 	err  *resp.Error
-	// held is the scratch memory currently in use, in bytes, and borrowed is the amount that has
-	// been charged to the call so far.
+	// inUse is the scratch memory currently in use, in bytes, and charged is the amount that has
+	// been charged to the call so far. Releasing memory does not reduce charged.
 	held, borrowed int
 }
 
 // unlimited returns a budget without limits, for work that is not part of a command.
 func unlimited() *budget { return &budget{call: &command.Call{MaxValue: math.MaxInt64}} }
 
+// ok reports whether the command has neither failed nor exceeded a limit.
 func (b *budget) ok() bool { return b.err == nil && !b.call.Rejected() }
 
+// fail records err unless an earlier error is already recorded. It always returns false, so that a
+// caller can fail and return in one statement.
 func (b *budget) fail(err *resp.Error) bool {
 	if b.err == nil {
 		b.err = err
@@ -32,6 +35,7 @@ func (b *budget) fail(err *resp.Error) bool {
 	return false
 }
 
+// work charges the given number of steps and reports whether the command may continue.
 func (b *budget) work(steps int) bool { return b.call.MayWork(steps) && b.err == nil }
 
 // scan charges the work of skipping over the given number of bytes of encoded values.
@@ -59,9 +63,10 @@ func (b *budget) borrowMore() {
 	b.borrowed += more
 }
 
+// release returns borrowed scratch memory to the budget, so that the command can use it again.
 func (b *budget) release(bytes int) { b.held -= bytes }
 
-// keepBytes is the size of the largest buffer that is retained for the next command.
+// maxRetainedBytes is the size of the largest buffer that is retained for the next command.
 const keepBytes = 16 << 10
 
 // reuse returns buffer truncated to zero length, or nil if it is too large to be worth retaining.

@@ -7,8 +7,13 @@ import (
 	"unicode/utf8"
 )
 
-// cborReader converts CBOR (RFC 8949) to JSON text. It supports the subset that Redis writes, which
-// consists of definite-length items and typed arrays of little-endian numbers (RFC 8746).
+// cborReader converts CBOR (RFC 8949) to JSON text. One version of Redis's dump format stores JSON
+// documents as CBOR, so RESTORE needs this conversion. The reader supports the subset that Redis
+// writes, which consists of definite-length items and typed arrays of little-endian numbers (RFC
+// 8746).
+//
+// Its methods consume data and append to text. On malformed input they set bad, which the caller
+// checks once at the end.
 type cborReader struct {
 	data []byte
 	text []byte
@@ -27,6 +32,7 @@ const (
 	cborSimple
 )
 
+// cborToJSON converts data, which must hold exactly one CBOR item, to JSON text.
 func textOfCBOR(data []byte) ([]byte, error) {
 	r := cborReader{data: data}
 	r.item(0)
@@ -36,6 +42,7 @@ func textOfCBOR(data []byte) ([]byte, error) {
 	return r.text, nil
 }
 
+// take consumes and returns the next n bytes.
 func (r *cborReader) take(n uint64) []byte {
 	r.bad = r.bad || n > uint64(len(r.data))
 	if r.bad {
@@ -97,6 +104,7 @@ func (r *cborReader) string(s []byte) {
 	r.text = append(appendAllEscaped(append(r.text, '"'), s), '"')
 }
 
+// container converts an array of n items or a map of n pairs.
 func (r *cborReader) container(isMap bool, n uint64, depth int) {
 	brackets := "[]"
 	if isMap {
@@ -132,6 +140,7 @@ func floatFromBits(bits uint64, size int) float64 {
 	case 4:
 		return float64(math.Float32frombits(uint32(bits)))
 	}
+	// 15)>> Half precision has 1 sign bit, 5 exponent bits and 10 fraction bits.
 	sign := 1 - 2*float64(bits>>15)
 	exponent := int(bits >> 10 & 31)
 	fraction := float64(bits & 1023)
@@ -151,6 +160,9 @@ type numberType struct {
 	format *floatFormat // nil for integers
 }
 
+// numberTypeOf returns the element type of a typed array with the given tag. In RFC 8746, tags 64
+// to 79 denote integers and tags 84 to 86 little-endian floats. The low two bits give the size, and
+// for integers, bit 3 marks a signed type. Redis adds a tag of its own for bfloat16.
 func numberTypeOf(tag uint64) (t numberType, ok bool) {
 	const redisBF16 = 0x10000
 	switch tag {

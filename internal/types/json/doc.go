@@ -12,17 +12,12 @@
 //
 // A value is stored as its JSON text, except that a short head with a tag and a length replaces the
 // quotes, brackets and separators. A lookup can therefore skip a value without scanning it,
-// printing mostly copies bytes, and a stored value is rarely longer than its compact JSON text.
+// printing mostly copies bytes, and a stored value is rarely longer than its compact JSON text. The
+// following shows the general form and an example:
 //
-//	value   tag: 3 bits, length: 5 bits │ [length u8, u16 or u32: if the 5 bits are 29, 30 or 31] │ body
+//	tag: 3 bits, length: 5 bits │ [length u8, u16 or u32, if the 5 bits are 29, 30 or 31] │ body
 //
 //	{"a":[1,true]}   object 10 │ string 1 │ a │ array 7 │ literal 1 │ 1 │ literal 4 │ true
-//
-//	key            record                                      referred to by
-//	0              root value, size (see measure), next ID
-//	0, ID          the text of a long string                   long string: ID
-//	0, ID          elements or pages: see pages.go             page: elements below it, ID
-//	1, ID, name    number for the order of members, value      long object: ID, members, next number
 //
 // # Records
 //

@@ -18,19 +18,24 @@ const (
 // lookupSteps is the work charged for looking up one record.
 const lookupSteps = 8
 
-// document reads and modifies the records that make up the JSON document at one key.
+// document reads and modifies the records that make up the JSON document at one key. A small
+// document is a single root record. A string, array or object that outgrows 2 KiB is called long,
+// and is moved into records of its own, which its parent refers to by ID. The package comment
+// describes the layout.
 //
-// The values that it returns point into those records, and are invalidated by any change to them.
-// An edit therefore buffers its writes. If the edit succeeds, flush stores all of them, and
+// The values that document returns point into those records, and are invalidated by any change to
+// them. An edit therefore buffers its writes. If the edit succeeds, flush stores all of them, and
 // otherwise they are discarded.
 type document struct {
 	*budget
-	records  *store.Collection
-	detached bool // see execution.transact
+	records *store.Collection
+	// detached is true while a command edits a private copy of the records (see
+	// execution.transact).
+	detached bool
 
 	// The contents of the root record. root is nil if the key does not exist.
 	root   value
-	size   int64 // see measure
+	size   int64 // roughly the length of the JSON text; see measure
 	nextID uint64
 
 	writes  []write
@@ -81,12 +86,14 @@ func (d *document) reset() {
 	d.scratch.reset()
 }
 
+// newID allocates an ID for a long value or an array page.
 func (d *document) newID() uint64 {
 	d.nextID++
 	return d.nextID - 1
 }
 
-// keyOf builds the key of a record. The result is valid until the next call.
+// keyOf builds the key of a record from its prefix byte, its ID and, for a member of a long object,
+// its name. The result is valid until the next call.
 func (d *document) keyOf(first byte, id uint64, name []byte) []byte {
 	d.key = append(binary.AppendUvarint(append(d.key[:0], first), id), name...)
 	return d.key

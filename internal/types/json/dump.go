@@ -23,6 +23,7 @@ const (
 
 var errBadValue = errors.New("the JSON document is damaged")
 
+// dump converts a stored document to Redis's format, for DUMP and for exported snapshot files.
 func dump(e *store.Entry) rdb.Value {
 	d := newDocument()
 	d.load(collection.View(e))
@@ -46,6 +47,7 @@ func decode(v *rdb.Value) ([]rdb.Element, error) {
 	return records, nil
 }
 
+// parseModule parses the document in a Redis module value.
 func parseModule(m *rdb.ModuleValue) (value, error) {
 	text, err := textOf(m)
 	if err != nil {
@@ -59,6 +61,7 @@ func parseModule(m *rdb.ModuleValue) (value, error) {
 	return root, nil
 }
 
+// moduleText returns the JSON text in a Redis module value of any supported version.
 func textOf(m *rdb.ModuleValue) ([]byte, error) {
 	switch {
 	case m.Version < versionWithIndex || m.Version > versionCBOR:

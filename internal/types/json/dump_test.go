@@ -11,12 +11,16 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// payload returns a DUMP payload for a JSON document in the given version of Redis's format. In
+// versions 2 and 3, data is JSON text, and in version 4 it is CBOR. Any further items follow the
+// data.
 func payload(version int, data string, more ...rdb.Item) string {
 	items := append([]rdb.Item{{Kind: rdb.ItemText, Text: []byte(data)}}, more...)
 	module := &rdb.ModuleValue{Name: "ReJSON-RL", Version: version, Items: items}
 	return string(rdb.Dump(&rdb.Value{Type: rdb.Module, Module: module}))
 }
 
+// fromHex decodes hexadecimal digits, ignoring spaces.
 func fromHex(digits string) string {
 	data, _ := hex.DecodeString(strings.ReplaceAll(digits, " ", ""))
 	return string(data)
@@ -65,6 +69,9 @@ func TestRestore_RejectsCorruptPayloadAndKeepsTheOldValue(t *testing.T) {
 	db := newDatabase(t)
 	db.want(ok, "JSON.SET", "k", "$", "1")
 	bad := []string{payload(3, `{"a":`), payload(3, "1", rdb.Unsigned(0))}
+	// Each of these CBOR inputs is malformed or has no JSON equivalent. They include trailing data,
+	// a map key that is not a string, an indefinite length, invalid UTF-8, NaN and excessive
+	// nesting.
 	for _, digits := range []string{
 		"", "01 01", "a1 01 01", "9b ffffffffffffffff", "9f ff", "61 ff", "f97e00", "f7", "d84d 41 00",
 		"c1 40", "d854 42 007c", "3b ffffffffffffffff", strings.Repeat("81", 200) + "01",

@@ -6,6 +6,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
+// This file implements atomic edits of a document. An edit descends along a path, replaces the
+// value at its end, and rebuilds each parent on the way back up. Along the way it maintains the
+// document's size (see adopt and discard) and moves values that have outgrown their record into
+// records of their own (see fit). All writes are buffered until the edit is known to succeed.
+
 // dumpOverhead is the number of bytes that rdb.ModuleValue.Bytes adds to the length of the JSON
 // text. RESTORE applies max-value-bytes to the sum, so edits must do the same.
 const dumpOverhead = 8
@@ -47,8 +52,8 @@ func (d *document) replace(v value) (changed bool) {
 	return changed
 }
 
-// endEdit resets the per-edit state. Only a detached document may be edited again, so only then
-// does it reload the root record.
+// endEdit resets the per-edit state. It reloads the root record only for a detached document (see
+// execution.transact), because no other document may be edited twice by one command.
 func (d *document) endEdit() {
 	d.reset()
 	d.root = nil

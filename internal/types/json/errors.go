@@ -5,7 +5,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// Errors whose texts match Redis.
+// Errors whose texts match Redis. FPHA is the option of JSON.SET that selects a floating-point
+// format for arrays of numbers.
 var (
 	errNoKey      = resp.Err("could not perform this operation on a key that doesn't exist")
 	errNoPath     = resp.Err("Path does not exist")
@@ -30,7 +31,8 @@ var (
 	errFormat      = resp.Err("FORMAT is not supported, except as STRING or JSON in JSON.GET and JSON.SET")
 )
 
-// errNoSuch returns the error for a legacy path that does not match any value of type t.
+// errNoSuch returns the error for a legacy path (one that does not start with $) that does not
+// match any value of type t. The texts match Redis exactly, including its grammar.
 func errNoSuch(t ValueType) *resp.Error {
 	what := [...]string{
 		Boolean: "not a bool", Number: "does not contains a number",
@@ -39,6 +41,7 @@ func errNoSuch(t ValueType) *resp.Error {
 	return resp.Err(errNoPath.Text + " or " + what[t])
 }
 
+// errExpected returns the error for a path that matches a value whose type is not t.
 func errExpected(t ValueType) *resp.Error {
 	return resp.Errorf("WRONGTYPE", "wrong type of path value - expected %v", t)
 }

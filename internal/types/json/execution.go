@@ -8,6 +8,10 @@ import (
 
 // execution holds the state of one running JSON command. It is cached in the command.Call, so that
 // later commands can reuse its buffers.
+//
+// Methods that return a bool report whether the command may continue. When one returns false, the
+// error has been recorded in the budget, and execute sends it as the reply. Commands can therefore
+// chain their steps with &&.
 type execution struct {
 	budget
 	args      [][]byte
@@ -41,6 +45,8 @@ func execute(do func(x *execution)) func(*command.Call) {
 			c.W.Buf = c.W.Buf[:start]
 			c.W.Error(x.err)
 		}
+		// A command with several edits works on a private copy of the document (see transact).
+		// Discard the copy if the command failed.
 		if x.doc.detached && !x.ok() {
 			command.Abandon(c)
 		}
@@ -87,8 +93,8 @@ func (x *execution) pathArg(index int) bool {
 	return x.paths.parse(x.args[index], &x.path)
 }
 
-// intArg parses the argument at index as an integer, and returns absent if the argument is missing.
-// If it is not an integer, intArg fails the command.
+// intArg parses the argument at index as an integer, and returns def if the argument is missing. If
+// it is not an integer, intArg fails the command.
 func (x *execution) intArg(index int, absent int64) int64 {
 	if index >= len(x.args) {
 		return absent
@@ -100,7 +106,7 @@ func (x *execution) intArg(index int, absent int64) int64 {
 	return n
 }
 
-// atMost fails the command if it has more than n arguments, including the command name.
+// maxArgs fails the command if it has more than n arguments, including the command name.
 func (x *execution) atMost(n int) bool {
 	return len(x.args) <= n || x.failArity()
 }
@@ -122,13 +128,13 @@ func (x *execution) open(key []byte) bool {
 	return x.ok()
 }
 
-// openAtPath parses the arguments key [path] and opens the document, which need not exist.
+// openAtPath parses the arguments "key [path]" and opens the document, which need not exist.
 func (x *execution) openAtPath() bool { return x.atMost(3) && x.pathArg(2) && x.open(x.args[1]) }
 
 // exists fails the command if the open document does not exist.
 func (x *execution) exists() bool { return x.doc.root != nil || x.fail(errNoKey) }
 
-// openPresent opens the document at the command's key, and fails the command if it does not exist.
+// openExisting opens the document at the command's key, and fails the command if it does not exist.
 func (x *execution) openPresent() bool { return x.open(x.args[1]) && x.exists() }
 
 // eachMatch calls found for each value that x.path selects. It is meant for reads only.

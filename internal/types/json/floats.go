@@ -16,7 +16,8 @@ type floatFormat struct {
 	bits, maxExponent int
 }
 
-// The supported formats. They must not be modified.
+// The supported formats are IEEE 754 half, single and double precision, and bfloat16. They must not
+// be modified.
 var (
 	fp16 = floatFormat{"fp16", 11, 16}
 	bf16 = floatFormat{"bf16", 8, 128}
@@ -38,6 +39,8 @@ func floatFormatNamed(name []byte) *floatFormat {
 // is out of range.
 func (f *floatFormat) round(x float64) float64 {
 	_, exponent := math.Frexp(x)
+	// The lower bound on the exponent accounts for subnormal numbers, which have fewer significant
+	// bits.
 	unit := max(exponent, 3-f.maxExponent) - f.bits // exponent of the least significant bit
 	x = math.Ldexp(math.RoundToEven(math.Ldexp(x, -unit)), unit)
 	if _, exponent = math.Frexp(x); exponent > f.maxExponent {

@@ -88,6 +88,7 @@ func FuzzPath(f *testing.F) {
 	})
 }
 
+// FuzzRestoreCBOR checks that any CBOR payload that RESTORE accepts yields a consistent document.
 func FuzzRestoreCBOR(f *testing.F) {
 	for digits := range cborCases {
 		f.Add(fromHex(digits))

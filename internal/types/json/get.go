@@ -5,10 +5,15 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
+// doGet implements JSON.GET, which returns the values at zero or more paths as JSON text. Without a
+// path, it returns the whole document. A JSONPath, which starts with $, yields an array of all
+// matches, whereas a legacy path such as ".a.b" yields only its first match.
 func doGet(x *execution) {
+	// The printer is reused by later commands, so the whitespace options must not outlive this one.
 	defer func() { x.printer.layout = layout{} }()
 	paths := x.getOptions(make([][]byte, 0, 4))
 	if len(paths) == 0 {
+		// An index past the last argument selects the default path, which is the root.
 		x.pathArg(len(x.args))
 	} else if len(paths) == 1 {
 		x.paths.parse(paths[0], &x.path)
@@ -30,7 +35,7 @@ func doGet(x *execution) {
 	})
 }
 
-// getOptions parses the options of JSON.GET and appends the remaining arguments to paths.
+// parseGetOptions parses the options of JSON.GET and appends the remaining arguments to paths.
 func (x *execution) getOptions(paths [][]byte) [][]byte {
 	for args := x.args[2:]; len(args) > 0; args = args[1:] {
 		var option *[]byte
@@ -87,8 +92,8 @@ func (x *execution) printMatches(onlyFirst bool) (found bool) {
 	return v != nil
 }
 
-// printSeveral prints a JSON object with one member per path. If all paths are legacy paths, each
-// member holds the path's first match. Otherwise every member holds an array of all matches.
+// printPaths prints a JSON object with one member per distinct path. If all paths are legacy paths,
+// each member holds the path's first match. Otherwise every member holds an array of all matches.
 func (x *execution) printSeveral(paths [][]byte) {
 	legacy := true
 	for _, text := range paths {

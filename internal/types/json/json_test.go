@@ -20,6 +20,9 @@ import (
 
 const ok = "+OK\r\n"
 
+// database runs commands against an in-memory store, without a server, and returns their replies as
+// raw RESP2. The tests in this file use it for what the conformance cases cannot cover: memory use,
+// resource limits, large documents and behavior that depends on the cluster version.
 type database struct {
 	*commandtest.Executor
 	t testing.TB
@@ -36,6 +39,7 @@ func bytesOf(args []string) (all [][]byte) {
 
 func (db *database) do(args ...string) string { return db.Run(bytesOf(args)) }
 
+// want runs the command in args and fails the test unless it returns the given reply.
 func (db *database) want(reply string, args ...string) {
 	db.t.Helper()
 	if got := db.do(args...); got != reply {
@@ -43,7 +47,7 @@ func (db *database) want(reply string, args ...string) {
 	}
 }
 
-// limited applies a command with the given limits and returns its reply.
+// doLimited applies a command with the given limits and returns its reply.
 func (db *database) limited(l command.Limits, line string) string {
 	var replies []string
 	db.ApplyLimited(l, &replies, line)
@@ -59,6 +63,7 @@ func (db *database) visit(key string, f func(e *store.Entry)) {
 	}
 }
 
+// checkRecords fails the test if the records that store the document at key are inconsistent.
 func (db *database) checkRecords(key string) {
 	db.t.Helper()
 	var err error
@@ -68,6 +73,7 @@ func (db *database) checkRecords(key string) {
 	}
 }
 
+// wantDocument checks that the document at key is consistent and has the given compact text.
 func (db *database) wantDocument(key, text string) {
 	db.t.Helper()
 	db.want(resptest.Bulk(text), "JSON.GET", key)
@@ -279,6 +285,8 @@ func TestLimits_RejectedWriteChangesNothing(t *testing.T) {
 	}
 }
 
+// wantAllOrNothing runs line on a document with the given text, tripling the limits after each
+// rejection.
 func wantAllOrNothing(t *testing.T, text, line string, limits func(n int64) command.Limits) {
 	db := newDatabase(t)
 	db.want(ok, "JSON.SET", "k", "$", text)
@@ -485,6 +493,8 @@ func TestMSet_ResolvesAllPathsBeforeItWrites(t *testing.T) {
 
 func TestArithmetic_RejectsIntegerOverflowSinceVersion2(t *testing.T) {
 	db := newDatabase(t)
+	// Each case holds the initial number, the command, its operand, and the result at cluster
+	// version 1.
 	for _, c := range [][4]string{
 		{"9223372036854775807", "JSON.NUMINCRBY", "1", "9223372036854775808"},
 		{"9223372036854775808", "JSON.NUMINCRBY", "1", "9.223372036854776e18"},
@@ -511,6 +521,8 @@ func TestArithmetic_RejectsIntegerOverflowSinceVersion2(t *testing.T) {
 func TestFilter_OrdersBooleansButNotContainersSinceVersion2(t *testing.T) {
 	db := newDatabase(t)
 	const document = `[false,true,[1],{"a":1},null]`
+	// Each case deletes the elements that match the filter, and lists what remains at each cluster
+	// version.
 	for _, c := range []struct{ filter, inVersion1, inVersion2 string }{
 		{"@<true", document, `[true,[1],{"a":1},null]`},
 		{"@>false", document, `[false,[1],{"a":1},null]`},

@@ -31,6 +31,7 @@ func (n *node) write(to *strings.Builder) {
 		child.write(to)
 	}
 	if n.text == "[" || n.text == "{" {
+		// In ASCII, each closing bracket is two positions after its opening bracket.
 		to.WriteByte(n.text[0] + 2)
 	}
 }
@@ -41,7 +42,9 @@ func (n *node) String() string {
 	return b.String()
 }
 
-// model applies random edits both to a stored document and to a reference copy of it.
+// model applies random edits both to a stored document and to a simple tree of nodes, so that
+// TestEdits_MatchTheModel can compare the two. The values vary widely in size, so that strings,
+// arrays and objects move between the inline form and the long form, which spans several records.
 type model struct {
 	*rand.Rand
 	db    *database
@@ -49,6 +52,7 @@ type model struct {
 	names int
 }
 
+// newName returns a unique member name, which is occasionally very long.
 func (m *model) newName() string {
 	m.names++
 	if m.IntN(500) == 0 {
@@ -82,6 +86,7 @@ func (m *model) newValue(size int) *node {
 
 func (m *model) newSize() int { return [...]int{1, 1, 1, 1, 5, 5, 200, 1500}[m.IntN(8)] }
 
+// pathTo returns the path to child i of n, given the path to n.
 func (n *node) pathTo(path string, i int) string {
 	if n.text == "{" {
 		return path + "." + n.names[i]
@@ -103,6 +108,7 @@ func (m *model) pick() (*node, string) {
 	return n, path
 }
 
+// change makes one random edit, which adds, replaces or removes children of a container.
 func (m *model) change() {
 	n, path := m.pick()
 	count := len(n.children)
@@ -145,6 +151,7 @@ func (m *model) add(n *node, path string, at int) {
 	m.db.want(fmt.Sprintf("*1\r\n:%d\r\n", len(n.children)), args...)
 }
 
+// removeElements removes elements from the array n with JSON.ARRTRIM, JSON.DEL or JSON.ARRPOP.
 func (m *model) removeElements(n *node, path string, i int) {
 	switch end := i + 1 + m.IntN(len(n.children)-i); m.IntN(8) {
 	case 0:

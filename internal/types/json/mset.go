@@ -8,7 +8,8 @@ import (
 // tripleArgs is the number of arguments in each (key, path, value) triple of JSON.MSET.
 const tripleArgs = 3
 
-// targets holds the locations that one JSON.MSET triple writes to.
+// targets holds the locations that one JSON.MSET triple writes to, and the condition that each
+// location must still meet when it is written.
 type targets struct {
 	all  []location
 	only precondition // ifAbsent for a new member, otherwise ifPresent
@@ -26,6 +27,8 @@ func doMSet(x *execution) {
 	for at := 1; at < len(x.args) && x.pathArg(at+1) && x.open(x.args[at]); at += tripleArgs {
 		resolved = append(resolved, x.resolveTargets())
 	}
+	// Each triple's scratch memory is released after its write, but the resolved locations stay
+	// charged.
 	held := x.held
 	for i, t := range resolved {
 		triple := x.args[1+i*tripleArgs:]
@@ -53,6 +56,8 @@ func (x *execution) resolveTargets() targets {
 		return t
 	}
 	matches := x.eachOutermost(func(steps []step) {
+		// The root and existing values can always be written. A missing array element is an error.
+		// A missing member is added if its parent exists, and is skipped otherwise.
 		switch last := len(steps) - 1; {
 		case last < 0, d.find(d.root, steps) != nil:
 		case steps[last].name == nil:
@@ -79,9 +84,9 @@ func (x *execution) resolveTargets() targets {
 	return t
 }
 
-// recordTriples records the command's effects as one JSON.MSET per key. The triples for a key
-// cannot be split further, because all of their paths refer to the document as it was before the
-// first triple.
+// recordTriples records the command in the change log as one JSON.MSET per key. The triples for a
+// key cannot be split further, because all of their paths refer to the document as it was before
+// the first triple.
 func (x *execution) recordTriples() {
 	byKey := map[string][][]byte{}
 	for triple := range slices.Chunk(x.args[1:], tripleArgs) {

@@ -137,6 +137,7 @@ func (d *document) compareNumbers(a, b value) int {
 	if f != g || math.Abs(f) < 1<<53 {
 		return cmp.Compare(f, g)
 	}
+	// The numbers round to the same float64, but at this magnitude they can still differ.
 	exact := func(v value) *big.Float {
 		if isFloat(v.body()) {
 			return big.NewFloat(f)

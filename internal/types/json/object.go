@@ -7,9 +7,13 @@ import (
 	"slices"
 )
 
-// longObject is the decoded reference to an object that stores each member in a separate record.
-// The records are sorted by name, so each one starts with a sequence number that preserves the
-// order of the members.
+// This file reads and edits JSON objects, which have two representations. An inline object stores
+// alternating names and values in its body. Once that body would exceed inlineBytes, the object
+// becomes a long object, which stores each member in a separate record.
+
+// longObject is the decoded reference to a long object. The records of its members are sorted by
+// name, so each one starts with a sequence number that preserves the order of the members. members
+// is their count, and nextOrder is the sequence number for the next new member.
 type longObject struct{ id, members, nextOrder uint64 }
 
 func decodeLongObject(v value) (o longObject) {
@@ -206,7 +210,8 @@ func (d *document) putMember(id, order uint64, name []byte, v value) {
 }
 
 // fitObject converts an inline object to a long object if it is too large, and otherwise returns it
-// unchanged. Its values must already have been passed through fit.
+// unchanged. Any large value in it must already have been moved into its own records by
+// document.fit.
 func (d *document) fitObject(v value) value {
 	if len(v.body()) <= inlineBytes {
 		return v
@@ -239,6 +244,7 @@ func (d *document) removeMember(v value, name []byte) value {
 	}
 	body := v.body()
 	at, _, end := findMember(body, name)
+	// Find the last member, which consists of two values: its name and its value.
 	last := skip(body, end, max(count(body[end:])-2, 0))
 	return d.scratch.build(tagObject, body[:at], body[last:], body[end:last])
 }

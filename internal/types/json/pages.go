@@ -40,7 +40,7 @@ func countInPages(items []byte) (total int) {
 	return total
 }
 
-// pageWith returns the offset of the page that contains element i, and the number of elements
+// findPage returns the offset of the page that contains element i, and the number of elements
 // before that page. If i is past the end, it returns the last page.
 func pageWith(items []byte, i int) (at, before int) {
 	for {

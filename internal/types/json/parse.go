@@ -16,9 +16,12 @@ import (
 // maxDepth is the maximum nesting depth of arrays and objects. It matches Redis.
 const maxDepth = 127
 
-// parser converts JSON text (RFC 8259) to encoded values. A parsed value is entirely inline,
-// however large it is, so it must be adopted before it can be stored in a document. On error, the
-// parser's methods return false and record the error in the budget.
+// parser converts JSON text (RFC 8259) to the encoded form in which values are stored (see value).
+// It is a recursive descent parser that appends to a single buffer, out.
+//
+// A parsed value is one contiguous byte string, however large it is, so document.adopt must split
+// it into records before it can be stored. On error, the parser's methods return false and record
+// the error in the budget.
 type parser struct {
 	*budget
 	floats *floatFormat // format to round numeric arrays to, or nil for no rounding
@@ -109,6 +112,7 @@ func (p *parser) value() bool {
 		return p.failAt("expected value")
 	}
 	p.out = append(p.out, literal...)
+	// The encoded literal is the word preceded by a one-byte head.
 	p.at += len(literal) - 1
 	return true
 }
@@ -209,7 +213,7 @@ func (p *parser) plainText() []byte {
 	return text[:n]
 }
 
-// container parses an array or an object. last is its closing bracket.
+// container parses an array or an object. closer is its closing bracket.
 func (p *parser) container(t tag, last byte) bool {
 	if p.depth == maxDepth {
 		return p.failAt(errTooDeep.Text)

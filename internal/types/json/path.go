@@ -37,6 +37,8 @@ type segment struct {
 	descends  bool
 }
 
+// selector chooses children of a container: one child by name or index, all children, a slice of an
+// array, or the children that satisfy a filter.
 type selector struct {
 	kind        selectorKind
 	step            // for selectChild; for selectSlice, index is the start
@@ -83,7 +85,7 @@ type pathParser struct {
 	nesting int
 }
 
-// parse parses a complete path into to, reusing the capacity of to.steps. Names in the result may
+// parse parses a complete path into dst, reusing the capacity of dst.steps. Names in the result may
 // point into text.
 func (p *pathParser) parse(text []byte, to *path) bool {
 	const scratchPerByte = 64
@@ -179,6 +181,7 @@ func (p *pathParser) dotted(to *path, descends bool) bool {
 	}
 	rest := p.text[p.at:]
 	n := 0
+	// OR the bytes together, so that UTF-8 validation can be skipped for an ASCII name.
 	var allBits byte
 	for ; n < len(rest) && nameBytes[rest[n]]; n++ {
 		allBits |= rest[n]
@@ -214,6 +217,7 @@ func (p *pathParser) bracketed(to *path, descends bool) bool {
 	return p.accept("]") || p.expected("`]`")
 }
 
+// selector parses one selector inside brackets.
 func (p *pathParser) selector() (s selector, ok bool) {
 	switch p.peek() {
 	case '*':
@@ -240,8 +244,8 @@ func (p *pathParser) selector() (s selector, ok bool) {
 	return s, s.stride > 0 || p.expected("a positive step")
 }
 
-// integer parses an array index, and returns absent if there is none. It clamps the index to the
-// int32 range, which is safe because no array is that long.
+// integer parses an array index, and returns def if there is none. It clamps the index to the int32
+// range, which is safe because no array is that long.
 func (p *pathParser) integer(absent int) (n int, ok bool) {
 	p.peek()
 	size, integer, ok := scanNumber(p.text[p.at:])

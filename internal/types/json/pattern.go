@@ -8,7 +8,11 @@ import (
 	"unicode/utf8"
 )
 
-// pattern is a compiled regular expression for the =~ filter operator. It uses RE2 syntax.
+// pattern is a compiled regular expression for the =~ operator in a JSONPath filter. It uses RE2
+// syntax.
+//
+// Patterns come from clients, and a short one can be expensive to compile or match. Most of this
+// file estimates that cost in advance, in steps, so that it can be charged against work-limit.
 type pattern struct {
 	text    []byte
 	regexp  *regexp.Regexp // nil for an invalid pattern, which matches nothing, as in Redis
@@ -25,8 +29,8 @@ const (
 	maxStates       = 10_000
 )
 
-// matches reports whether the pattern matches any part of text. Both arguments are in stored form.
-// The compiled pattern is cached in c.
+// matches reports whether the pattern matches any part of text. Both arguments are in stored form,
+// which means that they still contain JSON escapes. The compiled pattern is cached in c.
 func (s *selection) matches(c *condition, text, patternText []byte) bool {
 	s.doc.scan(len(patternText))
 	if c.pattern == nil || !bytes.Equal(c.pattern.text, patternText) {
@@ -40,7 +44,7 @@ func (s *selection) matches(c *condition, text, patternText []byte) bool {
 	return p.regexp != nil && s.doc.work(steps) && p.regexp.Match(unescape(text))
 }
 
-// literalPattern fails the command if the condition has a literal pattern that is too large.
+// checkLiteralPattern fails the command if the condition has a literal pattern that is too large.
 // Patterns that come from the document are checked later, by compile.
 func (p *pathParser) literalPattern(c *condition) bool {
 	v := c.right.literal

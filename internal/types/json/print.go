@@ -3,7 +3,11 @@ package json
 import "github.com/prakashpandey/vegadb/internal/command"
 
 // printer formats encoded values as JSON text. A reply may consist of several texts, such as one
-// per key for JSON.MGET. The printer builds them one at a time in text.
+// per key for JSON.MGET. The printer builds them one at a time in text, and sendText moves each one
+// to the reply. Methods that return a bool report whether the command is still within its limits.
+//
+// For a very large reply, the printer first makes a pass that only measures the output (see
+// printReply).
 type printer struct {
 	doc *document
 	layout
@@ -22,7 +26,7 @@ type replySize struct {
 	longest  int  // size of the longest completed text
 }
 
-// countAboveBytes is the amount by which a reply may exceed the size of its document before the
+// measureAboveBytes is the amount by which a reply may exceed the size of its document before the
 // printer stops building it and only measures it.
 const countAboveBytes = 4 << 20
 
@@ -123,6 +127,7 @@ func (p *printer) drop(n int) bool {
 	return p.fits(len(p.text))
 }
 
+// grow charges the budget for at least need bytes of text, plus some headroom.
 func (p *printer) grow(need int) bool {
 	more := need + need/4 + 256 - p.capacity
 	p.capacity += more
@@ -188,6 +193,8 @@ func (p *printer) separate() bool {
 	return p.breakLine()
 }
 
+// breakLine writes the newline and indentation for the current nesting level, which are empty for
+// compact output.
 func (p *printer) breakLine() bool {
 	if p.counting {
 		return p.drop(len(p.newline) + p.level*len(p.indent))

@@ -5,9 +5,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
 )
 
-// The read commands in this file reply with an array of results for a JSONPath, and with a single
-// result for a legacy path. Their replies for a missing key or value vary from command to command,
-// as they do in Redis.
+// The read commands in this file reply with an array of results for a JSONPath (which starts with
+// $), and with a single result for a legacy path (such as ".a.b"). Their replies for a missing key
+// or value vary from command to command, as they do in Redis.
 
 // replyEach writes an array, calling reply to write an element for each value that x.path selects.
 func (x *execution) replyEach(reply func(v value)) {
@@ -33,13 +33,15 @@ type typedRead struct {
 	noKey, noKeyLegacy, noValue, otherType *resp.Error
 }
 
-// do executes the command, whose arguments are key [path].
+// do executes the command, whose arguments are "key [path]".
 func (r typedRead) do(x *execution) {
 	if x.atMost(3) && x.pathArg(2) {
 		r.replyTo(x, func(v value) { r.reply(x, v) })
 	}
 }
 
+// replyTo opens the document and calls reply for each selected value of the required type. For a
+// JSONPath, it writes null for values of other types.
 func (r *typedRead) replyTo(x *execution, reply func(v value)) {
 	if !x.open(x.args[1]) {
 		return
@@ -73,6 +75,7 @@ func (r *typedRead) replyToLegacy(x *execution, reply func(v value)) {
 	}
 }
 
+// replyNullOr fails the command with err, or replies with null if err is nil.
 func (x *execution) replyNullOr(err *resp.Error) {
 	if err != nil {
 		x.fail(err)
@@ -109,7 +112,7 @@ func arrIndex() func(x *execution) {
 	}
 }
 
-// indexOf returns the index of the first occurrence of wanted in array between start and stop, or
+// indexOf returns the index of the first occurrence of target in array between start and stop, or
 // -1 if there is none. A stop of 0 means the end of the array. As in Redis, a start past the end is
 // clamped to the last element.
 func (d *document) indexOf(array, wanted value, start, stop int64) (place int) {
@@ -129,6 +132,7 @@ func (d *document) indexOf(array, wanted value, start, stop int64) (place int) {
 	return place
 }
 
+// doType implements JSON.TYPE. In RESP3, its reply is wrapped in an additional array.
 func doType(x *execution) {
 	if !x.openAtPath() {
 		return

@@ -8,9 +8,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Reader evaluates JSONPaths outside of a command, on behalf of search. The zero value is ready to
-// use, and it reuses its buffers between calls. A Reader is not safe for concurrent use, and its
-// methods must not be called from within Select's visit callback.
+// Reader evaluates JSONPaths outside of a command, so that search indexes can extract fields from
+// stored documents. Select and Text do not return errors; call Result afterward to check for one.
+//
+// The zero value is ready to use, and it reuses its buffers between calls. A Reader is not safe for
+// concurrent use, and its methods must not be called from within Select's visit callback.
 type Reader struct {
 	Limits command.Limits // applied to each call separately
 
@@ -78,6 +80,7 @@ func (r *Reader) Text(records *store.Collection) []byte {
 	return x.printed(x.doc.root)
 }
 
+// compactText returns v as compact JSON. The result is valid until the printer is used again.
 func (x *execution) printed(v value) []byte {
 	x.printer.text = x.printer.text[:0]
 	x.printer.value(v)

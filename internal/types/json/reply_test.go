@@ -24,6 +24,9 @@ func (db *database) read(limit int64, args ...string) (reply string, allocated u
 	return string(db.W.Buf), after.TotalAlloc - before.TotalAlloc
 }
 
+// Each request would produce a reply larger than the 256 MiB limit from a document of at most about
+// 1 MiB, through whitespace options or repetition. It must be rejected without allocating that
+// reply.
 func TestGet_RejectsALongReplyBeforeBuildingIt(t *testing.T) {
 	db := newDatabase(t)
 	db.want(ok, "JSON.SET", "deep", "$", strings.Repeat(`{"a":`, 100)+"1"+strings.Repeat("}", 100))
@@ -51,9 +54,12 @@ func TestGet_RejectsALongReplyBeforeBuildingIt(t *testing.T) {
 	}
 }
 
+// A reply that is much larger than its document is first measured and then built in a second pass.
+// The result must be correct, even if it is exactly as large as the limit allows.
 func TestGet_BuildsALongReplyThatFits(t *testing.T) {
 	db := newDatabase(t)
 	db.want(ok, "JSON.SET", "k", "$", `{"a":[[],{},"",1],"b":{"c":[2]}}`)
+	// In this template, ">" stands for one level of indentation.
 	const short = "{\n>\"a\": [\n>>[],\n>>{},\n>>\"\",\n>>1\n>],\n>\"b\": {\n>>\"c\": [\n>>>2\n>>]\n>}\n}"
 	indent := strings.Repeat("[", 1<<19)
 	text := strings.ReplaceAll(short, ">", indent)

@@ -17,6 +17,7 @@ func (d *document) replaceScalar(steps []step, v value) bool {
 	if len(steps) > len(containers) || v.tag() > tagString {
 		return false
 	}
+	// Follow the path within the root record, remembering where each enclosing container starts.
 	root := d.root
 	at := 0
 	end := len(root)
@@ -28,6 +29,7 @@ func (d *document) replaceScalar(steps []step, v value) bool {
 	}
 	old := root[at:end]
 	growth := len(v) - len(old)
+	// Only literals and inline strings have a tag that is at most tagString.
 	if old.tag() > tagString || len(root)+growth > inlineBytes {
 		return false
 	}
@@ -37,6 +39,8 @@ func (d *document) replaceScalar(steps []step, v value) bool {
 	}
 	record := d.scratch.alloc(len(root) + growth + 2*binary.MaxVarintLen64)
 	record = append(append(append(record, root[:at]...), v...), root[end:]...)
+	// Overwrite each container's head with its new length. Give up if a head would change in width,
+	// because that would shift the bytes after it.
 	for _, at := range containers[:len(steps)] {
 		start, end := span(root, at)
 		if head := appendHead(record[at:at], root[at:].tag(), end-start+growth); len(head) != start-at {

@@ -17,7 +17,8 @@ func (s *scratch) reset() {
 	s.pending = 0
 }
 
-// hold charges scratch memory to the budget until the next reset.
+// charge adds scratch memory to the budget until the next reset, and reports whether the command
+// may continue.
 func (s *scratch) hold(bytes int) bool {
 	s.pending += bytes
 	return s.budget.borrow(bytes)
@@ -27,6 +28,7 @@ func (s *scratch) hold(bytes int) bool {
 func (s *scratch) alloc(n int) []byte {
 	s.hold(n)
 	if n > cap(s.arena)-len(s.arena) {
+		// Start a new chunk. Buffers that were returned earlier keep the old chunk alive.
 		s.arena = make([]byte, 0, max(n, min(2*cap(s.arena)+n, keepBytes)))
 	}
 	start := len(s.arena)

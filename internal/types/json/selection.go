@@ -1,6 +1,8 @@
 package json
 
-// selection evaluates paths against a document. It visits matches in the order specified by RFC 9535.
+// selection evaluates JSONPaths against a document. It visits matches in the order specified by RFC 9535.
+// Each method stops and returns false as soon as its callback returns false or the command has
+// failed.
 type selection struct {
 	doc *document
 	// trail holds the steps from the end of path.steps to the value currently being visited.
@@ -59,6 +61,7 @@ func (s *selection) walk(v value, segments []segment, found func(v value) bool) 
 			return false
 		}
 	}
+	// The visit closure reads rest, so this makes it apply the current segment again to each child.
 	rest = segments
 	return !segments[0].descends || s.doc.eachChild(v, visit)
 }
@@ -82,6 +85,7 @@ func (s *selection) apply(by *selector, v value, visit func(to step, child value
 	case !v.is(Array):
 		return true
 	}
+	// The selector is a slice of the form [index:end:stride].
 	n := d.length(v)
 	from := clampIndex(int64(by.index), n)
 	to := clampIndex(int64(by.end), n)

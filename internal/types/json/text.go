@@ -14,7 +14,7 @@ import (
 // needsEscape reports whether b must be escaped in a JSON string.
 func needsEscape(b byte) bool { return b < ' ' || b == '"' || b == '\\' }
 
-// escapes is like needsEscape, but for a rune.
+// runeNeedsEscape is like needsEscape, but for a rune.
 func escapes(r rune) bool { return r < utf8.RuneSelf && needsEscape(byte(r)) }
 
 // appendEscaped appends r in stored form.

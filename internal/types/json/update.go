@@ -6,6 +6,10 @@ import (
 	"slices"
 )
 
+// This file applies a write to every value that a path selects. Editing the document invalidates
+// any search in progress, so a command first collects the location of each match (see locate), then
+// edits the locations one at a time, and finally builds its reply from the results.
+
 // transact makes all further edits to the open document atomic, so that they take effect only if
 // the whole command succeeds. It detaches the collection, after which each edit copies the tree
 // nodes that it modifies. If the command fails, execute discards the copies.
@@ -15,7 +19,7 @@ func (x *execution) transact() {
 	x.doc.load(x.doc.records)
 }
 
-// fitsBelow fails the command if storing the parsed values inside depth enclosing containers would
+// checkDepth fails the command if storing the parsed values inside depth enclosing containers would
 // exceed maxDepth.
 func (x *execution) fitsBelow(depth int) bool {
 	return depth+x.parser.deepest <= maxDepth || x.fail(errTooDeep)
@@ -102,7 +106,8 @@ func hasPrefix(steps, prefix []step) bool {
 	return len(steps) >= len(prefix) && slices.EqualFunc(steps[:len(prefix)], prefix, same)
 }
 
-// result is the outcome of a write for one selected value.
+// result is the outcome of a write for one selected value. Depending on the command, it is either a
+// number, such as a new length, or a text, such as a popped element.
 type result struct {
 	applied bool // whether the value was of the required type
 	number  int

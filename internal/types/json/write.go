@@ -7,8 +7,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// Each write command in this file applies to values of one type, and leaves selected values of
-// other types unchanged.
+// This file implements the commands that modify numbers, booleans, strings and arrays. Each command
+// applies to values of one type, and leaves selected values of other types unchanged. It passes a
+// change function to execution.update, which calls that function for every match of the right type.
+// The function returns the replacement value and fills in the result for the reply.
 
 // do implements JSON.NUMINCRBY, JSON.NUMMULTBY and JSON.NUMPOWBY.
 func (op operation) do(x *execution) {
@@ -69,6 +71,8 @@ func (x *execution) replyNumbers() {
 	w.Bulk(x.printer.text)
 }
 
+// doToggle implements JSON.TOGGLE. It reports each new value as 1 or 0, or as "true" or "false" for
+// a legacy path (one that does not start with $).
 func doToggle(x *execution) {
 	if !x.openAtPath() || !x.exists() {
 		return
@@ -95,6 +99,7 @@ func doToggle(x *execution) {
 
 // doStrAppend implements JSON.STRAPPEND key [path] value.
 func doStrAppend(x *execution) {
+	// If the path is omitted, an index past the last argument makes pathArg select the root.
 	pathAt := 2
 	if len(x.args) == 3 {
 		pathAt = len(x.args)

@@ -15,6 +15,9 @@ func Commands() command.Family {
 	}
 }
 
+// keyCommands returns the specs of the general key commands. A spec that sets Like inherits its
+// unset fields from the named command, and a spec with neither Do nor Encode is executed by the
+// server or the engine. See command.Spec for the meaning of each field.
 func keyCommands() []*command.Spec {
 	const perKey = "O(N) where N is the number of keys"
 	specs := []*command.Spec{
@@ -101,6 +104,7 @@ func keyCommands() []*command.Spec {
 	return append(slices.Concat(specs, renameCommands(), sortCommands()), objectCommand(), randomKey)
 }
 
+// expiryCommands returns the specs of the commands that set, remove and report a key's expiry.
 func expiryCommands() []*command.Spec {
 	return []*command.Spec{
 		{

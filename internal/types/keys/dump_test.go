@@ -29,6 +29,7 @@ func TestDump_EveryTypeSurvivesDumpAndRestore(t *testing.T) {
 			t.Fatalf("%s = %q, want no error", line, reply)
 		}
 	}
+	// In each read command, "@" stands for the key.
 	for key, reads := range map[string][]string{
 		"string": {"GET @"}, "list": {"LRANGE @ 0 -1"}, "set": {"SMEMBERS @"}, "zset": {"ZRANGE @ 0 -1 WITHSCORES"}, "hash": {"HGETALL @", "HPEXPIRETIME @ FIELDS 2 f g"},
 		"stream": {"XRANGE @ - +", "XINFO STREAM @ FULL", "XPENDING @ g", "XPENDING @ g - + 9"},

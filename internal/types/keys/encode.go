@@ -6,6 +6,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
+// The commands in this file are not stored in the replicated log as their arguments. Instead, a
+// Spec.Encode function translates each request into a compact binary operation, which it appends to
+// the log entry in dst.
+
 // encodeDel is the Spec.Encode function of DEL. It is called once per key, with that key as its
 // only argument.
 func encodeDel(dst []byte, args [][]byte, _ int64) ([]byte, error) {

@@ -24,11 +24,13 @@ func doTTL(remaining bool, unit int64) func(*command.Call) {
 			if remaining {
 				ms -= c.Now
 			}
+			// This equals (ms + unit/2) / unit, but cannot overflow.
 			c.W.Int(ms/unit + (ms%unit+unit/2)/unit)
 		}
 	}
 }
 
+// doExists implements EXISTS and TOUCH. A key that is named several times is counted each time.
 func doExists(c *command.Call) {
 	var present int64
 	for _, key := range c.Args[1:] {

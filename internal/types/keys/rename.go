@@ -119,6 +119,8 @@ func parseCopy(args [][]byte) (o copyOptions, err *resp.Error) {
 	return o, nil
 }
 
+// doCopy executes COPY. It replies with 0 if the source does not exist, or if the destination
+// exists and REPLACE is not given.
 func doCopy(c *command.Call) {
 	o, err := parseCopy(c.Args)
 	if c.ReplyIfError(err) {
@@ -141,6 +143,8 @@ func doCopy(c *command.Call) {
 	c.W.Int(collection.OneIf(c.Copy(from, to, c.ExpiryOf(from))))
 }
 
+// copyGrowth is the Spec.Growth function of COPY. It returns lower and upper bounds on the number
+// of bytes that the command adds.
 func copyGrowth(s *command.Sizes, args [][]byte) (least, most int64) {
 	return s.StoredBytes(args[1]) - s.StoredBytes(args[2]), s.ValueBytes(args[1]) + s.Pending
 }

@@ -107,6 +107,7 @@ func (end listEnd) doPop(c *command.Call) {
 	}
 }
 
+// doLMPop executes LMPOP, which pops from the first of several lists that is not empty.
 func doLMPop(c *command.Call) {
 	collection.MultiPop(c, store.KindList, parseListEnd, func(key []byte, list *store.Collection, end listEnd, n int) {
 		c.W.Array(n)
@@ -148,6 +149,7 @@ func moveElement(c *command.Call, from, to listEnd) {
 	s.Cut(i, end)
 	to.push(d, value)
 	orderMoveEvents(c, from, to)
+	// Record the move in the change log as a separate step for each key: a pop and a push.
 	c.RecordRemoval(from.popCommand(), source, 1)
 	c.RecordStep(to.pushCommand(), destination, value)
 	c.W.Bulk(value)
@@ -194,7 +196,8 @@ func multiPopEvent(args [][]byte, keys *command.KeyList, _ int) string {
 	return endAt(args[keys.Position(keys.Len()-1)+1]).popCommand()
 }
 
-// endAt converts a LEFT or RIGHT argument, which must already have been validated, to a listEnd.
+// validatedEnd converts a LEFT or RIGHT argument, which must already have been validated, to a
+// listEnd.
 func endAt(word []byte) listEnd {
 	end, _ := parseListEnd(word)
 	return end

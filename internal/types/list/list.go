@@ -11,6 +11,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
+// This file implements the list commands that address elements by index or by value: LINDEX, LSET,
+// LRANGE, LTRIM, LINSERT and LREM. The commands that push and pop are in ends.go.
+
 var errIndexRange = resp.Err("index out of range")
 
 func doLIndex(c *command.Call) {
@@ -86,12 +89,15 @@ func doLTrim(c *command.Call) {
 	if list == nil {
 		return
 	}
+	// Publish the keyspace event even if nothing is removed.
 	c.ForceEvent(c.Args[1])
 	list.Cut(to, list.Len())
 	list.Cut(0, from)
 	c.W.OK()
 }
 
+// doLInsert executes LINSERT. It replies with the new length, with 0 if the list does not exist, or
+// with -1 if the pivot is not found.
 func doLInsert(c *command.Call) {
 	after := resp.EqualFold(c.Args[2], "after")
 	if !after && !resp.EqualFold(c.Args[2], "before") {
@@ -116,6 +122,8 @@ func doLInsert(c *command.Call) {
 	c.W.Int(-1)
 }
 
+// doLRem executes LREM, which removes up to count matching elements. A negative count searches from
+// the tail, and 0 removes all matches.
 func doLRem(c *command.Call) {
 	count, ok := parse.Int(c, c.Args[2])
 	if !ok {
@@ -159,7 +167,8 @@ func removeAt(list *store.Collection, found []int) {
 	}
 }
 
-// openList opens the list named by the command's first argument; see Call.Open.
+// openList opens the list named by the command's first argument. A missing key is opened as an
+// empty list. If the key holds another type, openList replies with an error and returns nil.
 func openList(c *command.Call) *store.Collection { return c.Open(c.Args[1], store.KindList) }
 
 // openExisting is like openList, but if the list does not exist, it calls replyAbsent and returns

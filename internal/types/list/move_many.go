@@ -17,14 +17,14 @@ const (
 	moveOptionsSyntax = " how-many:[selector:(COUNT count | EXACTLY exactly:integer) ordering:(OBO | BULK)]"
 )
 
-// moveOptions holds the options of LMOVEM and BLMOVEM, which specify how many elements to move and
-// in what order.
+// moveOptions holds the options of LMOVEM and BLMOVEM, the variants of LMOVE that move multiple
+// elements. The options specify how many elements to move and in what order.
 type moveOptions struct {
 	count   int64
 	exactly bool // move nothing if the source has fewer than count elements
-	// oneByOne is true if the elements are pushed in the order in which they were popped, as a
-	// series of LMOVE commands would do. Otherwise, they keep the order that they had in the
-	// source.
+	// oneByOne (the OBO option) is true if the elements are pushed in the order in which they were
+	// popped, as a series of LMOVE commands would do. Otherwise (BULK), they keep the order that
+	// they had in the source.
 	oneByOne bool
 }
 
@@ -74,6 +74,7 @@ func moveMany(c *command.Call, options [][]byte) {
 	if values == nil {
 		return
 	}
+	// Moving elements one by one reverses their order if both lists use the same end.
 	if b.oneByOne && from == to {
 		slices.Reverse(values)
 	}
@@ -81,6 +82,7 @@ func moveMany(c *command.Call, options [][]byte) {
 	for _, value := range values {
 		c.W.Bulk(value)
 	}
+	// Pushing onto the head reverses the order, so push the last element first.
 	if to == left {
 		slices.Reverse(values)
 	}
@@ -88,6 +90,7 @@ func moveMany(c *command.Call, options [][]byte) {
 		to.push(destination, value)
 	}
 	orderMoveEvents(c, from, to)
+	// Record the move in the change log as a separate step for each key: a pop and a push.
 	if c.RecordsSteps() {
 		c.RecordRemoval(from.popCommand(), c.Args[1], int64(n))
 		c.RecordCommand(c.Args[2], append([][]byte{[]byte(to.pushCommand()), c.Args[2]}, values...))

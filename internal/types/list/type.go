@@ -32,7 +32,8 @@ func Type() *command.Type {
 	}
 }
 
-// maxListpackBytes is the size up to which Redis stores a list as a listpack by default.
+// maxListpackBytes is the size up to which Redis, by default, stores a list as a listpack, its
+// compact encoding for small collections.
 const maxListpackBytes = 8 << 10
 
 // encoding returns the reply to OBJECT ENCODING. To find out which encoding Redis would use, it

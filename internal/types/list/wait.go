@@ -7,8 +7,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
-// This file defines the blocking list commands. Their Do functions never block; see command.Wait
-// for how the waiting works.
+// This file defines the blocking list commands, such as BLPOP. Their Do functions never block, and
+// reply with null if there is no element. The server does the waiting: it calls the Ready function
+// of the command's command.Wait, and runs Do only once Ready reports that an element is available.
 
 func blockingCommands() []*command.Spec {
 	const flags = command.FlagWrite | command.FlagBlocking
@@ -74,6 +75,8 @@ func (end listEnd) doBlockingPop(c *command.Call) {
 	}
 }
 
+// readyToMove is the Wait.Ready function of BLMOVE and BRPOPLPUSH, which wait only for their source
+// list. waited is true if the request has already been waiting.
 func readyToMove(c *command.Call, again bool) command.Found {
 	return collection.FirstReady(c, c.Args[1:2], store.KindList, again)
 }

@@ -9,6 +9,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
+// This file implements XADD, which appends an entry to a stream, and XSETID. An XADD with the IDMP
+// or IDMPAUTO option is idempotent: the stream records the request, so that a retry does not add a
+// second entry (see producers.go).
+
 var errStreamTop = resp.Err("The ID specified in XADD is equal or smaller than the target stream top item")
 
 // parseXAdd parses an XADD request into its options, its ID and the entry's fields. If the request
@@ -126,8 +130,8 @@ func recordCommand(c *command.Call, name string, options [][]byte, id []byte, fi
 	}
 }
 
-// newID is the ID argument of XADD. It is either explicit (5-1), asks for the next sequence number
-// (5-*), or asks for a fully generated ID (*).
+// newID is the ID argument of XADD. It is either explicit ("5-1"), requests the next sequence
+// number ("5-*", which sets autoSeq), or requests a fully generated ID ("*", which sets auto).
 type newID struct {
 	streamID
 	nextSeq, next bool
@@ -142,8 +146,8 @@ func parseNewID(arg []byte) (n newID, err *resp.Error) {
 	return n, err
 }
 
-// after returns the ID to assign to a new entry, given the stream's last ID and the current time in
-// Unix milliseconds. It returns an error if the ID would not be greater than last.
+// resolve returns the ID to assign to a new entry, given the stream's last ID and the current time
+// in Unix milliseconds. It returns an error if the ID would not be greater than last.
 func (n newID) after(last streamID, now int64) (streamID, *resp.Error) {
 	following, ok := last.next()
 	switch {
@@ -159,6 +163,8 @@ func (n newID) after(last streamID, now int64) (streamID, *resp.Error) {
 	return n.streamID, nil
 }
 
+// doXSetID executes XSETID, which sets the stream's last ID and, optionally, its count of entries
+// added and its highest deleted ID. It rejects values that contradict the stream's contents.
 func doXSetID(c *command.Call) {
 	id, err := parseStreamID(c.Args[2], 0)
 	var deleted streamID

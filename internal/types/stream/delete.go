@@ -6,6 +6,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
 )
 
+// This file implements the commands that delete entries by ID. A consumer group can still refer to
+// an entry, because the entry is unread or pending (delivered but not acknowledged). XDEL ignores
+// such references, whereas XDELEX and XACKDEL let the client choose how to treat them (see
+// referencePolicy).
+
 func doXDel(c *command.Call) {
 	s := openStream(c, c.Args[1])
 	switch {
@@ -36,8 +41,8 @@ const (
 	entryReferenced = 2 // not deleted, because ACKED was given and a group still needs the entry
 )
 
-// parseDeletions parses the arguments of XDELEX and XACKDEL, which have the form [KEEPREF | DELREF
-// | ACKED] IDS numids id....
+// parseDeletions parses the arguments of XDELEX and XACKDEL, which have the form "[KEEPREF | DELREF
+// | ACKED] IDS numids id...".
 func parseDeletions(args [][]byte) (r references, ids [][]byte, err *resp.Error) {
 	given := false
 	for i := 0; i < len(args); i++ {
@@ -110,6 +115,7 @@ func deleteEntries(c *command.Call, args [][]byte, name []byte) {
 		}
 		c.W.Int(s.removeReferenced(groups, id, refs, g != nil))
 	}
+	// Suppress the keyspace event if no entry was deleted.
 	if s.Len() == entries {
 		c.SetEvent(c.Args[1], command.Silent)
 	}

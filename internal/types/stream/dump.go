@@ -10,6 +10,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
 )
 
+// This file converts streams to and from package rdb's representation of Redis's RDB format, which
+// DUMP and RESTORE use. Besides the entries, it covers consumer groups, their pending entries
+// (delivered but not acknowledged), released entries (see release.go) and the idempotent requests
+// of producers (see producers.go).
+
 // dump converts the stream, including its groups and producers, to its RDB representation.
 func (s *stream) dump() *rdb.Stream {
 	out := &rdb.Stream{
@@ -23,6 +28,8 @@ func (s *stream) dump() *rdb.Stream {
 	}
 	for _, g := range s.groups() {
 		group := rdb.Group{Name: g.name, Last: rdb.StreamID(g.last), Read: g.read}
+		// The stream identifies a consumer by its number, whereas package rdb uses its index in the
+		// list.
 		places := map[uint32]int{}
 		for i, c := range g.consumers() {
 			places[c.number] = i
@@ -82,7 +89,7 @@ func (p *producers) dump() *rdb.Producers {
 	return &p.Producers
 }
 
-// restore adds the entries and groups in from to the stream, which must either be new or have no
+// restore adds the entries and groups in src to the stream, which must either be new or have no
 // groups. For a new stream, the elements are collected in scratch and then stored in bulk.
 func (s *stream) restore(from *rdb.Stream, scratch *store.StreamElements) {
 	if !s.exists {

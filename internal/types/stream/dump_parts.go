@@ -12,9 +12,12 @@ import (
 )
 
 // dumpParts implements Type.DumpParts, which serializes a stream without loading all of it into
-// memory. It builds only an outline of the stream, consisting of its groups, consumers, producers
-// and released entries. The entries and pending entries are read from elements on demand while the
-// value is being encoded.
+// memory. The iterator elements yields the stream's entries and then its side records, which hold
+// all other state (see stream.go). It can be run more than once.
+//
+// dumpParts builds only an outline of the stream in a temporary store, consisting of its groups,
+// consumers, producers and released entries. The entries and pending entries are read from elements
+// on demand while the value is being encoded. The caller must call release when it has finished.
 func dumpParts(elements store.Elements) (v rdb.Value, release func()) {
 	table := store.New(store.Options{Stripes: 1})
 	stripe, hash := table.LockKey(nil)

@@ -131,6 +131,8 @@ func (f *entryFormat) shapeOf(scratch []byte, fields [][]byte) (at int, ok bool)
 }
 
 // entryReader iterates over an encoded entry, returning field names and values alternately.
+// remaining is the number of names and values not yet returned. If shaped is false, the names are
+// interleaved with the values instead of coming from a shape.
 type entryReader struct {
 	left          int
 	shaped        bool

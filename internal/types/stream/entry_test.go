@@ -15,6 +15,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
+// This file tests the compact encoding of stream entries. An entry is stored under a key derived
+// from its ID. Its list of field names, called its shape, is stored once per stream and shared by
+// all entries with the same names.
+
+// Range queries require keys to sort in the same order as their IDs. Each random ID is compared
+// with an unrelated ID, an ID with the same timestamp, and an ID at the stream's base timestamp.
 func TestStreamEntry_KeysSortInIDOrder(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		number := func() uint64 { return rapid.Uint64().Draw(t, "number") }
@@ -35,6 +41,8 @@ func TestStreamEntry_KeysSortInIDOrder(t *testing.T) {
 	})
 }
 
+// Values that are non-negative integers are stored in binary, so the test includes strings such as
+// "007" and "+5", which look like integers but must be decoded unchanged.
 func TestStreamEntry_FieldsRoundTripWithAnyShape(t *testing.T) {
 	word := rapid.SampledFrom([]string{"", "a", "0", "007", "-0", "-5", "+5", "12", "9223372036854775807", "9223372036854775808", strings.Repeat("x", 130)})
 	property.Check(t, func(t *rapid.T) {

@@ -7,6 +7,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// XDELEX and XACKDEL must publish the keyspace event "xdel" only if they delete an entry. The first
+// two commands delete nothing, because group g has not read the entry yet. An empty string means
+// that no event is expected.
 func TestXDelEx_PublishesEventOnlyIfItDeletes(t *testing.T) {
 	prepare := func(x *commandtest.Executor) {
 		x.Line("XADD s 1-1 f v")

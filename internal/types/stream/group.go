@@ -5,7 +5,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
 )
 
-// group is a decoded consumer group. Changes to its fields are not stored until save is called.
+// group is a decoded consumer group, which distributes a stream's entries among its consumers and
+// tracks each delivered entry until it is acknowledged.
+//
+// Groups, consumers and pending entries are stored as records in the stream's side collection, a
+// second ordered collection next to the entries. See stream.go for the layout. Changes to a group's
+// fields are not stored until save is called.
 type group struct {
 	*stream
 	name   []byte
@@ -240,7 +245,7 @@ func (g *group) pending(id streamID) (p pending, ok bool) {
 	return decodePending(id, e.Value), true
 }
 
-// assign stores p as a pending entry owned by p.consumer, and updates the indexes. before is the
+// assign stores p as a pending entry owned by p.consumer, and updates the indexes. prevOwner is the
 // number of the previous owner, or 0 if the entry was not pending.
 func (g *group) assign(p pending, before uint32) {
 	var scratch [20]byte
@@ -288,7 +293,7 @@ func (s *stream) hasGapAfter(id streamID) bool {
 	return s.Len() > 0 && !s.deleted.isZero() && !s.deleted.less(id)
 }
 
-// distance returns the number of entries that have ever been added to the stream up to and
+// entriesUpTo returns the number of entries that have ever been added to the stream up to and
 // including id, or unknownRead if it cannot be determined, for example because of deletions. first
 // must be s.first().
 func (s *stream) distance(id, first streamID) int64 {

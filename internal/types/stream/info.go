@@ -11,6 +11,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
+// This file implements the subcommands of XGROUP, which manages a stream's consumer groups, and of
+// XINFO, which describes a stream, its groups and their consumers. In both commands, the key is
+// c.Args[2] and the group's name, if any, is c.Args[3].
+
 // rejectArguments replies with the error that Redis returns when a subcommand has invalid
 // arguments.
 func rejectArguments(c *command.Call) {
@@ -155,6 +159,8 @@ func doXGroupCreateConsumer(c *command.Call) {
 	}
 }
 
+// doXGroupDelConsumer executes XGROUP DELCONSUMER. It replies with the number of pending entries
+// that the consumer owned, which are removed along with it.
 func doXGroupDelConsumer(c *command.Call) {
 	if g := namedGroup(c, openForXGroup(c, false)); g != nil {
 		pending := int64(0)
@@ -225,6 +231,9 @@ func knownOrNull(read int64) any {
 	return read
 }
 
+// doXInfoStream executes XINFO STREAM. By default, it returns a summary with the first and last
+// entries. FULL lists up to COUNT entries and describes each group, and REQUESTS lists the
+// idempotent requests instead (see producers.go).
 func doXInfoStream(c *command.Call) {
 	s := openExisting(c, c.Args[2])
 	if s == nil {

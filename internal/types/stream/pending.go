@@ -9,6 +9,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
+// This file implements the commands that work on a consumer group's pending entries, which have
+// been delivered to a consumer but not yet acknowledged. XACK acknowledges them, XPENDING lists
+// them, and XCLAIM and XAUTOCLAIM transfer them to another consumer.
+
 func doXAck(c *command.Call) {
 	s := openStream(c, c.Args[1])
 	if s == nil {
@@ -107,7 +111,7 @@ func doXPending(c *command.Call) {
 	})
 }
 
-// summary writes the reply for the summary form of XPENDING, which consists of the number of
+// writeSummary writes the reply for the summary form of XPENDING, which consists of the number of
 // pending entries, their lowest and highest IDs, and a count for each consumer.
 func (g *group) summary(w *resp.Writer) {
 	from, to := g.span(g.groupKey(sidePending))
@@ -219,6 +223,7 @@ func doXClaim(c *command.Call) {
 		return
 	}
 	t.group = g
+	// The list of IDs ends at the first argument that is not a valid ID.
 	var ids []streamID
 	options := c.Args[5:]
 	for len(options) > 0 {
@@ -247,6 +252,8 @@ func doXClaim(c *command.Call) {
 		for _, id := range ids {
 			p, found := g.pending(id)
 			switch {
+			// An entry that was deleted from the stream cannot be claimed, so it stops being
+			// pending.
 			case !g.has(id):
 				g.acknowledge(id)
 			case !found && !force, found && !p.idleFor(t.idle, c.Now):
@@ -353,6 +360,7 @@ func (t *claim) claimFrom(c *command.Call, first streamID, count int64) {
 	var next streamID // stays 0-0 if the scan reaches the end
 	var gone []streamID
 	c.W.Array(3)
+	// The cursor comes first in the reply but is known last, so it is written as the header.
 	collection.ReplyCounted(c.W, func(int) { writeStreamID(c.W, next) }, func() int {
 		collection.ReplyCounted(c.W, c.W.Array, func() (n int) {
 			for attempts := count * claimAttempts; attempts > 0 && count > 0 && i < end; attempts-- {

@@ -69,6 +69,7 @@ func (s *stream) producers(now int64) *producers {
 	return p
 }
 
+// numbers returns pointers to the settings and counters, in the order in which they are stored.
 func (p *producers) numbers() [4]*uint64 {
 	return [...]*uint64{&p.Seconds, &p.MaxRequests, &p.Added, &p.Duplicates}
 }
@@ -115,6 +116,7 @@ func (p *producers) insert(r request, id streamID) {
 	}
 }
 
+// evict removes all three records of a request, if it is recorded.
 func (p *producers) evict(r request) {
 	id, ok := p.stored(r)
 	if !ok {
@@ -253,6 +255,7 @@ func (x *idempotence) parse(args [][]byte) (used int, err *resp.Error) {
 	return used, err
 }
 
+// doXIdmpRecord executes XIDMPRECORD, which associates a request with an entry that already exists.
 func doXIdmpRecord(c *command.Call) {
 	r := request{c.Args[2], c.Args[3]}
 	id, err := parseStreamID(c.Args[4], 0)
@@ -284,6 +287,8 @@ func doXIdmpRecord(c *command.Call) {
 	}
 }
 
+// doXCfgSet executes XCFGSET, which sets how long requests are retained and how many are retained
+// per producer.
 func doXCfgSet(c *command.Call) {
 	s := openExisting(c, c.Args[1])
 	if s == nil {

@@ -15,6 +15,8 @@ func doXRange(c *command.Call) { xrange(c, c.Args[2], c.Args[3], false) }
 
 func doXRevRange(c *command.Call) { xrange(c, c.Args[3], c.Args[2], true) }
 
+// xrange executes XRANGE or, if backwards is true, XREVRANGE. first and last are the arguments that
+// hold the lower and upper bounds.
 func xrange(c *command.Call, first, last []byte, backwards bool) {
 	from, to, err := parseStreamRange(first, last)
 	if c.ReplyIfError(err) {
@@ -44,8 +46,9 @@ func xrange(c *command.Call, first, last []byte, backwards bool) {
 	}
 }
 
-// streamRead is a parsed XREAD or XREADGROUP request, such as XREAD COUNT 10 BLOCK 5000 STREAMS a b
-// 5-1 $.
+// streamRead is a parsed XREAD or XREADGROUP request, such as "XREAD COUNT 10 BLOCK 5000 STREAMS a
+// b 5-1 $". This file parses the request and opens its streams, and deliver.go selects and writes
+// the entries.
 type streamRead struct {
 	group, consumer []byte // nil for XREAD
 	noAck           bool
@@ -60,6 +63,7 @@ type streamRead struct {
 
 // parse parses the request. The IDs are validated later, by open.
 func (r *streamRead) parse(args [][]byte) *resp.Error {
+	// The two commands can be distinguished by the lengths of their names.
 	isGroup := len(args[0]) == len("xreadgroup")
 	r.count = -1
 	r.quota = noQuota
@@ -186,7 +190,7 @@ type streamSource struct {
 	stream *stream
 	group  *group
 	after  streamID // read entries with IDs greater than this
-	new    bool     // the ID was >, which asks XREADGROUP for new entries
+	new    bool     // the ID was ">", which asks XREADGROUP for new entries
 	// claims is true if the CLAIM option applies to this source. If a request names the same stream
 	// twice, CLAIM applies only to the first occurrence, so that no entry appears in the reply
 	// twice.
@@ -227,9 +231,10 @@ func (r *streamRead) open(c *command.Call) (sources []streamSource, ok bool) {
 	return sources, true
 }
 
+// parse sets the position to read from, given the stream's ID argument.
 func (x *streamSource) parse(id []byte) (err *resp.Error) {
 	switch string(id) {
-	case "$", "+": // $ starts after the last entry, and + (Redis 7.4) starts at it
+	case "$", "+": // "$" starts after the last entry, and "+" (Redis 7.4) starts at it
 		if x.group != nil {
 			return resp.Errf(
 				"The %s ID is meaningless in the context of XREADGROUP: "+

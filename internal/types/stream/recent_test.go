@@ -12,6 +12,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// This file tests two recent additions to Redis streams: the CLAIM option of XREADGROUP, which
+// takes over idle pending entries, and idempotent XADD. With "IDMP producer id", XADD records the
+// request, and replies to a retry with the original entry's ID instead of adding a duplicate.
+
 // script runs commands and checks their replies. Its executor has a fake clock that starts at
 // 1700000000000 ms.
 type script struct {
@@ -21,7 +25,7 @@ type script struct {
 
 func newScript(t *testing.T) script { return script{commandtest.New(t, types.Table(), 2), t} }
 
-// values runs a command and returns the strings and integers in its reply, separated by spaces.
+// flatReply runs a command and returns the strings and integers in its reply, separated by spaces.
 func (s script) values(line string) string {
 	var all []string
 	for r, rest, ok := resp.CutReply([]byte(s.Line(line))); ok; r, rest, ok = resp.CutReply(rest) {
@@ -69,6 +73,11 @@ func newGroupScript(t *testing.T) script {
 	return s
 }
 
+// CLAIM must return entries released by XNACK first, then other pending entries starting with the
+// longest idle, and finally new entries. The order must survive DUMP and RESTORE.
+//
+// In the replies, each entry is followed by its idle time and its delivery count. A released entry
+// counts as idle since time 0, and XNACK FATAL sets the delivery count to the maximum int64.
 func TestXReadGroup_ClaimTakesReleasedThenLongestIdleThenNewEntries(t *testing.T) {
 	for _, copied := range []bool{false, true} {
 		s := newGroupScript(t)
@@ -113,6 +122,7 @@ func TestXReadGroup_ClaimDeliversAnEntryOnce(t *testing.T) {
 	s.want("XREADGROUP GROUP g b CLAIM 0 STREAMS s s > >", "s 4-1 f v 0 1 5-1 f v 0 0")
 }
 
+// Claimed entries must count toward the MAXSIZE and MAXCOUNT limits, just as new entries do.
 func TestXReadGroup_QuotaCountsClaimedEntries(t *testing.T) {
 	s := newGroupScript(t)
 	s.want("XREADGROUP GROUP g b MAXSIZE 1 CLAIM 0 STREAMS s >", "s 1-1 f v 0 1")
@@ -140,6 +150,8 @@ func TestXAdd_DetectsRetriesUntilTheRequestExpires(t *testing.T) {
 	}
 }
 
+// The records of producers that have stopped writing must not accumulate. Once they have expired, a
+// few XADD commands from another producer must remove all of them.
 func TestXAdd_RemovesExpiredRequestsOfOtherProducers(t *testing.T) {
 	s := newScript(t)
 	for i := range 100 {

@@ -13,6 +13,9 @@ import (
 )
 
 // This file implements XNACK and the index that orders a group's pending entries by delivery time.
+// A pending entry has been delivered to a consumer but not acknowledged. XNACK releases such an
+// entry, which leaves it pending but without an owner, so that any consumer can claim it
+// immediately.
 //
 // XREADGROUP with CLAIM uses the index to find the entries that have been idle longest, and XNACK
 // moves the entries that it releases to the front of the index. Maintaining the index adds a write
@@ -51,8 +54,8 @@ func (p pending) idleFor(minIdle, now int64) bool {
 	return minIdle <= 0 || p.consumer == noConsumer || now-p.at >= minIdle
 }
 
-// oneMore increments a delivery count. It saturates at math.MaxInt64, which is the count that XNACK
-// FATAL sets.
+// incrementDeliveries increments a delivery count. It saturates at math.MaxInt64, which is the
+// count that XNACK FATAL sets.
 func oneMore(times int64) int64 {
 	if times == math.MaxInt64 {
 		return times

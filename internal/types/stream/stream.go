@@ -10,11 +10,13 @@ import (
 )
 
 // A stream is stored as a store.Collection that holds the entries, ordered by ID (see entry.go).
-// All other state is stored as records in the collection's side collection. The first byte of a
-// record's key is one of the constants below, and identifies the kind of record. Groups and
-// consumers are assigned numbers, which represent them in keys.
+// All other state is stored as records in the side collection, a second ordered collection that is
+// attached to the first. The first byte of a record's key is one of the constants below, and
+// identifies the kind of record. Groups and consumers are assigned numbers, which represent them in
+// keys.
 //
-// In this table, sizes are in bytes, integers are big-endian, and times are in Unix milliseconds:
+// In this table, sizes are in bytes, integers are big-endian, and times are in Unix milliseconds.
+// The base and the shapes are used to compress entries (see entryFormat).
 //
 //	key                                     value
 //	0                                       stream: last ID (16), highest deleted ID (16), entries
@@ -113,6 +115,7 @@ func (s *stream) addWork(records int) {
 // streamOf opens the stream stored in col, for use outside of a command.
 func streamOf(col *store.Collection) *stream { return new(stream).open(col) }
 
+// open resets s to refer to col and decodes the sideStream record. It reuses the buffers of s.
 func (s *stream) open(col *store.Collection) *stream {
 	shapes := s.shapes[:0]
 	*s = stream{counter: s.counter}
@@ -179,6 +182,7 @@ func (s *stream) newNumber(newest uint32, group ...uint32) uint32 {
 // span returns the range [from, to) of side collection records whose keys start with prefix.
 func (s *stream) span(prefix []byte) (from, to int) {
 	from = s.side.BelowKey(prefix, false)
+	// Increment the prefix to obtain an exclusive upper bound for the keys that start with it.
 	after := append([]byte(nil), prefix...)
 	for i := len(after) - 1; i >= 0; i-- {
 		after[i]++

@@ -16,9 +16,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/keys"
 )
 
-// The test runs random commands against a stream and periodically uses checkSide to verify that its
-// side collection is consistent. This exercises both representations of a collection: packed values
-// for small streams, and trees for large ones.
+// A stream keeps its consumer groups, consumers and pending entries as records in a second
+// collection, the side collection. The test runs random commands against a stream and periodically
+// checks that these records are consistent. It exercises both representations of a collection:
+// packed values for small streams, and trees for large ones.
 func TestXGroup_GroupsStayConsistent(t *testing.T) {
 	for seed := range uint64(6) {
 		x := commandtest.New(t, testTable(t), 2)
@@ -70,6 +71,7 @@ func TestXGroup_GroupsStayConsistent(t *testing.T) {
 		x.Line("XGROUP DESTROY s gb")
 		x.Line("XGROUP DESTROY s gc")
 		withStream(x, func(s *stream) {
+			// Only the stream's own metadata record should remain.
 			if n := s.side.Len(); n != 1 {
 				t.Errorf("side collection has %d records after destroying all groups, want 1", n)
 			}
@@ -77,6 +79,7 @@ func TestXGroup_GroupsStayConsistent(t *testing.T) {
 	}
 }
 
+// withStream calls fn with the stream at key "s", if it exists, while the data is locked.
 func withStream(x *commandtest.Executor, fn func(s *stream)) {
 	x.Data.LockAll()
 	defer x.Data.UnlockAll()
@@ -86,8 +89,9 @@ func withStream(x *commandtest.Executor, fn func(s *stream)) {
 	}
 }
 
-// checkSide checks that the records in the stream's side collection are consistent with each other.
-// For example, every pending entry must have a matching record in the index by consumer.
+// checkSideRecords checks that the records in the stream's side collection are consistent with each
+// other. For example, every pending entry must have a matching record in the index by consumer.
+// after names the last command, for use in failure messages.
 func checkSide(t *testing.T, x *commandtest.Executor, after string) {
 	withStream(x, func(s *stream) {
 		groups := map[uint32]*group{}
@@ -126,7 +130,9 @@ func checkSide(t *testing.T, x *commandtest.Executor, after string) {
 	})
 }
 
-// The expected replies come from Redis, whose nodes hold 100 entries each.
+// Redis stores a stream in nodes of 100 entries, and approximate trimming (~) removes only whole
+// nodes. VegaDB must remove the same number of entries. The commands run in order on one stream,
+// and the expected replies come from Redis.
 func TestXTrim_ApproximateTrimmingRemovesWholeNodes(t *testing.T) {
 	x := commandtest.New(t, testTable(t), 2)
 	for range 330 {

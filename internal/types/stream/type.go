@@ -35,6 +35,8 @@ func dump(e *store.Entry) rdb.Value {
 	return rdb.Value{Type: rdb.StreamType, Stream: streamOf(collection.View(e)).dump()}
 }
 
+// restore implements Type.RestoreCollection. It fills an empty collection with the stream in v,
+// which was decoded from Redis's RDB format.
 func restore(to *store.Collection, v *rdb.Value, now int64, scratch *store.StreamElements) {
 	s := streamOf(to)
 	s.restore(v.Stream, scratch)
@@ -43,6 +45,7 @@ func restore(to *store.Collection, v *rdb.Value, now int64, scratch *store.Strea
 	}
 }
 
+// restoredBytes estimates the memory that the stream in v will use once restored.
 func restoredBytes(v *rdb.Value) int {
 	return bytesOfEntries(v.Stream.Entries) + bytesOfRequests(v.Stream.Producers)
 }

@@ -12,7 +12,8 @@ import (
 )
 
 // waitForStreams and waitInGroup define how XREAD and XREADGROUP, respectively, block when they are
-// given the BLOCK option.
+// given the BLOCK option. The server calls the Ready function to find out whether a request has
+// anything to read, and runs the command only when it does.
 var (
 	waitForStreams = &command.Wait{Kind: store.KindStream, Limit: streamLimit, Ready: readyStreams}
 	waitInGroup    = &command.Wait{
@@ -29,6 +30,8 @@ func competingConsumers(args [][]byte) string {
 	return strconv.FormatInt(r.idle, 10) + " " + string(r.group)
 }
 
+// blockTimeout implements Wait.Limit. It returns the BLOCK timeout, and waits is false if the
+// request has no BLOCK option.
 func streamLimit(args [][]byte) (limit time.Duration, waits bool, err *resp.Error) {
 	var r streamRead
 	if err = r.parse(args); err != nil || r.block == nil {
@@ -38,7 +41,9 @@ func streamLimit(args [][]byte) (limit time.Duration, waits bool, err *resp.Erro
 	return parse.Milliseconds(float64(ms)), true, nil
 }
 
-// readyStreams implements Wait.Ready for XREAD and XREADGROUP.
+// readyStreams implements Wait.Ready for XREAD and XREADGROUP. waited is true if the request has
+// already been waiting. If the result has Args, the server runs the command with them, and
+// otherwise the request keeps waiting; see command.Found.
 func readyStreams(c *command.Call, again bool) command.Found {
 	var r streamRead
 	if r.parse(c.Args) != nil {
@@ -59,14 +64,16 @@ func readyStreams(c *command.Call, again bool) command.Found {
 		if x.ready() {
 			return command.Found{Args: c.Args, Key: x.key, N: math.MaxInt}
 		}
-		ids[i] = x.after.text(nil) // pin $ to the current end of the stream
+		ids[i] = x.after.text(nil) // pin "$" to the current end of the stream
 	}
 	return command.Found{IDs: ids}
 }
 
-// readyInGroup implements Wait.Ready for a valid XREADGROUP request. If there are no entries for a
-// new request, the request is recorded as a poll, which marks the consumer as active without
-// writing to the log; see command.Polls.
+// readyInGroup implements Wait.Ready for a valid XREADGROUP request.
+//
+// XREADGROUP is a write even when it finds nothing, because it updates the consumer's last-seen
+// time. To keep such empty reads out of the replicated log, a new request that finds no entries is
+// only recorded in memory, as a poll; see command.Polls.
 func (r *streamRead) readyInGroup(c *command.Call, sources []streamSource, again bool) command.Found {
 	for i := range sources {
 		x := &sources[i]
@@ -74,6 +81,7 @@ func (r *streamRead) readyInGroup(c *command.Call, sources []streamSource, again
 			return command.Found{Args: c.Args}
 		}
 	}
+	// due is the earliest time at which the CLAIM option could claim a pending entry.
 	due := int64(math.MaxInt64)
 	for i := range sources {
 		x := &sources[i]

@@ -61,6 +61,9 @@ func TestBitOp_MatchesBytewiseComputation(t *testing.T) {
 	}
 }
 
+// BITPOS skips whole 64-bit words, so the test places a single bit at every offset and searches
+// ranges that start and end on and off word boundaries. The key "1" holds a single set bit, and the
+// key "0" holds its complement. Each key is thus named after the bit to search for.
 func TestBitPos_FindsASingleBitAnywhere(t *testing.T) {
 	const length = 27 * 8
 	x := commandtest.New(t, types.Table(), 2)

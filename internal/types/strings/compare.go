@@ -45,7 +45,7 @@ func comparingCommands() []*command.Spec {
 	}
 }
 
-// test is the kind of comparison that a request asks for: IFEQ, IFNE, IFDEQ or IFDNE.
+// compareOp is the kind of comparison that a request asks for: IFEQ, IFNE, IFDEQ or IFDNE.
 type test uint8
 
 const (
@@ -65,11 +65,11 @@ func testOf(word []byte) test {
 
 func (t test) hasDigest() bool { return t == ifDigestEqual || t == ifDigestNotEqual }
 
-// wantsEqual reports whether the test passes only if the value matches. Such a test also fails if
-// the key does not exist.
+// wantsEqual reports whether the comparison passes only if the value matches. Such a comparison
+// also fails if the key does not exist.
 func (t test) wantsEqual() bool { return t == ifEqual || t == ifDigestEqual }
 
-// comparison is a test together with the value or digest to compare against.
+// comparison is a compareOp together with the value or digest to compare against.
 type comparison struct {
 	test test
 	with []byte
@@ -88,8 +88,8 @@ func digestOf(c *command.Call, value []byte) []byte {
 	return fmt.Appendf(nil, "%016x", xxh3.Hash(value))
 }
 
-// holds reports whether an existing key's value passes the comparison. ok is false if the command
-// has failed.
+// evaluate reports whether an existing key's value passes the comparison. ok is false if the
+// command has failed.
 func (x comparison) holds(c *command.Call, value []byte) (holds, ok bool) {
 	if !x.test.hasDigest() {
 		return bytes.Equal(value, x.with) == x.test.wantsEqual(), true
@@ -120,6 +120,8 @@ func delEXKeyFlags(args [][]byte) string {
 	return "RM delete"
 }
 
+// doDelEX executes DELEX. Without a condition, it deletes a key of any type. With a condition, the
+// key must hold a string.
 func doDelEX(c *command.Call) {
 	if len(c.Args) != 2 && len(c.Args) != 4 {
 		parse.RejectArity(c)
@@ -164,7 +166,8 @@ func deleteIf(c *command.Call, x comparison, value []byte) {
 	}
 }
 
-// hasTest reports whether a SET request may contain a comparison option.
+// hasComparison reports whether a SET request may contain a comparison option. It does not parse
+// the request, so it can mistake an option's argument for an option.
 func hasTest(args [][]byte) bool {
 	for _, word := range args[3:] {
 		if testOf(word) != noTest {

@@ -7,8 +7,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// The expected keyspace events were recorded from Redis 8.8. For COPY and RENAME, Redis publishes a
-// "new" event even if the destination key already existed.
+// The test checks the keyspace events that each command publishes, in order. Every command starts
+// from the same state, in which s and n are strings with a TTL, e is a set, and x and f do not
+// exist.
+//
+// The expected events were recorded from Redis 8.8. For COPY and RENAME, Redis publishes a "new"
+// event even if the destination key already existed.
 func TestEvents_StringCommandsMatchRedis(t *testing.T) {
 	prepare := func(x *commandtest.Executor) {
 		x.Line("SET s v EX 1000")

@@ -12,6 +12,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
+// PFADD updates a dense HyperLogLog in place instead of replacing the whole value. The tests in
+// this file check that this optimization has no visible effect.
+
+// visitors returns one distinct element for each number in [from, to).
 func visitors(from, to int) (elements [][]byte) {
 	for i := from; i < to; i++ {
 		elements = append(elements, fmt.Append(nil, "visitor:", i))
@@ -80,6 +84,8 @@ func TestPFAdd_InPlaceUpdateDoesNotAffectSnapshotsOrCopies(t *testing.T) {
 	}
 }
 
+// An undo record saved before PFADD, as an aborted transaction would use, must restore the original
+// bytes.
 func TestPFAdd_InPlaceCanBeRolledBack(t *testing.T) {
 	x, before := withDenseSketch(t)
 	key := []byte("sketch")

@@ -55,9 +55,10 @@ func (x *boundedIncrement) parse(args [][]byte) *resp.Error {
 	return nil
 }
 
-// parseValue parses an option that takes an argument. timed is true if an expiry option or PERSIST
-// has already been seen.
+// parseValue parses an option that takes an argument. hasExpiry is true if an expiry option or
+// PERSIST has already been seen.
 func (x *boundedIncrement) parseValue(option, value []byte, timed bool) *resp.Error {
+	// A nil field means that the option is absent, so an empty argument must be non-nil.
 	if value == nil {
 		value = []byte{}
 	}
@@ -90,9 +91,9 @@ func (x *boundedIncrement) parseValue(option, value []byte, timed bool) *resp.Er
 	return nil
 }
 
-// number parses text as an integer or, with BYFLOAT, as a float. If text is nil, it returns
-// otherwise. Both types are represented exactly by a big.Float with the 64-bit precision that
-// parse.LongFloat uses.
+// parseNumber parses text as an integer or, with BYFLOAT, as a float. If text is nil, it returns
+// the default value given as the second argument. Both types are represented exactly by a big.Float
+// with the 64-bit precision that parse.LongFloat uses.
 func (x *boundedIncrement) number(text []byte, otherwise *big.Float) (*big.Float, bool) {
 	switch {
 	case text == nil:
@@ -139,6 +140,8 @@ func (x *boundedIncrement) checkExpiry(c *command.Call) (err *resp.Error) {
 	return err
 }
 
+// doIncrEX executes INCREX. The reply is a pair of the resulting value and the increment that was
+// actually applied, which differs from the requested increment if the sum was out of bounds.
 func doIncrEX(c *command.Call) {
 	var x boundedIncrement
 	var lower, upper *big.Float
@@ -214,7 +217,7 @@ func (x *boundedIncrement) add(old, lower, upper *big.Float) (result *big.Float,
 	return lower, true
 }
 
-// text formats a number, or returns nil if the number overflows the request's type.
+// format formats a number, or returns nil if the number overflows the request's type.
 func (x *boundedIncrement) text(number *big.Float) []byte {
 	if x.float {
 		if parse.Overflows(number) {

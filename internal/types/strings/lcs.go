@@ -39,6 +39,8 @@ func (o *lcsOptions) parse(args [][]byte) (err *resp.Error) {
 	return nil
 }
 
+// doLCS executes LCS. It replies with the subsequence itself, with its length (LEN), or with the
+// ranges at which it occurs in both strings (IDX). A missing key is treated as an empty string.
 func doLCS(c *command.Call) {
 	var texts [2][]byte
 	for i := range texts {
@@ -82,6 +84,7 @@ func doLCS(c *command.Call) {
 	}
 }
 
+// write writes the reply for the IDX option, omitting ranges shorter than MINMATCHLEN.
 func (o *lcsOptions) write(w *resp.Writer, ranges []lcsRange, length int) {
 	shown := slices.DeleteFunc(ranges, func(r lcsRange) bool { return int64(r.n) < o.shortest })
 	w.Pairs("matches", func() {

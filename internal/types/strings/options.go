@@ -27,7 +27,7 @@ type stringOptions struct {
 	compare  comparison
 }
 
-// existence is the mask of the NX and XX flags.
+// existenceFlags is the mask of the NX and XX flags.
 const existence = command.IfAbsent | command.IfPresent
 
 // These constants tell parseStringOptions which command's options to accept.
@@ -42,7 +42,7 @@ const (
 // different conditions are an error.
 func parseStringOptions(name []byte, args [][]byte, allowed int, now int64) (o stringOptions, err *resp.Error) {
 	var chosen parse.ExpiryUnit
-	var expiry []byte // the argument of the chosen expiry option
+	var expiry []byte // the argument of EX, PX, EXAT or PXAT
 	writes := allowed != allowedGetEX
 	for i := 0; i < len(args); i++ {
 		word := args[i]

@@ -6,6 +6,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
+// This file implements the read-only string commands GET, MGET, GETRANGE and STRLEN.
+
+// doGetRange executes GETRANGE. For a missing key or an empty range, it replies with an empty
+// string rather than null.
 func doGetRange(c *command.Call) {
 	e := c.Peek(c.Args[1])
 	first, last, err := parse.Integers(c.Args[2], c.Args[3])

@@ -9,7 +9,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types"
 )
 
-// account is a fake memory account with a fixed number of bytes available.
+// account is a fake for the memory budget from which large reply buffers are reserved. It has a
+// fixed number of bytes available.
 type account struct{ remaining int }
 
 func (a *account) Take(n int) bool {

@@ -6,6 +6,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
+// moreStringCommands returns the specs of the less common string commands. Unlike most writes in
+// commands.go, these have no dedicated op in the log, and are executed by their Do functions.
 func moreStringCommands() []*command.Spec {
 	const every = "O(N) where N is the number of keys"
 	return []*command.Spec{
@@ -128,6 +130,8 @@ func doMSetNX(c *command.Call) {
 	c.W.Int(1)
 }
 
+// doMSetEX executes MSETEX numkeys key value [key value ...] [options]. If any key fails the NX or
+// XX condition, it sets none of the keys and replies with 0.
 func doMSetEX(c *command.Call) {
 	n, ok := resp.ParseInt(c.Args[1])
 	if !ok || n <= 0 || n > 1<<31-1 {
@@ -144,6 +148,7 @@ func doMSetEX(c *command.Call) {
 		return
 	}
 	for _, i := range positions {
+		// A missing key violates XX, and an existing key violates NX.
 		violated := command.IfPresent
 		if c.Peek(c.Args[i]) != nil {
 			violated = command.IfAbsent
@@ -169,6 +174,8 @@ func doMSetEX(c *command.Call) {
 	c.W.Int(1)
 }
 
+// setRangeGrowth returns lower and upper bounds on the number of bytes that a SETRANGE request will
+// add; see Spec.Growth.
 func setRangeGrowth(s *command.Sizes, args [][]byte) (least, most int64) {
 	at, ok := resp.ParseInt(args[2])
 	if !ok || at < 0 || at > s.MaxValue {

@@ -12,6 +12,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
+// This file implements the union, intersection and difference of sorted sets. Each command parses
+// its request into a sortedMerge and computes the result, which it then returns, stores or counts.
+// Because the inputs can be large, the computation checks the command's limits on work and scratch
+// memory as it goes (Call.MayWork and Call.MayBorrow).
+
 func sortedCombinations() []*command.Spec {
 	const (
 		union = "O(N + M log M) where N is the total number of members in all sources and M is the size of the result"
@@ -103,7 +108,7 @@ const (
 	byCount // the sum of the weights
 )
 
-// of combines two scores. a is never NaN. If b is NaN, MIN and MAX ignore it.
+// combine combines two scores. a is never NaN. If b is NaN, MIN and MAX ignore it.
 func (by aggregate) of(a, b float64) float64 {
 	switch {
 	case by == bySum, by == byCount:
@@ -123,8 +128,8 @@ type sortedMerge struct {
 	limit      int64 // maximum number of members to count, or 0 for no limit
 }
 
-// mergeOptions specifies whether a command returns, stores or counts its result, which determines
-// the options that it accepts.
+// mergeMode specifies whether a command returns, stores or counts its result, which determines the
+// options that it accepts.
 type mergeOptions uint8
 
 const (
@@ -133,7 +138,7 @@ const (
 	mergeCounts
 )
 
-// read parses the request, starting at the numkeys argument at position at, and opens the sources.
+// parse parses the request, starting at the numkeys argument at position at, and opens the sources.
 // On failure, it replies with an error and returns false.
 func (m *sortedMerge) read(c *command.Call, at int, options mergeOptions) bool {
 	number, ok := parse.Int(c, c.Args[at])
@@ -218,7 +223,7 @@ func orZero(v float64) float64 {
 	return v
 }
 
-// scored is a member of the result and its score. member aliases the memory of a source.
+// scoredMember is a member of the result and its score. member aliases the memory of a source.
 type scored struct {
 	member []byte
 	score  float64
@@ -269,7 +274,7 @@ func (m *sortedMerge) union(c *command.Call) (found []scored) {
 }
 
 // filter computes an intersection or a difference, both of which are subsets of the first source.
-// It calls each for every member of the result, and stops early if each returns false.
+// It calls yield for every member of the result, and stops early if yield returns false.
 func (m *sortedMerge) filter(c *command.Call, each func(member []byte, score float64) bool) {
 	first := &m.sources[0]
 	for _, e := range first.From(0) {
@@ -289,6 +294,8 @@ func (m *sortedMerge) lookUp(c *command.Call, member []byte, score float64) (_ f
 			return 0, false
 		}
 		e, found := other.Get(member)
+		// An intersection requires the member to be in every other source, and a difference in
+		// none.
 		if found != (m.op == opInter) {
 			return 0, false
 		}

@@ -8,6 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
+// memberCommands returns the specs of the commands that look up, remove, sample or scan the members
+// of a sorted set.
 func sortedMembers() []*command.Spec {
 	const logarithmic = "O(log N) where N is the size of the sorted set"
 	return []*command.Spec{

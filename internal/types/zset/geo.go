@@ -12,6 +12,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
+// This file implements GEOADD, GEODIST, GEOHASH and GEOPOS. A geospatial index is an ordinary
+// sorted set in which each score is a geohash, an integer that encodes the member's longitude and
+// latitude. The search commands are in geo_search.go.
+
 func geoCommands() []*command.Spec {
 	specs := []*command.Spec{
 		{
@@ -76,6 +80,8 @@ func parseCoords(args [][]byte) (lon, lat float64, err *resp.Error) {
 	return lon, lat, nil
 }
 
+// doGeoAdd executes GEOADD, which converts each pair of coordinates to a score and then behaves
+// like ZADD.
 func doGeoAdd(c *command.Call) {
 	var a addOptions
 	args := c.Args[2:]

@@ -10,6 +10,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
+// This file parses the arguments of the geospatial search commands into a geoSearch (see
+// geo_search.go). There are two syntaxes. The older GEORADIUS commands take a center and a radius
+// at fixed positions. GEOSEARCH and GEOSEARCHSTORE describe the area with options, such as
+// FROMMEMBER and BYBOX, in any order.
+
 var (
 	errGeoMember = resp.Err("could not decode requested zset member")
 	errGeoCount  = resp.Err("COUNT must be > 0")
@@ -115,6 +120,7 @@ func (g *geoSearch) readPolygon(args [][]byte) (used int, err *resp.Error) {
 	return 1 + 2*len(vertices), nil
 }
 
+// readOptions parses all options in args. z is needed to look up the member named by FROMMEMBER.
 func (g *geoSearch) readOptions(args [][]byte, z *store.Collection) *resp.Error {
 	for len(args) > 0 {
 		n, err := g.option(args)
@@ -132,8 +138,8 @@ func (g *geoSearch) readOptions(args [][]byte, z *store.Collection) *resp.Error 
 	return nil
 }
 
-// option parses an option that is common to all search commands, or a STORE or STOREDIST option. It
-// returns the number of arguments consumed, or 0 if args starts with any other option.
+// readOption parses an option that is common to all search commands, or a STORE or STOREDIST
+// option. It returns the number of arguments consumed, or 0 if args starts with any other option.
 func (g *geoSearch) option(args [][]byte) (n int, err *resp.Error) {
 	takesKey := g.stores && !g.modern && len(args) > 1
 	switch word := parse.Keyword(args[0]); {
@@ -167,8 +173,9 @@ func (g *geoSearch) option(args [][]byte) (n int, err *resp.Error) {
 	return 1, nil
 }
 
-// areaOption is like option, but parses the options that specify the center or the shape of a
-// GEOSEARCH area.
+// readAreaOption is like readOption, but parses the options that specify the center or the shape of
+// a GEOSEARCH area. An option may be repeated, but one that conflicts with an earlier option is not
+// consumed, which results in a syntax error.
 func (g *geoSearch) areaOption(args [][]byte, z *store.Collection) (n int, err *resp.Error) {
 	mayBePolygon := g.center == centerPolygon || (g.center == 0 && !g.shaped)
 	switch word := parse.Keyword(args[0]); {

@@ -8,6 +8,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
+// popCommands returns the specs of the non-blocking pop commands. The blocking variants are in
+// wait.go.
 func sortedPops() []*command.Spec {
 	const complexity = "O(M log N) where M is the number of members returned and N is the size of the sorted set"
 	return []*command.Spec{
@@ -81,6 +83,7 @@ func (end sortedEnd) doPop(c *command.Call) {
 	if !ok {
 		return
 	}
+	// Without a count argument, the reply is a flat array even in RESP3.
 	form := flatScores
 	if len(c.Args) > 2 {
 		form = scoresFor(c.W, true)
@@ -90,6 +93,7 @@ func (end sortedEnd) doPop(c *command.Call) {
 	}
 }
 
+// doZMPop executes ZMPOP, which pops from the first of its keys that is not empty.
 func doZMPop(c *command.Call) {
 	collection.MultiPop(c, store.KindSorted, parseSortedEnd, func(k []byte, z *store.Collection, end sortedEnd, n int) {
 		end.pop(c, z, int64(n), pairedScore)

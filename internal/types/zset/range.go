@@ -39,7 +39,7 @@ type bound struct {
 	score    float64
 	member   []byte
 	infinite int8 // -1 is below all members, and 1 is above all members
-	open     bool // the bound itself is excluded
+	open     bool // the bound was prefixed with "("
 }
 
 var (
@@ -51,7 +51,7 @@ var (
 )
 
 // parse parses the two bounds of a range and the options that follow them. WITHSCORES is accepted
-// only if scores is true.
+// only if allowScores is true.
 func (r *sortedRange) parse(request [][]byte, scores bool) (err *resp.Error) {
 	r.limit = -1
 	for args := request[2:]; len(args) > 0; args = args[1:] {
@@ -160,7 +160,7 @@ func (b bound) below(z *store.Collection, unit rangeUnit, upper bool) int {
 	})
 }
 
-// in returns the positions [from, to) that the range selects in z, after applying LIMIT.
+// positions returns the positions [from, to) that the range selects in z, after applying LIMIT.
 func (r *sortedRange) in(z *store.Collection) (from, to int) {
 	if r.unit == byRank {
 		from, to = collection.Bounds(r.first, r.last, z.Len())

@@ -6,8 +6,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/collection"
 )
 
-// This file defines the blocking sorted set commands. Their Do functions never block; see
-// command.Wait for how the waiting works.
+// This file defines the blocking sorted set commands. Their Do functions only attempt a pop and
+// never block. The Wait field of each spec tells the server which keys to wait on before it tries
+// again; see command.Wait.
 
 func blockingCommands() []*command.Spec {
 	const flags = command.FlagWrite | command.FlagBlocking

@@ -12,6 +12,9 @@ import (
 	"github.com/prakashpandey/vegadb/learn/hang"
 )
 
+// These tests grade ReadFrame, the exercise of step 1, so their failure messages include advice for
+// the student. In the inputs, each frame is a four-byte big-endian length followed by the payload.
+
 func TestMain(m *testing.M) { hang.Main(m) }
 
 func TestReadFrame_FindsTheBoundariesHoweverTheBytesArrive(t *testing.T) {

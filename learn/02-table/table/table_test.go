@@ -11,6 +11,9 @@ import (
 	"github.com/prakashpandey/vegadb/learn/hang"
 )
 
+// These tests grade Table.Do, the exercise of step 2, so their failure messages include advice for
+// the student.
+
 func TestMain(m *testing.M) { hang.Main(m) }
 
 // do executes a request, and checks that the lock was released. A leaked lock would block the next
@@ -89,6 +92,8 @@ func TestTable_HoldsTheRightLockForTheWholeRequest(t *testing.T) {
 	put := protocol.Request{Op: protocol.Put, Key: "sky", Value: "blue"}
 	remove := protocol.Request{Op: protocol.Delete, Key: "sky"}
 	table := New()
+	// Exercise every path sequentially first, so that a leaked lock is reported instead of hanging
+	// the test.
 	for _, request := range []protocol.Request{get, remove, put, get, remove} {
 		do(t, table, request)
 	}

@@ -16,6 +16,9 @@ import (
 	"github.com/prakashpandey/vegadb/learn/hang"
 )
 
+// These tests grade serveConn, the exercise of step 3, so their failure messages include advice for
+// the student.
+
 func TestMain(m *testing.M) { hang.Main(m) }
 
 var (
@@ -55,6 +58,8 @@ func send(conn net.Conn, payloads ...[]byte) {
 	go conn.Write(frames.Bytes())
 }
 
+// expect reads the next reply from conn. It fails the test with the given advice unless the reply
+// has the status want.
 func expect(t *testing.T, conn net.Conn, want protocol.Status, advice string) {
 	t.Helper()
 	conn.SetReadDeadline(time.Now().Add(time.Minute))
@@ -159,6 +164,9 @@ func TestServeConn_LetsNoRequestOvertakeASlowOne(t *testing.T) {
 	})
 }
 
+// One client stalls in the middle of a frame while others use up the remaining connections. The
+// others must still be served, one more connection must be rejected, and closing the listener must
+// close all connections.
 func TestServe_ServesOthersWhileOneClientStalls(t *testing.T) {
 	// Hide the server's "too many connections" message, which is expected here but looks like an
 	// error.

@@ -13,10 +13,13 @@ import (
 	"github.com/prakashpandey/vegadb/learn/hang"
 )
 
+// These tests grade Client.Do, the exercise of step 4, so their failure messages include advice for
+// the student.
+
 func TestMain(m *testing.M) { hang.Main(m) }
 
 // echo is a server that replies with the request's key. For the key "slow", it first waits until
-// release is closed.
+// release is closed. It also wraps the listener in order to count connections.
 type echo struct {
 	net.Listener
 	release     chan struct{}
@@ -153,6 +156,7 @@ func TestClient_NeverRetriesARequestWhoseReplyIsLost(t *testing.T) {
 	}
 }
 
+// watchedConn is a connection that records whether it has been closed.
 type watchedConn struct {
 	net.Conn
 	closed bool

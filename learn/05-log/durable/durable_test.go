@@ -14,6 +14,10 @@ import (
 	"github.com/prakashpandey/vegadb/learn/hang"
 )
 
+// These tests grade Store.write, the exercise of step 5, so their failure messages include advice
+// for the student. They run on an in-memory file system, on which CrashClone simulates a power
+// failure and vfs.Inject intercepts disk operations.
+
 func TestMain(m *testing.M) { hang.Main(m) }
 
 func open(t *testing.T, fs vfs.FS) *Store {
@@ -94,6 +98,8 @@ func TestStore_HidesAWriteWhoseSyncFailed(t *testing.T) {
 	}
 }
 
+// The injected hook inspects the table just before the write's fsync, when the new value must not
+// be visible yet.
 func TestStore_HidesAWriteUntilItIsSynced(t *testing.T) {
 	var opened atomic.Pointer[Store]
 	var start atomic.Uint64 // the log's position before the write
@@ -127,6 +133,7 @@ func TestOpen_RejectsALogWhoseBeginningIsMissing(t *testing.T) {
 	if _, err := Open(disk, "data", table.New(), 0); !errors.Is(err, vfs.ErrLocked) {
 		t.Fatalf("opening a second store in the same directory returned %v; want vfs.ErrLocked", err)
 	}
+	// Write enough to fill more than one segment, so that Truncate has something to remove.
 	for i := range 10 {
 		mustWrite(t, s, put(fmt.Sprint(i), strings.Repeat("x", 60_000)))
 	}

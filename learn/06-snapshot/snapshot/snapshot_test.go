@@ -17,6 +17,10 @@ import (
 	"github.com/prakashpandey/vegadb/learn/hang"
 )
 
+// These tests grade replaceFile, the exercise of step 6, so their failure messages include advice
+// for the student. They run on an in-memory file system, on which CrashClone simulates a power
+// failure and vfs.Inject intercepts disk operations.
+
 func TestMain(m *testing.M) {
 	log.SetOutput(io.Discard)
 	hang.Main(m)
@@ -45,6 +49,8 @@ func diskWith(t *testing.T, content string) *vfs.Mem {
 	return disk
 }
 
+// This test simulates a power failure before each disk operation of replaceFile, and after the last
+// one.
 func TestReplaceFile_PowerFailureLeavesTheOldOrTheNewFile(t *testing.T) {
 	disk := diskWith(t, "old")
 	var problem string
@@ -152,6 +158,9 @@ func TestReplaceFile_AlwaysClosesItsFile(t *testing.T) {
 	}
 }
 
+// The store takes a snapshot after every six writes. The test captures the disk as a power failure
+// would leave it before each rename, removal and directory sync, and then checks that every
+// captured disk recovers all the writes that had been acknowledged by then.
 func TestStore_TruncatesItsLogAndSurvivesAPowerFailure(t *testing.T) {
 	type crash struct {
 		disk         *vfs.Mem

@@ -28,6 +28,8 @@ func nodesOf(t *testing.T, m *Map, partition int, advice string) []string {
 	return m.Nodes(partition)
 }
 
+// Each case builds a small ring by hand, with its points placed relative to the position of
+// partition 0. The advice is shown to a student whose Nodes method fails the case.
 func TestNodes_WalksClockwiseFromThePartition(t *testing.T) {
 	at := positionOf(0)
 	for _, c := range []struct {

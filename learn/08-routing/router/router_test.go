@@ -13,18 +13,22 @@ import (
 	"github.com/prakashpandey/vegadb/learn/hang"
 )
 
+// These tests grade Router.Do, the exercise of step 8, so their failure messages include advice for
+// the student.
+
 func TestMain(m *testing.M) { hang.Main(m) }
 
 type storeFunc func(protocol.Request) protocol.Reply
 
 func (f storeFunc) Do(request protocol.Request) protocol.Reply { return f(request) }
 
+// statusName returns a readable name for status.
 func name(status protocol.Status) string {
 	return strings.TrimSuffix(protocol.Reply{Status: status}.String(), ": ")
 }
 
-// newRouter returns a router for three fake nodes, with a one-second timeout. The answer function
-// determines the status of each node's replies.
+// newRouter returns a router for three fake nodes, with a one-second timeout. Each node replies
+// with the status that statusOf returns for it, and with its own name as the value.
 func newRouter(t *testing.T, replicas int, answer func(node string) protocol.Status) *Router {
 	m, err := placement.New([]string{"A", "B", "C"}, 16, replicas)
 	if err != nil {
@@ -55,8 +59,9 @@ func TestRouter_SendsEachKeyToItsNode(t *testing.T) {
 	}
 }
 
-// In these tests, the nodes that store the key "sky" are numbered 0, 1 and 2. The clock is
-// simulated.
+// Each case fixes the status that each of the three nodes returns, and sends the same request
+// twice. The nodes that store the key "sky" are numbered 0, 1 and 2, so "0 1 | 1" means that the
+// first request must try nodes 0 and 1, and the second only node 1. The clock is simulated.
 func TestRouter_RetriesOnlyWhenItIsSafe(t *testing.T) {
 	const ok, notFound, refused, unknown = protocol.OK, protocol.NotFound, protocol.Refused, protocol.Unknown
 	for _, c := range []struct {

@@ -10,6 +10,9 @@ import (
 	"github.com/prakashpandey/vegadb/learn/01-protocol/protocol"
 )
 
+// With seven nodes and three replicas, some nodes do not store the test key. Such a node must
+// reject a Get of that key, and no other node may reuse its directory. Each node needs two
+// consecutive ports.
 func TestNode_HasOnlyItsOwnPartitionsAndItsOwnDirectory(t *testing.T) {
 	var nodes []string
 	for i, first := 0, testports.Take(t, 14); i < 7; i++ {

@@ -15,6 +15,9 @@ import (
 	"github.com/prakashpandey/vegadb/learn/hang"
 )
 
+// These tests grade replica.Do, the exercise of step 9, so their failure messages include advice
+// for the student. Each test runs a Raft group of three replicas on a simulated clock.
+
 func TestMain(m *testing.M) { hang.Main(m) }
 
 // testReplica is a replica with a simulated disk and a network connection that the test can cut.
@@ -25,6 +28,8 @@ type testReplica struct {
 	isolated atomic.Bool
 }
 
+// SendParts, SendUrgent and SendLarge implement the replica's transport. They deliver a frame
+// directly to its receiver, unless either side is isolated.
 func (r *testReplica) SendParts(to ring.NodeID, parts ...[]byte) bool {
 	other, ok := r.group.Load(to)
 	if ok && !r.isolated.Load() && !other.(*testReplica).isolated.Load() {
@@ -66,6 +71,8 @@ func startGroup(t *testing.T) (all []*testReplica) {
 	return all
 }
 
+// leaderOf waits long enough for an election, and returns the replica that considers itself the
+// leader.
 func leaderOf(all []*testReplica) *testReplica {
 	time.Sleep(10 * time.Second) // simulated time, long enough for an election
 	return all[slices.IndexFunc(all, func(r *testReplica) bool { return r.member.Leader() == r.id })]

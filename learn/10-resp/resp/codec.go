@@ -23,6 +23,8 @@ func ReadCommand(r *bufio.Reader) ([]string, error) {
 	return words, err
 }
 
+// readWords reads a command, which RESP encodes as an array of length-prefixed strings. For
+// example, GET sky is sent as "*2\r\n$3\r\nGET\r\n$3\r\nsky\r\n".
 func readWords(r *bufio.Reader) ([]string, error) {
 	count, err := readLength(r, "*", MaxWords)
 	if err != nil {

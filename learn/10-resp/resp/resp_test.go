@@ -17,8 +17,12 @@ import (
 	"github.com/prakashpandey/vegadb/learn/hang"
 )
 
+// These tests grade codec.go, the exercise of step 10, so their failure messages include advice for
+// the student.
+
 func TestMain(m *testing.M) { hang.Main(m) }
 
+// command returns the RESP encoding of a command.
 func command(words ...string) string {
 	text := fmt.Sprintf("*%d\r\n", len(words))
 	for _, word := range words {
@@ -130,6 +134,8 @@ func TestEncode_WritesEachKindOfReply(t *testing.T) {
 	}
 }
 
+// The pipeline ends with an incomplete command. The server must send the replies to the earlier
+// commands without waiting for the rest of it.
 func TestServeConn_FlushesRepliesBeforeTheNextCommandIsComplete(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client, server := net.Pipe()

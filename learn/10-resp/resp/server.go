@@ -66,6 +66,8 @@ func (r flushingReader) Read(p []byte) (int, error) {
 	return r.conn.Read(p)
 }
 
+// serveConn executes the commands on one connection, in order. It returns nil if the client closes
+// the connection between commands.
 func serveConn(conn net.Conn, store protocol.Store) error {
 	replies := bufio.NewWriter(conn)
 	defer replies.Flush()

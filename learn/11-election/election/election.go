@@ -45,6 +45,8 @@ func (e *Election) sendHeartbeats() {
 	}
 }
 
+// campaign starts an election in a new term. The node votes for itself and requests the votes of
+// its peers.
 func (e *Election) campaign() {
 	e.Term++
 	e.Role = raft.Candidate
@@ -79,6 +81,7 @@ func (e *Election) Step(m raft.Message) {
 	}
 }
 
+// enterTerm makes the node a follower in a newer term, in which it has not voted yet.
 func (e *Election) enterTerm(term int) {
 	// Only a leader resets its timer here. If every node did, a candidate that cannot win could
 	// keep delaying one that can.
@@ -91,6 +94,8 @@ func (e *Election) enterTerm(term int) {
 	e.Leader = 0
 }
 
+// answerCandidate replies to a vote request. It grants the vote if the node has not voted for
+// anyone else in this term, and the candidate's log is at least as up to date as its own.
 func (e *Election) answerCandidate(m raft.Message) {
 	free := e.Vote == 0 || e.Vote == m.From
 	lastTerm := e.Log[e.LastIndex()].Term
@@ -103,6 +108,7 @@ func (e *Election) answerCandidate(m raft.Message) {
 	e.Send(raft.Message{Kind: raft.VoteReply, To: m.From, OK: granted})
 }
 
+// countVote records a granted vote, and makes the candidate the leader once it has a quorum.
 func (e *Election) countVote(m raft.Message) {
 	if e.Role != raft.Candidate || !m.OK {
 		return

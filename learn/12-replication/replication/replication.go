@@ -50,6 +50,9 @@ func (r *Replication) sendToAll() {
 	}
 }
 
+// sendTo sends a follower up to raft.MaxEntries entries, starting at its next index. The message
+// also identifies the preceding entry, so that the follower can check that the logs match up to
+// there.
 func (r *Replication) sendTo(peer int) {
 	next := r.next[peer]
 	end := min(len(r.Log), next+raft.MaxEntries)
@@ -71,6 +74,8 @@ func (r *Replication) Step(m raft.Message) {
 	}
 }
 
+// acceptEntries handles an Append on a follower. It stores the entries only if the follower's log
+// contains the entry that precedes them.
 func (r *Replication) acceptEntries(m raft.Message) {
 	if m.PrevIndex > r.LastIndex() || r.Log[m.PrevIndex].Term != m.PrevTerm {
 		// Reject the entries, and include a hint: the highest index at which the logs could still

@@ -33,6 +33,8 @@ func (s *Storage) Recover(records []raft.Record) raft.State {
 	return state
 }
 
+// replay applies a record to s.saved. The record's entries replace the log from index record.First
+// onward.
 func (s *Storage) replay(record raft.Record) {
 	s.saved.Term = record.Term
 	s.saved.Vote = record.Vote
@@ -56,7 +58,10 @@ func (s *Storage) Changes(state raft.State) (raft.Record, bool) {
 	return record, true
 }
 
-// Reads decides when a leader may serve a read from its own table.
+// Reads decides when a leader may serve a read from its own table. A leader may have been replaced
+// without knowing it, so each read starts a numbered round of Confirm messages. The read may be
+// served once a majority has confirmed that round or a later one, and the leader has committed an
+// entry from its own term.
 type Reads struct {
 	*raft.Core
 	propose   func(raft.Command)

@@ -13,6 +13,11 @@ import (
 	"github.com/prakashpandey/vegadb/learn/simulator"
 )
 
+// This file grades replica.go, the exercise of step 14. It runs the student's nodes in the
+// simulator under random plans, which are schedules of client requests and faults. After every
+// event, the grader compares the node's values with the writes that have reached that node, and
+// reports the first rule that is broken.
+
 func TestMain(m *testing.M) { hang.Main(m) }
 
 const (
@@ -111,6 +116,7 @@ func (p part) find(wrap func(*Node) replica) *simulator.Result {
 	})
 }
 
+// request is a client operation in a plan. Its verb is the name of the method to call.
 type request struct {
 	verb, client, key, value string
 	amount                   int // the timestamp of a Set, or the delta of an Add
@@ -133,6 +139,7 @@ type writeSet uint64
 
 func (s writeSet) has(i int) bool { return s>>i&1 == 1 }
 
+// write is a Set, Put or Add that a node has accepted.
 type write struct {
 	request
 	node     int
@@ -151,6 +158,7 @@ type envelope struct {
 	known writeSet
 }
 
+// watchedNode is a node under test, together with the grader's knowledge about it.
 type watched struct {
 	*Node
 	replica replica
@@ -221,6 +229,8 @@ func (g *grader) Request(id int, content any) {
 	g.sent = nil
 	g.requested = true
 	last := g.reads[[2]string{r.client, r.key}]
+	// Skip the request if a writeSet has no bit left for it, or if its node has already used its
+	// timestamp, in which case the winner would be undefined.
 	repeatsTimestamp := func(w write) bool { return w.verb == "Set" && w.node == id && w.amount == r.amount }
 	if len(g.writes) == 64 || slices.ContainsFunc(g.writes, repeatsTimestamp) {
 		g.world.Note("the grader skips this request")
@@ -264,6 +274,7 @@ func (g *grader) Finish() {
 	}
 }
 
+// check runs the current part's check on every key of a node, and updates the text for the diagram.
 func (g *grader) check(id int) {
 	if g.part.check == nil {
 		return
@@ -275,7 +286,7 @@ func (g *grader) check(id int) {
 	}
 }
 
-// heard returns the indexes of the writes to key that have reached node id.
+// received returns the indexes of the writes to key that have reached node id.
 func (g *grader) heard(id int, key string) (indexes []int) {
 	for i, w := range g.writes {
 		if w.key == key && g.nodes[id].known.has(i) {
@@ -300,6 +311,8 @@ func (g *grader) writeOf(key, value string) int {
 	return slices.IndexFunc(g.writes, func(w write) bool { return w.key == key && w.value == value })
 }
 
+// checkLast checks that the node returns the write with the highest timestamp and node ID among
+// those that it has received. Like the other checks, it returns the node's value for the diagram.
 func (g *grader) checkLast(id int, key string) string {
 	var want write
 	for _, i := range g.heard(id, key) {
@@ -326,6 +339,8 @@ func (g *grader) checkLast(id int, key string) string {
 	return got
 }
 
+// checkVersions checks that Get returns exactly the received writes that no other received write
+// replaces, and that its vector covers the key's whole known history.
 func (g *grader) checkVersions(id int, key string) string {
 	got, seen := g.nodes[id].replica.Get(key)
 	got = slices.Sorted(slices.Values(got))
@@ -383,6 +398,7 @@ func (g *grader) lossHint(id int, key string, lost write) string {
 	return ""
 }
 
+// checkCount checks that the counter equals the sum of the updates that the node has received.
 func (g *grader) checkCount(id int, key string) string {
 	got, want := g.nodes[id].replica.Count(key), 0
 	heard := g.heard(id, key)

@@ -42,6 +42,8 @@ func (n *Node) Set(key, value string, now int) {
 	n.keepLater(key, Timestamped{Value: value, Time: now, Node: n.ID})
 }
 
+// keepLater stores write if it is later than the key's current value. Equal timestamps are ordered
+// by node ID, so that all nodes pick the same winner.
 func (n *Node) keepLater(key string, write Timestamped) {
 	current := n.State.Timestamped[key]
 	if cmp.Or(cmp.Compare(write.Time, current.Time), cmp.Compare(write.Node, current.Node)) > 0 {

@@ -11,6 +11,10 @@ import (
 	"github.com/prakashpandey/vegadb/learn/simulator"
 )
 
+// This file tests the grader in grader_test.go. The grader must accept a correct solution that
+// differs from the reference solution, and must name the right rule for each bug that is injected
+// into it.
+
 // mistakes lists the bugs that can be switched on in the alternative solution below. For each one,
 // the grader must report the rule that it breaks.
 var mistakes = []struct {
@@ -85,8 +89,9 @@ func TestGrader_AcceptsASolutionThatIsWrittenDifferently(t *testing.T) {
 	}
 }
 
-// other is an alternative solution with a different design. It picks its peers round-robin, replies
-// before it merges, and merges whole sets of versions rather than one version at a time.
+// altNode is an alternative solution with a different design. It picks its peers round-robin,
+// replies before it merges, and merges whole sets of versions rather than one version at a time.
+// Its mistake field names the entry of mistakes to enable, and is empty for the correct version.
 type other struct {
 	node    *Node
 	mistake string
@@ -136,6 +141,7 @@ func (o *other) Set(key, value string, now int) {
 	}
 }
 
+// mergeTimestamped stores w if it wins against the key's current value, or if force is set.
 func (o *other) offer(key string, w Timestamped, force bool) {
 	old := o.node.State.Timestamped[key]
 	winsTie := w.Time == old.Time && w.Node > old.Node && o.mistake != "does not break ties"
@@ -180,6 +186,7 @@ func (o *other) Put(key, value string, seen Vector) {
 	o.unite(key, []Version{{value, o.node.ID, known[o.node.ID] + 1, seen}}, false)
 }
 
+// mergeVersions adds more to the key's versions, and then removes duplicates and replaced versions.
 func (o *other) unite(key string, more []Version, keepReplaced bool) {
 	all := slices.Concat(o.node.State.Versions[key], more)
 	var kept []Version

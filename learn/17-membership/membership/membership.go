@@ -67,6 +67,7 @@ func hasMajority(voters raft.Set, agrees func(id int) bool) bool {
 	return count > voters.Len()/2
 }
 
+// isVoter reports whether this node's vote counts in config.
 func (m *Membership) isVoter(config raft.Configuration) bool {
 	return config.Voters.Has(m.ID) || (config.Joint && config.Next.Has(m.ID))
 }
@@ -110,6 +111,9 @@ func (m *Membership) Change(voters raft.Set) error {
 // if one is due.
 func (m *Membership) Advance() {
 	// The next step is derived from the log, so it does not matter which leader started the change.
+	// Each configuration must commit before the next step. The learners first catch up, then the
+	// configuration becomes joint, and then the new voters take over. Finally, a leader that is no
+	// longer a voter steps down.
 	config, since := m.find(m.LastIndex())
 	switch {
 	case since > m.Commit:
@@ -129,6 +133,7 @@ func (m *Membership) Advance() {
 	}
 }
 
+// haveConfirmed reports whether all the learners have acknowledged the log up to index.
 func (m *Membership) haveConfirmed(learners raft.Set, index int) bool {
 	for _, id := range learners.IDs() {
 		if m.confirmed[id] < index {

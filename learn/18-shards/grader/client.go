@@ -7,6 +7,9 @@ import (
 	"github.com/prakashpandey/vegadb/learn/18-shards/shards"
 )
 
+// This file checks the student's client, which must retry each request until the group that owns
+// the key's shard has executed it.
+
 // ClientRequest asks a client to append Text to a key, or to get the key if Text is empty. Each
 // text must be unique within a run. If the client is busy, the request is queued behind its earlier
 // ones.
@@ -72,6 +75,7 @@ func (w *watchedClient) checkDeadline() {
 	}
 }
 
+// begin passes the first queued request to the client.
 func (w *watchedClient) begin() {
 	r := w.queue[0]
 	w.before = w.judge.values[r.Key]
@@ -89,6 +93,8 @@ func (w *watchedClient) Tick(send func(int, shards.Op)) {
 	w.collect()
 }
 
+// checkSend checks that op matches the request in progress. All attempts of an Append must use the
+// same sequence number, which must be higher than that of the previous Append.
 func (w *watchedClient) checkSend(op shards.Op) {
 	world := w.judge.world
 	if len(w.queue) == 0 {

@@ -9,6 +9,11 @@ import (
 	"github.com/prakashpandey/vegadb/learn/18-shards/shards"
 )
 
+// This file checks the state machine of a group. A shard moves in three steps: Freeze stops it at
+// the source, Install starts it at the destination, and Drop deletes the source's copy. After each
+// operation, the judge compares the group's reply with its own model, and then probes the group by
+// applying extra operations to a disposable copy.
+
 // applyScripted applies an operation that a plan sends directly to a group. It skips operations
 // that no correct mover or client could have sent. These appear when the simulator shrinks a
 // failing plan and removes the operations that preceded them.
@@ -40,17 +45,21 @@ func (j *Judge) applyScripted(group int, op shards.Op) {
 	j.cluster.Apply(group, op)
 }
 
+// addMove starts tracking m as the latest move.
 func (j *Judge) addMove(m shards.Move) *move {
 	j.latest = &move{Move: m}
 	j.moves[m.Number] = j.latest
 	return j.latest
 }
 
+// isFrozen reports whether group has applied the Freeze of shard, but not yet its Drop.
 func (j *Judge) isFrozen(group, shard int) bool {
 	m := j.latest
 	return m.From == group && m.Shard == shard && (m.applied == shards.Freeze || m.applied == shards.Install)
 }
 
+// executionOf returns the execution of the Append with op's client and sequence number, or nil if
+// that Append has not taken effect.
 func (j *Judge) executionOf(op shards.Op) *execution {
 	i := slices.IndexFunc(j.executed, func(e execution) bool { return e.op.Client == op.Client && e.op.Seq == op.Seq })
 	if i < 0 {
@@ -83,8 +92,8 @@ type check struct {
 	group   int
 	op      shards.Op
 	replica Group
-	// harmless is the rule that forbids op from changing anything, or "" if op is allowed to have
-	// an effect.
+	// noEffectRule is the rule that forbids op from changing anything, or "" if op is allowed to
+	// have an effect.
 	harmless string
 }
 
@@ -94,6 +103,7 @@ func (c *check) expect(rule string, got, want shards.Reply) {
 	}
 }
 
+// clientOp checks the reply to a Get or an Append, and updates the model if an Append takes effect.
 func (c *check) clientOp(reply shards.Reply) {
 	op := c.op
 	shard := shards.ShardOf(op.Key)
@@ -128,6 +138,8 @@ func (c *check) clientOp(reply shards.Reply) {
 	}
 }
 
+// moveOp checks the reply to a Freeze, Install or Drop, and advances the move unless the operation
+// is a duplicate. It relies on the three kinds being numbered in that order.
 func (c *check) moveOp(reply shards.Reply) {
 	op := c.op
 	m := c.moves[op.Move]
@@ -166,6 +178,7 @@ func equal(a, b shards.Data) bool {
 	return maps.Equal(a.Values, b.Values) && maps.Equal(a.Sessions, b.Sessions)
 }
 
+// ruleAgainstServing returns the rule that the group would break by serving shard.
 func (c *check) ruleAgainstServing(shard int) string {
 	if c.isFrozen(c.group, shard) {
 		return RuleFreeze
@@ -235,6 +248,8 @@ func (c *check) probeRetry(e execution, circumstances string) {
 	}
 }
 
+// probeValues checks that a Get returns the expected value for every key in shard. verb describes
+// the group's behavior in the failure message.
 func (c *check) probeValues(rule string, shard int, verb string) {
 	for _, key := range keys {
 		if shards.ShardOf(key) != shard {

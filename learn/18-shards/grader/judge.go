@@ -54,6 +54,8 @@ const (
 	Mover2
 )
 
+// keys lists the keys that the plans use, and initialOwners the group that owns each shard at the
+// start of a run.
 var (
 	keys        = []string{"a", "b", "c", "d"}
 	firstOwners = [shards.Count]int{1, 1, 2}

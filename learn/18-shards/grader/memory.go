@@ -6,14 +6,16 @@ import (
 	"strings"
 )
 
-// holds reports whether text occurs anywhere in the memory reachable from root. Replies alone
-// cannot prove that a group has really deleted a shard, so the grader searches the group's memory.
-// Reflection makes this work for any choice of data structures.
+// containsText reports whether text occurs anywhere in the memory reachable from root. Replies
+// alone cannot prove that a group has really deleted a shard, so the grader searches the group's
+// memory. Reflection makes this work for any choice of data structures.
 func holds(root any, text string) bool {
 	s := search{text: text, visited: map[reference]bool{}}
 	return s.finds(reflect.ValueOf(root))
 }
 
+// search is the state of one traversal. It tracks the visited pointers and maps so that it
+// terminates on cyclic data.
 type search struct {
 	text    string
 	visited map[reference]bool
@@ -26,6 +28,7 @@ type reference struct {
 	of      reflect.Type
 }
 
+// find reports whether s.text occurs in a string or byte slice that is reachable from v.
 func (s search) finds(v reflect.Value) bool {
 	if v.Kind() == reflect.Pointer || v.Kind() == reflect.Map {
 		r := reference{v.Pointer(), v.Type()}

@@ -6,6 +6,11 @@ import (
 	"github.com/prakashpandey/vegadb/learn/18-shards/shards"
 )
 
+// This file checks the student's mover, the process that transfers a shard between groups. A mover
+// records a move in the register, which stores the cluster's configuration. It then sends Freeze to
+// the source, Install to the destination and Drop to the source, and finally clears the move. The
+// judge checks every change to the register and every operation that the mover sends.
+
 // MoveRequest asks a mover to start a move.
 type MoveRequest struct{ Shard, To int }
 
@@ -13,6 +18,8 @@ func (r MoveRequest) String() string {
 	return fmt.Sprintf("Start moving shard %d to group %d", r.Shard, r.To)
 }
 
+// start calls mover.Start, and checks that the mover records the move if it is needed and no other
+// move is in progress. checkRecord clears j.starting when that happens.
 func (j *Judge) start(mover Mover, r MoveRequest) {
 	if owner := j.config.Owners[r.Shard]; !j.config.Moving() && owner != r.To {
 		j.starting = shards.Move{Number: j.config.Number + 1, Shard: r.Shard, From: owner, To: r.To}
@@ -103,6 +110,8 @@ func (w *watchedMover) Tick(send func(int, shards.Op)) {
 	})
 }
 
+// checkSend checks that op belongs to a recorded move, goes to the right group, and is justified by
+// the replies that the mover has received or by the register.
 func (w *watchedMover) checkSend(group int, op shards.Op) {
 	j := w.judge
 	m := j.moves[op.Move]
@@ -132,6 +141,8 @@ func (w *watchedMover) checkSend(group int, op shards.Op) {
 }
 
 func (w *watchedMover) Receive(group int, op shards.Op, reply shards.Reply) {
+	// Any reply other than the frozen data proves that Install has committed, because it is a reply
+	// to Install or Drop, or has the status Dropped.
 	if op.Kind == shards.Freeze && reply.Status == shards.OK {
 		w.hasData[op.Move] = true
 	} else {

@@ -10,6 +10,10 @@ import (
 	"github.com/prakashpandey/vegadb/learn/simulator"
 )
 
+// This file defines the plans on which a solution is graded. A plan is a schedule of requests and
+// faults for one simulator run. The plans come in three parts, which test the groups, the movers
+// and the clients.
+
 // calm is the number of fault-free ticks at the end of a run, within which all work must finish. It
 // leaves enough time for drivers that send only on every third Tick.
 const calm = 150 * groups.Period
@@ -20,8 +24,11 @@ func Grade(s Solution, seeds int) *simulator.Result {
 	return simulator.Find(slices.Concat(groupPlans(seeds), moverPlans(seeds), clientPlans(seeds)), s.Build)
 }
 
+// uniqueText returns a text to append that is distinct for each number.
 func text(number int) string { return fmt.Sprintf("<%d>", number) }
 
+// groupPlans returns the plans of the first part, which send scripted operations directly to the
+// groups.
 func groupPlans(seeds int) []simulator.Plan {
 	get := func(group int, key string) simulator.Event {
 		return groups.At(0, group, shards.Op{Kind: shards.Get, Key: key, Client: 3, Seq: 1})
@@ -84,6 +91,8 @@ func randomScript(seed uint64) simulator.Plan {
 
 var allEffects = []groups.Effect{groups.Lose, groups.Crash, groups.Delay, groups.Duplicate}
 
+// moverPlans returns the plans of the second part, in which one or two movers transfer shards while
+// their messages are subjected to faults.
 func moverPlans(seeds int) []simulator.Plan {
 	write := func(tick, group, seq int) simulator.Event {
 		return groups.At(tick, group, shards.Op{Kind: shards.Append, Key: "a", Value: text(seq), Client: 9, Seq: seq})
@@ -126,6 +135,8 @@ func overtakingPlans() (plans []simulator.Plan) {
 	return plans
 }
 
+// clientPlans returns the plans of the third part, in which the clients Ana and Ben send requests
+// while shards move.
 func clientPlans(seeds int) []simulator.Plan {
 	// Ana and Ben use the same key while its shard moves.
 	busy := simulator.Plan{Nodes: Ben, Ticks: 50, Calm: calm, Events: []simulator.Event{

@@ -1,6 +1,8 @@
 package grader
 
-// The rules for a group. Rule numbers match the step's page.
+// These are the rules that a solution to step 18 must follow, starting with those for a group. The
+// grader shows a rule's text to the student when a run breaks it. The numbers match
+// learn/18-shards/README.md.
 const (
 	RuleServe    = "1. A group must execute Get and Append for the shards that it serves."
 	RuleOneOwner = "2. At most one group may serve a shard, and every other group must reply WrongGroup."

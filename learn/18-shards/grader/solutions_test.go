@@ -15,6 +15,10 @@ import (
 	"github.com/prakashpandey/vegadb/learn/simulator"
 )
 
+// This file tests the grader itself, using an alternative solution into which one bug at a time can
+// be injected. The grader must accept the correct version, and must name the right rule for each
+// bug.
+
 // mistakes maps each bug that can be switched on in the alternative solution to the rule that the
 // grader must report for it.
 var mistakes = map[bug]string{
@@ -167,6 +171,9 @@ func (b bug) solution() Solution {
 	}
 }
 
+// flatGroup is the group of the alternative solution. It keeps the keys of all its shards in one
+// map, and moves a frozen shard's data to outbox. The calls, wrong and leftover fields exist only
+// for injected bugs.
 type flatGroup struct {
 	bug      bug
 	calls    *int
@@ -239,6 +246,7 @@ func (g *flatGroup) move(op shards.Op) {
 	}
 }
 
+// extract removes a shard's values and sessions from the group and returns them.
 func (g *flatGroup) extract(shard int) shards.Data {
 	data := shards.Data{}.Copy()
 	for key, value := range g.values {
@@ -302,6 +310,8 @@ func (g *flatGroup) serve(op shards.Op) shards.Reply {
 	return shards.Reply{Status: shards.OK, Value: g.values[op.Key]}
 }
 
+// eagerMover is the mover of the alternative solution. It publishes the new owner as soon as
+// Install has committed.
 type eagerMover struct {
 	bug      bug
 	register shards.Register
@@ -369,6 +379,7 @@ func (m *eagerMover) Tick(send func(int, shards.Op)) {
 	}
 }
 
+// slot returns the key under which a move's data is stored in m.frozen.
 func (m *eagerMover) slot(move, shard int) int {
 	if m.bug == "installs the data of an earlier move" {
 		return shard
@@ -396,6 +407,8 @@ func (m *eagerMover) Receive(_ int, op shards.Op, reply shards.Reply) {
 	}
 }
 
+// cachingClient is the client of the alternative solution. It reloads the configuration only when
+// it retries.
 type cachingClient struct {
 	bug      bug
 	id       int

@@ -93,7 +93,10 @@ func (s *shard) drop(move int) Reply {
 	return Reply{Status: OK}
 }
 
-// Mover carries out the move that is recorded in the register, regardless of who started it.
+// Mover carries out the move that is recorded in the register, regardless of who started it. The
+// register stores the cluster's configuration (see types.go). The mover sends Freeze to the source
+// group, Install to the destination and Drop to the source, retrying each one until it receives a
+// reply, and then publishes the new owner.
 type Mover struct {
 	register Register
 	move     Move // the move that the following fields belong to

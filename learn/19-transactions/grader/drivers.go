@@ -8,6 +8,12 @@ import (
 	"github.com/prakashpandey/vegadb/learn/groups"
 )
 
+// This file checks the student's drivers, the processes that run two-phase commit. A coordinator
+// reads a transaction's keys, collects votes with Prepare, stores the outcome at the first
+// participant with Decide, and announces it with Finish. A recovery performs the last two steps for
+// a transaction whose coordinator may have crashed. The wrappers here intercept every message to
+// and from a driver.
+
 // watched wraps a coordinator or a recovery, and checks that it acts only on replies that it has
 // received.
 type watched struct {
@@ -24,8 +30,8 @@ type watched struct {
 	gaveUp    bool         // whether the driver has treated the transaction as aborted
 }
 
-// knows reports whether the driver can be sure of the given outcome, and records that the driver
-// has acted on it. Normally the driver needs a reply to Decide. However, only a coordinator can
+// actOn records that the driver has acted on the given outcome, and reports whether the driver can
+// be sure of it. Normally the driver needs a reply to Decide. However, only a coordinator can
 // propose Committed, so a coordinator that has not done so, and never will, knows that its
 // transaction aborts without sending Decide.
 func (w *watched) knows(outcome txn.Outcome) bool {
@@ -33,7 +39,7 @@ func (w *watched) knows(outcome txn.Outcome) bool {
 	return outcome == w.decision || (outcome == txn.Aborted && !w.mayCommit)
 }
 
-// knowledge explains why the driver cannot be sure of the outcome that it has acted on.
+// whyUnsure explains why the driver cannot be sure of the outcome that it has acted on.
 func (w *watched) knowledge() string {
 	switch stored := w.judge.record(w.id).decision; {
 	case w.decision != txn.Undecided:
@@ -163,6 +169,7 @@ type client struct {
 	coordinators []*watchedCoordinator
 }
 
+// begin creates a coordinator for the requested transaction.
 func (c *client) begin(r Request) {
 	j := c.judge
 	if r.mustCommit {
@@ -221,6 +228,8 @@ type watchedCoordinator struct {
 	reported       txn.Outcome
 }
 
+// compute wraps the transaction's Compute function. It checks that all keys have been read, and
+// that their values do not change once a Prepare has been sent.
 func (w *watchedCoordinator) compute(values map[string]string) map[string]string {
 	for _, key := range w.request.Keys {
 		if len(w.replies[key]) == 0 {
@@ -259,6 +268,8 @@ func (w *watchedCoordinator) checkSend(group int, op txn.Op) {
 	}
 }
 
+// checkPrepare checks that a Prepare carries exactly the group's share of the versions that were
+// read and of the writes that Compute returned.
 func (w *watchedCoordinator) checkPrepare(group int, op txn.Op) {
 	fail := func(reason string, args ...any) {
 		w.judge.fail(RulePrepare, "The coordinator sent \"%v\" to group %d, but "+reason+".",

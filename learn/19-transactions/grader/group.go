@@ -9,6 +9,11 @@ import (
 	"github.com/prakashpandey/vegadb/learn/19-transactions/txn"
 )
 
+// This file checks the state machine of a group, which acts as a participant in two-phase commit.
+// After each operation, the judge compares the group's reply with its own model of the values and
+// locks, and updates that model. It then probes the group's state by applying extra operations to a
+// disposable copy.
+
 // applyScripted applies a scripted operation from the first part of grading, after filling in the
 // versions and values that depend on earlier replies. It skips operations that no correct driver
 // could have sent.
@@ -99,8 +104,7 @@ type check struct {
 	alsoLocked string
 }
 
-// wrong fails the run because of an incorrect reply to the operation to, which is either c.op or a
-// probe.
+// badReply fails the run because of an incorrect reply to op, which is either c.op or a probe.
 func (c *check) wrong(rule string, to txn.Op, reply txn.Reply, format string, args ...any) {
 	reason := fmt.Sprintf(format, args...)
 	if c.probing {
@@ -146,6 +150,7 @@ func (c *check) read(key string, reply txn.Reply) {
 	}
 }
 
+// prepare checks the vote in the reply to a Prepare, and records the locks that a Yes acquires.
 func (c *check) prepare(reply txn.Reply) {
 	op := c.op
 	switch outcome := c.txn.finished[c.group]; {
@@ -199,6 +204,7 @@ func (c *check) checkNo(reply txn.Reply) {
 	}
 }
 
+// decide checks that the reply to a Decide carries the first outcome that was proposed.
 func (c *check) decide(reply txn.Reply) {
 	if c.txn.decision == txn.Undecided {
 		c.txn.decision = c.op.Outcome
@@ -211,6 +217,8 @@ func (c *check) decide(reply txn.Reply) {
 	c.culprit = RuleFinish
 }
 
+// finish checks the reply to a Finish. If the transaction is prepared at the group, it releases the
+// locks in the model, and applies the writes of a commit.
 func (c *check) finish(reply txn.Reply) {
 	if reply.Status != txn.OK {
 		c.wrong(RuleFinish, c.op, reply, "the correct status is OK")
@@ -233,6 +241,8 @@ func (c *check) finish(reply txn.Reply) {
 	}
 }
 
+// checkTimeout checks that the group replies InDoubt to a Timeout exactly if the transaction is
+// prepared there.
 func (c *check) checkTimeout(reply txn.Reply) {
 	c.culprit = RuleTimeout
 	i := c.holdOf(c.group, c.op.Txn)

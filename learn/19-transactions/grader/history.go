@@ -11,6 +11,9 @@ import (
 	"github.com/prakashpandey/vegadb/learn/19-transactions/txn"
 )
 
+// This file defines the transactions that the plans run, and checks that their history is strictly
+// serializable.
+
 // listRequest returns a transaction that appends its ID to the keys in written and only reads the
 // keys in read. Each letter in the two strings is a key. Every value is thus a list of its writers,
 // which reveals the order in which they committed.
@@ -51,6 +54,8 @@ func setRequest(id int, key, value string) Request {
 
 func appendID(list string, id int) string { return strings.TrimSpace(fmt.Sprint(list, " ", id)) }
 
+// readOf converts a key's value, a space-separated list of transaction IDs, to a read operation for
+// the checker.
 func readOf(key, list string) listappend.Op {
 	op := listappend.Op{Key: key}
 	for _, field := range strings.Fields(list) {
@@ -66,6 +71,7 @@ func readOf(key, list string) listappend.Op {
 // already imply serializability, so this is an independent check of both the protocol and the
 // grader.
 func (j *Judge) checkHistory() {
+	// The checker understands only transactions that append to lists.
 	isOther := func(w *watchedCoordinator) bool { return !w.request.onLists }
 	if len(j.attempts) == 0 || slices.ContainsFunc(j.attempts, isOther) {
 		return

@@ -71,7 +71,7 @@ type record struct {
 	abandoned bool // whether any group has received Finish with Aborted
 }
 
-// hold is a transaction that is prepared at a group, and therefore holds locks there.
+// preparedTxn is a transaction that is prepared at a group, and therefore holds locks there.
 type hold struct {
 	prepare txn.Op
 	since   int // the tick in which it was prepared
@@ -174,6 +174,8 @@ func (j *Judge) Idle() bool {
 	return !hasLocks && !slices.ContainsFunc(j.attempts, isBusy)
 }
 
+// isRunning reports whether c's node has not crashed since c started. A restarted node has a new
+// client.
 func (j *Judge) isRunning(c *watchedCoordinator) bool { return c.client == j.clients[c.client.node] }
 
 // Finish checks that all transactions completed during the fault-free period at the end of the run,
@@ -200,6 +202,7 @@ func (j *Judge) Finish() {
 	j.checkHistory()
 }
 
+// record returns the record of a transaction, and creates it if necessary.
 func (j *Judge) record(id int) *record {
 	if j.records[id] == nil {
 		j.records[id] = &record{
@@ -210,7 +213,8 @@ func (j *Judge) record(id int) *record {
 	return j.records[id]
 }
 
-// holdOf returns the index of a transaction in j.holds[group], or -1 if it is not prepared there.
+// preparedIndex returns the index of a transaction in j.prepared[group], or -1 if it is not
+// prepared there.
 func (j *Judge) holdOf(group, id int) int {
 	return slices.IndexFunc(j.holds[group], func(h hold) bool { return h.prepare.Txn == id })
 }

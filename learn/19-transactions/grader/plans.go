@@ -9,6 +9,10 @@ import (
 	"github.com/prakashpandey/vegadb/learn/simulator"
 )
 
+// This file defines the plans on which a solution is graded. A plan is a schedule of requests and
+// faults for one simulator run. The plans come in three parts, which test the groups, the
+// coordinators and recovery.
+
 // calm is the length, in ticks, of the fault-free period in which all work must finish. It is long
 // enough for drivers that send only on every third Tick.
 const calm = 100 * groups.Period
@@ -30,6 +34,7 @@ type script struct {
 // followed by the transaction's ID.
 const extendedList = "+"
 
+// newScript returns the operations that correct drivers could send for r, grouped by phase.
 func newScript(r Request) (s script) {
 	for _, key := range r.Keys {
 		s.reads = append(s.reads, groups.At(0, txn.GroupOf(key), txn.Op{Kind: txn.Read, Txn: r.ID, Key: key}))
@@ -72,6 +77,7 @@ func newScript(r Request) (s script) {
 // groupPlans returns the plans of the first part, which send scripted operations directly to the
 // groups.
 func groupPlans(seeds int) (plans []simulator.Plan) {
+	// The two strings list the keys that a transaction writes and the keys that it only reads.
 	t1 := newScript(listRequest(1, "ab", ""))
 	t2 := newScript(listRequest(2, "a", "d"))
 	t3 := newScript(listRequest(3, "d", "a"))
@@ -146,6 +152,8 @@ func randomScript(seed uint64) simulator.Plan {
 	return groups.Script(seed, events...)
 }
 
+// randomRequest returns a transaction that reads one to three keys and appends to a random subset
+// of them.
 func randomRequest(random *rand.Rand, id int) Request {
 	chosen := ""
 	for _, i := range random.Perm(len(keys))[:1+random.IntN(3)] {

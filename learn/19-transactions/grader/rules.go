@@ -1,6 +1,8 @@
 package grader
 
-// The rules for a group. They have the same numbers as in the step's README.
+// These are the rules that a solution to step 19 must follow, starting with those for a group. The
+// grader shows a rule's text to the student when a run breaks it. The numbers match
+// learn/19-transactions/README.md.
 const (
 	RuleRead        = "1. Read must return the committed value, with a version that changes exactly when it is written."
 	RuleReadLock    = "2. Read must reply Locked while a prepared transaction is going to write the key."

@@ -16,6 +16,9 @@ import (
 	"github.com/prakashpandey/vegadb/learn/simulator"
 )
 
+// This file tests the grader itself, using a second solution into which one bug at a time can be
+// injected. The grader must accept the correct version, and must name the right rule for each bug.
+
 // mistakes maps each bug that can be injected into the second solution to the rule that the grader
 // must report.
 var mistakes = map[bug]string{
@@ -217,6 +220,8 @@ type sharingGroup struct {
 	decisions map[int]txn.Outcome
 }
 
+// conflicts reports whether a prepared transaction prevents a read of key or, if writing is set, a
+// write.
 func (g *sharingGroup) conflicts(key string, writing bool) bool {
 	for _, op := range g.pending {
 		_, reads := op.Versions[key]
@@ -330,7 +335,9 @@ func (g *sharingGroup) finish(op txn.Op) {
 	delete(g.pending, op.Txn)
 }
 
-// serialDriver implements both the coordinator and the recovery of the second solution.
+// serialDriver implements both the coordinator and the recovery of the second solution. Each Tick
+// sends at most one operation, which belongs to the latest phase that the driver has reached: Read,
+// Prepare, Decide or Finish.
 type serialDriver struct {
 	bug               bug
 	txn               txn.Transaction

@@ -87,7 +87,9 @@ func (g *Group) finish(id int, outcome Outcome) {
 	g.finished[id] = true
 }
 
-// Coordinator runs one transaction.
+// Coordinator runs one transaction. It reads the keys without locking them, and then sends each
+// participant a Prepare. It proposes Committed if all participants vote Yes, and Aborted as soon as
+// one votes No.
 type Coordinator struct {
 	txn      Transaction
 	values   map[string]string
@@ -127,6 +129,7 @@ func (c *Coordinator) Tick(send func(group int, op Op)) {
 	}
 }
 
+// prepareFor returns the Prepare for a group, with the versions and writes of that group's keys.
 func (c *Coordinator) prepareFor(group int) Op {
 	op := Op{
 		Kind: Prepare, Txn: c.txn.ID, Participants: c.ending.participants,
@@ -170,7 +173,8 @@ func (c *Coordinator) Receive(group int, op Op, reply Reply) {
 // Committed or Aborted.
 func (c *Coordinator) Outcome() Outcome { return c.ending.decision }
 
-// Recovery completes a transaction whose coordinator has crashed or is merely slow.
+// Recovery completes a transaction whose coordinator has crashed or is merely slow. It always
+// proposes Aborted, which is safe because the first stored decision wins.
 type Recovery struct {
 	ending ending
 }

@@ -6,10 +6,14 @@ import (
 	"github.com/prakashpandey/vegadb/learn/raft"
 )
 
-// membership is a second solution to step 17. It caches a list of the configurations in the log and
-// repairs the list when the log changes. It skips the first phase of a change that adds no nodes,
-// waits for each learner to reach a target index, and proposes an empty command whenever it is
-// elected.
+// membership is a second solution to step 17 (membership changes), which is used to test the
+// grader. Each comparison of m.is with a string injects the mistake that the string describes. The
+// mistakes table lists them with the rules that the grader must report. If no comparison matches,
+// the solution is correct.
+//
+// It caches a list of the configurations in the log and repairs the list when the log changes. It
+// skips the first phase of a change that adds no nodes, waits for each learner to reach a target
+// index, and proposes an empty command whenever it is elected.
 type membership struct {
 	*raft.Core
 	is      variant

@@ -12,8 +12,9 @@ import (
 	grader "github.com/prakashpandey/vegadb/learn/raftgrader"
 )
 
-// The rules for the earlier steps leave some choices open. The graders for steps 16 and 17 must
-// accept each of those choices too.
+// The rules for steps 11 to 13 of the course leave some design choices open. The graders for steps
+// 16 and 17 must accept each of those choices too. Each variant below is a correct solution that
+// makes one such choice.
 func TestGrade_LaterStepsAcceptAllCorrectVariants(t *testing.T) {
 	for _, is := range []variant{
 		"asks for votes again", "has only three different timeouts", "resets its timer on any message " +

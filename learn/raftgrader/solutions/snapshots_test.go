@@ -10,10 +10,14 @@ import (
 	"github.com/prakashpandey/vegadb/learn/raft"
 )
 
-// snapshots is a second solution to step 16. It prepares snapshots in advance and adopts them only
-// later, so that recent entries stay in the log. Instead of replying to messages itself, it
-// rewrites them into Appends for the replication part. Like etcd, it does not install a snapshot
-// whose entries it already has.
+// snapshots is a second solution to step 16 (snapshots), which is used to test the grader. Each
+// comparison of s.is with a string selects the behavior that the string describes, which is usually
+// a mistake. The mistakes table lists the rule that the grader must report for each mistake. If no
+// comparison matches, the solution is correct.
+//
+// It prepares snapshots in advance and adopts them only later, so that recent entries stay in the
+// log. Instead of replying to messages itself, it rewrites them into Appends for the replication
+// part. Like etcd, it does not install a snapshot whose entries it already has.
 type snapshots struct {
 	*raft.Core
 	is       variant
@@ -21,6 +25,7 @@ type snapshots struct {
 	prepared []raft.Snapshot
 }
 
+// writeID identifies a client's write. Retries of the write have the same ID.
 type attempt struct {
 	client uint64
 	seq    int

@@ -11,8 +11,9 @@ import (
 	"github.com/prakashpandey/vegadb/learn/simulator"
 )
 
-// mistakes lists the incorrect variants of the second solution, each with the rule that the grader
-// must report for it.
+// mistakes lists the incorrect variants of this package's Raft implementation, each with the rule
+// that the grader must report for it. A variant's name describes its one bug, and the
+// implementation injects that bug by comparing against the name (see variant).
 var mistakes = []struct {
 	step   int
 	number int // the number of the broken rule in the step's README

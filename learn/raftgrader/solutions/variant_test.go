@@ -9,8 +9,10 @@ import (
 	"github.com/prakashpandey/vegadb/learn/raft"
 )
 
-// variant selects a version of the second solution to steps 11 to 13. Its value names either one
-// mistake to inject or an alternative design choice that is also correct.
+// variant selects a version of the second solution to steps 11 to 13, a Raft implementation that
+// exists to test the grader. Its value names either one mistake to inject or an alternative design
+// choice that is also correct. Each part stores the variant in its "is" field and compares it with
+// these names, so a branch guarded by `is != "..."` is the normal behavior.
 //
 // The second solution differs from the reference solution wherever the rules allow. Its timers
 // count up, it replies to stale messages, it moves back one entry at a time after a rejection, it
@@ -88,7 +90,7 @@ func (e *election) reset() {
 	}
 }
 
-// restartsAt reports whether this variant resets its election timer on receiving m, in addition to
+// resetsOn reports whether this variant resets its election timer on receiving m, in addition to
 // the usual cases.
 func (e *election) restartsAt(m raft.Message) bool {
 	switch e.is {

@@ -11,6 +11,9 @@ import (
 	"time"
 )
 
+// This file maintains the table in the documentation that records, for each mutant (a known bug),
+// the first simulator seed that finds it. Mutants with the same date and seed share a row.
+
 // page is the document that contains the table of simulator search results.
 const page = "docs/reliability.md"
 

@@ -14,7 +14,9 @@ import (
 	"github.com/prakashpandey/vegadb/sim/runner"
 )
 
-// trials builds and runs tests and simulator binaries, both with and without a mutant's patch.
+// trials builds and runs tests and simulator binaries, both with and without the patch of a mutant
+// (a known bug). The run without the patch is the control: it shows that a failure is caused by the
+// bug.
 type trials struct {
 	dir    string          // holds the patched files and the binaries
 	passed map[string]bool // the tests that passed without a patch, keyed by package and name

@@ -12,6 +12,8 @@ import (
 	"github.com/prakashpandey/vegadb/test/browser"
 )
 
+// A memory limit of one byte makes the node reject writes. The web console's status headline must
+// report this and suggest a remedy, and must recover when the limit is removed.
 func TestConsole_HeadlineReportsRejectedWrites(t *testing.T) {
 	n := node(t)
 	c := resptest.Dial(t, n.Addr())
@@ -29,6 +31,8 @@ const clipped = `[...document.querySelectorAll('main:not([hidden]) :is(.wide, th
 	.filter(e => e.scrollWidth > e.clientWidth + 1 || e.getBoundingClientRect().right > innerWidth)
 	.map(e => e.textContent.slice(0, 80)).join(' | ')`
 
+// The test fills the console's tables with a search index, a long key and a slow log entry. It then
+// visits every page at three common window widths, and checks that no table overflows.
 func TestConsole_NoPageClipsATable(t *testing.T) {
 	cfg := vegadb.DefaultConfig()
 	cfg.Partitions = 2

@@ -20,7 +20,11 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// node starts a node whose console allows writes.
+// These tests start real nodes, open their web console in a browser, and use it as an operator
+// would. Most assertions are calls to Page.Wait, which fails the test unless a JavaScript
+// expression becomes true in time.
+
+// startNode starts a node whose console allows writes.
 func node(t *testing.T, options ...func(*vegadb.Config)) *vegadb.Node {
 	t.Helper()
 	return vegadbtest.Start(t, append([]func(*vegadb.Config){func(c *vegadb.Config) {
@@ -29,8 +33,8 @@ func node(t *testing.T, options ...func(*vegadb.Config)) *vegadb.Node {
 	}}, options...)...)
 }
 
-// cluster starts a development cluster. It is shut down after the pages that the test opens have
-// been closed.
+// startCluster starts a development cluster. It is shut down after the pages that the test opens
+// have been closed.
 func cluster(t *testing.T, nodes int, cfg vegadb.Config) *vegadb.DevCluster {
 	t.Helper()
 	c, err := vegadb.StartDevCluster(t.Context(), nodes, vegadb.DevConfig{Node: cfg})
@@ -62,6 +66,7 @@ func put(t *testing.T, db *client.Client, keys ...string) {
 	}
 }
 
+// pageURL returns the URL of a page in n's console. An empty name selects the overview.
 func page(n *vegadb.Node, name string) string { return "http://" + n.AdminAddr() + "/#/" + name }
 
 // buttonTexts is a JavaScript expression that returns the labels of all visible buttons.
@@ -175,6 +180,7 @@ func TestConsole_CommandsAreExecuted(t *testing.T) {
 	p.Wait(`document.querySelector('.output li:last-child pre').textContent.startsWith('CONFIG GET parameter')`)
 }
 
+// The user "rea" may only read, while "ann" has all permissions.
 func TestConsole_ReadOnlyUserSeesNoWriteButtons(t *testing.T) {
 	hash, err := auth.HashIterations("secret", 10_000)
 	if err != nil {

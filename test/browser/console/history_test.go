@@ -7,6 +7,9 @@ import (
 	"github.com/prakashpandey/vegadb/test/browser"
 )
 
+// The console's key browser can list the commands that changed a key, newest first. The test opens
+// the history of an existing hash, in which HTML must appear as plain text and a long value must be
+// truncated. It then opens the history of a key that FLUSHALL has deleted.
 func TestConsole_ShowsTheHistoryOfAKeyOnRequest(t *testing.T) {
 	dir := t.TempDir()
 	n := node(t, func(c *vegadb.Config) {
@@ -27,7 +30,8 @@ func TestConsole_ShowsTheHistoryOfAKeyOnRequest(t *testing.T) {
 	p.Wait(`(e => e.scrollWidth <= e.clientWidth)(document.querySelector('.history .wide'))`)
 
 	p.Wait(`(location.hash = '#/keys/0/gone', ` + history + `.includes('History of gone'))`)
-	// Both clicks happen before any reply can arrive.
+	// Start loading the history and cancel it with a second click, before any reply can arrive.
+	// Loading it again must then work.
 	const click = `document.querySelector('.history button').click()`
 	p.Wait(`(` + click + `, ` + click + `, true)`)
 	press(p, ".history", "Show history")

@@ -8,13 +8,17 @@ import (
 	"github.com/prakashpandey/vegadb/test/browser"
 )
 
+// This file tests the web console's key browser and memory page. Each test creates its data with a
+// Lua script and then uses the page in a real browser. Page.Wait serves as the assertion: it fails
+// the test unless a JavaScript expression becomes true in time.
+
 // elements is a JavaScript expression that returns the rows of the displayed value, without their
 // buttons.
 const elements = `[...document.querySelectorAll('.elements tbody tr')].map(
 	r => [...r.cells].filter(c => !c.querySelector('button')).map(c => c.textContent).join(' '))`
 
-// press clicks the first button with the given text within the element that the selector inside
-// matches.
+// clickButton clicks the first button with the given text inside the element that matches the CSS
+// selector parent. It waits for the button to appear.
 func press(p *browser.Page, inside, text string) {
 	button := fmt.Sprintf(`[...document.querySelectorAll('%s button')].find(b => b.textContent === %q)`, inside, text)
 	p.Wait(fmt.Sprintf(`(b => b && (b.click(), true))(%s)`, button))
@@ -34,6 +38,8 @@ func TestConsole_ValuesCanBePagedSortedAndEdited(t *testing.T) {
 		redis.call('JSON.SET', 'order', '$', '{"id":9007199254740993}')
 		redis.call('SET', 'doc', '{"id":9007199254740993,"a":["x, y"]}')`)
 	p := browser.Open(t, page(n, "keys"))
+	// waitForRows waits until the table matches want, which has the form "COUNT FIRST-ROW to
+	// LAST-ROW".
 	shows := func(want string) {
 		t.Helper()
 		p.Wait(fmt.Sprintf(`(r => r.length + ' ' + r[0] + ' to ' + r.at(-1))(%s) === %q`, elements, want))
@@ -51,6 +57,7 @@ func TestConsole_ValuesCanBePagedSortedAndEdited(t *testing.T) {
 	shows("100 150-0 n: 150 to 51-0 n: 51")
 	p.Wait(`/billing\s+7\s+243\s+7-0\s+↳ worker\s+7/.test(document.querySelector('.groups').innerText)`)
 
+	// The ID is 2^53+1, which JavaScript would round if the page parsed it as a number.
 	press(p, ".list", "doc")
 	p.Wait(fmt.Sprintf(`document.querySelector('.json')?.textContent === %q`,
 		"{\n  \"id\": 9007199254740993,\n  \"a\": [\n    \"x, y\"\n  ]\n}"))
@@ -105,7 +112,7 @@ func TestConsole_MemoryScanDrawsATreemapOfTheReadableKeys(t *testing.T) {
 	send(t, n.Addr(), "ACL", "SETUSER", "default", "resetkeys", "~user:*", "~big")
 	p := browser.Open(t, page(n, "memory"))
 	p.Resize(1280, 800)
-	// Both clicks happen before any reply can arrive.
+	// The first click starts a scan, and the second cancels it before any reply can arrive.
 	p.Wait(`(b => b && (b.click(), b.click(), true))(document.querySelector('#memory .main'))`)
 	p.Wait(`/Incomplete.*cancelled/.test(document.querySelector('.scanned').textContent)`)
 	press(p, "#memory", "Scan")
@@ -152,7 +159,7 @@ func TestConsole_HashIsShownToAUserWhoMayNotReadItsExpiry(t *testing.T) {
 	p.Wait(elements + `.join() === 'name Ann'`)
 }
 
-// run executes a Lua script through the node's client port.
+// runScript executes a Lua script through the node's client port.
 func run(t *testing.T, n *vegadb.Node, script string) {
 	t.Helper()
 	if reply := send(t, n.Addr(), "EVAL", script, "0"); reply[0] == '-' {

@@ -24,7 +24,8 @@ func send(t *testing.T, addr string, args ...string) string {
 	return c.Next()
 }
 
-// member returns the configuration of a node that stores its data in a new subdirectory of dir.
+// memberConfig returns the configuration of a cluster node that stores its data in a new
+// subdirectory of dir. join is the peer address of an existing node, or empty for the first node.
 func member(dir, name, join string) vegadb.Config {
 	cfg := vegadb.DefaultConfig()
 	cfg.Addr = "127.0.0.1:0"
@@ -54,6 +55,9 @@ func TestMain(m *testing.M) {
 	_, _ = os.Stdin.Read(make([]byte, 1)) // blocks until the parent process exits
 }
 
+// The test opens the web console's overview on one of three nodes. It causes errors on another
+// node, which is named "killed" and runs in a child process, and then kills that process. The page
+// must show the other node's errors and events, and must report its failure promptly.
 func TestConsole_OverviewShowsClusterErrorsAndAKilledNodeWithinFiveSeconds(t *testing.T) {
 	dir := t.TempDir()
 	first := vegadbtest.Start(t, func(c *vegadb.Config) { *c = member(dir, "first", "") })

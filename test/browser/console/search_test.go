@@ -6,6 +6,9 @@ import (
 	"github.com/prakashpandey/vegadb/test/browser"
 )
 
+// The test opens the web console's search page in a browser, creates an index over 25 hashes, and
+// waits for the page to list it as fully built. It then pages through the results of a query, in
+// which HTML must appear as plain text, and finally submits a malformed query.
 func TestConsole_ListsIndexesAndSearchesThem(t *testing.T) {
 	n := node(t)
 	run(t, n, `for i = 1, 25 do redis.call('HSET', 'pet:' .. i, 'name', '<b>Rex</b>', 'age', i) end`)

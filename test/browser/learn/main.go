@@ -1,6 +1,7 @@
-// Command learn generates lab/lessons, which contains a Markdown page for each of the laboratory's
-// experiments, with the diagram that the laboratory draws for it. It also records the runs behind
-// these diagrams for package experiments.
+// Command learn generates the lessons in lab/lessons from the laboratory, the teaching website that
+// runs VegaDB's simulator in a browser. It plays each of the laboratory's experiments in a headless
+// browser, and writes a Markdown page and an SVG copy of the diagram. It also records the runs
+// behind these diagrams for package experiments.
 //
 //	go -C test/browser run ./learn
 package main

@@ -14,6 +14,9 @@ import (
 // operation runs as a single Lua script.
 func Backlog(tasks, addr string) { report(func() { asynqBacklog(must(strconv.Atoi(tasks)), addr) }) }
 
+// asynqBacklog schedules tasks an hour ahead, makes them all runnable in one operation, and deletes
+// the pending ones in another while a slow worker is running. Every task must be either processed
+// or deleted. It panics if a check fails.
 func asynqBacklog(tasks int, addr string) {
 	const producers = 100
 	server := asynq.RedisClientOpt{Addr: addr, PoolSize: producers, ReadTimeout: 2 * time.Minute}

@@ -6,8 +6,9 @@ import (
 	"github.com/centrifugal/centrifuge"
 )
 
-// centrifugeNodes publishes on one Centrifuge node and reads the channel's history and presence on
-// another.
+// centrifugeNodes tests Centrifuge, a real-time messaging library that shares state between its
+// nodes through Redis. It publishes on one Centrifuge node, and reads the channel's history and
+// presence on another. The helpers must, check and equal panic on failure.
 func centrifugeNodes(addr string) {
 	open := func() (*centrifuge.Node, *centrifuge.RedisPresenceManager) {
 		node := must(centrifuge.New(centrifuge.Config{}))

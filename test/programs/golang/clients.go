@@ -12,8 +12,12 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
+// This file contains the programs that test general-purpose Redis clients. Each takes the address
+// of an empty server, and reports a failure by panicking in must, check or equal.
+
 var ctx = context.Background()
 
+// goRedis tests basic commands, pipelines, SCAN and Pub/Sub with go-redis.
 func goRedis(addr string) {
 	c := newGoRedis(addr)
 	equal("set", must(c.Set(ctx, "a", 1, time.Hour).Result()), "OK")
@@ -43,6 +47,8 @@ func goRedis(addr string) {
 	equal("receive", must(sub.ReceiveMessage(ctx)).Payload, "hello")
 }
 
+// goRedisWatch increments a counter from 20 goroutines with WATCH and MULTI, retrying on conflict.
+// No increment may be lost.
 func goRedisWatch(addr string) {
 	c := newGoRedis(addr)
 	increment := func(tx *redis.Tx) error {
@@ -71,6 +77,7 @@ func goRedisWatch(addr string) {
 	equal("counters", must(c.MGet(ctx, "counter", "commits").Result()), []any{"20", "20"})
 }
 
+// redigoClient tests a transaction and a Lua script with Redigo.
 func redigoClient(addr string) {
 	pool := &redigo.Pool{Dial: func() (redigo.Conn, error) { return redigo.Dial("tcp", addr, redigo.DialDatabase(0)) }}
 	c := pool.Get()

@@ -8,6 +8,10 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
+// This file contains the programs that test Redis Cluster clients. Each connects to a node's Redis
+// Cluster port, and the leader may be killed while it runs. A program reports a failure by
+// panicking in check or equal.
+
 // retry runs a command until it succeeds, for up to 40 seconds. A real application has to do the
 // same, because cluster clients give up before a new leader is elected.
 func retry(command func() error) {
@@ -19,7 +23,7 @@ func retry(command func() error) {
 	}
 }
 
-// fiftyKeys writes the keys 0 to 49, each with its own name as the value, and reads them back.
+// checkFiftyKeys writes the keys 0 to 49, each with its own name as the value, and reads them back.
 func fiftyKeys(set func(key string) error, get func(key string) (string, error)) {
 	var got, want [50]string
 	for i := range want {

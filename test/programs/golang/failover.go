@@ -11,9 +11,11 @@ import (
 	"github.com/hibiken/asynq"
 )
 
-// Queue runs the asynq producer or worker for the failover test. The worker, whose role is "work",
-// runs jobs and appends their IDs to the file "ran". The producer enqueues jobs until the file
-// "stop" exists, and appends the ID of each accepted job to the file "accepted".
+// Queue runs a producer or worker of the asynq job queue for the failover test, which kills servers
+// and then compares the files "accepted" and "ran" to find lost jobs.
+//
+// If role is "work", Queue runs jobs and appends their IDs to "ran". Otherwise it enqueues jobs
+// until the file "stop" exists, and appends the ID of each accepted job to "accepted".
 func Queue(role, addr string) {
 	server := asynq.RedisClientOpt{Addr: addr}
 	if role == "work" {
@@ -58,7 +60,7 @@ func exists(file string) bool {
 	return err == nil
 }
 
-// lines returns a function that appends a line to a file.
+// lineAppender returns a function that appends a line to a file.
 func lines(file string) func(line string) error {
 	f := must(os.OpenFile(file, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600))
 	return func(line string) error {

@@ -45,6 +45,8 @@ var Programs = map[string]Program{
 // Run runs the named program and prints each step. It exits with code 1 if the program fails.
 func Run(name, addr string) { report(func() { Programs[name].Run(addr) }) }
 
+// report runs program and prints "PASS". If program panics, report prints "FAIL" with the reason
+// and exits with code 1.
 func report(program func()) {
 	defer func() {
 		if why := recover(); why != nil {
@@ -73,6 +75,7 @@ func Version(module string) string {
 // runs only one program.
 var lastStep = "start"
 
+// equal panics unless got equals want. On success it prints the step's name.
 func equal(name string, got, want any) {
 	if !reflect.DeepEqual(got, want) {
 		panic(fmt.Sprintf("%s: got %v, want %v", name, got, want))

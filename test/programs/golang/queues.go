@@ -12,6 +12,8 @@ import (
 	"github.com/hibiken/asynq"
 )
 
+// asynqJobs tests the asynq job queue with an immediate, a delayed and a unique job. Like all
+// programs, it reports a failure by panicking in must, check or equal.
 func asynqJobs(addr string) {
 	server := asynq.RedisClientOpt{Addr: addr}
 	queue := asynq.NewClient(server)
@@ -36,9 +38,13 @@ func asynqJobs(addr string) {
 	equal("jobs", jobs, []string{"later2", "now1", "once"})
 	worker.Shutdown() // waits until the results are stored
 	info := must(asynq.NewInspector(server).GetQueueInfo("default"))
+	// All three jobs were processed. Only "once" is still in the queue, because it has a retention
+	// period.
 	equal("statistics", []int{info.Processed, info.Failed, info.Completed, info.Size}, []int{3, 0, 1, 1})
 }
 
+// watermillStream sends two messages through a Redis stream with Watermill, and waits until the
+// consumer group has acknowledged both.
 func watermillStream(addr string) {
 	client := newGoRedis(addr)
 	log := watermill.NopLogger{}

@@ -13,8 +13,10 @@ import (
 	"github.com/redis/rueidis"
 )
 
-// SentinelWriter pushes numbers to a list with go-redis or rueidis until the process is killed. It
-// uses the client options that the docs recommend.
+// SentinelWriter is a client for the Sentinel failover test. It finds the master through the given
+// sentinels and pushes consecutive numbers to a list until the process is killed. It prints "ok N"
+// for each acknowledged write, so that the test can detect lost writes. library is "go-redis" or
+// "rueidis", and the client options are the ones that the docs recommend.
 func SentinelWriter(library, list string, sentinels []string) {
 	ctx := context.Background()
 	var push func(number string) error

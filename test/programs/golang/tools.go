@@ -25,6 +25,10 @@ import (
 	limiterstore "github.com/ulule/limiter/v3/drivers/store/redis"
 )
 
+// This file contains the programs that test libraries built on Redis: locks, rate limiters, caches,
+// session stores and a metrics exporter. Each takes the address of an empty server, and reports a
+// failure by panicking in must, check or equal.
+
 func redsyncLock(addr string) {
 	locks := redsync.New(goredis.NewPool(newGoRedis(addr)))
 	a := locks.NewMutex("lock", redsync.WithExpiry(time.Minute))
@@ -106,6 +110,8 @@ func scsSessions(addr string) {
 	equal("deleted", found, false)
 }
 
+// ginSessions serves a counter that is stored in a session, and checks that it grows across three
+// requests from one browser.
 func ginSessions(addr string) {
 	gin.SetMode(gin.ReleaseMode)
 	router := gin.New()
@@ -155,6 +161,7 @@ func redisExporter(addr string) {
 	}
 }
 
+// httpGet returns the body of the response to a GET request.
 func page(client *http.Client, url string) string {
 	r := must(client.Get(url))
 	defer r.Body.Close()

@@ -23,13 +23,15 @@ type backupFile interface {
 }
 
 // A backupPart is one partition's share of a backup. It starts as a copy-on-write view of the
-// partition, which is then written to a snapshot file and released.
+// partition, which is then written to a snapshot file and released. A node with a disk writes the
+// file in the background right away (see addPart). A node without a disk builds it in memory when
+// the client first reads it (see awaitFile).
 type backupPart struct {
 	view   *partition.BackupView
 	ctx    context.Context // canceled by close
 	cancel context.CancelFunc
 
-	start   sync.Once     // writes the file, or closes the unread view
+	start   sync.Once     // either writes the file or releases the unread view
 	written chan struct{} // closed once info and err are set
 	info    nodeapi.BackupInfo
 	err     error
@@ -45,7 +47,7 @@ type backupPart struct {
 func (m *Manager) addPart(backup *openBackup, view *partition.BackupView) {
 	part := &backupPart{view: view, written: make(chan struct{})}
 	part.ctx, part.cancel = context.WithCancel(m.ctx)
-	// The view may be canceled even while it is waiting to be written.
+	// Let writers cancel the view if memory runs out, even while it is waiting to be written.
 	view.AllowCancel()
 	if m.Disk != nil {
 		view.SpillTo(m.Disk.NewSpill(view.Meta))
@@ -54,8 +56,8 @@ func (m *Manager) addPart(backup *openBackup, view *partition.BackupView) {
 	if m.Disk == nil {
 		return
 	}
-	// Delay the write briefly, so that the client writes that the barrier blocked can use the CPU
-	// and the disk first.
+	// Delay the write briefly, so that client writes that were blocked while the backup began can
+	// use the CPU and the disk first.
 	const delay = 10 * time.Millisecond
 	// No other cleanup is needed, because part.close either waits for this write or prevents it.
 	time.AfterFunc(delay, func() {
@@ -65,7 +67,8 @@ func (m *Manager) addPart(backup *openBackup, view *partition.BackupView) {
 	})
 }
 
-// awaitFile waits until the part's file is written, and starts writing it if necessary.
+// awaitFile waits until the part's file is written, and starts writing it if necessary. On a node
+// without a disk, it returns a wire.Busy error if too many files are already in memory.
 func (m *Manager) awaitFile(ctx context.Context, part *backupPart) error {
 	select {
 	case <-part.written:
@@ -110,6 +113,8 @@ func (m *Manager) writeOnce(part *backupPart) {
 	})
 }
 
+// write encodes the part's view as a snapshot file, on disk or in memory, and sets part.file and
+// part.info.
 func (m *Manager) write(part *backupPart) error {
 	view := part.view
 	meta := view.Meta

@@ -9,25 +9,31 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
+// This file supports backups on a node without a disk. Such a node encodes each partition's
+// snapshot file in memory, from where the client reads it.
+
 const (
-	// backupMemory is the maximum size of one partition's backup file on a node without a disk.
+	// maxMemoryFileBytes is the maximum size of one partition's backup file on a node without a
+	// disk.
 	backupMemory = 128 << 20
 	chunkBytes   = 64 << 10
 )
 
 // ErrTooLargeForMemory is returned by a node without a disk if a partition's file would exceed
-// backupMemory or would not fit in the container's free memory. The error value is shared and must
-// not be modified.
+// maxMemoryFileBytes or would not fit in the container's free memory. The error value is shared and
+// must not be modified.
 var ErrTooLargeForMemory = wire.NewError(wire.Unsupported,
 	wire.InMemoryNodeText+" cannot copy such a large partition: use vega-client dump")
 
-// writeInMemory is the equivalent of Disk.OpenForBackup for a node without a disk.
+// writeInMemory encodes entries as a snapshot file in memory and returns a reader for it. It is the
+// equivalent of Disk.OpenForBackup for a node without a disk. The file may use only a share of the
+// free memory, because up to maxBackupsInMemory files can exist at a time.
 func (m *Manager) writeInMemory(
 	ctx context.Context, meta snapshot.Meta, entries snapshot.Source,
 ) (io.ReadCloser, snapshot.Info, error) {
 	budget := m.Partitions.Memory.Budget()
-	// Room still counts closed files as used until the next garbage collection, so use Headroom as
-	// a lower bound.
+	// Available still counts closed files as used until the next garbage collection, so use
+	// Headroom as a lower bound.
 	share := max(budget.Available(), budget.Headroom()) / (maxBackupsInMemory + 1)
 	file := &memoryFile{budget: budget, limit: min(backupMemory, share)}
 	info, err := snapshot.Encode(ctx, file, meta, entries)
@@ -72,6 +78,7 @@ func (f *memoryFile) ReadAt(p []byte, off int64) (n int, err error) {
 	return n, nil
 }
 
+// chunkFrom returns the bytes from file offset off to the end of the chunk that contains it.
 func (f *memoryFile) chunkFrom(off int64) []byte { return f.chunks[off/chunkBytes][off%chunkBytes:] }
 
 // memoryReader adapts a memoryFile to the backupFile interface.

@@ -32,10 +32,13 @@ func fullCache(t *testing.T) (m *Manager, overwrite func()) {
 	}
 	put(t, m.Partitions, "0", "")
 	overwrite()
+	// Use up the rest of the budget.
 	budget.AddTables(budget.Available())
 	return m, overwrite
 }
 
+// TestManager_BacksUpAFullCacheWithoutADisk downloads a partition from a node that has no free
+// memory, and checks that the result is a valid snapshot file with all 1000 keys.
 func TestManager_BacksUpAFullCacheWithoutADisk(t *testing.T) {
 	m, _ := fullCache(t)
 	token, err := begin(t, m)
@@ -56,6 +59,9 @@ func TestManager_BacksUpAFullCacheWithoutADisk(t *testing.T) {
 	}
 }
 
+// TestManager_WritersCancelAnUnreadBackupThatExhaustsTheBudget overwrites every key while a backup
+// is open and the budget is exhausted. The backup's copy-on-write view cannot retain the old
+// values, so it is canceled. Reading it must fail even after memory has been freed.
 func TestManager_WritersCancelAnUnreadBackupThatExhaustsTheBudget(t *testing.T) {
 	m, overwrite := fullCache(t)
 	token, err := begin(t, m)

@@ -30,8 +30,9 @@ type Disk interface {
 // ManagerOptions configure a Manager.
 type ManagerOptions struct {
 	Partitions *partition.Set
-	// Barrier commits a barrier transaction in a cluster, and returns its ID and the number of
-	// partitions that it covers.
+	// Barrier commits a barrier in a cluster: a transaction that locks all partitions and writes
+	// nothing, which fixes the backup's point in time. It returns the transaction's ID and the
+	// number of partitions that it covers.
 	Barrier func(context.Context) (id txn.ID, partitions int, err error)
 
 	Disk  Disk            // if nil, files are kept in memory
@@ -48,6 +49,10 @@ type ManagerOptions struct {
 
 // Manager tracks the open backups of a node. It implements nodeapi.Backups. Its methods are safe
 // for concurrent use.
+//
+// BeginAll opens a copy-on-write view of every partition at a single point in time, and returns a
+// token that identifies the backup. The client then downloads one snapshot file per partition with
+// Read, and releases each file with End.
 type Manager struct {
 	ManagerOptions
 	open     openBackups
@@ -125,8 +130,9 @@ func barrierToken(id txn.ID) uint64 {
 }
 
 // AtBarrier adds a partition's view to the backup that barrier id started. It is called, with the
-// partition's lock held, when the leader has just applied the barrier's Finish. If too many backups
-// are open, it discards the view. The client then receives nodeapi.ErrBackupGone and starts over.
+// partition's lock held, when the leader has just applied the barrier's Finish entry, the last step
+// of the transaction. If too many backups are open, it discards the view. The client then receives
+// nodeapi.ErrBackupGone and starts over.
 func (m *Manager) AtBarrier(id txn.ID, view *partition.BackupView) {
 	m.adding.Lock()
 	defer m.adding.Unlock()
@@ -167,7 +173,8 @@ func (m *Manager) Keep(ctx context.Context, token uint64, number int) error {
 	return m.use(ctx, token, number, func(*backupPart) error { return nil })
 }
 
-// use calls f with one partition of a backup, and keeps the backup open during the call.
+// withPart calls f with the part of a backup that belongs to the given partition number, and keeps
+// the backup open during the call. It returns nodeapi.ErrBackupGone if there is no such part.
 func (m *Manager) use(ctx context.Context, token uint64, number int, f func(*backupPart) error) error {
 	try := func() (found bool, err error) {
 		backup := m.open.Acquire(token)

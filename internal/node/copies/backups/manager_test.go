@@ -75,11 +75,13 @@ func newManager(t *testing.T) (*Manager, *atomic.Int64) {
 	return m, ahead
 }
 
+// begin starts a backup and returns its token.
 func begin(t *testing.T, m *Manager) (token uint64, err error) {
 	token, _, err = m.BeginAll(t.Context(), 0)
 	return token, err
 }
 
+// read reads the first byte of partition 0 of a backup, and returns the file's description.
 func read(t *testing.T, m *Manager, token uint64) (nodeapi.BackupInfo, error) {
 	info, _, err := m.Read(t.Context(), token, 0, 0, make([]byte, 1))
 	return info, err
@@ -98,6 +100,8 @@ func TestManager_BackupExcludesWritesAfterBegin(t *testing.T) {
 	}
 }
 
+// TestManager_OpenBackupsAreBounded checks that BeginAll fails while maxBackups backups are open,
+// and succeeds again once a backup has ended or has been idle for backupIdle.
 func TestManager_OpenBackupsAreBounded(t *testing.T) {
 	m, ahead := newManager(t)
 	var tokens []uint64
@@ -134,6 +138,8 @@ func TestManager_OpenBackupsAreBounded(t *testing.T) {
 	}
 }
 
+// TestManager_ClosesAnIdleBackup checks that Expire closes a backup only when no read is in
+// progress and backupTimeout has passed since the last read ended.
 func TestManager_ClosesAnIdleBackup(t *testing.T) {
 	m, _ := newManager(t)
 	now := time.Now()

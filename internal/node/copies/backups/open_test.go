@@ -19,6 +19,7 @@ type countedFile struct {
 
 func (f *countedFile) Close() error { f.closed++; return nil }
 
+// baseTime is an arbitrary time at which each test starts.
 var firstRead = time.Unix(1_000_000, 0)
 
 // addBackup opens a backup with a single part and returns that part's file.
@@ -33,6 +34,9 @@ func addBackup(t *testing.T, d *openBackups, token uint64, at time.Time) *counte
 	return f
 }
 
+// TestOpenBackups_EvictsTheLongestIdleBackupThatIsNotInUse fills the table and then opens one more
+// backup. Backup 1 is the oldest but is being read, so backup 2 must be evicted instead. The test
+// then lets the remaining backups time out.
 func TestOpenBackups_EvictsTheLongestIdleBackupThatIsNotInUse(t *testing.T) {
 	d := openBackups{byToken: map[uint64]*openBackup{}}
 	first := addBackup(t, &d, 1, firstRead)

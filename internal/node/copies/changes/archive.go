@@ -13,13 +13,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/snapshot"
 )
 
-// ArchiveSource supplies the snapshots and change records that the archiver uploads from this node.
-// It implements the methods of archive.Node that concern the change log. It may be used only on a
-// node with a disk.
+// ArchiveSource supplies the data that the archiver uploads from this node to external storage: a
+// snapshot of each partition, and the change log records that follow it. It implements the methods
+// of archive.Node that concern the change log. It may be used only on a node with a disk.
 type ArchiveSource struct{ *Log }
 
-// ArchiveSettings returns the values of the cluster settings archive and archive-keep. place is
-// empty if no archive is configured.
+// ArchiveSettings returns the values of the cluster settings "archive" and "archive-keep". location
+// is empty if no archive is configured.
 func (a *ArchiveSource) ArchiveSettings() (place string, keep time.Duration) {
 	view := a.Meta.View()
 	if view == nil || view.Setting(metagroup.SettingArchive) == "" {
@@ -59,8 +59,9 @@ func (a *ArchiveSource) End(ctx context.Context, number int) (end changelog.End,
 	return end, confirmed, err
 }
 
-// ReadPage returns the next page of a partition's records after the given index. The caller must
-// call AwaitDurable before it sends the records anywhere.
+// ReadPage returns the next page of a partition's records after the given index, and reports
+// whether it reached the end of the change log. The caller must call AwaitDurable before it sends
+// the records anywhere.
 func (a *ArchiveSource) ReadPage(number int, after uint64) (page changelog.Page, atEnd bool, err error) {
 	return a.at(number).ReadChangeLog(after, nil)
 }
@@ -74,9 +75,9 @@ func (a *ArchiveSource) AwaitDurable(ctx context.Context, number int) error {
 	return a.wal.Sync(ctx)
 }
 
-// OpenNewest opens the newest snapshot of a partition, first writing a new one if its index is
-// below atLeast. It verifies the whole file, because the archive will delete older snapshots in
-// favor of this one.
+// OpenNewest opens the newest snapshot of a partition. If that snapshot's index is below minIndex,
+// it first writes a new one. It verifies the whole file, because the archive will delete older
+// snapshots in favor of this one.
 func (a *ArchiveSource) OpenNewest(
 	ctx context.Context, number int, atLeast uint64,
 ) (b changelog.ArchivedSnapshot, f snapshot.File, err error) {
@@ -95,8 +96,9 @@ func (a *ArchiveSource) OpenNewest(
 	}, f, err
 }
 
-// needsOf returns a position that follows every cross-partition transaction in which the snapshot
-// took part. In a cluster, each group tracks its last transaction with every other partition. A
+// requiredPosition returns the position that a restore from this snapshot must reach in the other
+// partitions, so that it includes every cross-partition transaction in which the snapshot took
+// part. In a cluster, each group tracks its last transaction with every other partition. A
 // standalone node applies all parts of a transaction together, so the current indexes of its
 // partitions are sufficient.
 func (a *ArchiveSource) needsOf(m snapshot.Meta, g *statemachine.Group) (needs changelog.Position) {

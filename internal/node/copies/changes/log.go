@@ -23,8 +23,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
-// Log is a node's change log. Set its exported fields before use. It records nothing until Open is
-// called. Its methods are safe for concurrent use.
+// Log is a node's change log: the recent history of the changes to each partition, which serves the
+// change feed, undo and restores. The history consists of base snapshots and the change records
+// that follow them. Package recorder writes the files, and Log connects it to the rest of the node.
+//
+// Set the exported fields before use. A Log records nothing until Open is called. Its methods are
+// safe for concurrent use.
 type Log struct {
 	FS         vfs.FS
 	Dir        *datadir.Dir // nil if the node has no disk
@@ -163,17 +167,17 @@ func (l *Log) ReadBaseSnapshot(
 	return buffer[:read], size, err
 }
 
-// TooOld reports whether a change with the given log time is older than the history setting allows,
-// and must therefore not be sent to clients. The last minute is always allowed, because watches
-// must also work without a change log.
+// TooOld reports whether a change with the given log time is older than the "history" setting
+// allows, and must therefore not be sent to clients. The last minute is always allowed, because
+// watches must also work without a change log.
 func (l *Log) TooOld(logTime int64) bool {
 	return logTime < l.Partitions.Now()-max(l.Keep, time.Minute).Milliseconds()
 }
 
 // Watched returns the changes to a watched key or prefix in p after the position from, up to about
 // maxBytes. It returns false if this replica does not have all changes since that position, or if
-// they are too old. The changes may not be safe in the log yet (see Partition.Latest). A watch is
-// started by a log entry built with command.AppendWatch.
+// they are too old. The changes may not be durable yet (see Partition.Latest). A watch is started
+// by a log entry built with command.AppendWatch.
 func (l *Log) Watched(
 	p *partition.Partition, key string, prefix bool, from wire.WatchPosition, maxBytes int,
 ) (c statemachine.Changes, ok bool) {
@@ -197,6 +201,8 @@ func (l *Log) Stats() *stats.ChangeLog {
 		return nil
 	}
 	st := r.Stats()
+	// The history is complete only from the latest time at which any local replica's history
+	// starts.
 	var since int64
 	newest := changelog.NewestSpans(r.Spans())
 	for _, p := range l.Partitions.Present() {

@@ -76,6 +76,8 @@ func newStore(t *testing.T) (*snapshots.Store, snapshots.StoreOptions, *wal.Log)
 	return snapshots.NewStore(o), o, log
 }
 
+// openLog returns an open Log that retains changes for keep. If keep is 0, the Log has no recorder.
+// The version offset is always 7.
 func openLog(t *testing.T, keep time.Duration) *Log {
 	files, o, log := newStore(t)
 	l := &Log{
@@ -88,6 +90,9 @@ func openLog(t *testing.T, keep time.Duration) *Log {
 	return l
 }
 
+// TestArchiveSource_HasABaseSnapshotAndTheRecordsAfterIt takes a snapshot between two writes. The
+// snapshot must cover the first write (index 1), and the change log must supply the second (index
+// 2).
 func TestArchiveSource_HasABaseSnapshotAndTheRecordsAfterIt(t *testing.T) {
 	a := ArchiveSource{openLog(t, time.Hour)}
 	put(t, a.Partitions, "a", "1")
@@ -107,6 +112,7 @@ func TestArchiveSource_HasABaseSnapshotAndTheRecordsAfterIt(t *testing.T) {
 	if _, size, err := a.ReadBaseSnapshot(base.BaseSnapshot, 0, make([]byte, 10)); err != nil || size != base.Bytes {
 		t.Errorf("ReadBaseSnapshot() = size %d, %v; want %d, nil", size, err, base.Bytes)
 	}
+	// Holder identifies the node that has the file, so this names another node's snapshot.
 	base.Holder++
 	if _, _, err := a.ReadBaseSnapshot(base.BaseSnapshot, 0, make([]byte, 10)); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("ReadBaseSnapshot of another node's file = %v, want os.ErrNotExist", err)

@@ -17,6 +17,8 @@ import (
 type Source struct {
 	File snapshot.File // closed by the import
 
+	// Load reads the backup's files on up to workers goroutines. It passes the entries of each file
+	// to a callback obtained from newSink, and reports the bytes that it has read to done.
 	Load      func(ctx context.Context, workers int, newSink func() snapshot.Sink, done func(bytes int64)) error
 	Entries   uint64 // estimated number of entries
 	Bytes     int64
@@ -73,7 +75,8 @@ func (i *job) checkMemory() error {
 			"compression, use the same compression settings", i.Memory.Limit())
 	}
 	for p, t := range i.tables {
-		// Occupancy locks every stripe, so call it only when the table could be nearly full.
+		// Occupancy locks the whole table, one lock stripe at a time, so call it only when the
+		// table could be nearly full.
 		if i.Memory.Used() > t.Capacity()/4 && t.Occupancy() >= store.FullOccupancy {
 			return fmt.Errorf("the data exceeds the capacity of partition %d (%d GiB); import it with more --partitions",
 				p, t.Capacity()>>30)

@@ -15,6 +15,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
+// This file imports an RDB file in parallel. One goroutine, the reader, splits the file into keys
+// and still-encoded values and collects them in one batch per partition. Workers decode the batches
+// and store the values in the tables. The reader stores values that are too large for a batch
+// itself.
+
 // A valueBatch is a batch of keys and their encoded RDB values, which the reader passes to a
 // worker. All keys in a batch belong to one partition. As a result, workers mostly write to
 // different tables, and each table's locks and allocators stay in the cache of a single CPU.
@@ -99,6 +104,8 @@ func (i *job) fillBatches(
 		if keys == 0 {
 			i.presize(min(r.Keys, uint64(size)/4)) // each key occupies at least 4 bytes
 		}
+		// Under a memory limit, a large collection arrives in parts numbered from 1, and Part is 0
+		// for a whole value. Count each key only once.
 		if r.Part <= 1 {
 			keys++
 		}
@@ -172,7 +179,7 @@ func (i *job) admitValue(bytes int64) error {
 }
 
 // memoryPerBatch returns the size limit for each batch, such that all batches together use 1/64 of
-// the memory limit.
+// the memory limit. The result is at least 8 KiB, and is unbounded if there is no memory limit.
 func (i *job) memoryPerBatch(batches int) (bytes int) {
 	const share, minBytes = 64, 8 << 10
 	limit := i.Memory.Limit()
@@ -265,6 +272,8 @@ func (w *worker) storeCurrent(t *store.Table, key []byte, r *rdb.Reader) error {
 	return cmp.Or(err, w.checkMemory())
 }
 
+// storeValue decodes raw and stores it in t. The second and later parts of a large collection are
+// appended to the value that the first part created.
 func (w *worker) storeValue(t *store.Table, p hashedKey, k batchKey, raw []byte) error {
 	decode := w.values.Value
 	if k.part > 0 {

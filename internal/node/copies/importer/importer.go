@@ -40,14 +40,15 @@ type Options struct {
 	Logger   *slog.Logger
 }
 
-// job holds the state of one import.
+// importRun holds the state of one call to Run.
 type job struct {
 	Options
 	tables []*store.Table // indexed by partition; set by presize
 }
 
-// Run stores the keys from a source in the tables and closes the source. It returns the source code
-// of the function libraries. After an error, the tables may contain some of the keys.
+// Run fills a new node's tables with the keys from src, which is a backup or an RDB file, and
+// closes src. It returns the source code of the function libraries. After an error, the tables may
+// contain some of the keys.
 func Run(ctx context.Context, from *Source, o Options) (libraries [][]byte, err error) {
 	began := time.Now()
 	o.MaxValueBytes = cmp.Or(o.MaxValueBytes, command.MaxValueBytes)

@@ -21,8 +21,8 @@ import (
 
 const testKeys = 200
 
-// target returns import options for three partitions, and the slice in which NewTable stores their
-// tables.
+// newOptions returns import options for three partitions, and the slice in which NewTable stores
+// their tables. A memoryLimit of 0 means no limit.
 func target(t *testing.T, memoryLimit int64) (Options, []*store.Table) {
 	tables := make([]*store.Table, 3)
 	memory := store.NewMemory(memoryLimit)
@@ -42,6 +42,7 @@ func rdbSource(t *testing.T) *Source {
 	return rdbSourceOf(t, testKeys, &rdb.Value{Text: []byte("value")})
 }
 
+// rdbSourceOf returns an RDB file with the keys "key0", "key1" and so on, all set to value.
 func rdbSourceOf(t *testing.T, keys int, value *rdb.Value) *Source {
 	fs := vfs.NewMem()
 	out, err := fs.Create("/dump.rdb")
@@ -60,6 +61,8 @@ func rdbSourceOf(t *testing.T, keys int, value *rdb.Value) *Source {
 	return &Source{File: in}
 }
 
+// backupSource returns a fake backup with testKeys keys. Their version, 77, is arbitrary: the
+// import must replace it with Index.
 func backupSource(*testing.T) *Source {
 	load := func(_ context.Context, _ int, newSink func() snapshot.Sink, _ func(int64)) error {
 		entries := make([]store.Entry, testKeys)
@@ -107,6 +110,8 @@ func TestRun_FailsAboveTheMemoryLimit(t *testing.T) {
 	}
 }
 
+// TestRun_DoesNotQueueLargeValuesUnderAMemoryLimit checks that large values are stored directly.
+// Copying them into batches would show up as Go heap allocations close to the size of the data.
 func TestRun_DoesNotQueueLargeValuesUnderAMemoryLimit(t *testing.T) {
 	const keys, valueBytes = 16, 512 << 10
 	value := make([]byte, valueBytes)
@@ -127,6 +132,10 @@ func TestRun_DoesNotQueueLargeValuesUnderAMemoryLimit(t *testing.T) {
 	}
 }
 
+// TestRun_ReadsLargeCollectionsInPartsWithTheSameResult imports each collection type twice: without
+// a memory limit, which reads each value whole, and with one, which reads it in parts. The tables
+// must end up with the same checksum. The number of progress calls shows that the second import
+// really used parts.
 func TestRun_ReadsLargeCollectionsInPartsWithTheSameResult(t *testing.T) {
 	for _, typ := range []rdb.Type{rdb.List, rdb.Set, rdb.Sorted, rdb.Hash, rdb.StreamType} {
 		value := &rdb.Value{Type: typ}

@@ -17,7 +17,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
-// Switch executes requests that query or change the cluster's role. All fields are required.
+// Switch executes requests that query or change the cluster's role, which is either primary or
+// standby. A standby is a read-only cluster into which a follower process replays the changes of a
+// primary.
+//
+// The node that receives a request runs Execute, which commits the new role and then calls Handle
+// on every member. All fields are required.
 type Switch struct {
 	State      *standby.State
 	Meta       *metagroup.Replica
@@ -25,7 +30,8 @@ type Switch struct {
 	Network    *peers.Network
 }
 
-// standbyCall is the request body of peers.CallStandby. The reply is a wire.StandbyStatus or null.
+// standbyCall is the request body of peers.CallStandby. Complete and Problem carry the follower's
+// progress report (see standby.State.Report). The reply is a wire.StandbyStatus or null.
 type standbyCall struct {
 	Await    string `json:"await,omitempty"` // the value of the setting to wait for
 	Complete int64  `json:"complete,omitempty"`
@@ -37,7 +43,8 @@ type standbyCall struct {
 const standbyTimeout = time.Second
 
 // Execute executes a wire.AdminStandby request. If the request contains a value, Execute sets the
-// cluster's role to it. It forwards any follower report in the request to all members.
+// cluster's role to it. It forwards any follower report in the request to all members. Members that
+// fail to respond do not cause an error, but are listed in the reply's Silent field.
 func (s *Switch) Execute(ctx context.Context, r *wire.AdminRequest) ([]byte, error) {
 	timeout := standbyTimeout
 	set := &meta.SetSetting{Key: meta.SettingStandby, Value: r.Value}

@@ -35,6 +35,9 @@ func newSet(t *testing.T, memory *store.Memory) *partition.Set {
 	return set
 }
 
+// TestSwitch_ConfirmsTheRoleOnlyWhenTheSettingHasArrived asks a node twice to confirm that it is a
+// standby. The first call times out because the setting never arrives. During the second call the
+// setting is applied, and the reply must echo the reported progress (77).
 func TestSwitch_ConfirmsTheRoleOnlyWhenTheSettingHasArrived(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := Switch{State: new(standby.State), Partitions: newSet(t, store.NewMemory(0))}

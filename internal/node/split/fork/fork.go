@@ -12,8 +12,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// A Fork represents a new partition (the child) from the moment its split entry is applied until
-// its replica starts. It is owned by one goroutine at a time.
+// A Fork represents the new partition (the child) that a split creates from the upper slots of an
+// existing partition (the parent). It exists from the moment the split entry in the parent's log is
+// applied until the child's replica starts, and holds everything needed to build that replica. A
+// Fork is owned by one goroutine at a time.
 type Fork struct {
 	command.Split
 	First statemachine.State  // position of the split entry, where the child's log begins
@@ -25,10 +27,11 @@ type Fork struct {
 	// and has closed View.
 	Restored bool
 
-	parent         *Parent
-	table          *store.Table                     // the parent's table
-	generations    [database.Count]store.Generation // the table's generations at the split
-	usage          *store.Memory
+	parent      *Parent
+	table       *store.Table                     // the parent's table
+	generations [database.Count]store.Generation // the table's generations at the split
+	usage       *store.Memory
+	// duplicateBytes is the size of the entries that are in both tables; see SetDuplicateBytes.
 	duplicateBytes int64
 }
 
@@ -111,7 +114,8 @@ func (f *Fork) CompactParent() {
 	}
 }
 
-// IsMoved reports whether key is outside the slots that the parent retains.
+// IsMoved reports whether key's slot is at or above the split point, so that the parent no longer
+// owns the key.
 func (f *Fork) IsMoved(key []byte) bool { return ring.Slot(key) >= f.At }
 
 // SetDuplicateBytes sets the size of the entries that are in both tables, so that they count only

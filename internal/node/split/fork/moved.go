@@ -7,6 +7,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
+// This file handles moved keys: keys that a split has transferred to a new partition (the child),
+// but that have not yet been deleted from the old partition's table. DropMoved deletes them in the
+// background. Until it finishes, Parent counts them so that Databases can subtract them from the
+// table's totals.
+//
+// The counts are kept per database generation, which identifies a database's contents: it follows
+// the keys through SWAPDB and is replaced by FLUSHDB.
+
 // Databases is like t.Databases, but excludes the keys that have moved to a child. The result is
 // accurate only if CountIsExact reports true.
 func (p *Parent) Databases(t *store.Table) [database.Count]store.Count {
@@ -18,6 +26,7 @@ func (p *Parent) Databases(t *store.Table) [database.Count]store.Count {
 	for {
 		generations := t.Generations()
 		all := t.Databases()
+		// Retry if FLUSHDB or SWAPDB ran while the counts were being read.
 		if t.Generations() != generations {
 			continue
 		}
@@ -51,7 +60,7 @@ func (p *Parent) CountMoved(f *Fork, child *store.Table) {
 	p.uncounted--
 }
 
-// changeCount adds by to the count of moved keys in generation g. The caller must hold p.mu.
+// changeCount adds delta to the count of moved keys in generation g. The caller must hold p.mu.
 func (p *Parent) changeCount(g store.Generation, by store.Count) {
 	if p.moved == nil {
 		p.moved = map[store.Generation]store.Count{}

@@ -9,9 +9,14 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
-// Parent tracks the splits of one partition on one node. The zero value has no splits in progress.
-// The methods take the table and the group as arguments because recovery and snapshot installation
-// replace them.
+// Parent tracks the splits of one partition on one node. A split transfers the partition's upper
+// slots to a new partition, the child, and takes effect when its log entry (the split entry) is
+// applied. BeginMirror starts copying the keys in advance, AfterApply completes the copy at the
+// split entry, and EndSplit is called once the moved keys have been deleted from the parent's
+// table.
+//
+// The zero value has no splits in progress. The methods take the table and the group as arguments
+// because recovery and snapshot installation replace them.
 type Parent struct {
 	splitting atomic.Int32 // number of applied splits for which EndSplit has not been called
 	unsaved   atomic.Int32 // number of children that have no snapshot yet

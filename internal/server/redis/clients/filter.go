@@ -9,7 +9,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/session"
 )
 
-// condition is a single test in a Filter, such as USER ann.
+// condition is a single test in a Filter, such as "USER ann".
 type condition func(c *Entry) bool
 
 // Filter selects connections for CLIENT LIST or CLIENT KILL. A connection must satisfy all of the
@@ -38,7 +38,9 @@ type Scope struct {
 	Now     int64  // in Unix milliseconds
 	Self    uint64 // ID of the client that sent the command
 	HasUser func(name string) bool
-	badID   *resp.Error
+	// badID is the error for an invalid client ID. Redis words it differently for CLIENT LIST and
+	// CLIENT KILL.
+	badID *resp.Error
 }
 
 var (
@@ -48,7 +50,7 @@ var (
 
 // ParseKill parses the arguments that follow CLIENT KILL. A single argument is an address, which
 // may be the caller's own. Otherwise the arguments are conditions, and the filter excludes the
-// calling client unless they include SKIPME no.
+// calling client unless they include "SKIPME no".
 func ParseKill(args [][]byte, x Scope) (f Filter, err *resp.Error) {
 	if len(args) == 1 {
 		f.add(func(c *Entry) bool { return session.FormatAddr(c.Remote) == string(args[0]) })
@@ -62,7 +64,8 @@ func ParseKill(args [][]byte, x Scope) (f Filter, err *resp.Error) {
 	return f, err
 }
 
-// parse parses a list of conditions. CLIENT LIST and CLIENT KILL share the same syntax.
+// parse parses a list of conditions. Each one is a keyword followed by its value, and the prefix
+// "NOT-" negates most keywords. CLIENT LIST and CLIENT KILL share this syntax.
 func (x *Scope) parse(args [][]byte) (f Filter, err *resp.Error) {
 	for len(args) > 0 {
 		if len(args) == 1 {
@@ -182,6 +185,7 @@ func parseDatabaseCondition(name string, arg []byte) (condition, *resp.Error) {
 // parseLetters parses the letters that follow FLAGS or CAPA. A client matches only if it has every
 // one of them.
 func parseLetters(name string, negated bool, letters string) (condition, *resp.Error) {
+	// All of Valkey's flag letters are accepted, although Entry.flags produces only some of them.
 	known := "OSMPxbtRBdcuAUreTIiEN"
 	field := (*Entry).flags
 	if name == "capa" {

@@ -28,7 +28,7 @@ type Entry struct {
 }
 
 // clientTypes maps the type names that CLIENT LIST and CLIENT KILL accept to their canonical form.
-// The master and replica types are accepted but never match a client.
+// The types "master" and "replica" are accepted but never match a client.
 var clientTypes = map[string]string{
 	"normal":  "normal",
 	"master":  "master",
@@ -38,7 +38,7 @@ var clientTypes = map[string]string{
 	"pubsub":  "pubsub",
 }
 
-// kind returns the client's type.
+// kind returns the client's type, which is "pubsub" or "normal".
 func (c *Entry) kind() string {
 	if c.Listening {
 		return "pubsub"
@@ -46,7 +46,8 @@ func (c *Entry) kind() string {
 	return "normal"
 }
 
-// flags returns the client's flags, using the same letters as Redis.
+// flags returns the client's flags, using the same letters as Redis. It returns "N" if no flag is
+// set.
 func (c *Entry) flags() string {
 	flags := ""
 	for _, f := range []struct {
@@ -82,6 +83,8 @@ func (c *Entry) Line(now int64) string {
 	unread := c.Unread.Load()
 	unsent := c.Unsent.Load()
 	transaction := c.Transaction.Load()
+	// Redis reports the length of its output list as "oll". Any unsent output counts as one
+	// element.
 	chunks := 0
 	if unsent > 0 {
 		chunks = 1

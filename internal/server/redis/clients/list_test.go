@@ -12,6 +12,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/resptest"
 )
 
+// The test lists three clients that differ only in their IDs, which are supplied out of order. The
+// command is sent by client 7 at time 5000 ms, so each client is 4 seconds old and has been idle
+// for 2 seconds.
 func TestWriteList_FiltersAndSortsByID(t *testing.T) {
 	at := netip.MustParseAddrPort("127.0.0.1:9")
 	all := func() []Entry {

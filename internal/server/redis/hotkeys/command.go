@@ -13,8 +13,12 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
-// ParseStart parses the arguments that follow HOTKEYS START. The SLOTS option is accepted only if
-// asCluster is true.
+// ParseStart parses the arguments that follow HOTKEYS START:
+//
+//	METRICS count [CPU] [NET] [COUNT k] [DURATION seconds] [SAMPLE ratio] [SLOTS count slot...]
+//
+// The SLOTS option is accepted only if asCluster is true, which means that the client sees the
+// server as a Redis Cluster.
 func ParseStart(args [][]byte, asCluster bool) (Options, *resp.Error) {
 	o := Options{Count: 10, Sample: 1}
 	rest, err := parseMetrics(&o, args)
@@ -24,7 +28,7 @@ func ParseStart(args [][]byte, asCluster bool) (Options, *resp.Error) {
 	return o, err
 }
 
-// parseMetrics parses METRICS count [CPU] [NET] and returns the remaining arguments.
+// parseMetrics parses "METRICS count [CPU] [NET]" into o and returns the remaining arguments.
 func parseMetrics(o *Options, args [][]byte) (rest [][]byte, err *resp.Error) {
 	if len(args) < 2 || !resp.EqualFold(args[0], "metrics") {
 		return nil, resp.Err("METRICS parameter is required")
@@ -141,6 +145,8 @@ func WriteProfile(w *resp.Writer, p *Profile) {
 	w.Pairs(fields...)
 }
 
+// writeKeys writes a flat array in which each key, without its database prefix, is followed by its
+// total cost.
 func writeKeys(w *resp.Writer, keys []metrics.HotKey) {
 	w.Array(2 * len(keys))
 	for _, k := range keys {

@@ -58,7 +58,7 @@ func (c *Cost) add(other Cost) {
 // Use describes one executed command. The Profiler divides its cost equally among its keys.
 type Use struct {
 	Cost
-	Keys  [][]byte // in stored form
+	Keys  [][]byte // as stored, including any database prefix
 	Write bool
 }
 
@@ -128,6 +128,8 @@ func (p *Profiler) stop() {
 	p.active.Store(false)
 }
 
+// updateCPU stores in the profile the CPU time that the process has used since Start. p.mu must be
+// held.
 func (p *Profiler) updateCPU() {
 	user, system := metrics.CPUSeconds()
 	p.profile.UserCPU = time.Duration((user - p.userCPU) * float64(time.Second))
@@ -166,6 +168,7 @@ func (p *Profiler) Record(use *Use, now time.Time) bool {
 	return true
 }
 
+// selects reports whether key is in one of the profiled slots.
 func (o *Options) selects(key []byte) bool {
 	if o.Slots == nil {
 		return true

@@ -15,9 +15,14 @@ import (
 
 var clientAddr = netip.MustParseAddrPort("127.0.0.1:4000")
 
-// A Conn is a client session that the test drives in place of an event loop. The session makes
+// A Conn is a client session that the test drives directly, playing the role of the driver (the
+// event loop that normally feeds a session its input and sends its output). The session makes
 // progress only during calls to Conn's methods. The methods of the embedded Client run it until
 // their requests have completed.
+//
+// A reply can be held up in two ways. A deferred reply is completed later by another goroutine, and
+// arrives on Delivered. A delayed reply is complete, but must wait until the log is durable.
+// Exchange and Settle wait for both kinds, whereas Try, Ready and Poll never wait.
 type Conn struct {
 	*resptest.Client
 	Harness *Harness

@@ -11,8 +11,13 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/wal"
 )
 
+// This file contains fakes with which engine tests provoke conditions that are otherwise hard to
+// time: a write-ahead log that is busy, a clock under the test's control, and a disk whose syncs
+// hang.
+
 // BusyLog is a dataset.Submitter that rejects writes with wal.ErrBusy, as a node does when its log
-// queue is full.
+// queue is full. It accepts the first After writes, rejects the next Rejections writes, and accepts
+// all later ones.
 type BusyLog struct {
 	dataset.Submitter
 	After      atomic.Int32 // number of writes to accept first

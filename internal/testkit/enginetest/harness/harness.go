@@ -30,7 +30,9 @@ const Timeout = time.Minute
 // PrefetchBytes is the data size above which the engine prefetches the keys of pipelined commands.
 const PrefetchBytes = 4 << 20
 
-// A Harness bundles a node with its engine and front ends.
+// A Harness bundles a node (storage and replication) with the engine that executes commands on it
+// and the front ends that parse RESP and the native protocol. Tests send it commands through
+// [Harness.Connect], without a socket.
 type Harness struct {
 	T      testing.TB
 	Node   *node.Node
@@ -51,9 +53,11 @@ type Options struct {
 	FS           vfs.FS
 	Policy       wal.SyncPolicy
 	SegmentBytes int64 // log segment size; default 4 MiB
-	Settings     func(*config.Server)
-	Server       func(*server.Options)
-	Peer         *Peer // if non-nil, replaces Raft
+	// Settings and Server, if non-nil, adjust the server's settings and options before they are
+	// used.
+	Settings func(*config.Server)
+	Server   func(*server.Options)
+	Peer     *Peer // if non-nil, replaces Raft
 }
 
 // Policies returns the options for an in-memory node and for the fsync policies always and
@@ -161,6 +165,7 @@ func (h *Harness) open(options node.Options) {
 	})
 }
 
+// load recovers the node's data, and fails the test on error.
 func (h *Harness) load() {
 	if err := h.Node.Load(h.T.Context()); err != nil {
 		h.T.Fatal(err)

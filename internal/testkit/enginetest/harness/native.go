@@ -7,6 +7,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// This file contains helpers for tests of the native protocol, VegaDB's binary alternative to RESP
+// (see package wire). They build requests, send them over a Conn, and decode the replies.
+
 // ConnectNative opens a session and completes the native protocol's handshake.
 func (h *Harness) ConnectNative() *Conn {
 	c := h.Connect()
@@ -21,7 +24,8 @@ func Frame(id uint32, op wire.Op, opFlags uint8, body []byte) []byte {
 	return req.Append(nil)
 }
 
-// Command returns a native COMMAND request that runs the Redis command args.
+// Command returns a native COMMAND request that runs the Redis command args. version is the RESP
+// version of the reply.
 func Command(flags uint8, version uint8, args ...string) wire.Request {
 	body := wire.BeginCommand(nil, version)
 	for _, arg := range args {
@@ -60,9 +64,10 @@ func WriteBatchBody(items ...WriteItem) []byte {
 	return body
 }
 
-// Numbered returns a COMMAND request that carries a session ID and sequence number. A request with
-// the same sequence number as an earlier one counts as a retry. The session ID is derived from the
-// clock, so the test must not advance the clock between a request and its retry.
+// Numbered returns a COMMAND request that carries a session ID and sequence number, which let the
+// server recognize a retry. A request with the same sequence number as an earlier one counts as a
+// retry. The session ID is derived from the clock, so the test must not advance the clock between a
+// request and its retry.
 func (c *Conn) Numbered(sequence uint64, args ...string) wire.Request {
 	req := Command(0, 2, args...)
 	req.Flags = wire.FlagSession
@@ -168,7 +173,8 @@ func (c *Conn) ScanAll(flags uint8, prefix string, limit uint32) map[string]int 
 	}
 }
 
-// WantReply checks a reply's status and, unless that is an error status, its body.
+// WantReply checks a reply's status and, unless that is an error status (16 or higher), its body.
+// desc identifies the check in the failure message.
 func WantReply(t *testing.T, what string, r wire.Response, status wire.Status, body string) {
 	t.Helper()
 	if r.Status != status || (status < 16 && string(r.Body) != body) {

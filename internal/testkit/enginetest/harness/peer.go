@@ -20,6 +20,10 @@ import (
 // Peer is a fake Raft layer. It stores its data in a standalone node, but lets the test decide
 // which node leads each partition, when a write commits, and when a read passes its read barrier
 // (the check that the replica is up to date).
+//
+// The engine's writes and linearizable reads are queued. The test completes them one at a time with
+// Commit, Fail and Grant, or all of them in the background with AutoComplete. The exported methods
+// without a comment implement the interfaces through which the engine and the server use a node.
 type Peer struct {
 	*node.Node
 
@@ -85,6 +89,8 @@ func (p *Peer) Proposed() int {
 	return len(p.Entries)
 }
 
+// A pendingWrite is a submitted write that has not been committed or failed yet. It has one part
+// for each partition that it modifies.
 type pendingWrite struct {
 	parts []partition.Part
 	now   int64
@@ -154,6 +160,7 @@ func (p *Peer) BeginRead(
 	}
 	err := p.LeaderErrors[q.Number]
 	switch {
+	// Any local replica can serve the weaker levels, without a barrier.
 	case level >= wire.SessionReads && !p.NoReplica[q.Number]:
 		return partition.ReadGrant{Level: level, Recheck: true}, nil
 	case level >= wire.SessionReads && err == nil:
@@ -178,6 +185,7 @@ func (p *Peer) EndRead(*partition.Partition, partition.ReadGrant) error {
 	return p.EndReadError
 }
 
+// signal wakes the goroutine started by AutoComplete, if there is one.
 func (p *Peer) signal() {
 	select {
 	case p.arrived <- struct{}{}:

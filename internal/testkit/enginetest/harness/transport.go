@@ -10,13 +10,17 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// transport is the net.Conn that connects a Conn's embedded client directly to its session.
+// transport is a fake net.Conn that connects the RESP client embedded in a [Conn] directly to the
+// Conn's server-side session. No goroutine runs the session in the background: Write passes it the
+// request bytes, and Read runs it until a reply is available.
 type transport struct {
 	net.Conn // always nil, because the session has no socket
 	conn     *Conn
 	reply    []byte // unread part of the current reply
 }
 
+// Write passes p to the session. It fails the test if earlier output is still unread, because the
+// client would mistake that output for the reply to p.
 func (t *transport) Write(p []byte) (int, error) {
 	if unread := t.conn.out; len(unread) > 0 {
 		t.conn.T.Errorf("the test sent %.60q before reading the earlier output %.200q", p, unread)

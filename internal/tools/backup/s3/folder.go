@@ -17,7 +17,8 @@ import (
 
 const (
 	// partBytes is the size of each part of a multipart upload. S3 allows up to 10,000 parts.
-	partBytes  = 16 << 20
+	partBytes = 16 << 20
+	// smallBytes is the size below which an object is uploaded in a single request.
 	smallBytes = 5 << 20
 )
 
@@ -90,6 +91,8 @@ func (f folder) upload(name string, in io.Reader) error {
 	return f.explain(err)
 }
 
+// Put streams the output of write to the store through a pipe. If write fails, the upload is
+// aborted and no object is created.
 func (f folder) Put(name string, write func(io.Writer) error) error {
 	in, out := io.Pipe()
 	uploaded := make(chan error, 1)
@@ -125,8 +128,8 @@ func (f folder) Remove(name string) error {
 	return err
 }
 
-// explain translates an error from minio-go into one that tells the user what to do. It returns nil
-// if err is nil.
+// translateError converts an error from minio-go into one that tells the user what to do. It
+// returns nil if err is nil.
 func (f folder) explain(err error) error {
 	if err == nil {
 		return nil

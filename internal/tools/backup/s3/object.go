@@ -43,6 +43,8 @@ func (f folder) Open(name string) (snapshot.File, error) {
 	return backup.Pieces(f.Path(name), o.size, o.fetch), nil
 }
 
+// fetch implements backup.Fetch. It downloads the window that starts at offset, reusing the
+// previous window's memory.
 func (o *object) fetch(offset int64) (window []byte, total int64, err error) {
 	size := min(windowBytes, o.size-offset)
 	if o.window == nil {
@@ -58,8 +60,9 @@ func (o *object) fetch(offset int64) (window []byte, total int64, err error) {
 	return o.window, o.size, o.folder.explain(err)
 }
 
-// download fills p with the bytes at offset. It returns again if the response was interrupted
-// partway, in which case the caller should retry.
+// download fills p with the bytes at offset. It fails if the object has been replaced since it was
+// opened. The retry result is true if the response was interrupted partway, in which case the
+// caller should try again.
 func (o *object) download(p []byte, offset int64) (again bool, err error) {
 	var options minio.GetObjectOptions
 	if err := options.SetRange(offset, offset+int64(len(p))-1); err != nil {

@@ -22,13 +22,13 @@ import (
 )
 
 const (
-	// stallTime is how long a connection may go without progress before it fails.
+	// stallTimeout is how long a connection may go without progress before it fails.
 	stallTime = time.Minute
-	// cleanUpTime is the grace period during which requests still work after Open's context is
+	// cancelGrace is the grace period during which requests still work after Open's context is
 	// canceled.
 	cleanUpTime = 3 * time.Second
-	// roleTime limits the request for IAM role credentials, which never receives a response outside
-	// a cloud environment.
+	// iamTimeout limits the request for IAM role credentials, which never receives a response
+	// outside a cloud environment.
 	roleTime = 5 * time.Second
 )
 
@@ -74,6 +74,8 @@ func parseURL(place string) (bucket, prefix string, err error) {
 	return bucket, prefix + "/", nil
 }
 
+// newClient creates an S3 client from the standard AWS environment variables, which are listed in
+// the package comment.
 func newClient() (*minio.Client, error) {
 	endpoint, err := url.Parse(
 		cmp.Or(os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), "https://s3.amazonaws.com"))
@@ -130,7 +132,7 @@ func newTransport(secure bool) (*http.Transport, error) {
 	return transport, nil
 }
 
-// stallTimeoutConn is a connection that fails after stallTime without progress. Package net/http
+// stallTimeoutConn is a connection that fails after stallTimeout without progress. Package net/http
 // has no such timeout for request and response bodies.
 type stallTimeoutConn struct{ net.Conn }
 

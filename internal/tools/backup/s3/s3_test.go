@@ -13,6 +13,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/backup"
 )
 
+// useStore sets the environment so that Open uses the object store at url with the given secret
+// key.
 func useStore(t *testing.T, url, secret string) {
 	t.Setenv("AWS_ENDPOINT_URL_S3", url)
 	t.Setenv("AWS_REGION", "us-east-1")
@@ -21,6 +23,8 @@ func useStore(t *testing.T, url, secret string) {
 	t.Setenv("AWS_SESSION_TOKEN", "")
 }
 
+// The table maps each URL to the path of a file in its folder, or to "" if Open must reject the
+// URL.
 func TestOpen_AcceptsOnlyBucketAndPrefix(t *testing.T) {
 	useStore(t, "http://127.0.0.1:1", "secret")
 	for place, want := range map[string]string{
@@ -47,6 +51,8 @@ func TestOpen_AcceptsOnlyBucketAndPrefix(t *testing.T) {
 	}
 }
 
+// The minio-go library treats io.ErrUnexpectedEOF as the end of its input. If a writer fails with
+// that error, Put must not store the truncated data as an object.
 func TestPut_DoesNotCompleteAnUploadWhoseSourceEndsEarly(t *testing.T) {
 	var completed, aborted atomic.Bool
 	store := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -53,7 +53,7 @@ func (w *world) write(t *testing.T, keys, bytes int) {
 	}
 }
 
-// awaitArchive polls the archive status until wanted returns true. The waited argument is the time
+// awaitArchive polls the archive status until cond returns true. The waited argument is the time
 // between the call to awaitArchive and the status request.
 func (w *world) awaitArchive(t *testing.T, wanted func(s *wire.ArchiveStatus, waited time.Duration) bool) {
 	t.Helper()
@@ -71,6 +71,8 @@ func (w *world) awaitArchive(t *testing.T, wanted func(s *wire.ArchiveStatus, wa
 	}
 }
 
+// upToDate reports whether the archive is healthy and contains every write made before the wait
+// began.
 func upToDate(s *wire.ArchiveStatus, waited time.Duration) bool {
 	return s.Complete && s.Error == "" && s.LagMs+50 < waited.Milliseconds()
 }
@@ -84,6 +86,7 @@ func (w *world) archiveProblems(t *testing.T) error {
 	return errors.Join(append(problems, err)...)
 }
 
+// importError starts a node that imports the archive, and returns its startup error.
 func importError() error {
 	c := vegadb.DefaultConfig()
 	c.Addr = "127.0.0.1:0"

@@ -43,6 +43,7 @@ type world struct {
 	breaks atomic.Pointer[func(*http.Request) bool]
 }
 
+// startSeaweed starts the SeaweedFS binary named by $WEED and returns the URL of its S3 endpoint.
 func startSeaweed(t *testing.T) *url.URL {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "s3.json"), []byte(identities), 0o600); err != nil {
@@ -140,6 +141,8 @@ func verify(t *testing.T, dir backup.Folder) (*backup.Backup, []error) {
 	return b, problems
 }
 
+// expectData checks that the backup in dir is valid and contains exactly the data that the test
+// wrote.
 func (w *world) expectData(t *testing.T, dir backup.Folder) {
 	t.Helper()
 	b, problems := verify(t, dir)
@@ -162,6 +165,8 @@ func expectError(t *testing.T, err error, text string) {
 	t.Log(err)
 }
 
+// The test takes and reads backups through a real S3-compatible server, with and without injected
+// network failures. The subtests share one node and one bucket, but use different prefixes.
 func TestFolder_KeepsBackupsInSeaweedFS(t *testing.T) {
 	w := newWorld(t)
 	w.connect(t, vegadbtest.Start(t, func(c *vegadb.Config) { c.Partitions = 2 }).Addr())

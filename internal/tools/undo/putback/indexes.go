@@ -54,6 +54,8 @@ func putIndexes(ctx context.Context, db *client.Client, old backup.Entry, mode M
 		case !database.IsDefinitions(old.Key, now.Value):
 			return errors.New("the key now holds ordinary data; rename it and try again")
 		}
+		// The result has all the preferred indexes, plus the fallback indexes that are missing from
+		// them.
 		preferred := old.Value
 		others := now.Value
 		switch mode {

@@ -73,7 +73,7 @@ func (r *Result) Total() (sum Counts) {
 	return sum
 }
 
-// of returns the counts of the database that the stored key belongs to.
+// countsFor returns the counts of the database that the stored key belongs to.
 func (r *Result) of(stored []byte) *Counts {
 	db, _ := database.Split(stored)
 	return &r.Databases[db]
@@ -156,6 +156,8 @@ func (p *putter) findName(key []byte) (inBackup, inCluster bool) {
 	return inBackup, inBackup && e.Version == 1
 }
 
+// readNames makes a first pass over the backup to fill p.names. It also collects the search indexes
+// and counts the expired keys.
 func (p *putter) readNames(ctx context.Context, b *backup.Backup) error {
 	for e, err := range b.All(ctx) {
 		switch {
@@ -262,6 +264,7 @@ func (p *putter) countGone(ctx context.Context) error {
 	return err
 }
 
+// deleteAll deletes keys in one batch. Keys that no longer exist are ignored.
 func deleteAll(ctx context.Context, db *client.Client, keys []string) error {
 	var b client.Batch
 	for _, key := range keys {

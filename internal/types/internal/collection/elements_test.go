@@ -6,6 +6,8 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
+// Each call to sample chooses two of five numbers, so every number should appear in two fifths of
+// the draws. The test allows a deviation of 10%.
 func TestSample_EveryNumberIsEquallyLikely(t *testing.T) {
 	const draws, size = 20_000, 5
 	c := new(command.Call)

@@ -36,6 +36,8 @@ func Encoding(e *store.Entry, maxElements int, large string) string {
 	return large
 }
 
+// isListpack reports whether Redis would store the collection as a listpack, its compact encoding
+// for a small number of short elements.
 func isListpack(all *store.Collection, most int) bool {
 	if all.Len() > most {
 		return false
@@ -81,6 +83,7 @@ func SortIntegers(c *command.Call, start int) {
 		return
 	}
 	numbers := make([]int64, 0, 64)
+	// Parse the bulk strings back out of the reply, and give up if any of them is not an integer.
 	for len(rest) > 0 {
 		header, after, _ := bytes.Cut(rest, []byte("\r\n"))
 		length, _ := resp.ParseInt(header[1:])
@@ -91,6 +94,7 @@ func SortIntegers(c *command.Call, start int) {
 		numbers = append(numbers, n)
 		rest = after[length+2:]
 	}
+	// Log entries that predate FixIntegerOrder must keep their original, unsorted reply.
 	if slices.IsSorted(numbers) || !c.Fixed(command.FixIntegerOrder) {
 		return
 	}

@@ -5,6 +5,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/types/internal/parse"
 )
 
+// This file supports the blocking commands, such as BLPOP and BZMPOP. Each has a command.Wait,
+// whose Ready function checks whether one of the command's keys has elements to pop. If one does,
+// Ready returns the command's arguments rewritten to name only that key.
+
 // WaitNumbered returns the Wait for a blocking command whose arguments start with a timeout and a
 // key count, such as BLMPOP.
 func WaitNumbered(kind uint8) *command.Wait {
@@ -35,8 +39,7 @@ func SkipTimeout(do func(c *command.Call)) func(c *command.Call) {
 
 // FirstReady returns the first key that holds a collection of the given kind, along with the
 // collection's length. It returns the zero value if there is no such key. A key of another type
-// also stops the search, unless again is true, which means that the request has already been
-// waiting.
+// also stops the search, unless the request has already been waiting, as indicated by waited.
 func FirstReady(c *command.Call, keys [][]byte, kind uint8, again bool) command.Found {
 	for _, key := range keys {
 		switch e := c.Peek(key); {

@@ -17,19 +17,22 @@ func ErrExpireTime(name []byte) *resp.Error {
 	return resp.Errf("invalid expire time in '%s' command", bytes.ToLower(name))
 }
 
-// ExpiryUnit specifies how the number in an expiry option is interpreted.
+// ExpiryUnit specifies how the number in an expiry option is interpreted: in seconds or
+// milliseconds, and relative to the current time (the In constants) or to the Unix epoch (the At
+// constants).
 type ExpiryUnit uint8
 
 const (
 	NoExpiry  ExpiryUnit = iota
-	InSeconds            // relative to now
+	InSeconds            // EX: seconds from now
 	InMillis
-	AtSeconds // since the Unix epoch
+	AtSeconds // EXAT: Unix time in seconds
 	AtMillis
 )
 
-// Absolute converts v to a Unix time in milliseconds. Negative values and times in the past are
-// allowed. ok is false if the result would overflow.
+// Absolute converts v, a number in unit u, to a Unix time in milliseconds. now is the current Unix
+// time in milliseconds. Negative values and times in the past are allowed. ok is false if the
+// result would overflow.
 func (u ExpiryUnit) Absolute(v, now int64) (at int64, ok bool) {
 	if u == InSeconds || u == AtSeconds {
 		if v > math.MaxInt64/1000 || v < math.MinInt64/1000 {
@@ -52,7 +55,9 @@ func ExpiryOption(word []byte) ExpiryUnit {
 	return ExpiryUnit(Choice(word, "ex", "px", "exat", "pxat")) // same order as the constants
 }
 
-// ExpireConditions parses the options NX, XX, GT and LT. A non-nil error has type *resp.Error.
+// ExpireConditions parses the options that make EXPIRE and similar commands conditional: NX (only
+// if there is no expiry), XX (only if there is one), GT (only if the new expiry is later) and LT
+// (only if it is earlier). A non-nil error has type *resp.Error.
 func ExpireConditions(args [][]byte) (flags command.OpFlags, err error) {
 	for _, word := range args {
 		switch Keyword(word) {

@@ -72,6 +72,7 @@ func LongFloat(b []byte) (*big.Float, bool) {
 		return nil, false
 	}
 	f := new(big.Float).SetPrec(longMantissa)
+	// Set digits to b without its leading sign, if it has one.
 	digits := bytes.TrimLeft(b[:1], "+-")
 	digits = b[1-len(digits):]
 	switch {
@@ -102,6 +103,7 @@ func FloatSteps(text []byte) int {
 	if len(text) > usualBytes {
 		return longSteps + len(text)
 	}
+	// A letter before the last three bytes suggests a large exponent or a hexadecimal number.
 	for _, b := range text[:max(len(text)-len("100"), 0)] {
 		if b >= 'A' {
 			return longSteps

@@ -16,6 +16,8 @@ func Keyword(arg []byte) string {
 	return string(lower(new([maxKeyword]byte), arg))
 }
 
+// lower writes arg to buffer with ASCII letters in lower case and returns the result. It returns
+// nil if arg does not fit.
 func lower(buffer *[maxKeyword]byte, arg []byte) []byte {
 	if len(arg) > len(buffer) {
 		return nil

@@ -5,6 +5,8 @@ import (
 	"testing"
 )
 
+// The characters in the second case are the ones just outside the ASCII ranges A-Z and a-z, which
+// an off-by-one error would convert.
 func TestKeyword_LowersOnlyLettersAndIgnoresLongArguments(t *testing.T) {
 	for arg, want := range map[string]string{
 		"IDMP-Duration": "idmp-duration", "@[`{": "@[`{", "": "", strings.Repeat("X", maxKeyword+1): "",

@@ -10,7 +10,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/resp"
 )
 
-// This file parses numeric arguments: integers, key counts and timeouts.
+// This file parses numeric arguments: integers, key counts and timeouts. Functions that take a
+// command.Call write the error reply themselves and return false, whereas the others return the
+// error. The error texts match Redis exactly, including its grammar.
 
 var (
 	errNotPositive = resp.Err("value is out of range, must be positive")
@@ -47,7 +49,7 @@ func Integers(first, second []byte) (a, b int64, err *resp.Error) {
 	return a, b, cmp.Or(errA, errB)
 }
 
-// OptionalCount parses the count in key [count], as used by SPOP and similar commands. The count
+// OptionalCount parses the count in "key [count]", as used by SPOP and similar commands. The count
 // defaults to 1. If the arguments are invalid, it replies with an error and returns false.
 func OptionalCount(c *command.Call) (count int64, ok bool) {
 	switch len(c.Args) {
@@ -66,8 +68,8 @@ func Int(c *command.Call, arg []byte) (v int64, ok bool) {
 	return IntAtLeast(c, math.MinInt64, arg, command.ErrNotInteger)
 }
 
-// IntAtLeast parses an integer argument. If arg is not an integer or is less than least, it replies
-// with err and returns false.
+// IntAtLeast parses an integer argument. If arg is not an integer or is less than minimum, it
+// replies with err and returns false.
 func IntAtLeast(c *command.Call, least int64, arg []byte, err *resp.Error) (v int64, ok bool) {
 	if v, ok = resp.ParseInt(arg); !ok || v < least {
 		c.W.Error(err)
@@ -154,8 +156,8 @@ func Milliseconds(ms float64) time.Duration {
 	return time.Duration(ms) * time.Millisecond
 }
 
-// TimeoutAt returns the Wait.Limit function for a command whose timeout is the argument at the
-// given index. A negative index counts from the end.
+// TimeoutAt returns the Wait.Limit function for a blocking command whose timeout is the argument at
+// the given index. A negative index counts from the end.
 func TimeoutAt(index int) func(args [][]byte) (time.Duration, bool, *resp.Error) {
 	return func(args [][]byte) (time.Duration, bool, *resp.Error) {
 		limit, err := timeout(args[(len(args)+index)%len(args)])
