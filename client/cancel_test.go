@@ -146,7 +146,7 @@ func TestCancel_AbortsACallWhoseReplyIsOutstanding(t *testing.T) {
 			answer()
 			value, err := c.Get(context.Background(), "other")
 			if err != nil || string(value) != "mine" {
-				t.Errorf("Get(other) after the late reply = %q, %v, want mine", value, err)
+				t.Errorf(`Get("other") after the late reply = %q, %v, want "mine"`, value, err)
 			}
 		}
 		if n := s.accepted.Load(); n != 1 {
@@ -220,7 +220,7 @@ func TestCancel_AbortsACallThatWaitsForTheWindow(t *testing.T) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if _, ok := s.entries["second"]; !ok || len(s.entries) != 1 {
-			t.Errorf("the server's entries are %v, want only the key second", s.entries)
+			t.Errorf(`the server's entries are %v, want only the key "second"`, s.entries)
 		}
 	}, func(o *Options) { o.MaxInFlight = 2 })
 }

@@ -123,10 +123,10 @@ func TestGetInto_UsesTheCallersMemory(t *testing.T) {
 		got, err := c.GetInto(ctx, "k", dst)
 		must(t, err)
 		if string(got) != "hello" || &got[0] != &dst[0] {
-			t.Fatalf("GetInto() = %q (reallocated: %v), want hello in the caller's buffer", got, &got[0] != &dst[0])
+			t.Fatalf(`GetInto() = %q (reallocated: %v), want "hello" in the caller's buffer`, got, &got[0] != &dst[0])
 		}
 		if got, err = c.GetInto(ctx, "k", nil); err != nil || string(got) != "hello" {
-			t.Fatalf("GetInto(k, nil) = %q, %v, want hello", got, err)
+			t.Fatalf(`GetInto(k, nil) = %q, %v, want "hello"`, got, err)
 		}
 		if got, err = c.GetInto(ctx, "absent", dst); !errors.Is(err, ErrNotFound) || len(got) != 0 {
 			t.Fatalf("GetInto(absent) = %q, %v, want an empty slice and ErrNotFound", got, err)
@@ -186,7 +186,7 @@ func TestDelete_RemovesTheKey(t *testing.T) {
 		var before Previous
 		deleted, err = c.Delete(ctx, "k", IfVersion(version), WithPrevious(&before))
 		if !deleted || err != nil || string(before.Value) != "v" {
-			t.Fatalf("Delete() = %v, %v with previous %+v, want true and the value v", deleted, err, before)
+			t.Fatalf(`Delete() = %v, %v with previous %+v, want true and the value "v"`, deleted, err, before)
 		}
 		deleted, err = c.Delete(ctx, "k", WithPrevious(&before))
 		if deleted || err != nil || before.Found {
@@ -255,7 +255,7 @@ func TestExpiry_IsSetAndRemoved(t *testing.T) {
 		e, err := c.GetEntry(ctx, "k")
 		must(t, err)
 		if left := time.Until(e.ExpiresAt); left <= 0 || left > time.Minute || string(e.Value) != "v" || e.Version == 0 {
-			t.Fatalf("GetEntry() = %+v, want the value v, a version and an expiry within a minute", e)
+			t.Fatalf(`GetEntry() = %+v, want the value "v", a version and an expiry within a minute`, e)
 		}
 		_, err = c.Persist(ctx, "k")
 		must(t, err)

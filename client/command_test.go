@@ -40,7 +40,7 @@ func TestDo_SendsACommandAndReturnsItsReply(t *testing.T) {
 		})
 		reply, err := c.DoRaw(context.Background(), [][]byte{[]byte("GETRANGE"), []byte("k"), nil}, true, 3)
 		if err != nil || string(reply) != "$2\r\nhi\r\n" {
-			t.Errorf("DoRaw(GETRANGE) = %q, %v, want the bulk string hi", reply, err)
+			t.Errorf(`DoRaw(GETRANGE) = %q, %v, want the bulk string "hi"`, reply, err)
 		}
 		large := bytes.Repeat([]byte("x"), 100_000)
 		s.on(func(fs *fakeSession, r *wire.Request) bool {

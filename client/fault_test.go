@@ -55,7 +55,7 @@ func TestConnection_LossRetriesAReadAndLeavesAWriteUnknown(t *testing.T) {
 		dropOnce()
 		value, err := c.Get(context.Background(), "k") // a read is simply retried
 		if err != nil || string(value) != "v" {
-			t.Errorf("Get() = %q, %v, want v", value, err)
+			t.Errorf(`Get() = %q, %v, want "v"`, value, err)
 		}
 		dropOnce()
 		if results, err := c.GetBatch(context.Background(), []string{"k"}); err != nil || !results[0].Found() {

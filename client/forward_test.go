@@ -77,7 +77,7 @@ func TestForward_ReturnsRejectionsAsReplies(t *testing.T) {
 		must(t, rawclient.Of(c).Forward(t.Context(), AnyPartition,
 			&wire.Request{Op: wire.OpGet, Body: []byte("k")}, &reply))
 		if reply.Status != wire.OK || string(reply.Body) != "v" || reply.Flags != wire.ReplyVersion {
-			t.Errorf("Forward(GET) stored %+v, want the value v with a version", reply)
+			t.Errorf(`Forward(GET) stored %+v, want the value "v" with a version`, reply)
 		}
 	})
 }

@@ -77,12 +77,12 @@ func TestLostReply_WritesWhoseReplyIsLostHappenOnce(t *testing.T) {
 			t.Fatalf("result of Increment in the transaction = %d, %v, want %d", n, err, want)
 		}
 		if cut.text.Load() != nil {
-			t.Fatal("no connection was cut, so the test did not exercise a lost reply")
+			t.Fatal("no connection was broken, so the test did not exercise a lost reply")
 		}
 	}
 	lose("LPOP")
 	if element, err := c.List("list").PopLeft(ctx); element != "x" || err != nil {
-		t.Errorf("PopLeft() = %q, %v, want x", element, err)
+		t.Errorf(`PopLeft() = %q, %v, want "x"`, element, err)
 	}
 	if n, err := c.List("list").Len(ctx); n != 2 || err != nil {
 		t.Errorf("Len() after one pop = %d, %v, want 2", n, err)

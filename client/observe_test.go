@@ -62,7 +62,7 @@ func TestGetAndExpire_ReturnsTheValueAndSetsItsExpiry(t *testing.T) {
 	Must(t, err)
 	value, version, err := c.GetAndExpire(ctx, "session", time.Hour)
 	if string(value) != "ann" || version <= first || err != nil {
-		t.Fatalf("GetAndExpire() = %q, %d, %v, want ann and a version above %d", value, version, err, first)
+		t.Fatalf(`GetAndExpire() = %q, %d, %v, want "ann" and a version above %d`, value, version, err, first)
 	}
 	_, err = c.CompareAndPut(ctx, "session", version, []byte("bob"), KeepTTL())
 	Must(t, err)

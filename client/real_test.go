@@ -285,6 +285,6 @@ func TestBatch_RestoresValuesOfAllTypes(t *testing.T) {
 		t.Errorf("Hash.Get() = %q, %v, want the restored value", value, err)
 	}
 	if e, err := c.Get(ctx, "last"); err != nil || string(e) != "v" {
-		t.Errorf("Get() = %q, %v, want v", e, err)
+		t.Errorf(`Get() = %q, %v, want "v"`, e, err)
 	}
 }

@@ -34,7 +34,7 @@ func (n *Node) startRedisCluster() error {
 	case err == nil:
 		n.redisClusterAddr = bound.String()
 	case isDefault:
-		n.logger.Warn("cannot open the Redis Cluster port; set --redis-cluster-addr to a free address or to none",
+		n.logger.Warn(`cannot open the Redis Cluster port; set --redis-cluster-addr to a free address or to "none"`,
 			"addr", addr, "err", err)
 	default:
 		return fmt.Errorf("cannot serve clients on --redis-cluster-addr %s: %w", addr, err)

@@ -637,7 +637,7 @@ func TestChannels_AreListedOnlyForTheirUsersAtEveryPort(t *testing.T) {
 				anyNode := wayName == "Redis Cluster port, native"
 				missing := !strings.Contains(reply, "shop:news") && !unavailable(reply) && !anyNode
 				if missing || strings.Contains(reply, "secret") {
-					t.Errorf("PUBSUB %s via %s = %s, want the channel shop:news but not the channel secret",
+					t.Errorf(`PUBSUB %s via %s = %s, want it to list "shop:news" but not "secret"`,
 						list, wayName, reply)
 				}
 			}

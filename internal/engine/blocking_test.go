@@ -159,7 +159,7 @@ func TestBLPop_ServesClientsInOrderOfArrival(t *testing.T) {
 			// A client is counted as blocked slightly before it joins the key queues. Each client
 			// also waits for a key of its own, so that the test can tell when it has joined.
 			clients[i].Send(fmt.Sprintf("BLPOP a b own-%d 0", i))
-			suite.Eventually(t, fmt.Sprint("the queue position of client ", i), func() bool {
+			suite.Eventually(t, fmt.Sprint("the queueing of client ", i), func() bool {
 				// Expect the keys "a" and "b", plus one key for each of the i+1 clients.
 				keys, _ := h.Engine.AwaitedKeys(0)
 				return keys == i+3

@@ -146,7 +146,7 @@ func TestDurability_WritesAreInvisibleUntilDurable(t *testing.T) {
 			t.Fatalf("output before the fsync is %q (error: %v), want a reply to each read", out, err)
 		}
 		if _, id := wire.PeekReply(frame); id != 2 {
-			t.Errorf("request %d received a reply before the fsync, want only the reads (request 2) to", id)
+			t.Errorf("before the fsync, got a reply to request %d, want replies only to the reads (ID 2)", id)
 		}
 		out = out[n:]
 	}

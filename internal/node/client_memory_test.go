@@ -76,7 +76,7 @@ func TestStoredReplies_StayWithinEveryReplicasBudget(t *testing.T) {
 		c.put("small", strings.Repeat("j", 1000))
 		for client := range clients {
 			if r := c.take(strconv.Itoa(client), sessionAt(began, client)); len(r.Bytes) != job {
-				t.Fatalf("client %d: take returned %d bytes and status %v, want %d bytes",
+				t.Fatalf("client %d: getDel returned %d bytes and status %v, want %d bytes",
 					client, len(r.Bytes), r.Status, job)
 			}
 		}
@@ -92,7 +92,7 @@ func TestStoredReplies_StayWithinEveryReplicasBudget(t *testing.T) {
 				used, rejected.Status, clients*job)
 		}
 		if r := c.take("small", sessionAt(began, 9)); len(r.Bytes) != 1000 {
-			t.Errorf("take(small) returned %d bytes and status %v, want 1000 bytes", len(r.Bytes), r.Status)
+			t.Errorf("getDel(small) returned %d bytes and status %v, want 1000 bytes", len(r.Bytes), r.Status)
 		}
 		suite.Eventually(t, "the replies of dead clients are discarded", func() bool { return small.Used() < limit/4 })
 		suite.Eventually(t, "a retry of the rejected write succeeds", func() bool {

@@ -110,7 +110,8 @@ func failedFsync(t *testing.T, policy wal.SyncPolicy) {
 		t.Errorf("Close() = %v, want EIO", err)
 	}
 	if (policy == wal.Always && n.set.Log.Safe(pos)) || len(fatal) > 0 {
-		t.Errorf("Safe() = %v with %d more OnFatal calls, want no more calls and, with the policy always, false",
+		t.Errorf("Safe() = %v with %d extra OnFatal calls, want no extra calls, and Safe() = false if the "+
+			`policy is "always"`,
 			n.set.Log.Safe(pos), len(fatal))
 	}
 	checkRecovers(t, disk.CrashClone(nil), policy, want)

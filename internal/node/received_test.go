@@ -271,7 +271,7 @@ func TestReceivedSnapshot_SnapshotDoesNotOutliveItsReplica(t *testing.T) {
 				}
 				for _, path := range files(t, c.disks[i], "snapshots", "") {
 					if strings.Contains(path, "p0000"+string(rune('0'+group))) {
-						t.Errorf("own=%v: snapshot %s remains after its replica was removed", own, path)
+						t.Errorf("local=%v: snapshot %s remains after its replica was removed", own, path)
 					}
 				}
 			}

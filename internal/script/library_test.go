@@ -211,7 +211,7 @@ func TestLibrary_IsChargedWhileItsInstanceIsCached(t *testing.T) {
 		}
 		change()
 		if charged != 0 {
-			t.Errorf("%d bytes are charged after the %s machine was discarded, want 0", charged, state)
+			t.Errorf("%d bytes are charged after the %s VM was discarded, want 0", charged, state)
 		}
 	}
 }

@@ -26,7 +26,7 @@ func runWithQuota(t *testing.T, e *Engine, source string, in Input) {
 	const next = `local n = 0 local function add() n = n + 1 end
 		coroutine.wrap(add)() add() return {n, pcall(add)}`
 	if got := evaluate(e, next); got != "*2\r\n:2\r\n:1\r\n" || e.idle[0].Load() != vm {
-		t.Errorf("after %s, the next script replied %q, want [2 1] from the same machine", source, got)
+		t.Errorf("after %s, the next script replied %q, want [2 1] from the same VM", source, got)
 	}
 }
 

@@ -39,7 +39,7 @@ func TestEventLoop_ServesOthersWhileCommandsWait(t *testing.T) {
 		Settings: func(c *config.Server) { c.IOThreads = 1 }})
 	listen(h, "loops")
 	if h.Engine.Partition([]byte("slow")) == h.Engine.Partition([]byte("fast")) {
-		t.Fatal("the keys slow and fast are in the same partition; the test needs two")
+		t.Fatal("the keys \"slow\" and \"fast\" are in the same partition, want different partitions")
 	}
 	fast := dialRESP(h)
 	conns := make([]*resptest.Client, 10)

@@ -73,7 +73,7 @@ func TestClusterCommands_ShowTheTopology(t *testing.T) {
 		e + " 2001:db8::5:7000@7000 master - 0 0 7 connected",
 	} {
 		if got := lines[1+i]; got != want {
-			t.Errorf("CLUSTER NODES:\n%q, want\n%q", got, want)
+			t.Errorf("CLUSTER NODES, node %d:\ngot  %q\nwant %q", i, got, want)
 		}
 	}
 	info := c.Try("CLUSTER INFO")
@@ -148,7 +148,7 @@ func TestHello_AgreesWithInfoAndClusterOnTheMode(t *testing.T) {
 		cluster  bool // connect to the Redis Cluster port
 	}{
 		"a standalone node":                       {nil, nil, false},
-		"its Redis Cluster port":                  {nil, nil, true},
+		"a standalone node's Redis Cluster port":  {nil, nil, true},
 		"a node with a peer address but no peers": {func(c *config.Server) { c.PeerAddr = "127.0.0.1:0" }, nil, false},
 		"a node with peers":                       {nil, harness.NewPeer(), true},
 	} {

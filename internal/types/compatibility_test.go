@@ -54,8 +54,8 @@ func TestCompatibility_ListOfRedisCommandsAgreesWithTheTable(t *testing.T) {
 		}
 		_, err := types.Table().Resolve([][]byte{[]byte(name)})
 		if !isSub && !c.supported && !strings.Contains(err.Error(), "VegaDB does not have") {
-			t.Errorf("%s is unsupported, but its error does not say so; add it to the constant missing in "+
-				"command/errors.go", c.name)
+			t.Errorf("%s is unsupported, but its error does not say so; add it to the list of unsupported "+
+				"commands in command/errors.go", c.name)
 		}
 	}
 }

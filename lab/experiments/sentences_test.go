@@ -383,7 +383,7 @@ func checkSentences(t *testing.T, r run) {
 				}
 			}
 			if !known {
-				t.Errorf("no pattern in meanings matches the sentence %q", text)
+				t.Errorf("no pattern in sentenceChecks matches the sentence %q", text)
 			}
 		}
 	}

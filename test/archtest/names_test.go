@@ -40,7 +40,7 @@ func TestNames_BeginWithTheirSubject(t *testing.T) {
 		for _, m := range testDeclaration.FindAllStringSubmatch(string(text), -1) {
 			seen++
 			if !wellNamed(m[1]) {
-				t.Errorf("%s: rename %s to Test<Subject>_<Promise>, such as TestBLPop_ServesClientsInOrder",
+				t.Errorf("%s: rename %s to Test<Subject>_<Guarantee>, such as TestBLPop_ServesClientsInOrder",
 					path, m[1])
 			}
 		}

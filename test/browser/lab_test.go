@@ -367,6 +367,6 @@ func TestLab_SiteIsSmall(t *testing.T) {
 	_, experiment := size("experiment-*.json")
 	viewer, _ := size("source.*") // loaded as a separate page
 	if page := html + css + js - viewer + list + experiment; page > 105_000 {
-		t.Errorf("the page with its largest experiment is %d bytes, want at most 125,000", page)
+		t.Errorf("the page with its largest experiment is %d bytes, want at most 105,000", page)
 	}
 }

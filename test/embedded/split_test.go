@@ -109,7 +109,7 @@ func (c counter) count(t *testing.T, name string, stop <-chan struct{}, done *at
 		key := fmt.Sprint(name, i)
 		sum, err := c.add(ctx, key)
 		if sums[i]++; err != nil || sum != sums[i] {
-			t.Errorf("%s: increment number %d returned %d, %v", key, sums[i], sum, err)
+			t.Errorf("%s: increment returned %d, %v; want %d", key, sum, err, sums[i])
 			sums[i] = sum
 		}
 		if got, err := c.read(ctx, key); err != nil || got != strconv.FormatInt(sums[i], 10) {

@@ -157,7 +157,7 @@ func TestTLS_ClientsWithoutACertificateAreRejected(t *testing.T) {
 	for name, test := range map[string]struct {
 		certs []tls.Certificate
 		ok    bool
-	}{"with one": {[]tls.Certificate{pair}, true}, "without": {nil, false}} {
+	}{"with a certificate": {[]tls.Certificate{pair}, true}, "without": {nil, false}} {
 		c := redis.NewClient(&redis.Options{Addr: node.Addr(), MaxRetries: -1, ReadTimeout: time.Minute, TLSConfig: &tls.Config{RootCAs: pool, Certificates: test.certs}})
 		if err := c.Ping(t.Context()).Err(); (err == nil) != test.ok {
 			t.Errorf("client %s: PING returned %v, want success: %v", name, err, test.ok)

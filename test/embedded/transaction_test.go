@@ -113,7 +113,8 @@ func countWithWatch(ctx context.Context, t *testing.T, c redis.UniversalClient, 
 		t.Fatal(err)
 	}
 	if got := fmt.Sprint(replies[0].(*redis.StringCmd).Val(), " ", replies[1].(*redis.IntCmd).Val()); got != "100 100" {
-		t.Errorf("%d transactions succeeded, but the counter and the log's length are %s", callers*each, got)
+		t.Errorf("after %d successful transactions, the counter and the log's length are %s, want 100 100",
+			callers*each, got)
 	}
 }
 

@@ -223,7 +223,7 @@ func checkStandby(t *testing.T, first, second clustertest.Options, end func(*sit
 	different := 0
 	for i, m := range append(moments, last) {
 		if err := s.work.Check(m.state, m.since, m.until); err != nil {
-			t.Fatalf("moment %d of %d, at %v: %v", i, len(moments), m.until.Sub(s.work.Began), err)
+			t.Fatalf("observation %d of %d, at %v: %v", i, len(moments), m.until.Sub(s.work.Began), err)
 		}
 		if i == 0 || !maps.EqualFunc(moments[i-1].state, m.state, slices.Equal) {
 			different++

@@ -73,7 +73,7 @@ func fillExtremes(t *testing.T, db *client.Client) {
 	for i, typ := range types.Table().Types() {
 		lua, ok := extremes[typ.Name]
 		if !ok {
-			t.Fatalf("extremes has no entry for type %s", typ.Name)
+			t.Fatalf("oversizedValueScripts has no entry for type %s", typ.Name)
 		}
 		script := fmt.Sprintf(`local call, k, n = redis.call, KEYS[1], tonumber(ARGV[1])
 			local big = string.format('%%02d', n) .. string.rep('v', %d) %s

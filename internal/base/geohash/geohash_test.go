@@ -115,7 +115,7 @@ func TestPolygon_RangesCoverTheWholePolygon(t *testing.T) {
 			}
 		}
 		if got, want := angle(p.Lat, p.Lon), math.Atan2(p.Lat, p.Lon); math.Abs(got-want) > 1e-14 {
-			t.Fatalf("angle for %v = %v, want %v", p, got, want)
+			t.Fatalf("atan2 for %v = %v, want %v", p, got, want)
 		}
 	}
 	if found < 100 {

@@ -51,7 +51,7 @@ func TestBuild_NamesTheExecutableUnlessTheSourcesAreKnown(t *testing.T) {
 		{debug.BuildInfo{Main: debug.Module{Path: module, Version: "v" + Release}}, "", ""},
 	} {
 		if got := nameOf(&test.info, test.linked, func() string { return "SUM" }); got != Release+test.want {
-			t.Errorf("nameOf() = %s, want %s", got, Release+test.want)
+			t.Errorf("buildName() = %s, want %s", got, Release+test.want)
 		}
 	}
 	if sum := executableSum(); len(sum) != 8 {

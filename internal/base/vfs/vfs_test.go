@@ -248,7 +248,7 @@ func checkHoles(t *testing.T, fs FS, dir string) {
 	_, err = f.WriteAt([]byte("end"), 1000)
 	must(t, err)
 	if got := read(t, fs, f.Name()); !bytes.Equal([]byte(got), append(make([]byte, 1000), "end"...)) {
-		t.Errorf("a hole does not read as zeros")
+		t.Errorf("the file has %d bytes, want 1000 zeros followed by %q", len(got), "end")
 	}
 	if _, err := f.WriteAt([]byte("x"), -1); err == nil {
 		t.Error("WriteAt succeeded with a negative offset, want an error")

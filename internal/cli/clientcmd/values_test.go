@@ -29,7 +29,7 @@ func TestValues_DurationsAreFormatted(t *testing.T) {
 		90 * time.Second: "1m 30s", time.Hour: "1h", 25*time.Hour + 59*time.Minute: "1d 1h", -time.Second: "-1s",
 	} {
 		if got := span(d); got != want {
-			t.Errorf("span(%d) = %s, want %s", d, got, want)
+			t.Errorf("formatDuration(%d) = %s, want %s", d, got, want)
 		}
 	}
 }

@@ -21,7 +21,7 @@ func TestHelp_NamesCommandsExamplesAndEverySetting(t *testing.T) {
 	for name, args := range map[string][]string{"help": {"--help"}, "help-repair": {"repair", "--help"}} {
 		w := newWorld(args...)
 		if code := Run(&w.Env); code != 0 || w.err.String() != "" {
-			t.Fatalf("Run() = %d, want 0 and no errors; stderr: %s", code, w.err.String())
+			t.Fatalf("Run(%q) = %d, want 0 and no errors; stderr: %s", args, code, w.err.String())
 		}
 		path := filepath.Join("testdata", name+".golden")
 		if *update {

@@ -34,7 +34,7 @@ func TestCheckAndRepair_AcceptAHealthyDirectory(t *testing.T) {
 			t.Errorf("Run(%v) = %d, want 0; output: %s%s", args, code, w.out.String(), w.err.String())
 		}
 		if !strings.Contains(w.out.String(), "verdict: ok") || w.err.String() != "" {
-			t.Errorf("%v printed %q and the errors %q, want the verdict ok and no error",
+			t.Errorf(`Run(%v) printed %q and the errors %q, want "verdict: ok" and no error`,
 				args, w.out.String(), w.err.String())
 		}
 	}
@@ -63,7 +63,7 @@ func TestCheckAndRepair_ReportCorruptionWithoutChangingFiles(t *testing.T) {
 		if args[1] == "--json" {
 			var r datadir.Report
 			if err := json.Unmarshal([]byte(w.out.String()), &r); err != nil || r.Verdict != datadir.Damaged {
-				t.Errorf("decoding the report returned %v for %s, want the verdict damaged", err, w.out.String())
+				t.Errorf(`decoding the report returned %v for %s, want the verdict "damaged"`, err, w.out.String())
 			}
 		}
 		f, err = w.FS.Open("d/VEGA")

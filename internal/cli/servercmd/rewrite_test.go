@@ -38,7 +38,7 @@ func TestConfigRewrite_ReplacesTheFileBehindALink(t *testing.T) {
 	const want = "max-connections = 10 # few\n\n# Added by CONFIG REWRITE\noutput-limit = \"256MiB\"\n"
 	text, err := os.ReadFile(file)
 	if err != nil || string(text) != want {
-		t.Errorf("reading the rewritten file returned %q, %v, want the new value and the old comment", text, err)
+		t.Errorf("reading the rewritten file returned %q, %v, want %q", text, err, want)
 	}
 	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o640 {
 		t.Errorf("the rewritten file has mode %v (error %v), want 0640", info.Mode(), err)

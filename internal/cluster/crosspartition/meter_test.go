@@ -80,7 +80,7 @@ func TestMeter_FindsAFrequentKindAmongManyAndForgetsIt(t *testing.T) {
 		t.Errorf("tracking %d kinds, want at most %d", n, maxTracked)
 	}
 	if top := m.Top(); len(top) != MaxListed || top[0].Request != "frequent" || top[0].Writes != 500 {
-		t.Errorf("Top() = %v, want a full list that starts with 500 writes of kind frequent", top)
+		t.Errorf(`Top() = %v, want a full list that starts with 500 writes of kind "frequent"`, top)
 	}
 	totals := stats.TransactionCounts{Across: 10}
 	if present, all := m.Recent(totals, 0), m.Recent(totals, Minute); present.Across != 3 || all.Across != 10 {

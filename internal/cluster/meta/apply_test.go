@@ -130,7 +130,7 @@ func TestApply_DrainsAndRemovesMembers(t *testing.T) {
 	m.must(t, &Undrain{nodeID(0)})
 	m.must(t, &Remove{Node: nodeID(1)})
 	if got := m.Member(nodeID(1)).State; got != Leaving {
-		t.Fatalf("after Remove, state = %v, want leaving", got)
+		t.Fatalf("after Remove, state = %v, want Leaving", got)
 	}
 	m.must(t, &Undrain{nodeID(1)})
 	m.must(t, &Remove{Node: nodeID(1)})
@@ -228,7 +228,7 @@ func TestApply_RemovedReplicaReturnsWithANewID(t *testing.T) {
 	m.must(t, m.target(1, r0))
 	m.must(t, &Report{[]GroupReport{{1, 5, []Replica{r1}}}})
 	if got := m.Group(1); len(got.Target) != 1 || got.Target[0] != (Replica{nodeID(0), 3, Voter}) || got.NextID != 4 || got.Revision != m.Index {
-		t.Fatalf("after the report the placement is %+v, want a target with the new id 3 and NextID 4", got)
+		t.Fatalf("after the report, placement = %+v, want a target with the new ID 3 and NextID 4", got)
 	}
 }
 
@@ -326,19 +326,19 @@ func TestApply_UnknownCommandFailsAndChangesNothing(t *testing.T) {
 	m.must(t, &Resume{})
 	const id = `"id":"000000000000000000000000000000ff"`
 	for name, command := range map[string]string{
-		"empty":          ``,
-		"not JSON":       `drain`,
-		"later version":  `{"v":2,` + id + `,"type":"pause","args":{}}`,
-		"unknown type":   `{"v":1,` + id + `,"type":"teleport","args":{}}`,
-		"unknown field":  `{"v":1,` + id + `,"type":"pause","args":{"hard":true}}`,
-		"unknown member": `{"v":1,` + id + `,"type":"pause","args":{},"if":1}`,
-		"no args":        `{"v":1,` + id + `,"type":"pause"}`,
-		"no id":          `{"v":1,"type":"pause","args":{}}`,
-		"short id":       `{"v":1,"id":"ff","type":"pause","args":{}}`,
-		"wrong type":     `{"v":1,` + id + `,"type":"drain","args":{"node":7}}`,
-		"two":            `{"v":1,` + id + `,"type":"pause","args":{}} {}`,
-		"unknown role":   `{"v":1,` + id + `,"type":"report","args":{"groups":[{"group":1,"index":1,"replicas":[{"node":"00000000000000000000000000000001","id":1,"role":"witness"}]}]}}`,
-		"too long":       `{"v":1,` + id + `,"type":"pause","args":{}` + strings.Repeat(" ", maxCommandBytes) + `}`,
+		"empty":           ``,
+		"not JSON":        `drain`,
+		"later version":   `{"v":2,` + id + `,"type":"pause","args":{}}`,
+		"unknown type":    `{"v":1,` + id + `,"type":"teleport","args":{}}`,
+		"unknown field":   `{"v":1,` + id + `,"type":"pause","args":{"hard":true}}`,
+		"top-level field": `{"v":1,` + id + `,"type":"pause","args":{},"if":1}`,
+		"no args":         `{"v":1,` + id + `,"type":"pause"}`,
+		"no id":           `{"v":1,"type":"pause","args":{}}`,
+		"short id":        `{"v":1,"id":"ff","type":"pause","args":{}}`,
+		"wrong type":      `{"v":1,` + id + `,"type":"drain","args":{"node":7}}`,
+		"two":             `{"v":1,` + id + `,"type":"pause","args":{}} {}`,
+		"unknown role":    `{"v":1,` + id + `,"type":"report","args":{"groups":[{"group":1,"index":1,"replicas":[{"node":"00000000000000000000000000000001","id":1,"role":"witness"}]}]}}`,
+		"too long":        `{"v":1,` + id + `,"type":"pause","args":{}` + strings.Repeat(" ", maxCommandBytes) + `}`,
 	} {
 		before := string(m.Encode())
 		if _, err := m.Apply(m.Index+1, m.TimestampMs+1, []byte(command)); !errors.Is(err, ErrNotUnderstood) {

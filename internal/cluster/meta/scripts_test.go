@@ -47,6 +47,6 @@ func TestScripts_SurviveASnapshotAndLeaveTheEpochAlone(t *testing.T) {
 	}
 	got := restored.Scripts
 	if len(got.All) != 1 || string(got.All[0].Code) != binary || got.Flushes != 1 || restored.Epoch != 1 {
-		t.Errorf("got %+v at epoch %d, want only the script b, one flush and epoch 1", got, restored.Epoch)
+		t.Errorf(`got %+v at epoch %d, want only the script "b", one flush and epoch 1`, got, restored.Epoch)
 	}
 }

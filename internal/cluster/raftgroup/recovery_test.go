@@ -81,13 +81,13 @@ func TestRecovery_StandaloneSnapshotAndLogMustBeContiguous(t *testing.T) {
 		"log begins too late":                  {log: []uint64{2}, gap: "0 and the log continues at 2"},
 		"log begins too late for the snapshot": {snapshot: 5, log: []uint64{7}, gap: "continues at 7"},
 		"a record is missing":                  {snapshot: 5, log: []uint64{6, 8, 9}, applied: 1, gap: "at 8"},
-		"a record is there twice":              {snapshot: 5, log: []uint64{6, 6, 7}, applied: 1, gap: "duplicated"},
+		"a record is duplicated":               {snapshot: 5, log: []uint64{6, 6, 7}, applied: 1, gap: "duplicated"},
 		"covered duplicate":                    {snapshot: 5, log: []uint64{4, 4, 6}, applied: 1},
-		"the log goes back":                    {snapshot: 5, log: []uint64{6, 7, 5}, applied: 2, gap: "duplicated"},
+		"the index decreases":                  {snapshot: 5, log: []uint64{6, 7, 5}, applied: 2, gap: "duplicated"},
 		"index zero":                           {log: []uint64{0}, gap: "has no index"},
-		"fell back and the log reaches":        {snapshot: 5, mustReach: 8, log: []uint64{6, 7, 8}, applied: 3},
-		"fell back and the log ends early":     {snapshot: 5, mustReach: 8, log: []uint64{6, 7}, applied: 2, gap: "reach index 7, but the group had reached at least 8"},
-		"fell back and the log is gone":        {snapshot: 5, mustReach: 8, gap: "at least 8"},
+		"old snapshot, complete log":           {snapshot: 5, mustReach: 8, log: []uint64{6, 7, 8}, applied: 3},
+		"old snapshot, log ends early":         {snapshot: 5, mustReach: 8, log: []uint64{6, 7}, applied: 2, gap: "reach index 7, but the group had reached at least 8"},
+		"old snapshot, no log":                 {snapshot: 5, mustReach: 8, gap: "at least 8"},
 		"truncated log with no snapshot":       {mustReach: 9, gap: "at least 9"},
 		"log truncated up to the snapshot":     {snapshot: 9, mustReach: 9, log: []uint64{10}, applied: 1},
 	} {
@@ -396,7 +396,7 @@ func TestRecovery_RaftGroupRestoresTheRecordedState(t *testing.T) {
 		}
 		used := rapid.SampledFrom(images).Draw(t, "used")
 		// An entry that is still needed retains its segment, and therefore all later records.
-		give := rapid.IntRange(0, used.from).Draw(t, "given up")
+		give := rapid.IntRange(0, used.from).Draw(t, "truncated records")
 		for i, rec := range recs[:give] {
 			if IsEntry(rec.Type) && rec.Index > used.base.Index {
 				give = i

@@ -117,16 +117,16 @@ func TestReadRound_InvalidResponsesAreIgnored(t *testing.T) {
 	conf.Learners = []uint64{4}
 	conf.nodes = append(conf.nodes, replicaNode{4, nodeID(4)})
 	for name, respond := range map[string]func(b *harness, q sentRound, e roundEntry){
-		"of nobody":            func(b *harness, q sentRound, _ roundEntry) { b.receiveRound(2, q.m.Seq, true) },
-		"from a learner":       func(b *harness, q sentRound, e roundEntry) { e.from = 4; b.receiveRound(4, q.m.Seq, true, e) },
-		"from a stranger":      func(b *harness, q sentRound, e roundEntry) { e.from = 9; b.receiveRound(9, q.m.Seq, true, e) },
-		"of an earlier term":   func(b *harness, q sentRound, e roundEntry) { e.term--; b.receiveRound(2, q.m.Seq, true, e) },
-		"of a later term":      func(b *harness, q sentRound, e roundEntry) { e.term++; b.receiveRound(2, q.m.Seq, true, e) },
-		"of another group":     func(b *harness, q sentRound, e roundEntry) { e.group++; b.receiveRound(2, q.m.Seq, true, e) },
-		"for another replica":  func(b *harness, q sentRound, e roundEntry) { e.to = 7; b.receiveRound(2, q.m.Seq, true, e) },
-		"to the round before":  func(b *harness, q sentRound, e roundEntry) { b.receiveRound(2, q.m.Seq-1, true, e) },
-		"to a round to come":   func(b *harness, q sentRound, e roundEntry) { b.receiveRound(2, q.m.Seq+1, true, e) },
-		"that is the question": func(b *harness, q sentRound, e roundEntry) { b.receiveRound(2, q.m.Seq, false, e) },
+		"without entries":     func(b *harness, q sentRound, _ roundEntry) { b.receiveRound(2, q.m.Seq, true) },
+		"from a learner":      func(b *harness, q sentRound, e roundEntry) { e.from = 4; b.receiveRound(4, q.m.Seq, true, e) },
+		"from a stranger":     func(b *harness, q sentRound, e roundEntry) { e.from = 9; b.receiveRound(9, q.m.Seq, true, e) },
+		"from an older term":  func(b *harness, q sentRound, e roundEntry) { e.term--; b.receiveRound(2, q.m.Seq, true, e) },
+		"from a later term":   func(b *harness, q sentRound, e roundEntry) { e.term++; b.receiveRound(2, q.m.Seq, true, e) },
+		"for another group":   func(b *harness, q sentRound, e roundEntry) { e.group++; b.receiveRound(2, q.m.Seq, true, e) },
+		"for another replica": func(b *harness, q sentRound, e roundEntry) { e.to = 7; b.receiveRound(2, q.m.Seq, true, e) },
+		"to an earlier round": func(b *harness, q sentRound, e roundEntry) { b.receiveRound(2, q.m.Seq-1, true, e) },
+		"to a future round":   func(b *harness, q sentRound, e roundEntry) { b.receiveRound(2, q.m.Seq+1, true, e) },
+		"that is a request":   func(b *harness, q sentRound, e roundEntry) { b.receiveRound(2, q.m.Seq, false, e) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := leaderOf(t, conf)

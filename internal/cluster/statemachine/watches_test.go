@@ -263,7 +263,7 @@ func TestWatch_Expires(t *testing.T) {
 	put(3, 99)
 	c, ok := w.g.Changes("k", false, wire.WatchPosition{Index: 4}, 1)
 	if !ok || c.News == nil || c.Until != 100 {
-		t.Fatalf("Changes() = %+v, %v; want a News channel and Until = 100", c, ok)
+		t.Fatalf("Changes() = %+v, %v; want a Changed channel and Until = 100", c, ok)
 	}
 	put(4, 100)
 	<-c.News

@@ -19,8 +19,8 @@ func monitoringCommands() []*command.Spec {
 		{
 			Name: "role", Flags: notInScripts | command.FlagFast, Categories: "admin dangerous", Since: "2.8.12",
 			Scope: command.ScopeNode, Role: command.RoleFrontEnd, Access: command.AccessRead,
-			Summary: "Returns the role master, the number of log entries and an empty list of replicas, " +
-				"because every node accepts writes.",
+			Summary: "Returns the node's role, the number of log entries and an empty list of replicas. " +
+				`The role is always "master", because every node accepts writes.`,
 		},
 		{
 			Name: "monitor", Flags: admin, Since: "1.0.0", Complexity: "O(1)",
@@ -135,14 +135,15 @@ func latencySubcommands() []*command.Spec {
 	return []*command.Spec{
 		{
 			Name: "latest", Complexity: "O(1)", Tips: tips,
-			Access:  command.AccessInspect,
-			Summary: "Returns the latest and the slowest of the slow commands, reported as the event named command.",
+			Access: command.AccessInspect,
+			Summary: "Returns the most recent and the highest latency among slow commands, under the event " +
+				`name "command".`,
 		},
 		{
 			Name: "history", Complexity: "O(1)", Syntax: "event", Tips: tips,
 			Access: command.AccessInspect,
-			Summary: "Returns the time and the duration, in milliseconds, of each occurrence of the " +
-				"event named command.",
+			Summary: "Returns the time and the duration, in milliseconds, of each slow command. The event " +
+				`name must be "command".`,
 		},
 		{
 			Name: "reset", Complexity: "O(1)", Syntax: "[event...]",

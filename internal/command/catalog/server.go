@@ -83,7 +83,7 @@ func serverCommands() []*command.Spec {
 					Flags:      forAdmins,
 					Complexity: "O(1)",
 					Access:     command.AccessInspect,
-					Summary:    "Lists the modules bf, ReJSON and search, whose commands are built in.",
+					Summary:    `Lists the modules "bf", "ReJSON" and "search", whose commands are built in.`,
 					Tips:       tipsAnyOrder,
 				},
 				command.HelpSubcommand("5.0.0"),

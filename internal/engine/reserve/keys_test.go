@@ -32,7 +32,7 @@ func TestKeys_AreGrantedInOrderOfArrival(t *testing.T) {
 	late := reserve(r, "b")
 	apart := reserve(r, "c")
 	if !first.Granted() || both.Granted() || late.Granted() || !apart.Granted() {
-		t.Fatalf("granted: first %t, both %t, late %t, apart %t; want only first and apart",
+		t.Fatalf("granted: first %t, both %t, late %t, disjoint %t; want only first and disjoint",
 			first.Granted(), both.Granted(), late.Granted(), apart.Granted())
 	}
 	if r.OwnerOf([]byte("b"), nil) != nil {

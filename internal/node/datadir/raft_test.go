@@ -366,8 +366,8 @@ func TestRepair_OnlyMemberOfAClusterIsRepaired(t *testing.T) {
 			r, err := Check(fs, testDir)
 			check(t, err)
 			if r.Verdict != Damaged || !r.Startable || !strings.Contains(lines(&r), c.says) {
-				t.Errorf("want a corrupt but repairable directory with the expected finding; report:\n%s",
-					lines(&r))
+				t.Errorf("got verdict %s, startable %v; want %s, true and a report that contains %q:\n%s",
+					r.Verdict, r.Startable, Damaged, c.says, lines(&r))
 			}
 			_, err = Repair(fs, testDir, Options{Apply: true})
 			check(t, err)

@@ -132,14 +132,14 @@ func TestReadState_EachLevelHasItsConditions(t *testing.T) {
 		checkBegin(t, leaderWithLease(t), wire.Linearizable, noArg, waitsFor(wire.Linearizable))
 	})
 
-	t.Run("lease needs all committed entries", func(t *testing.T) {
+	t.Run("lease read waits until committed entries are applied", func(t *testing.T) {
 		r := leaderWithLease(t)
 		catchesUp := waitsFor(wire.Lease)
 		catchesUp.grant.mark = r.shared.Commit.Add(1)
 		checkBegin(t, r, wire.Lease, noArg, catchesUp)
 	})
 
-	t.Run("time spent suspended counts", func(t *testing.T) {
+	t.Run("time spent suspended counts against the lease", func(t *testing.T) {
 		r := leaderWithLease(t)
 		// Only the wall clock advances while a machine is suspended.
 		r.now = func() raftgroup.Instant { return raftgroup.Instant{Monotonic: readTime, Wall: readTime + 2000} }

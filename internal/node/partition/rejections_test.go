@@ -22,8 +22,8 @@ func TestBackpressure_IsReportedOnlyWithoutProgress(t *testing.T) {
 			outcomes []error
 			want     error
 		}{
-			{"a bulk load", []error{nil, wal.ErrBusy}, nil},
-			{"no progress", []error{wal.ErrBusy}, wal.ErrBusy},
+			{"some writes succeed, as in a bulk load", []error{nil, wal.ErrBusy}, nil},
+			{"all writes are rejected", []error{wal.ErrBusy}, wal.ErrBusy},
 			{"no more writes", nil, nil},
 			{"redirections", []error{ErrNoLeader}, nil},
 		} {

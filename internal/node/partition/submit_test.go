@@ -65,10 +65,10 @@ func TestAdmit_RejectedWriteIsNeitherAppliedNorProposed(t *testing.T) {
 		{"a standby", func(s *Set) {
 			s.Standby.Update(&meta.State{Settings: []meta.Setting{{Key: meta.SettingStandby, Value: "on"}}})
 		}, standby.ErrReadOnly},
-		{"a write lock", func(s *Set) { s.Writer.LockWrites(t.Context(), s.all[:1]) }, errWriteLocked},
+		{"partition is write-locked", func(s *Set) { s.Writer.LockWrites(t.Context(), s.all[:1]) }, errWriteLocked},
 		{"no leader", func(s *Set) { pretendRaft(s, false) }, ErrNoLeader},
-		{"a full queue", func(s *Set) { pretendRaft(s, true); s.QueueBytes = 0 }, wal.ErrBusy},
-		{"a large entry", func(s *Set) { pretendRaft(s, true); s.MaxRecordBytes = 8 }, wal.ErrTooLarge},
+		{"proposal queue is full", func(s *Set) { pretendRaft(s, true); s.QueueBytes = 0 }, wal.ErrBusy},
+		{"entry is too large", func(s *Set) { pretendRaft(s, true); s.MaxRecordBytes = 8 }, wal.ErrTooLarge},
 	} {
 		s := newSet(t)
 		c.prepare(s)

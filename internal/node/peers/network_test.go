@@ -150,7 +150,8 @@ func TestGossip_PeersLearnOnlyThatANodeDeclinesAndNotWhy(t *testing.T) {
 			{DiskFull, false, 0},
 		} {
 			from.Loop.DoAndWait(func() { from.SetFlag(c.flag, c.on) })
-			suite.Eventually(t, "the new flags", func() bool { return to.states.Flags(from.Leaders.Self()) == c.want })
+			suite.Eventually(t, "the peer sees the expected flags",
+				func() bool { return to.states.Flags(from.Leaders.Self()) == c.want })
 		}
 	})
 }

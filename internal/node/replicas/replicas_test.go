@@ -95,7 +95,7 @@ func TestUnknownGroup_CreatesOnlyNewAssignedReplicas(t *testing.T) {
 		prepare func(*Lost)
 		created bool
 	}{
-		{"a wanted replica", raftpb.MsgHeartbeat, 5, func(*Lost) {}, true},
+		{"a replica assigned to this node", raftpb.MsgHeartbeat, 5, func(*Lost) {}, true},
 		{"a vote request", raftpb.MsgVote, 5, func(*Lost) {}, false},
 		{"another node's replica", raftpb.MsgHeartbeat, 4, func(*Lost) {}, false},
 		{"a removed replica", raftpb.MsgHeartbeat, 5, func(l *Lost) { l.SetGone(1, 5) }, false},

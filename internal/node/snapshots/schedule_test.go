@@ -48,7 +48,7 @@ func TestRoundPause_DependsOnHowTheLastRoundsEnded(t *testing.T) {
 		for _, s := range c.steps {
 			freeNow = s.free
 			if got := p.over(s.nowMs); got != s.over {
-				t.Errorf("%s: over(%d) with %d free bytes = %v, want %v", c.name, s.nowMs, s.free, got, s.over)
+				t.Errorf("%s: expired(%d) with %d free bytes = %v, want %v", c.name, s.nowMs, s.free, got, s.over)
 			}
 		}
 	}

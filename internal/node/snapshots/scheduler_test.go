@@ -91,7 +91,7 @@ func TestScheduler_CancelAndCloseFailTheQueuedRequests(t *testing.T) {
 	wait, err := s.request(forNobody)
 	check(t, err)
 	if !s.Status().Erasing || !s.Cancel() || wait(t.Context()) != ErrCanceled || !s.Status().EraseFailed || s.Cancel() {
-		t.Errorf("after Cancel: Status() = %+v, want the queued erase to have failed with ErrCancelled", s.Status())
+		t.Errorf("after Cancel: Status() = %+v, want the queued erase to have failed with ErrCanceled", s.Status())
 	}
 	wait, err = s.Start()
 	check(t, err)

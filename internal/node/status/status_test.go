@@ -139,6 +139,7 @@ func TestChangeLogStatus_ReportsAGapWithoutABaseSnapshot(t *testing.T) {
 	gap := changelog.Span{Last: 5, Since: changelog.NoBaseSnapshot}
 	s := changeLogStatus(1, reports{self: {ChangeLog: []changelog.Span{gap}}})
 	if s.Problem == "" || len(s.WithoutBase) != 1 || changeLogStatus(1, reports{self: {}}) != nil {
-		t.Errorf("changeLogStatus = %+v, want a problem and 1 partition in Lacking (and nil without a change log)", s)
+		t.Errorf("changeLogStatus = %+v, want a problem and 1 partition in WithoutBase (and nil "+
+			"without a change log)", s)
 	}
 }

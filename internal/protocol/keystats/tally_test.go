@@ -32,10 +32,10 @@ func TestTally_FindsHeavyPrefixesAmongManyLightOnes(t *testing.T) {
 		total.EachPrefix(depth, func(p Prefix) { found[string(p.Name)] = p })
 	}
 	if p := found["user:"]; p.Keys != 102_000 || p.AtLeast || p.Usage != total.Total() {
-		t.Errorf("prefix user: = %+v, want an exact count of all 102,000 keys", p)
+		t.Errorf(`prefix "user:" = %+v, want an exact count of all 102,000 keys`, p)
 	}
 	if p := found["user:heavy:"]; p.Keys < 1900 || p.Keys > 2000 || !p.AtLeast {
-		t.Errorf("prefix user:heavy: = %+v, want a lower bound close to 2,000 keys", p)
+		t.Errorf(`prefix "user:heavy:" = %+v, want a lower bound close to 2,000 keys`, p)
 	}
 }
 

@@ -20,6 +20,6 @@ func TestTracer_SamplesAtTheConfiguredRatio(t *testing.T) {
 		t.Errorf("traced %d of 100 fast commands, want 10, and want every slow command traced", traced)
 	}
 	if off := (*Tracer)(nil); off.Wants(nil, 1, 2*SlowAfter) {
-		t.Error("Wants() on a nil Tracer = true, want false")
+		t.Error("ShouldTrace() on a nil Tracer = true, want false")
 	}
 }

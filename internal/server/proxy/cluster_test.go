@@ -27,7 +27,7 @@ func TestCluster_LogsOnlyChangesThatAnOperatorCanSee(t *testing.T) {
 		log.Reset()
 		c.storeView(&step.view, nil)
 		if got := log.String(); !strings.Contains(got, step.want) || (step.want == "" && got != "") {
-			t.Errorf("storeView logged %q, want %q", got, step.want)
+			t.Errorf("storeView(%+v) logged %q, want %q", step.view, got, step.want)
 		}
 	}
 }

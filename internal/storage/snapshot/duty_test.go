@@ -13,7 +13,7 @@ func TestDuty_PausesForAsLongAsItWorked(t *testing.T) {
 	now := time.Unix(1000, 0)
 	d := NewDutyCycle(func() time.Time { return now })
 	if got := d.due(); got != 0 {
-		t.Fatalf("due() before any work = %v, want 0", got)
+		t.Fatalf("pauseDue() before any work = %v, want 0", got)
 	}
 	for _, c := range []struct{ worked, rest time.Duration }{
 		{dutySlice - 1, 0},                             // still within the slice
@@ -24,7 +24,7 @@ func TestDuty_PausesForAsLongAsItWorked(t *testing.T) {
 	} {
 		now = now.Add(c.worked)
 		if got := d.due(); got != c.rest {
-			t.Errorf("due() = %v after %v more work, want %v", got, c.worked, c.rest)
+			t.Errorf("pauseDue() = %v after %v more work, want %v", got, c.worked, c.rest)
 		}
 	}
 }
@@ -38,7 +38,7 @@ func TestDuty_BeginsASliceAfterEachPause(t *testing.T) {
 		}
 		now = now.Add(dutySlice)
 		if got := d.due(); got != dutySlice {
-			t.Fatalf("due() = %v after one slice of work, want %v", got, dutySlice)
+			t.Fatalf("pauseDue() = %v after one slice of work, want %v", got, dutySlice)
 		}
 	}
 }

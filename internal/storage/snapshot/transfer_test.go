@@ -214,7 +214,7 @@ func TestTransfer_BadHeaderIsRejectedBeforeWriting(t *testing.T) {
 		says    string
 		read    int64 // maximum number of bytes that may be read
 	}{
-		"check says no":      {check: func(Meta) error { return no }, want: no, says: testDir, read: headerBytes},
+		"check fails":        {check: func(Meta) error { return no }, want: no, says: testDir, read: headerBytes},
 		"too small":          {size: headerBytes + footerBytes - 1, says: "header and footer alone take 192"},
 		"negative size":      {size: -5, says: "-5 bytes were announced"},
 		"not a snapshot":     {file: bytes.Repeat([]byte("x"), 500), want: ErrCorrupt, says: "not a VegaDB snapshot", read: headerBytes},
@@ -452,7 +452,7 @@ func TestTransfer_TemporaryNamesAreParsedStrictly(t *testing.T) {
 		FileName(1, 7) + ".0102030405060708.x": false,
 	} {
 		if got := unfinished(name); got != want {
-			t.Errorf("unfinished(%q) = %v, want %v", name, got, want)
+			t.Errorf("isTempName(%q) = %v, want %v", name, got, want)
 		}
 	}
 }

@@ -28,7 +28,7 @@ func TestLongestSilence_IsMeasuredBetweenSuccesses(t *testing.T) {
 	}
 	now = 10 * time.Second
 	if got := c.longest(now); got != 7*time.Second {
-		t.Errorf("longest() = %v, want the 7 s between the first and the fourth reply", got)
+		t.Errorf("longestGap() = %v, want the 7 s between the first and the fourth reply", got)
 	}
 	if got, want := c.tick(), (Tick{Elapsed: now, Counts: Counts{OK: 2, Failed: 1, Unknown: 1}, Silent: 2 * time.Second}); got != want {
 		t.Errorf("tick() = %+v, want %+v", got, want)

@@ -55,7 +55,7 @@ func drawHistory(t *rapid.T, kinds []Kind, versions bool) History {
 		op.Return = call + rapid.Int64Range(0, 6).Draw(t, "takes")
 		busy[client] = op.Return + 1
 		entry = reply(t, &op, entry, uint64(n+1))
-		if rapid.IntRange(0, 9).Draw(t, "mixed up") == 0 {
+		if rapid.IntRange(0, 9).Draw(t, "corrupt state") == 0 {
 			entry = State{Present: true, Value: "1", Version: uint64(rapid.IntRange(1, n+1).Draw(t, "version"))}
 		}
 		if op.Kind.Writes() && rapid.IntRange(0, 2).Draw(t, "lost") == 0 {

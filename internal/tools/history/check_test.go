@@ -277,7 +277,7 @@ func TestCheck_AbandonedSearchIsUnknownAndNeverLegal(t *testing.T) {
 	} {
 		r := Check(h, o)
 		if r.Verdict != Undecided || len(r.Undecided) == 0 {
-			t.Errorf("%s: Check() = %s, want the verdict unknown", name, r)
+			t.Errorf("%s: Check() = %s, want the verdict Undecided", name, r)
 		}
 	}
 	s = newSimulation(1, "read of a rejected write")

@@ -48,6 +48,6 @@ func TestCheck_TransactionsOnAnObjectAreStrictlySerializable(t *testing.T) {
 		}
 	}
 	if got, _ := CheckObject(History{at(0, 1, do("ok")), at(2, 3, read("0 1"))}, bank, Options{Steps: 1}); got != Undecided {
-		t.Errorf("CheckObject() with a step limit of 1 = %s, want unknown", got)
+		t.Errorf("CheckObject() with a step limit of 1 = %s, want Undecided", got)
 	}
 }

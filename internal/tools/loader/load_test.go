@@ -170,7 +170,7 @@ func TestLoad_NormalizesExpiry(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, there := m.values["past"]; there || p.Expired.Load() != 1 {
-		t.Fatalf("stored %v, want the key past to be skipped and counted as expired", m.values)
+		t.Fatalf(`stored %v, want the key "past" to be skipped and counted as expired`, m.values)
 	}
 	if m.ttl["future"] != 4000 || m.ttl["own"] != 70 || m.ttl["none"] != 1000 {
 		t.Fatalf("TTLs = %v, want future:4000, own:70 and none:1000", m.ttl)

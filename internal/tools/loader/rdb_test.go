@@ -30,7 +30,7 @@ func TestRDB_SnapshotForRedisHasEachKeyOnce(t *testing.T) {
 		got += string(r.Key)
 	}
 	if got != "abc" || err != io.EOF {
-		t.Errorf("reading the snapshot returned %q, %v, want abc and io.EOF", got, err)
+		t.Errorf(`reading the snapshot returned keys %q, %v, want "abc" and io.EOF`, got, err)
 	}
 }
 
@@ -38,6 +38,6 @@ func TestRDB_PrefixLeavesAKeyInItsDatabase(t *testing.T) {
 	var b recordBatch
 	b.add("old:", Record{Key: database.AppendKey(nil, 3, []byte("a"))})
 	if db, key := database.Split(b.records[0].Key); db != 3 || string(key) != "old:a" {
-		t.Errorf("prefixed key is in database %d with name %q, want 3 and old:a", db, key)
+		t.Errorf(`prefixed key is in database %d with name %q, want 3 and "old:a"`, db, key)
 	}
 }

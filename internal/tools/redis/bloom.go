@@ -27,7 +27,7 @@ func (c *Conn) checkBloomDefaults() error {
 		name := string(pairs[i-1].Bulk)
 		value := string(pairs[i].Bulk)
 		if same, known := rdb.IsBloomDefault(name, value); known && !same {
-			return fmt.Errorf("it has %s %s, so %w", name, value, errBloomDefaults)
+			return fmt.Errorf("the server sets %s to %s, so %w", name, value, errBloomDefaults)
 		}
 	}
 	return nil

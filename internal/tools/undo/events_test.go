@@ -43,8 +43,7 @@ func TestEvents_GapDoesNotPreventRetryingAnUndo(t *testing.T) {
 	held := p.isRerun(event)
 	p.Requests = []changelog.Request{{Time: 2000}}
 	if flushedAgain := p.isRerun(event); before || !held || flushedAgain {
-		t.Errorf("isRepeated() = %v without a hold, %v with a hold, %v after another flush; want "+
-			"false, true, false",
+		t.Errorf("isRerun() = %v without a hold, %v with a hold, %v after another flush; want false, true, false",
 			before, held, flushedAgain)
 	}
 }

@@ -95,10 +95,10 @@ func TestReceipts_KeepTheHighestVersion(t *testing.T) {
 	}
 	callers.Wait()
 	if got := r.least(receiptChunk + 7); got != 3999 {
-		t.Fatalf("least() = %d, want the highest acknowledged version, 3999", got)
+		t.Fatalf("minimum readable version = %d, want the highest acknowledged version, 3999", got)
 	}
 	if r.least(3) != 0 || r.least(receiptChunk*receiptChunks) != 0 {
-		t.Fatal("least() is nonzero for a record that was never written")
+		t.Fatal("minimum readable version of a record that was never written is nonzero, want 0")
 	}
 	r.acknowledged(receiptChunk*receiptChunks, 1) // a record beyond the capacity is ignored
 }

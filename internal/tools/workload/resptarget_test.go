@@ -206,7 +206,7 @@ func TestRESP_ReconnectsAfterAnError(t *testing.T) {
 		ops := []Op{{Kind: Update, Key: []byte("k"), Value: []byte("v")}}
 		conn.Do(context.Background(), ops, false)
 		if ops[0].Err != nil {
-			t.Fatal(ops[0].Err)
+			t.Fatalf("initial write failed: %v", ops[0].Err)
 		}
 		server.closeConns()
 		ops = []Op{{Kind: Read, Key: []byte("k")}}

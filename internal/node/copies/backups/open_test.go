@@ -77,12 +77,12 @@ func TestOpenBackups_FileIsClosedOnceAndNotWhileItIsRead(t *testing.T) {
 		t.Error("after End during a read, want the file to stay open and Acquire to return nil")
 	}
 	if d.Release(b, firstRead); f.closed != 1 {
-		t.Errorf("the file was closed %d times, want once", f.closed)
+		t.Errorf("after the last Release, the file was closed %d times, want once", f.closed)
 	}
 	g := addBackup(t, &d, 2, firstRead)
 	d.Close()
 	if d.Close(); g.closed != 1 {
-		t.Errorf("the file was closed %d times, want once", g.closed)
+		t.Errorf("after two Close calls, the file was closed %d times, want once", g.closed)
 	}
 	if err := d.Fill(3, firstRead, nil); !errors.Is(err, nodeapi.ErrClosed) {
 		t.Errorf("Fill() after Close = %v, want %v", err, nodeapi.ErrClosed)
