@@ -40,7 +40,7 @@ func TestDo_SendsACommandAndReturnsItsReply(t *testing.T) {
 		})
 		reply, err := c.DoRaw(context.Background(), [][]byte{[]byte("GETRANGE"), []byte("k"), nil}, true, 3)
 		if err != nil || string(reply) != "$2\r\nhi\r\n" {
-			t.Errorf("DoRaw(GETRANGE) = %q, %v, want the bulk string hi", reply, err)
+			t.Errorf(`DoRaw(GETRANGE) = %q, %v, want the bulk string "hi"`, reply, err)
 		}
 		large := bytes.Repeat([]byte("x"), 100_000)
 		s.on(func(fs *fakeSession, r *wire.Request) bool {
@@ -56,6 +56,8 @@ func TestDo_SendsACommandAndReturnsItsReply(t *testing.T) {
 	})
 }
 
+// The invalid calls are an empty command, an unknown RESP version, a write option on a read, and a
+// read option on a write.
 func TestDo_RejectsInvalidCommands(t *testing.T) {
 	c := open(t, newFakeServer(t))
 	ctx := context.Background()
@@ -70,6 +72,8 @@ func TestDo_RejectsInvalidCommands(t *testing.T) {
 	wantErr(t, err, ErrInvalidArgument)
 }
 
+// The server closes the connection instead of replying to the first attempt. It does not support
+// sessions, so only a read can be retried safely.
 func TestDo_LostCommandIsRetriedOnlyIfReadOnly(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		for _, readOnly := range []bool{true, false} {

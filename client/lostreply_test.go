@@ -14,8 +14,11 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// A cutter dials connections that can lose a reply. When a request contains the stored text, the
-// cutter clears the text and breaks that connection before the reply is delivered.
+// This file checks against a real server that a write whose reply is lost takes effect exactly
+// once.
+
+// A replyDropper dials connections that can lose a reply. When a request contains the stored text,
+// the dropper clears the text and breaks that connection before the reply is delivered.
 type cutter struct{ text atomic.Pointer[string] }
 
 type cutConn struct {
@@ -74,19 +77,19 @@ func TestLostReply_WritesWhoseReplyIsLostHappenOnce(t *testing.T) {
 			t.Fatalf("result of Increment in the transaction = %d, %v, want %d", n, err, want)
 		}
 		if cut.text.Load() != nil {
-			t.Fatal("no connection was cut, so the test did not exercise a lost reply")
+			t.Fatal("no connection was broken, so the test did not exercise a lost reply")
 		}
 	}
 	lose("LPOP")
 	if element, err := c.List("list").PopLeft(ctx); element != "x" || err != nil {
-		t.Errorf("PopLeft() = %q, %v, want x", element, err)
+		t.Errorf(`PopLeft() = %q, %v, want "x"`, element, err)
 	}
 	if n, err := c.List("list").Len(ctx); n != 2 || err != nil {
 		t.Errorf("Len() after one pop = %d, %v, want 2", n, err)
 	}
 }
 
-// cutClient returns a client for a real server. The client loses the reply to its first request
+// lossyClient returns a client for a real server. The client loses the reply to its first request
 // that contains text.
 func cutClient(t *testing.T, text string) *Client {
 	cut := new(cutter)

@@ -15,7 +15,9 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-// recordingObserver is an Observer that records one line of text for each request.
+// recordingObserver is an Observer that records one line of text for each request. The line lists
+// the caller's name from the context, the operation, the key, whether a node was reported, whether
+// the error was ErrNotFound, and the write's sequence number.
 type recordingObserver struct {
 	mu    sync.Mutex
 	lines []string // guarded by mu
@@ -60,7 +62,7 @@ func TestGetAndExpire_ReturnsTheValueAndSetsItsExpiry(t *testing.T) {
 	Must(t, err)
 	value, version, err := c.GetAndExpire(ctx, "session", time.Hour)
 	if string(value) != "ann" || version <= first || err != nil {
-		t.Fatalf("GetAndExpire() = %q, %d, %v, want ann and a version above %d", value, version, err, first)
+		t.Fatalf(`GetAndExpire() = %q, %d, %v, want "ann" and a version above %d`, value, version, err, first)
 	}
 	_, err = c.CompareAndPut(ctx, "session", version, []byte("bob"), KeepTTL())
 	Must(t, err)

@@ -8,6 +8,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/base/config"
 )
 
+// This file opens two optional ports that exist for compatibility with Redis clients. The Redis
+// Cluster port serves clients that route requests by slot themselves. The Sentinel port serves
+// clients that ask Redis Sentinel for the server's address.
+
 // redisClusterPortOffset is added to the client port to obtain the default Redis Cluster port. For
 // example, client port 8342 gives 8345.
 const redisClusterPortOffset = 3
@@ -30,7 +34,7 @@ func (n *Node) startRedisCluster() error {
 	case err == nil:
 		n.redisClusterAddr = bound.String()
 	case isDefault:
-		n.logger.Warn("cannot open the Redis Cluster port; set --redis-cluster-addr to a free address or to none",
+		n.logger.Warn(`cannot open the Redis Cluster port; set --redis-cluster-addr to a free address or to "none"`,
 			"addr", addr, "err", err)
 	default:
 		return fmt.Errorf("cannot serve clients on --redis-cluster-addr %s: %w", addr, err)

@@ -93,6 +93,8 @@ func BenchmarkDistance(b *testing.B) {
 	}
 }
 
+// The test generates random polygons of widely varying sizes, each with one nearby point. If the
+// point is inside the polygon, one of the polygon's geohash ranges must contain its score.
 func TestPolygon_RangesCoverTheWholePolygon(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	found := 0
@@ -113,7 +115,7 @@ func TestPolygon_RangesCoverTheWholePolygon(t *testing.T) {
 			}
 		}
 		if got, want := angle(p.Lat, p.Lon), math.Atan2(p.Lat, p.Lon); math.Abs(got-want) > 1e-14 {
-			t.Fatalf("angle for %v = %v, want %v", p, got, want)
+			t.Fatalf("atan2 for %v = %v, want %v", p, got, want)
 		}
 	}
 	if found < 100 {

@@ -44,6 +44,7 @@ func TestImplementations_Agree(t *testing.T) {
 	}
 }
 
+// newMemDirFS returns a Mem in which dir has been created but not synced.
 func newMemDirFS(tb testing.TB, dir string) *Mem {
 	tb.Helper()
 	m := NewMem()
@@ -190,6 +191,8 @@ func checkRemoveOpen(t *testing.T, fs FS, dir string) {
 	must(t, f.Close())
 }
 
+// checkList checks that List and Remove ignore files that other tools create automatically, such as
+// .DS_Store.
 func checkList(t *testing.T, fs FS, dir string) {
 	sub := filepath.Join(dir, "deep", "down")
 	must(t, fs.MkdirAll(sub))
@@ -245,7 +248,7 @@ func checkHoles(t *testing.T, fs FS, dir string) {
 	_, err = f.WriteAt([]byte("end"), 1000)
 	must(t, err)
 	if got := read(t, fs, f.Name()); !bytes.Equal([]byte(got), append(make([]byte, 1000), "end"...)) {
-		t.Errorf("a hole does not read as zeros")
+		t.Errorf("the file has %d bytes, want 1000 zeros followed by %q", len(got), "end")
 	}
 	if _, err := f.WriteAt([]byte("x"), -1); err == nil {
 		t.Error("WriteAt succeeded with a negative offset, want an error")

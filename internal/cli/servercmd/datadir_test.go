@@ -34,12 +34,14 @@ func TestCheckAndRepair_AcceptAHealthyDirectory(t *testing.T) {
 			t.Errorf("Run(%v) = %d, want 0; output: %s%s", args, code, w.out.String(), w.err.String())
 		}
 		if !strings.Contains(w.out.String(), "verdict: ok") || w.err.String() != "" {
-			t.Errorf("%v printed %q and the errors %q, want the verdict ok and no error",
+			t.Errorf(`Run(%v) printed %q and the errors %q, want "verdict: ok" and no error`,
 				args, w.out.String(), w.err.String())
 		}
 	}
 }
 
+// The test corrupts the VEGA file, which identifies the data directory. Without --apply, both
+// commands must report the file and leave it unchanged.
 func TestCheckAndRepair_ReportCorruptionWithoutChangingFiles(t *testing.T) {
 	for _, args := range [][]string{{"check", "d"}, {"repair", "d"}, {"check", "--json", "d"}} {
 		w := newWorld(args...)
@@ -61,7 +63,7 @@ func TestCheckAndRepair_ReportCorruptionWithoutChangingFiles(t *testing.T) {
 		if args[1] == "--json" {
 			var r datadir.Report
 			if err := json.Unmarshal([]byte(w.out.String()), &r); err != nil || r.Verdict != datadir.Damaged {
-				t.Errorf("decoding the report returned %v for %s, want the verdict damaged", err, w.out.String())
+				t.Errorf(`decoding the report returned %v for %s, want the verdict "damaged"`, err, w.out.String())
 			}
 		}
 		f, err = w.FS.Open("d/VEGA")
@@ -107,6 +109,9 @@ func TestCheckAndRepair_RequireOneUnlockedDirectory(t *testing.T) {
 	}
 }
 
+// When the server replaces Redis, it keeps its data in the vega-data subdirectory of Redis's
+// volume. Given the volume's path, both commands must find that subdirectory and recognize the
+// optional files in it.
 func TestCheckAndRepair_FindSubdirectoryAndRecognizeAllFiles(t *testing.T) {
 	for _, command := range []string{"check", "repair"} {
 		w := newWorld(command, "volume")

@@ -9,6 +9,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
 )
 
+// Each step reports the same numbers of cross-partition (across) and single-partition (within)
+// writes for several periods. Leaders must be brought together after 6 periods at 25% or more, and
+// spread out again after 60 periods below 5%.
 func TestPolicy_SwitchesOnlyAfterSustainedChange(t *testing.T) {
 	var p Policy
 	together := false
@@ -60,6 +63,8 @@ func TestDescribe_SuggestsAHashTag(t *testing.T) {
 	}
 }
 
+// One kind of request occurs 500 times among 10,000 kinds that occur once each. The meter must
+// count it exactly despite its bounded memory, and discard it after an idle minute.
 func TestMeter_FindsAFrequentKindAmongManyAndForgetsIt(t *testing.T) {
 	var m Meter
 	for i := range 10_000 {
@@ -75,7 +80,7 @@ func TestMeter_FindsAFrequentKindAmongManyAndForgetsIt(t *testing.T) {
 		t.Errorf("tracking %d kinds, want at most %d", n, maxTracked)
 	}
 	if top := m.Top(); len(top) != MaxListed || top[0].Request != "frequent" || top[0].Writes != 500 {
-		t.Errorf("Top() = %v, want a full list that starts with 500 writes of kind frequent", top)
+		t.Errorf(`Top() = %v, want a full list that starts with 500 writes of kind "frequent"`, top)
 	}
 	totals := stats.TransactionCounts{Across: 10}
 	if present, all := m.Recent(totals, 0), m.Recent(totals, Minute); present.Across != 3 || all.Across != 10 {

@@ -7,6 +7,9 @@ import (
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 )
 
+// Only three scripts of the maximum size fit, because their names count toward the limit too. Tiny
+// scripts count as minScriptBytes each. Every script is added twice, to check that duplicates are
+// ignored.
 func TestAddScript_EvictsTheOldestScriptsAtTheLimit(t *testing.T) {
 	for _, c := range []struct{ bytes, added, kept int }{
 		{bytes: MaxScriptBytes, added: 5, kept: 3},
@@ -44,6 +47,6 @@ func TestScripts_SurviveASnapshotAndLeaveTheEpochAlone(t *testing.T) {
 	}
 	got := restored.Scripts
 	if len(got.All) != 1 || string(got.All[0].Code) != binary || got.Flushes != 1 || restored.Epoch != 1 {
-		t.Errorf("got %+v at epoch %d, want only the script b, one flush and epoch 1", got, restored.Epoch)
+		t.Errorf(`got %+v at epoch %d, want only the script "b", one flush and epoch 1`, got, restored.Epoch)
 	}
 }

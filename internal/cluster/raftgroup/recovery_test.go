@@ -12,6 +12,11 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
+// These tests feed hand-written and generated logs to a Recovery, and check which entries it
+// returns and which gaps it reports. An entry is written as "index@term". In the tables,
+// stateRec(replica, term, commit) is a hard state and entryRecs(term, indexes...) is a sequence of
+// entries.
+
 // entryList lists the entries that a Recovery returned, in order, each formatted as "index@term".
 type entryList []string
 
@@ -38,7 +43,7 @@ func (k *entryList) feed(r *Recovery, recs ...wal.Record) error {
 
 func (k entryList) String() string { return strings.Join(k, " ") }
 
-// run returns an entry record in the given term for each index.
+// entryRecs returns an entry record in the given term for each index.
 func run(term uint64, indexes ...uint64) (recs []wal.Record) {
 	for _, i := range indexes {
 		recs = append(recs, wal.Record{Group: 1, Type: RecordEntry, Term: term, Index: i, Payload: fmt.Appendf(nil, "%d@%d", i, term)})
@@ -76,13 +81,13 @@ func TestRecovery_StandaloneSnapshotAndLogMustBeContiguous(t *testing.T) {
 		"log begins too late":                  {log: []uint64{2}, gap: "0 and the log continues at 2"},
 		"log begins too late for the snapshot": {snapshot: 5, log: []uint64{7}, gap: "continues at 7"},
 		"a record is missing":                  {snapshot: 5, log: []uint64{6, 8, 9}, applied: 1, gap: "at 8"},
-		"a record is there twice":              {snapshot: 5, log: []uint64{6, 6, 7}, applied: 1, gap: "duplicated"},
+		"a record is duplicated":               {snapshot: 5, log: []uint64{6, 6, 7}, applied: 1, gap: "duplicated"},
 		"covered duplicate":                    {snapshot: 5, log: []uint64{4, 4, 6}, applied: 1},
-		"the log goes back":                    {snapshot: 5, log: []uint64{6, 7, 5}, applied: 2, gap: "duplicated"},
+		"the index decreases":                  {snapshot: 5, log: []uint64{6, 7, 5}, applied: 2, gap: "duplicated"},
 		"index zero":                           {log: []uint64{0}, gap: "has no index"},
-		"fell back and the log reaches":        {snapshot: 5, mustReach: 8, log: []uint64{6, 7, 8}, applied: 3},
-		"fell back and the log ends early":     {snapshot: 5, mustReach: 8, log: []uint64{6, 7}, applied: 2, gap: "reach index 7, but the group had reached at least 8"},
-		"fell back and the log is gone":        {snapshot: 5, mustReach: 8, gap: "at least 8"},
+		"old snapshot, complete log":           {snapshot: 5, mustReach: 8, log: []uint64{6, 7, 8}, applied: 3},
+		"old snapshot, log ends early":         {snapshot: 5, mustReach: 8, log: []uint64{6, 7}, applied: 2, gap: "reach index 7, but the group had reached at least 8"},
+		"old snapshot, no log":                 {snapshot: 5, mustReach: 8, gap: "at least 8"},
 		"truncated log with no snapshot":       {mustReach: 9, gap: "at least 9"},
 		"log truncated up to the snapshot":     {snapshot: 9, mustReach: 9, log: []uint64{10}, applied: 1},
 	} {
@@ -245,7 +250,7 @@ func TestRecovery_EntriesOfARaftGroupWaitUntilTheyAreCommitted(t *testing.T) {
 			recs: join(one(state(5, 1, 0)), one(GoneRecord(1, 5)), one(state(5, 2, 0))), gap: "already removed",
 		},
 		"successor starts from a snapshot": {
-			// MustReach is from the removed replica
+			// MustReach was left behind by the removed replica.
 			base: BaseSnapshot{Index: 70, Term: 6, Raft: true, MustReach: 900},
 			recs: join(one(state(5, 1, 0)), run(1, 1, 2), one(state(5, 1, 2)), one(GoneRecord(1, 5)),
 				one(state(6, 6, 0)), one(ResetRecord(1, 70, 6)), run(6, 71), one(state(6, 6, 71))),
@@ -391,7 +396,7 @@ func TestRecovery_RaftGroupRestoresTheRecordedState(t *testing.T) {
 		}
 		used := rapid.SampledFrom(images).Draw(t, "used")
 		// An entry that is still needed retains its segment, and therefore all later records.
-		give := rapid.IntRange(0, used.from).Draw(t, "given up")
+		give := rapid.IntRange(0, used.from).Draw(t, "truncated records")
 		for i, rec := range recs[:give] {
 			if IsEntry(rec.Type) && rec.Index > used.base.Index {
 				give = i

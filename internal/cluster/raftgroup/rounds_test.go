@@ -10,6 +10,11 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
+// These tests cover read rounds (see rounds.go), in which a leader asks the other voters to confirm
+// its leadership before it serves a linearizable read. The harness runs replica 1, and the test
+// plays the others. It collects the leader's requests with takeRounds and responds to them with
+// confirm.
+
 // sentRound is a round request or response that was sent to a node.
 type sentRound struct {
 	to int
@@ -72,7 +77,7 @@ func (b *harness) read() *fakeWaiter {
 	return w
 }
 
-// leaderOf returns a leader that has committed an entry in its term.
+// newLeader returns a leader that has committed an entry in its term.
 func leaderOf(t *testing.T, conf *Configuration) *harness {
 	b := newHarness(t, conf, nil)
 	b.lead()
@@ -112,16 +117,16 @@ func TestReadRound_InvalidResponsesAreIgnored(t *testing.T) {
 	conf.Learners = []uint64{4}
 	conf.nodes = append(conf.nodes, replicaNode{4, nodeID(4)})
 	for name, respond := range map[string]func(b *harness, q sentRound, e roundEntry){
-		"of nobody":            func(b *harness, q sentRound, _ roundEntry) { b.receiveRound(2, q.m.Seq, true) },
-		"from a learner":       func(b *harness, q sentRound, e roundEntry) { e.from = 4; b.receiveRound(4, q.m.Seq, true, e) },
-		"from a stranger":      func(b *harness, q sentRound, e roundEntry) { e.from = 9; b.receiveRound(9, q.m.Seq, true, e) },
-		"of an earlier term":   func(b *harness, q sentRound, e roundEntry) { e.term--; b.receiveRound(2, q.m.Seq, true, e) },
-		"of a later term":      func(b *harness, q sentRound, e roundEntry) { e.term++; b.receiveRound(2, q.m.Seq, true, e) },
-		"of another group":     func(b *harness, q sentRound, e roundEntry) { e.group++; b.receiveRound(2, q.m.Seq, true, e) },
-		"for another replica":  func(b *harness, q sentRound, e roundEntry) { e.to = 7; b.receiveRound(2, q.m.Seq, true, e) },
-		"to the round before":  func(b *harness, q sentRound, e roundEntry) { b.receiveRound(2, q.m.Seq-1, true, e) },
-		"to a round to come":   func(b *harness, q sentRound, e roundEntry) { b.receiveRound(2, q.m.Seq+1, true, e) },
-		"that is the question": func(b *harness, q sentRound, e roundEntry) { b.receiveRound(2, q.m.Seq, false, e) },
+		"without entries":     func(b *harness, q sentRound, _ roundEntry) { b.receiveRound(2, q.m.Seq, true) },
+		"from a learner":      func(b *harness, q sentRound, e roundEntry) { e.from = 4; b.receiveRound(4, q.m.Seq, true, e) },
+		"from a stranger":     func(b *harness, q sentRound, e roundEntry) { e.from = 9; b.receiveRound(9, q.m.Seq, true, e) },
+		"from an older term":  func(b *harness, q sentRound, e roundEntry) { e.term--; b.receiveRound(2, q.m.Seq, true, e) },
+		"from a later term":   func(b *harness, q sentRound, e roundEntry) { e.term++; b.receiveRound(2, q.m.Seq, true, e) },
+		"for another group":   func(b *harness, q sentRound, e roundEntry) { e.group++; b.receiveRound(2, q.m.Seq, true, e) },
+		"for another replica": func(b *harness, q sentRound, e roundEntry) { e.to = 7; b.receiveRound(2, q.m.Seq, true, e) },
+		"to an earlier round": func(b *harness, q sentRound, e roundEntry) { b.receiveRound(2, q.m.Seq-1, true, e) },
+		"to a future round":   func(b *harness, q sentRound, e roundEntry) { b.receiveRound(2, q.m.Seq+1, true, e) },
+		"that is a request":   func(b *harness, q sentRound, e roundEntry) { b.receiveRound(2, q.m.Seq, false, e) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := leaderOf(t, conf)
@@ -150,6 +155,8 @@ func TestReadRound_InvalidResponsesAreIgnored(t *testing.T) {
 	}
 }
 
+// Nodes 2 and 3 are the outgoing voters, and nodes 4 and 5 are the incoming voters. Whichever pair
+// responds first, the read must wait for a node from the other pair.
 func TestReadRound_JointConfigurationNeedsBothMajorities(t *testing.T) {
 	for first := range 2 {
 		b := leaderOf(t, voters(3))

@@ -47,6 +47,7 @@ func entries(group uint32, term, first, last uint64) (out []wal.Record) {
 	return out
 }
 
+// hardState returns a log record with the Raft hard state of the group's replica id.
 func hard(group uint32, id, term, vote, commit uint64) wal.Record {
 	return raftgroup.StateRecord(group, raftgroup.HardState{Replica: id, Term: term, Vote: vote, Commit: commit})
 }
@@ -95,6 +96,8 @@ func buildRaft(t testing.TB, fs vfs.FS) {
 	w.close()
 }
 
+// raftStates returns the group states that Check must report for the directory that buildRaft
+// creates.
 func raftStates() []GroupState {
 	return []GroupState{
 		{Group: 0, Kind: Raft, Replica: 1, Term: 1, Commit: 5, Applied: 5, Last: 6, Snapshot: 1, Reached: 5, MustReach: 1},
@@ -363,8 +366,8 @@ func TestRepair_OnlyMemberOfAClusterIsRepaired(t *testing.T) {
 			r, err := Check(fs, testDir)
 			check(t, err)
 			if r.Verdict != Damaged || !r.Startable || !strings.Contains(lines(&r), c.says) {
-				t.Errorf("want a corrupt but repairable directory with the expected finding; report:\n%s",
-					lines(&r))
+				t.Errorf("got verdict %s, startable %v; want %s, true and a report that contains %q:\n%s",
+					r.Verdict, r.Startable, Damaged, c.says, lines(&r))
 			}
 			_, err = Repair(fs, testDir, Options{Apply: true})
 			check(t, err)

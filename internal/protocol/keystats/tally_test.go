@@ -10,6 +10,9 @@ func add(t *Tally, name string, bytes int64) {
 	t.AddKey(&Request{Separators: ":"}, Key{Name: []byte(name), NameBytes: len(name), Bytes: bytes})
 }
 
+// The 100,000 distinct prefixes "user:N:" overflow the table for their depth. "user:heavy:", with
+// 2,000 keys, must survive with a nearly exact count, and "user:", which is one level up, must be
+// exact. The keys are tallied in five pages and merged, as in a real scan.
 func TestTally_FindsHeavyPrefixesAmongManyLightOnes(t *testing.T) {
 	total, page := NewTally(), NewTally()
 	for i := range 100_000 {
@@ -29,13 +32,16 @@ func TestTally_FindsHeavyPrefixesAmongManyLightOnes(t *testing.T) {
 		total.EachPrefix(depth, func(p Prefix) { found[string(p.Name)] = p })
 	}
 	if p := found["user:"]; p.Keys != 102_000 || p.AtLeast || p.Usage != total.Total() {
-		t.Errorf("prefix user: = %+v, want an exact count of all 102,000 keys", p)
+		t.Errorf(`prefix "user:" = %+v, want an exact count of all 102,000 keys`, p)
 	}
 	if p := found["user:heavy:"]; p.Keys < 1900 || p.Keys > 2000 || !p.AtLeast {
-		t.Errorf("prefix user:heavy: = %+v, want a lower bound close to 2,000 keys", p)
+		t.Errorf(`prefix "user:heavy:" = %+v, want a lower bound close to 2,000 keys`, p)
 	}
 }
 
+// This is the worst case for the encoded size: each key has a very long name and a distinct prefix
+// of nearly the maximum length at every depth. Sizes increase with i, so the 100 biggest keys are
+// 9900 through 9999.
 func TestTally_StaysSmallWithLongNames(t *testing.T) {
 	tally := NewTally()
 	for i := range int64(10_000) {

@@ -4,6 +4,8 @@ import (
 	"testing"
 )
 
+// The test submits 100 calls in groups of 1 and 3. Sampling counts calls rather than groups, so a
+// ratio of 10 must produce 10 spans.
 func TestTracer_SamplesAtTheConfiguredRatio(t *testing.T) {
 	tr := Tracer{every: 10}
 	traced := 0
@@ -18,6 +20,6 @@ func TestTracer_SamplesAtTheConfiguredRatio(t *testing.T) {
 		t.Errorf("traced %d of 100 fast commands, want 10, and want every slow command traced", traced)
 	}
 	if off := (*Tracer)(nil); off.Wants(nil, 1, 2*SlowAfter) {
-		t.Error("Wants() on a nil Tracer = true, want false")
+		t.Error("ShouldTrace() on a nil Tracer = true, want false")
 	}
 }

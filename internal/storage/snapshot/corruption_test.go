@@ -15,6 +15,10 @@ import (
 	"github.com/prakashpandey/vegadb/internal/storage/store"
 )
 
+// This file checks that corrupt snapshot files are rejected. Most tests alter a valid file and rely
+// on the checksums to detect the change. The last one forges files with valid checksums, to
+// exercise the reader's structural checks.
+
 // blocksOf splits a snapshot file into its blocks.
 func blocksOf(file []byte) [][]byte {
 	var out [][]byte
@@ -66,7 +70,7 @@ func assertCorrupt(t *testing.T, what string, file []byte) *FileError {
 	return fe
 }
 
-// wholeFiles returns small valid snapshot files with every combination of entries and state.
+// validFiles returns small valid snapshot files with every combination of entries and state.
 func wholeFiles(t *testing.T) map[string][]byte {
 	fs := newMem(t)
 	return map[string][]byte{
@@ -83,6 +87,8 @@ func TestDamage_FlippedBitIsDetectedAndLocated(t *testing.T) {
 	}
 }
 
+// everyFlippedBit flips one bit in each byte of file in turn, and checks that the corruption is
+// reported at the right place.
 func everyFlippedBit(t *testing.T, file []byte) {
 	for i := range file {
 		bad := bytes.Clone(file)
@@ -237,6 +243,9 @@ func unknownFlags() []byte {
 	return mended(file)
 }
 
+// Each case is a file whose checksums are correct but whose structure is invalid in one way. The
+// test first verifies a consistent file built from the same parts, to show that forging alone does
+// not cause a rejection.
 func TestDamage_InconsistentFileWithValidChecksumsIsRejected(t *testing.T) {
 	entry := appendPrefix(nil, 40, &store.Entry{Key: []byte("k"), Value: []byte("v"), Version: 7})
 	entry = append(entry, "kv"...)
@@ -258,24 +267,24 @@ func TestDamage_InconsistentFileWithValidChecksumsIsRejected(t *testing.T) {
 		"unknown kind":            forge([]blockHeader{{kind: 9, entries: 1}}, [][]byte{entry}, nil),
 		"kind zero":               forge([]blockHeader{{kind: 0, entries: 1}}, [][]byte{entry}, nil),
 		"unknown codec":           forge([]blockHeader{{kind: kindEntries, codec: 2, entries: 1}}, [][]byte{entry}, nil),
-		"stored, lengths differ":  forge([]blockHeader{{kind: kindEntries, decoded: 99, entries: 1}}, [][]byte{entry}, nil),
+		"stored length mismatch":  forge([]blockHeader{{kind: kindEntries, decoded: 99, entries: 1}}, [][]byte{entry}, nil),
 		"block past the limit":    forge([]blockHeader{one}, [][]byte{make([]byte, MaxBlockBytes+1)}, nil),
 		"decoded past the limit":  forge([]blockHeader{{kind: kindEntries, codec: codecS2, decoded: MaxBlockBytes + 1, entries: 1}}, [][]byte{s2.Encode(nil, make([]byte, MaxBlockBytes+1))}, nil),
-		"S2 says another length":  forge([]blockHeader{{kind: kindEntries, codec: codecS2, decoded: 50, entries: 1}}, [][]byte{s2.Encode(nil, make([]byte, 60))}, nil),
-		"S2 is no S2":             forge([]blockHeader{{kind: kindEntries, codec: codecS2, decoded: 5, entries: 1}}, [][]byte{{5, 0xFF, 0xFF}}, nil),
-		"fewer entries than said": forge([]blockHeader{{kind: kindEntries, entries: 2}}, [][]byte{append(bytes.Clone(entry), entry[:3]...)}, nil),
-		"count differs":           forge([]blockHeader{{kind: kindEntries, entries: 2}}, [][]byte{entry}, nil),
+		"S2 length mismatch":      forge([]blockHeader{{kind: kindEntries, codec: codecS2, decoded: 50, entries: 1}}, [][]byte{s2.Encode(nil, make([]byte, 60))}, nil),
+		"invalid S2 data":         forge([]blockHeader{{kind: kindEntries, codec: codecS2, decoded: 5, entries: 1}}, [][]byte{{5, 0xFF, 0xFF}}, nil),
+		"last entry truncated":    forge([]blockHeader{{kind: kindEntries, entries: 2}}, [][]byte{append(bytes.Clone(entry), entry[:3]...)}, nil),
+		"entry count differs":     forge([]blockHeader{{kind: kindEntries, entries: 2}}, [][]byte{entry}, nil),
 		"entry overruns block":    forge([]blockHeader{one}, [][]byte{entry[:len(entry)-1]}, nil),
 		"unknown entry flags":     forge([]blockHeader{one}, [][]byte{append([]byte{0x80}, entry[1:]...)}, nil),
 		"version below zero":      forge([]blockHeader{one}, [][]byte{{0, 1, 1, 41, 'k', 'v'}}, nil),
 		"expiry zero":             forge([]blockHeader{one}, [][]byte{{1, 1, 1, 1, 0, 0, 0, 0, 0, 0, 0, 0, 'k', 'v'}}, nil),
 		"unterminated varint":     forge([]blockHeader{one}, [][]byte{bytes.Repeat([]byte{0xFF}, 40)[:40]}, nil),
 		"huge length":             forge([]blockHeader{one}, [][]byte{append([]byte{0}, bytes.Repeat([]byte{0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 1}, 3)...)}, nil),
-		"further piece first":     forge([]blockHeader{{kind: kindFurther}}, [][]byte{piece}, nil),
+		"no first piece":          forge([]blockHeader{{kind: kindFurther}}, [][]byte{piece}, nil),
 		"first piece twice":       forge([]blockHeader{first, first}, [][]byte{piece, piece}, nil),
 		"large entry incomplete":  forge([]blockHeader{first}, [][]byte{piece}, nil),
 		"entries in large entry":  forge([]blockHeader{first, one}, [][]byte{piece, entry}, nil),
-		"large one byte over":     forge([]blockHeader{first, {kind: kindFurther}}, [][]byte{piece, append(tail, 0, 0)}, nil),
+		"large entry too long":    forge([]blockHeader{first, {kind: kindFurther}}, [][]byte{piece, append(tail, 0, 0)}, nil),
 		"short piece":             forge([]blockHeader{first, {kind: kindFurther}}, [][]byte{piece[:MaxBlockBytes-1], append(tail, 0)}, nil),
 		"small entry as pieces":   forge([]blockHeader{first}, [][]byte{entry}, nil),
 		"undeclared state":        forge([]blockHeader{state, one}, [][]byte{s, entry}, nil),
@@ -285,10 +294,10 @@ func TestDamage_InconsistentFileWithValidChecksumsIsRejected(t *testing.T) {
 		"state after entries":     forgeState(5, []blockHeader{one, state}, [][]byte{entry, s}, nil),
 		"state alone, too short":  forgeState(6, []blockHeader{state}, [][]byte{s}, nil),
 		"state with an entry":     forgeState(5, []blockHeader{{kind: kindState, entries: 1}, one}, [][]byte{s, entry}, nil),
-		"state inside a large":    forgeState(5, []blockHeader{state, first, state, {kind: kindFurther}}, [][]byte{s, piece, s, tail[:12]}, nil),
+		"state in large entry":    forgeState(5, []blockHeader{state, first, state, {kind: kindFurther}}, [][]byte{s, piece, s, tail[:12]}, nil),
 		"more state than allowed": forgeState(MaxStateBytes+1, []blockHeader{state, one}, [][]byte{s, entry}, nil),
 		"state and no blocks":     forgeState(5, nil, nil, func(f *footer) { f.bodyBytes = 5 }),
-		"entries of the state":    forgeState(8, []blockHeader{state, one}, [][]byte{make([]byte, 8), entry}, func(f *footer) { f.entries = 3 }),
+		"entry count too high":    forgeState(8, []blockHeader{state, one}, [][]byte{make([]byte, 8), entry}, func(f *footer) { f.entries = 3 }),
 		"unknown flags":           unknownFlags(),
 		"footer: blocks":          forge([]blockHeader{one}, [][]byte{entry}, func(f *footer) { f.blocks = 2 }),
 		"footer: no blocks":       forge([]blockHeader{one}, [][]byte{entry}, func(f *footer) { f.blocks = 0; f.bodyBytes = 0; f.entries = 0 }),

@@ -8,7 +8,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/tools/history"
 )
 
-// outcomes is a fake history.Store that replies with a fixed sequence of outcomes.
+// scriptedStore is a fake history.Store that replies with a fixed sequence of outcomes.
 type outcomes []history.Outcome
 
 func (o *outcomes) Do(context.Context, history.Op) history.Reply {
@@ -17,6 +17,8 @@ func (o *outcomes) Do(context.Context, history.Op) history.Reply {
 	return history.Reply{Outcome: next}
 }
 
+// Operations succeed at 1 s and 8 s. The failed and unknown operations in between must not end the
+// gap.
 func TestLongestSilence_IsMeasuredBetweenSuccesses(t *testing.T) {
 	now := time.Duration(0)
 	c := newCounting(&outcomes{history.OK, history.Failed, history.Unknown, history.OK}, func() time.Duration { return now })
@@ -26,7 +28,7 @@ func TestLongestSilence_IsMeasuredBetweenSuccesses(t *testing.T) {
 	}
 	now = 10 * time.Second
 	if got := c.longest(now); got != 7*time.Second {
-		t.Errorf("longest() = %v, want the 7 s between the first and the fourth reply", got)
+		t.Errorf("longestGap() = %v, want the 7 s between the first and the fourth reply", got)
 	}
 	if got, want := c.tick(), (Tick{Elapsed: now, Counts: Counts{OK: 2, Failed: 1, Unknown: 1}, Silent: 2 * time.Second}); got != want {
 		t.Errorf("tick() = %+v, want %+v", got, want)

@@ -2,8 +2,9 @@ package history
 
 import "testing"
 
-// bank models an object with two accounts. The request "move" transfers 1 from the first account to
-// the second, and any other request reads both balances.
+// bank models an object with two accounts, whose state is the two balances, initially "1 0". The
+// request "move" transfers 1 from the first account to the second, and any other request reads both
+// balances.
 func bank(state, request string) (reply, next string) {
 	if state == "" {
 		state = "1 0"
@@ -17,6 +18,9 @@ func bank(state, request string) (reply, next string) {
 	return "nothing left", state
 }
 
+// TestCheck_TransactionsOnAnObjectAreStrictlySerializable checks CheckObject against handwritten
+// histories of the bank model. The helpers do and read take the reply that the client received. The
+// helpers at, by, lost and rejected are defined in check_test.go.
 func TestCheck_TransactionsOnAnObjectAreStrictlySerializable(t *testing.T) {
 	do := func(reply string) Op {
 		return Op{Kind: Do, Value: "move", Reply: Reply{Got: reply}}
@@ -44,6 +48,6 @@ func TestCheck_TransactionsOnAnObjectAreStrictlySerializable(t *testing.T) {
 		}
 	}
 	if got, _ := CheckObject(History{at(0, 1, do("ok")), at(2, 3, read("0 1"))}, bank, Options{Steps: 1}); got != Undecided {
-		t.Errorf("CheckObject() with a step limit of 1 = %s, want unknown", got)
+		t.Errorf("CheckObject() with a step limit of 1 = %s, want Undecided", got)
 	}
 }
