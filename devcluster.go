@@ -133,7 +133,7 @@ func (c *DevCluster) Restart(i int) (*Node, error) {
 		}
 	}
 	// Try the node's previous ports first, and fall back to free ports if one of them is in use.
-	node, err := Start(c.atLastAddresses(i, cfg))
+	node, err := Start(c.withLastAddresses(i, cfg))
 	if errors.Is(err, syscall.EADDRINUSE) && c.cfg.Port == 0 {
 		node, err = Start(cfg)
 	}
@@ -148,7 +148,7 @@ func (c *DevCluster) Restart(i int) (*Node, error) {
 
 // withLastAddresses returns cfg with the addresses that node i was using when it was last stopped.
 // It returns cfg unchanged if the node has never been stopped or if the cluster uses fixed ports.
-func (c *DevCluster) atLastAddresses(i int, cfg Config) Config {
+func (c *DevCluster) withLastAddresses(i int, cfg Config) Config {
 	c.mu.Lock()
 	last := c.stopped[i]
 	c.mu.Unlock()
@@ -280,11 +280,11 @@ func (c *DevCluster) converged(ctx context.Context) error {
 // Close then removes it.
 func (c *DevCluster) Close(ctx context.Context) error {
 	errs := make([]error, len(c.Nodes()))
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	for i := range errs {
-		all.Go(func() { errs[i] = c.Stop(ctx, i) })
+		wg.Go(func() { errs[i] = c.Stop(ctx, i) })
 	}
-	all.Wait()
+	wg.Wait()
 	if c.cfg.Dir == "" {
 		errs = append(errs, os.RemoveAll(c.dir))
 	}

@@ -24,7 +24,7 @@ import (
 // tests cover the same scenarios with real processes.
 
 func TestNode_RecoversItsDataAfterAPowerFailure(t *testing.T) {
-	onNetwork(t, func(t *testing.T, network *simnet.Network) {
+	withSimulatedNetwork(t, func(t *testing.T, network *simnet.Network) {
 		m := newMachine(network, 1)
 		m.start(t)
 		db := connect(t, m)
@@ -37,7 +37,7 @@ func TestNode_RecoversItsDataAfterAPowerFailure(t *testing.T) {
 }
 
 func TestCluster_SurvivesTheLossOfItsLeader(t *testing.T) {
-	onNetwork(t, func(t *testing.T, network *simnet.Network) {
+	withSimulatedNetwork(t, func(t *testing.T, network *simnet.Network) {
 		var machines []*machine
 		for i := range 3 {
 			m := newMachine(network, i+1)
@@ -60,7 +60,7 @@ func TestCluster_SurvivesTheLossOfItsLeader(t *testing.T) {
 }
 
 // withSimulatedNetwork runs test in a synctest bubble with a new simulated network.
-func onNetwork(t *testing.T, test func(*testing.T, *simnet.Network)) {
+func withSimulatedNetwork(t *testing.T, test func(*testing.T, *simnet.Network)) {
 	synctest.Test(t, func(t *testing.T) {
 		network := simnet.New(1)
 		t.Cleanup(func() {

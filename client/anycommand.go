@@ -43,12 +43,12 @@ func (c *Client) Do(ctx context.Context, command string, args ...any) (any, erro
 	if positions := keyPositions(name, words); c.canSendNatively(name, positions) {
 		return c.doNatively(ctx, name, words, positions, opts)
 	}
-	if instead, ok := connectionCommands[name]; ok {
+	if alternative, ok := connectionCommands[name]; ok {
 		return nil, invalidArgument(command, "", "not supported because the client's connections "+
-			"are shared: use "+instead)
+			"are shared: use "+alternative)
 	}
 	if len(opts) > 0 {
-		return nil, invalidArgument(command, "", opts[0].misplaced())
+		return nil, invalidArgument(command, "", opts[0].unsupportedText())
 	}
 	return c.doInRESP(ctx, name, words)
 }
@@ -58,7 +58,7 @@ func (c *Client) Do(ctx context.Context, command string, args ...any) (any, erro
 // They are zero for a command that Do does not send over the native protocol.
 type commandShape struct {
 	first, last, step int
-	reads             bool
+	readOnly          bool
 }
 
 // byName inverts a table that groups command names by shape, returning a map from each name to its
@@ -99,7 +99,7 @@ func commandWords(command string, args []any) (words []string, opts []Option, er
 			opts = append(opts, o)
 			continue
 		}
-		word, ok := wordOf(arg)
+		word, ok := formatArg(arg)
 		if !ok {
 			return nil, nil, invalidArgument(command, "",
 				fmt.Sprintf("argument %d has unsupported type %T: pass a string, a []byte, a "+
@@ -111,7 +111,7 @@ func commandWords(command string, args []any) (words []string, opts []Option, er
 }
 
 // formatArg converts one argument of Do to a string. It returns false if the type is not supported.
-func wordOf(arg any) (word string, ok bool) {
+func formatArg(arg any) (word string, ok bool) {
 	switch arg := arg.(type) {
 	case string:
 		return arg, true
@@ -161,7 +161,7 @@ func (c *Client) canSendNatively(name string, positions []int) bool {
 
 // routeCommand records the command's script and keys in cl, so that the call can be routed to the
 // right node.
-func (c *Client) describe(cl *call, name string, words []string, positions []int) {
+func (c *Client) routeCommand(cl *call, name string, words []string, positions []int) {
 	if len(words) > 1 && slices.Contains(scriptCommands, name) {
 		c.routeScript(cl, viewOf(words[1]))
 	}
@@ -183,7 +183,7 @@ func (c *Client) doNatively(
 	cl := c.begin(wire.OpCommand, "")
 	defer c.release(cl)
 	for _, pos := range positions {
-		words[pos] = c.stored(words[pos])
+		words[pos] = c.storedKey(words[pos])
 	}
 	if len(positions) > 0 {
 		cl.key = words[positions[0]]
@@ -197,7 +197,7 @@ func (c *Client) doNatively(
 		cl.tag = []byte{}
 	}
 	allowed := writeOptions
-	if knownCommands[name].reads {
+	if knownCommands[name].readOnly {
 		cl.req.OpFlags |= wire.CommandReads
 		allowed = readOptions
 	}
@@ -216,7 +216,7 @@ func (c *Client) doNatively(
 	if isReadOnlyScript { // only leaders run scripts, so weaker levels do not apply
 		cl.req.Consistency = min(cl.req.Consistency, wire.Lease)
 	}
-	c.describe(cl, name, words, positions)
+	c.routeCommand(cl, name, words, positions)
 	if err := c.do(ctx, cl); err != nil {
 		return nil, err
 	}
@@ -224,8 +224,8 @@ func (c *Client) doNatively(
 	if rest == nil {
 		return nil, c.malformed(cl, resp.ErrMalformed)
 	}
-	if failed, ok := reply.(*Error); ok {
-		return nil, c.annotate(cl, failed)
+	if replyErr, ok := reply.(*Error); ok {
+		return nil, c.annotate(cl, replyErr)
 	}
 	return reply, nil
 }
@@ -242,9 +242,9 @@ func (c *Client) doInRESP(ctx context.Context, name string, words []string) (rep
 		}
 	}
 	reply, outcome.Node, err = c.exchange(ctx, name, words)
-	if failed, ok := errors.AsType[*Error](err); ok {
-		failed.Op = words[0]
-		failed.Node = outcome.Node
+	if e, ok := errors.AsType[*Error](err); ok {
+		e.Op = words[0]
+		e.Node = outcome.Node
 	}
 	return reply, err
 }
@@ -262,7 +262,7 @@ func (c *Client) exchange(ctx context.Context, name string, words []string) (rep
 	if err != nil {
 		rc.close()
 		failed := c.interrupted(ctx, err)
-		if !knownCommands[name].reads {
+		if !knownCommands[name].readOnly {
 			failed.makeUnknown()
 		}
 		return nil, rc.address, failed

@@ -91,7 +91,7 @@ func TestDo_ExecutesCommandsOfAllKinds(t *testing.T) {
 		} {
 			for _, database := range []int{0, 3} {
 				bubble.Step(t, fmt.Sprint(name, database), func(t *testing.T) {
-					executesCommands(t, address, database)
+					checkCommands(t, address, database)
 				})
 			}
 		}
@@ -100,7 +100,7 @@ func TestDo_ExecutesCommandsOfAllKinds(t *testing.T) {
 
 // checkCommands runs a mix of commands through Do, covering both the native protocol and the Redis
 // protocol, and then checks that invalid commands fail with the right errors.
-func executesCommands(t *testing.T, address string, database int) {
+func checkCommands(t *testing.T, address string, database int) {
 	c := openDatabase(t, address, database)
 	wantReply(t, c, int64(2), "HSET", "user", "name", []byte("Ann"), "age", 36)
 	wantReply(t, c, map[string]any{"name": "Ann", "age": "36"}, "hgetall", "user", WithConsistency(Lease))
@@ -119,7 +119,7 @@ func executesCommands(t *testing.T, address string, database int) {
 	if info, err := c.Do(t.Context(), "INFO", "server"); err != nil || !strings.HasPrefix(info.(string), "# Server") {
 		t.Errorf("Do(INFO server) = %q, %v, want the Server section", info, err)
 	}
-	for _, rejected := range []struct {
+	for _, tc := range []struct {
 		want    error
 		command string
 		args    []any
@@ -132,8 +132,8 @@ func executesCommands(t *testing.T, address string, database int) {
 		{ErrInvalidArgument, "EXPIRE", []any{"user", time.Second}},
 		{ErrInvalidArgument, "DBSIZE", []any{WithConsistency(Lease)}},
 	} {
-		if _, err := c.Do(t.Context(), rejected.command, rejected.args...); !errors.Is(err, rejected.want) {
-			t.Errorf("Do(%s) returned error %v, want %v", rejected.command, err, rejected.want)
+		if _, err := c.Do(t.Context(), tc.command, tc.args...); !errors.Is(err, tc.want) {
+			t.Errorf("Do(%s) returned error %v, want %v", tc.command, err, tc.want)
 		}
 	}
 }
@@ -175,9 +175,9 @@ func TestDo_DoesNotWriteOnABrokenIdleConnection(t *testing.T) {
 func TestDatabase_AppliesToTheOtherKeysOfACollection(t *testing.T) {
 	ctx := t.Context()
 	address := vegadbtest.Start(t).Addr()
-	zero := openDatabase(t, address, 0)
+	db0 := openDatabase(t, address, 0)
 	c := openDatabase(t, address, 3)
-	wantReply(t, zero, int64(1), "SADD", "b", "of database 0")
+	wantReply(t, db0, int64(1), "SADD", "b", "of database 0")
 	wantReply(t, c, int64(1), "SADD", "b", "of database 3")
 	if union, err := c.Set("a").Union(ctx, "b"); err != nil || !slices.Equal(union, []string{"of database 3"}) {
 		t.Errorf("Union() = %q, %v, want only the member from database 3", union, err)
@@ -186,7 +186,7 @@ func TestDatabase_AppliesToTheOtherKeysOfACollection(t *testing.T) {
 	_, err := c.List("jobs").PopLeftTo(ctx, "running")
 	must(t, err)
 	wantReply(t, c, int64(1), "LLEN", "running")
-	wantReply(t, zero, int64(0), "LLEN", "running")
+	wantReply(t, db0, int64(0), "LLEN", "running")
 }
 
 // A client for database 3 uses every kind of call while another client writes to database 0.
@@ -195,13 +195,13 @@ func TestDatabase_AppliesToTheOtherKeysOfACollection(t *testing.T) {
 func TestDatabase_AppliesToAllCalls(t *testing.T) {
 	ctx := t.Context()
 	address := vegadbtest.Start(t).Addr()
-	zero := openDatabase(t, address, 0)
+	db0 := openDatabase(t, address, 0)
 	c := openDatabase(t, address, 3)
 	check := func(_ any, err error) { t.Helper(); must(t, err) }
-	check(zero.Put(ctx, "put", []byte("zero")))
+	check(db0.Put(ctx, "put", []byte("zero")))
 	w, err := c.WatchPrefix(ctx, "")
 	must(t, err)
-	check(zero.Put(ctx, "unwatched", nil))
+	check(db0.Put(ctx, "unwatched", nil))
 
 	must(t, c.Hash("hash").Set(ctx, "f", "v"))
 	check(c.Put(ctx, "put", []byte("three")))
@@ -250,7 +250,7 @@ func TestDatabase_AppliesToAllCalls(t *testing.T) {
 		}
 	}
 	_, err = c.Get(ctx, "unwatched")
-	if failed, _ := errors.AsType[*Error](err); !errors.Is(err, ErrNotFound) || failed.Key != "unwatched" {
+	if e, _ := errors.AsType[*Error](err); !errors.Is(err, ErrNotFound) || e.Key != "unwatched" {
 		t.Errorf("Get() of a key in database 0 returned %v, want ErrNotFound for the key unwatched", err)
 	}
 	if n, err := c.Count(ctx); err != nil || n != 6 {
@@ -258,13 +258,13 @@ func TestDatabase_AppliesToAllCalls(t *testing.T) {
 	}
 	must(t, c.Flush(ctx))
 	wantReply(t, c, int64(0), "DBSIZE")
-	wantReply(t, zero, "zero", "GET", "put")
+	wantReply(t, db0, "zero", "GET", "put")
 }
 
 func TestSubscribe_ReceivesMessagesAndReportsGaps(t *testing.T) {
 	ctx := t.Context()
-	address, security := StartRealNode(t, true)
-	c, err := Open(ctx, Options{Addresses: []string{address}, TLS: security, Timeout: time.Minute})
+	address, tlsConfig := StartRealNode(t, true)
+	c, err := Open(ctx, Options{Addresses: []string{address}, TLS: tlsConfig, Timeout: time.Minute})
 	must(t, err)
 	defer c.Close()
 	channels, err := c.Subscribe(ctx, "a", "b")
@@ -291,9 +291,9 @@ func TestSubscribe_ReceivesMessagesAndReportsGaps(t *testing.T) {
 	must(t, err)
 	expect(channels, Publication{Channel: "a", Payload: []byte("two")})
 
-	ended, cancel := context.WithCancel(ctx)
+	canceled, cancel := context.WithCancel(ctx)
 	cancel()
-	for _, err = range patterns.Messages(ended) {
+	for _, err = range patterns.Messages(canceled) {
 	}
 	wantErr(t, err, ErrCanceled)
 	go channels.Close()

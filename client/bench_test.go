@@ -12,7 +12,7 @@ import (
 
 // runConcurrently calls f a total of b.N times from the given number of goroutines, passing the
 // goroutine's index and the iteration number.
-func spread(b *testing.B, goroutines int, f func(g, i int)) {
+func runConcurrently(b *testing.B, goroutines int, f func(g, i int)) {
 	b.ReportAllocs()
 	b.ResetTimer()
 	var next atomic.Int64
@@ -68,7 +68,7 @@ func BenchmarkGet(b *testing.B) {
 	for _, goroutines := range goroutineCounts() {
 		b.Run(fmt.Sprintf("goroutines=%d", goroutines), func(b *testing.B) {
 			c := benchClient(b)
-			spread(b, goroutines, func(_, i int) {
+			runConcurrently(b, goroutines, func(_, i int) {
 				if _, err := c.Get(context.Background(), keys[i%1000]); err != nil {
 					b.Error(err)
 				}
@@ -83,7 +83,7 @@ func BenchmarkPut(b *testing.B) {
 	for _, goroutines := range goroutineCounts() {
 		b.Run(fmt.Sprintf("goroutines=%d", goroutines), func(b *testing.B) {
 			c := benchClient(b)
-			spread(b, goroutines, func(_, i int) {
+			runConcurrently(b, goroutines, func(_, i int) {
 				if _, err := c.Put(context.Background(), keys[i%1000], value); err != nil {
 					b.Error(err)
 				}
@@ -98,8 +98,8 @@ func BenchmarkPut(b *testing.B) {
 func BenchmarkPutInCluster(b *testing.B) {
 	keys := benchKeys()
 	value := make([]byte, 64)
-	for _, plain := range []bool{true, false} {
-		b.Run(fmt.Sprintf("plain=%v", plain), func(b *testing.B) {
+	for _, noSessions := range []bool{true, false} {
+		b.Run(fmt.Sprintf("plain=%v", noSessions), func(b *testing.B) {
 			s := newFakeServer(b)
 			s.hello = func(h wire.ClientHello) wire.ServerHello {
 				return wire.ServerHello{Version: 1, Limits: wire.DefaultLimits(), ClusterID: "c", Features: h.Features, NodeID: "n"}
@@ -109,7 +109,7 @@ func BenchmarkPutInCluster(b *testing.B) {
 				topology.Partitions = append(topology.Partitions, wire.TopologyPartition{Replicas: []uint16{0}})
 			}
 			encoded := topology.Append(nil)
-			s.on(func(fs *fakeSession, r *wire.Request) bool {
+			s.setIntercept(func(fs *fakeSession, r *wire.Request) bool {
 				body := []byte(nil)
 				if r.Op == wire.OpTopology {
 					body = encoded
@@ -117,8 +117,8 @@ func BenchmarkPutInCluster(b *testing.B) {
 				fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 7, body)
 				return true
 			})
-			c := open(b, s, func(o *Options) { o.NoSessions = plain })
-			spread(b, 1000, func(_, i int) {
+			c := open(b, s, func(o *Options) { o.NoSessions = noSessions })
+			runConcurrently(b, 1000, func(_, i int) {
 				if _, err := c.Put(context.Background(), keys[i%1000], value); err != nil {
 					b.Error(err)
 				}
@@ -131,7 +131,7 @@ func BenchmarkPutInCluster(b *testing.B) {
 func BenchmarkGetBatch(b *testing.B) {
 	keys := benchKeys()
 	c := benchClient(b)
-	spread(b, 50, func(_, i int) {
+	runConcurrently(b, 50, func(_, i int) {
 		at := i % 10 * 100
 		if _, err := c.GetBatch(context.Background(), keys[at:at+100]); err != nil {
 			b.Error(err)
@@ -145,7 +145,7 @@ func BenchmarkWriteBatch(b *testing.B) {
 	value := make([]byte, 64)
 	c := benchClient(b)
 	batches := make([]Batch, 50)
-	spread(b, 50, func(g, i int) {
+	runConcurrently(b, 50, func(g, i int) {
 		at := i % 10 * 100
 		batch := &batches[g]
 		batch.Reset()

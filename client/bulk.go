@@ -16,7 +16,7 @@ import (
 
 // bulkNoticeTTL is how long a report of a bulk job remains valid. It spans several PINGs, which a
 // proxy sends once per second.
-const bulkNoticeTime = 5 * time.Second
+const bulkNoticeTTL = 5 * time.Second
 
 // A bulkNotice records when a node last reported a bulk job, and how long it asked clients to wait.
 type bulkNotice struct {
@@ -35,7 +35,7 @@ func (c *Client) recordBulkJob(cl *call) {
 // bulkWait returns the wait time from the latest report of a bulk job, or 0 if there is no recent
 // report.
 func (s *sweeper) bulkWait() time.Duration {
-	if notice := s.bulk.Load(); notice != nil && time.Since(notice.at) < bulkNoticeTime {
+	if notice := s.bulk.Load(); notice != nil && time.Since(notice.at) < bulkNoticeTTL {
 		return notice.wait
 	}
 	return 0
@@ -50,7 +50,7 @@ func (c rawClient) BulkWait() time.Duration { return c.sweeper.bulkWait() }
 //
 // It returns true if the call is late but no bulk job has been reported, in which case the caller
 // should PING the node to find out whether one is running.
-func (s *sweeper) allowForBulkJob(cl *call, now uint32) (unexplained bool) {
+func (s *sweeper) allowForBulkJob(cl *call, now uint32) (needsPing bool) {
 	late := cl.mayExpire && int32(cl.expires-now) < int32(s.timeoutTicks/2)
 	if !late || !cl.raw || cl.state != callSent || cl.detached.behindBulkJob {
 		return false

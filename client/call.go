@@ -33,11 +33,11 @@ type call struct {
 	tag             []byte      // for COMMAND, the key that determines the partition
 	name            string      // for COMMAND, the Redis command name used in errors, if any
 	script          []byte      // for COMMAND, the script's source, digest or function name, if known
-	spans           bool        // for COMMAND, whether the keys are known to span partitions
+	spansPartitions bool        // for COMMAND, whether the keys are known to span partitions
 	raw             bool        // value holds the entire encoded body, as for Forward
 	partition       int         // target partition, AnyPartition or unrouted
 	slots           *ring.Table // slot table used to compute partition; nil if the caller set it
-	placed          bool        // whether partition was computed from the key
+	routedByKey     bool        // whether partition was computed from the key
 	tokenGeneration uint64      // nonzero if the read renews a SessionReads token; see tokens
 	target          *node       // if non-nil, the only node that may receive the call
 	singleAttempt   bool        // try only once, on the current connection
@@ -59,11 +59,11 @@ type call struct {
 	cause          error
 
 	// State that is carried from one attempt to the next.
-	hint       *node         // node to try next if there is no route for the call
-	rotation   uint32        // round-robin counter for choosing a replica
-	session    *session      // deduplicates retries of a write; nil if unused or the outcome is known
-	noSession  bool          // send without a session
-	unanswered []sentAttempt // earlier attempts of a session write whose replies may still arrive
+	hint        *node         // node to try next if there is no route for the call
+	rotation    uint32        // round-robin counter for choosing a replica
+	session     *session      // deduplicates retries of a write; nil if unused or the outcome is known
+	noSession   bool          // send without a session
+	outstanding []sentAttempt // earlier attempts of a session write whose replies may still arrive
 
 	// The call's state within its connection, guarded by the connection's mu.
 	state         callState
@@ -104,7 +104,7 @@ func (cl *call) reset() {
 	cl.name = ""
 	cl.tag = nil
 	cl.script = nil
-	cl.spans = false
+	cl.spansPartitions = false
 	cl.value = nil
 	cl.dst = nil
 	cl.detached = detached{}
@@ -117,7 +117,7 @@ func (cl *call) reset() {
 	cl.hasReplyFields = false
 	cl.raw = false
 	cl.slots = nil
-	cl.placed = false
+	cl.routedByKey = false
 	cl.tokenGeneration = 0
 	cl.try = retry.State{}
 	cl.node = ""
@@ -129,7 +129,7 @@ func (cl *call) reset() {
 	cl.hint = nil
 	cl.session = nil
 	cl.noSession = false
-	cl.unanswered = nil
+	cl.outstanding = nil
 }
 
 // complete signals that the outcome has been stored, and returns ownership of the call to its
@@ -171,15 +171,15 @@ func (cl *call) allowsFollower() bool {
 }
 
 // isSessionRead reports whether the call is a read at the SessionReads level.
-func (cl *call) readsSession() bool {
+func (cl *call) isSessionRead() bool {
 	return cl.req.Flags&wire.FlagConsistency != 0 && cl.req.Consistency == wire.SessionReads
 }
 
 // request returns the properties of the call on which package retry bases its decisions.
 func (cl *call) request() retry.Request {
 	return retry.Request{
-		Writes: cl.req.Writes(), Numbered: cl.req.Flags&wire.FlagSession != 0, Own: cl.session != nil,
-		Stays: cl.boundToNode(), Pinned: cl.pin != nil,
+		Writes: cl.req.Writes(), Numbered: cl.req.Flags&wire.FlagSession != 0, OwnsSession: cl.session != nil,
+		NoRedirect: cl.boundToNode(), Pinned: cl.pin != nil,
 	}
 }
 
@@ -232,7 +232,7 @@ func (cl *call) apply(opts []Option, allowed optionKind) error {
 	for i := range opts {
 		o := &opts[i]
 		if o.kind&allowed == 0 {
-			return cl.invalidArgument(o.misplaced())
+			return cl.invalidArgument(o.unsupportedText())
 		}
 		cl.req.OpFlags |= o.flag
 		switch o.kind {
@@ -267,7 +267,7 @@ func (cl *call) apply(opts []Option, allowed optionKind) error {
 			cl.req.Flags |= wire.FlagReceipt | wire.FlagTiming
 			cl.receipt = o.receipt
 		case optPrevious:
-			cl.previous = o.before
+			cl.previous = o.previous
 		}
 	}
 	return nil

@@ -33,11 +33,11 @@ func bubble(t *testing.T, f func(t *testing.T, s *fakeServer, c *Client), change
 
 // withholdReplies makes the server accept requests for op without replying. The returned function
 // sends the withheld replies.
-func swallow(s *fakeServer, op wire.Op) (answer func()) {
+func withholdReplies(s *fakeServer, op wire.Op) (release func()) {
 	var mu sync.Mutex
 	var session *fakeSession
 	var held []uint32
-	s.on(func(fs *fakeSession, r *wire.Request) bool {
+	s.setIntercept(func(fs *fakeSession, r *wire.Request) bool {
 		if r.Op != op {
 			return false
 		}
@@ -59,9 +59,9 @@ func swallow(s *fakeServer, op wire.Op) (answer func()) {
 	}
 }
 
-func TestTimeout_OfAReadIsATimeout(t *testing.T) {
+func TestTimeout_ReadReturnsErrTimeout(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
-		swallow(s, wire.OpGet)
+		withholdReplies(s, wire.OpGet)
 		began := time.Now()
 		_, err := c.Get(context.Background(), "k")
 		wantErr(t, err, ErrTimeout)
@@ -74,9 +74,9 @@ func TestTimeout_OfAReadIsATimeout(t *testing.T) {
 	}, func(o *Options) { o.Timeout = 3 * time.Second })
 }
 
-func TestTimeout_OfASentWriteIsAnUnknownOutcome(t *testing.T) {
+func TestTimeout_SentWriteHasAnUnknownOutcome(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
-		swallow(s, wire.OpPut)
+		withholdReplies(s, wire.OpPut)
 		_, err := c.Put(context.Background(), "k", nil)
 		wantErr(t, err, ErrUnknownOutcome)
 		if !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, ErrTimeout) {
@@ -115,7 +115,7 @@ func TestContext_NothingIsSentIfAlreadyDone(t *testing.T) {
 func TestCancel_AbortsACallWhoseReplyIsOutstanding(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		for _, op := range []wire.Op{wire.OpGet, wire.OpPut} {
-			answer := swallow(s, op)
+			release := withholdReplies(s, op)
 			ctx, cancel := context.WithCancel(context.Background())
 			result := make(chan error)
 			go func() {
@@ -140,10 +140,10 @@ func TestCancel_AbortsACallWhoseReplyIsOutstanding(t *testing.T) {
 			}
 			// The connection must stay open, and the late reply must not be delivered to another
 			// caller.
-			s.behave()
+			s.clearIntercept()
 			_, err = c.Put(context.Background(), "other", []byte("mine"))
 			must(t, err)
-			answer()
+			release()
 			value, err := c.Get(context.Background(), "other")
 			if err != nil || string(value) != "mine" {
 				t.Errorf(`Get("other") after the late reply = %q, %v, want "mine"`, value, err)
@@ -159,7 +159,7 @@ func TestCancel_AbortsACallWhoseReplyIsOutstanding(t *testing.T) {
 // replies may be mistaken for the reply to a later call.
 func TestCancel_LateReplyNeverReachesALaterCall(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
-		answer := swallow(s, wire.OpGet)
+		release := withholdReplies(s, wire.OpGet)
 		var wg sync.WaitGroup
 		for i := range 50 {
 			wg.Go(func() {
@@ -172,13 +172,13 @@ func TestCancel_LateReplyNeverReachesALaterCall(t *testing.T) {
 			})
 		}
 		wg.Wait()
-		s.behave()
+		s.clearIntercept()
 		for i := range 200 {
 			key := fmt.Sprint("key", i)
 			_, err := c.Put(context.Background(), key, []byte(key))
 			must(t, err)
 			if i == 100 {
-				answer()
+				release()
 			}
 			got, err := c.Get(context.Background(), key)
 			if err != nil || string(got) != key {
@@ -190,7 +190,7 @@ func TestCancel_LateReplyNeverReachesALaterCall(t *testing.T) {
 
 func TestCancel_AbortsACallThatWaitsForTheWindow(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
-		answer := swallow(s, wire.OpPut)
+		release := withholdReplies(s, wire.OpPut)
 		var wg sync.WaitGroup
 		for range 2 { // fill the window
 			wg.Go(func() {
@@ -213,8 +213,8 @@ func TestCancel_AbortsACallThatWaitsForTheWindow(t *testing.T) {
 		defer cancel()
 		_, err := c.Put(ctx, "third", nil)
 		wantErr(t, err, ErrTimeout)
-		s.behave()
-		answer()
+		s.clearIntercept()
+		release()
 		wg.Wait()
 		must(t, <-result)
 		s.mu.Lock()
@@ -227,7 +227,7 @@ func TestCancel_AbortsACallThatWaitsForTheWindow(t *testing.T) {
 
 func TestWindow_WaitingForTheWindowTimesOut(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
-		swallow(s, wire.OpPut)
+		withholdReplies(s, wire.OpPut)
 		var wg sync.WaitGroup
 		var mu sync.Mutex
 		kinds := map[string]int{}
@@ -253,7 +253,7 @@ func TestWindow_WaitingForTheWindowTimesOut(t *testing.T) {
 
 func TestWindow_BytesInFlightAreBounded(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
-		answer := swallow(s, wire.OpPut)
+		release := withholdReplies(s, wire.OpPut)
 		var wg sync.WaitGroup
 		for range 10 {
 			wg.Go(func() {
@@ -266,8 +266,8 @@ func TestWindow_BytesInFlightAreBounded(t *testing.T) {
 		if n := s.requests.Load(); n != 2 {
 			t.Errorf("%d requests of 900 bytes are in flight, want 2 with a limit of 2000 bytes", n)
 		}
-		s.behave()
-		answer()
+		s.clearIntercept()
+		release()
 		wg.Wait()
 		// A request that exceeds the limit is still sent, once nothing else is in flight.
 		_, err := c.Put(context.Background(), "k", make([]byte, 100_000))
@@ -278,7 +278,7 @@ func TestWindow_BytesInFlightAreBounded(t *testing.T) {
 func TestBusy_IsRetriedAfterTheHint(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		var times []time.Time
-		s.on(func(fs *fakeSession, r *wire.Request) bool {
+		s.setIntercept(func(fs *fakeSession, r *wire.Request) bool {
 			times = append(times, time.Now())
 			if len(times) == 3 {
 				return false
@@ -298,12 +298,12 @@ func TestBusy_IsRetriedAfterTheHint(t *testing.T) {
 // the rejection, which is more informative than a timeout.
 func TestBusy_KeepsItsCauseIfTheLastAttemptOfAReadTimesOut(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
-		answered := false
-		s.on(func(fs *fakeSession, r *wire.Request) bool {
-			if !answered {
+		replied := false
+		s.setIntercept(func(fs *fakeSession, r *wire.Request) bool {
+			if !replied {
 				fs.out = wire.AppendErrorReply(fs.out, r.ID, wire.Busy, 5, "queue is full")
 			}
-			answered = true
+			replied = true
 			return true
 		})
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
@@ -317,7 +317,7 @@ func TestBusy_KeepsItsCauseIfTheLastAttemptOfAReadTimesOut(t *testing.T) {
 
 func TestBusy_UntilTheDeadlineIsErrBusy(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
-		s.on(func(fs *fakeSession, r *wire.Request) bool {
+		s.setIntercept(func(fs *fakeSession, r *wire.Request) bool {
 			fs.out = wire.AppendErrorReply(fs.out, r.ID, wire.Busy, 300, "queue is full")
 			return true
 		})
@@ -345,7 +345,7 @@ func TestRetry_FinalErrorsAreNotRetried(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		for _, status := range []wire.Status{wire.MemoryLimit, wire.NoSpace, wire.Internal, wire.PermissionDenied, wire.Timeout, wire.UnknownOutcome} {
 			s.requests.Store(0)
-			s.on(func(fs *fakeSession, r *wire.Request) bool {
+			s.setIntercept(func(fs *fakeSession, r *wire.Request) bool {
 				fs.out = wire.AppendErrorReply(fs.out, r.ID, status, 0, "because")
 				return true
 			})
@@ -363,11 +363,11 @@ func TestRetry_FinalErrorsAreNotRetried(t *testing.T) {
 
 func TestTimeout_NegativeTimeoutMeansNone(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
-		answer := swallow(s, wire.OpGet)
+		release := withholdReplies(s, wire.OpGet)
 		result := make(chan error)
 		go func() { _, err := c.Get(context.Background(), "k"); result <- err }()
 		time.Sleep(time.Hour) // PINGs keep the connection alive
-		answer()
+		release()
 		must(t, <-result)
 	}, func(o *Options) { o.Timeout = -1 })
 }
@@ -375,7 +375,7 @@ func TestTimeout_NegativeTimeoutMeansNone(t *testing.T) {
 func TestTimeout_ClosesTheConnectionToASilentServer(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		began := time.Now()
-		s.on(func(*fakeSession, *wire.Request) bool { return s.accepted.Load() == 1 })
+		s.setIntercept(func(*fakeSession, *wire.Request) bool { return s.accepted.Load() == 1 })
 		_, err := c.Put(context.Background(), "k", nil)
 		e := wantErr(t, err, ErrUnknownOutcome)
 		if !strings.Contains(e.Error(), "has not responded") {

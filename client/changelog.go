@@ -56,7 +56,7 @@ func (h *historyReader) ParsePosition(text string) (changelog.Position, error) {
 	if err != nil {
 		return nil, changeLogError(wire.InvalidArgument, err.Error())
 	}
-	return p, h.expect(cluster)
+	return p, h.bindCluster(cluster)
 }
 
 func changeLogError(status wire.Status, message string) *Error {
@@ -65,7 +65,7 @@ func changeLogError(status wire.Status, message string) *Error {
 
 // bindCluster binds h to the given cluster if it is not bound yet. It returns an error if h is
 // already bound to a different cluster.
-func (h *historyReader) expect(cluster string) error {
+func (h *historyReader) bindCluster(cluster string) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.cluster = cmp.Or(h.cluster, cluster)
@@ -91,9 +91,9 @@ func (h *historyReader) Read(ctx context.Context, partition int, after uint64) (
 	// Only the leader is guaranteed to know the partition's timeline history, which is also needed
 	// to distinguish a fork from a gap. Fetch it if the page does not include it.
 	if len(page.Timelines) == 0 && (err == nil || errors.Is(err, ErrCompacted)) {
-		ends, failure := h.EndsOf(ctx, []int{partition})
+		ends, endsErr := h.EndsOf(ctx, []int{partition})
 		page.Timelines = ends[0].Timelines
-		err = cmp.Or(failure, err)
+		err = cmp.Or(endsErr, err)
 	}
 	return page, err
 }
@@ -125,22 +125,22 @@ func (h *historyReader) EndsAfter(ctx context.Context, from changelog.Position) 
 	if err != nil {
 		return nil, err
 	}
-	var wanted []int
-	for number := range t.Partitions {
-		wanted = append(wanted, number)
+	var pending []int
+	for partition := range t.Partitions {
+		pending = append(pending, partition)
 	}
 	var all []changelog.End
-	for len(wanted) > 0 {
-		ends, err := h.EndsOf(ctx, wanted)
+	for len(pending) > 0 {
+		ends, err := h.EndsOf(ctx, pending)
 		if err != nil {
 			return nil, err
 		}
 		all = append(all, ends...)
-		wanted = nil
+		pending = nil
 		for _, end := range ends {
 			for _, child := range end.Children {
 				if child.Partition >= len(t.Partitions) { // the topology predates the split
-					wanted = append(wanted, child.Partition)
+					pending = append(pending, child.Partition)
 				}
 			}
 		}
@@ -270,7 +270,7 @@ func (h *historyReader) fetchPiece(
 	if err := piece.Decode(reply); err != nil || len(piece.Data) == 0 {
 		return piece, changeLogError(wire.ProtocolError, "the reply is malformed")
 	}
-	return piece, h.expect(hex.EncodeToString(piece.Cluster[:changelog.ClusterDigits/2]))
+	return piece, h.bindCluster(hex.EncodeToString(piece.Cluster[:changelog.ClusterDigits/2]))
 }
 
 // fetch requests every piece of a reply and returns their concatenation.
@@ -307,7 +307,7 @@ func (h *historyReader) query(ctx context.Context, flags uint8, body wire.Histor
 		case errors.Is(err, ErrCompacted):
 			unfiltered := body
 			unfiltered.Search = "" // the only node with the records may not support searching
-			reply, allAnswered := h.queryAll(ctx, flags, unfiltered)
+			reply, allReplied := h.queryAll(ctx, flags, unfiltered)
 			if reply != nil {
 				return reply, nil
 			}
@@ -315,7 +315,7 @@ func (h *historyReader) query(ctx context.Context, flags uint8, body wire.Histor
 				missingSince = time.Now()
 			}
 			known := h.KnownGap != nil && h.KnownGap(int(body.Partition), body.After)
-			if allAnswered || known || time.Since(missingSince) > gapWait {
+			if allReplied || known || time.Since(missingSince) > gapWait {
 				rejection.Cause = &changelog.GapError{Partition: int(body.Partition), After: body.After}
 				return nil, rejection
 			}
@@ -351,19 +351,19 @@ func (h *historyReader) queryLeader(ctx context.Context, flags uint8, body wire.
 // or nil if none does. It also reports whether every node gave a definitive reply.
 func (h *historyReader) queryAll(
 	ctx context.Context, flags uint8, body wire.HistoryBody,
-) (reply []byte, allAnswered bool) {
+) (reply []byte, allReplied bool) {
 	c := h.c
 	ctx, cancel := context.WithTimeout(ctx, h.timeout())
 	defer cancel()
 	calls := c.callsToAll(ctx, wire.OpHistory, flags|wire.HistoryHere, body.Append(nil))
 	r := c.routes.Load()
-	allAnswered = r == nil || len(calls) >= len(r.nodes)
+	allReplied = r == nil || len(calls) >= len(r.nodes)
 	for i, err := range c.doAll(ctx, calls) {
 		if err == nil && reply == nil {
 			reply = slices.Clone(calls[i].dst)
 		}
-		allAnswered = allAnswered && !isTransient(err)
+		allReplied = allReplied && !isTransient(err)
 		c.release(calls[i])
 	}
-	return reply, allAnswered
+	return reply, allReplied
 }

@@ -40,7 +40,7 @@ func nemesis(fc *fakeCluster, rng *rand.Rand, stop <-chan struct{}) {
 	for {
 		select {
 		case <-stop:
-			fc.on(nil, nil)
+			fc.setHooks(nil, nil)
 			fc.unhang(hung)
 			fc.revive(down)
 			for p := range partitions {
@@ -90,7 +90,7 @@ func nemesis(fc *fakeCluster, rng *rand.Rand, stop <-chan struct{}) {
 			var left atomic.Int32
 			left.Store(int32(rng.IntN(20)))
 			closes := rng.IntN(2) == 0
-			fc.on(nil, func(_ int, fs *fakeSession, r *wire.Request) {
+			fc.setHooks(nil, func(_ int, fs *fakeSession, r *wire.Request) {
 				if !r.Writes() || left.Add(-1) < 0 {
 					return
 				}
@@ -105,7 +105,7 @@ func nemesis(fc *fakeCluster, rng *rand.Rand, stop <-chan struct{}) {
 			var left atomic.Int32
 			left.Store(int32(rng.IntN(20)))
 			status := []wire.Status{wire.Busy, wire.Unavailable, wire.ShuttingDown, wire.NotLeader}[rng.IntN(4)]
-			fc.on(func(_ int, fs *fakeSession, r *wire.Request) bool {
+			fc.setHooks(func(_ int, fs *fakeSession, r *wire.Request) bool {
 				if r.Op == wire.OpTopology || left.Add(-1) < 0 {
 					return false
 				}
@@ -124,18 +124,18 @@ func TestChaos_IncrementsTakeEffectOnceUnderRandomFaults(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(4) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			answered, unknown := runChaos(t, seed)
-			if answered < 500 {
-				t.Errorf("%d increments were acknowledged, want at least 500", answered)
+			acked, unknown := runChaos(t, seed)
+			if acked < 500 {
+				t.Errorf("%d increments were acknowledged, want at least 500", acked)
 			}
-			t.Logf("%d increments acknowledged, %d with an unknown outcome", answered, unknown)
+			t.Logf("%d increments acknowledged, %d with an unknown outcome", acked, unknown)
 		})
 	}
 }
 
 // runChaos runs 12 callers against nemesis for 20 seconds of fake time. It returns the number of
 // increments that were acknowledged and the number whose outcome is unknown.
-func runChaos(t *testing.T, seed uint64) (answered, unknown int64) {
+func runChaos(t *testing.T, seed uint64) (acked, unknown int64) {
 	clusterBubble(t, 5, 10, func(t *testing.T, fc *fakeCluster, c *Client) {
 		stop := make(chan struct{})
 		var workers, faults sync.WaitGroup
@@ -143,7 +143,7 @@ func runChaos(t *testing.T, seed uint64) (answered, unknown int64) {
 		for w := range 12 {
 			workers.Go(func() {
 				a, u := runCounter(t, c, fmt.Sprint("counter-", w), rand.New(rand.NewPCG(seed, uint64(100+w))), stop)
-				atomic.AddInt64(&answered, a)
+				atomic.AddInt64(&acked, a)
 				atomic.AddInt64(&unknown, u)
 			})
 		}
@@ -152,13 +152,13 @@ func runChaos(t *testing.T, seed uint64) (answered, unknown int64) {
 		faults.Wait()
 		workers.Wait()
 	}, func(o *Options) { o.MaxInFlight = 8 })
-	return answered, unknown
+	return acked, unknown
 }
 
 // runCounter reads and increments one key until stop is closed. Every value that it observes must
 // be between two bounds: low counts the increments that have definitely been applied, and high also
 // includes those that may have been applied.
-func runCounter(t *testing.T, c *Client, key string, rng *rand.Rand, stop <-chan struct{}) (answered, unknown int64) {
+func runCounter(t *testing.T, c *Client, key string, rng *rand.Rand, stop <-chan struct{}) (acked, unknown int64) {
 	var low, high int64
 	check := func(n int64, what string) {
 		if n < low || n > high {
@@ -174,7 +174,7 @@ func runCounter(t *testing.T, c *Client, key string, rng *rand.Rand, stop <-chan
 			n, err := c.Increment(context.Background(), key, 0)
 			must(t, err)
 			check(n, "the final read")
-			return answered, unknown
+			return acked, unknown
 		default:
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), time.Duration(500+rng.IntN(4000))*time.Millisecond)
@@ -208,7 +208,7 @@ func runCounter(t *testing.T, c *Client, key string, rng *rand.Rand, stop <-chan
 			case len(results) == 3 && lastErr == nil:
 				low += 2
 				check(results[2].Int, "a batch")
-				answered += 2
+				acked += 2
 			case errors.Is(lastErr, ErrUnknownOutcome):
 				unknown += 2
 			default:
@@ -222,7 +222,7 @@ func runCounter(t *testing.T, c *Client, key string, rng *rand.Rand, stop <-chan
 			case err == nil:
 				low++
 				check(n, "an increment")
-				answered++
+				acked++
 			case errors.Is(err, ErrUnknownOutcome):
 				unknown++
 			default:

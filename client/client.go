@@ -29,7 +29,7 @@ func (c *Client) Get(ctx context.Context, key string, opts ...Option) ([]byte, e
 
 // get reads the value of key into dst, or into a new slice if dst is nil. On error, it returns dst.
 func (c *Client) get(ctx context.Context, key string, dst []byte, opts []Option) ([]byte, error) {
-	cl := c.begin(wire.OpGet, c.stored(key))
+	cl := c.begin(wire.OpGet, c.storedKey(key))
 	defer c.release(cl)
 	cl.dst = dst
 	if err := c.doWith(ctx, cl, opts, readOptions); err != nil {
@@ -48,7 +48,7 @@ func (c *Client) GetInto(ctx context.Context, key string, dst []byte, opts ...Op
 // GetEntry returns the value, version and expiry time of key. It returns [ErrNotFound] if the key
 // does not exist. It accepts the read options (see [Option]).
 func (c *Client) GetEntry(ctx context.Context, key string, opts ...Option) (Entry, error) {
-	cl := c.begin(wire.OpGet, c.stored(key))
+	cl := c.begin(wire.OpGet, c.storedKey(key))
 	defer c.release(cl)
 	cl.req.OpFlags |= wire.GetMeta
 	if err := c.doWith(ctx, cl, opts, readOptions); err != nil {
@@ -69,7 +69,7 @@ func (c *Client) GetEntry(ctx context.Context, key string, opts ...Option) (Entr
 // [IfVersion] to make the write conditional. Put also accepts [WithPrevious] and the write options
 // (see [Option]).
 func (c *Client) Put(ctx context.Context, key string, value []byte, opts ...Option) (version uint64, err error) {
-	cl := c.begin(wire.OpPut, c.stored(key))
+	cl := c.begin(wire.OpPut, c.storedKey(key))
 	defer c.release(cl)
 	cl.value = value
 	return c.doWrite(ctx, cl, opts, putOptions)
@@ -85,8 +85,8 @@ func (c *Client) doWrite(ctx context.Context, cl *call, opts []Option, allowed o
 		cl.dst = cl.scratch[:0]
 	}
 	err = c.do(ctx, cl)
-	if malformed := cl.fillPrevious(); malformed != nil && err == nil {
-		err = c.malformed(cl, malformed)
+	if decodeErr := cl.fillPrevious(); decodeErr != nil && err == nil {
+		err = c.malformed(cl, decodeErr)
 	}
 	if err != nil {
 		return 0, err
@@ -116,7 +116,7 @@ const putOptions = writeOptions | optTTL | optExpireAt | optKeepTTL |
 func (c *Client) CompareAndPut(
 	ctx context.Context, key string, version uint64, value []byte, opts ...Option,
 ) (newVersion uint64, err error) {
-	cl := c.begin(wire.OpPut, c.stored(key))
+	cl := c.begin(wire.OpPut, c.storedKey(key))
 	defer c.release(cl)
 	cl.req.OpFlags |= wire.WriteIfVersion
 	cl.ifVersion = version
@@ -127,7 +127,7 @@ func (c *Client) CompareAndPut(
 // Delete removes key and reports whether it existed. Deleting a key that does not exist is not an
 // error. Delete accepts [IfVersion], [WithPrevious] and the write options (see [Option]).
 func (c *Client) Delete(ctx context.Context, key string, opts ...Option) (deleted bool, err error) {
-	cl := c.begin(wire.OpDelete, c.stored(key))
+	cl := c.begin(wire.OpDelete, c.storedKey(key))
 	defer c.release(cl)
 	_, err = c.doWrite(ctx, cl, opts, writeOptions|optIfVersion|optPrevious)
 	if errors.Is(err, ErrNotFound) {
@@ -143,7 +143,7 @@ func (c *Client) Delete(ctx context.Context, key string, opts ...Option) (delete
 // A key that does not exist is treated as 0 and created. [WithTTL] and [WithExpireAt] take effect
 // only in that case. Increment also accepts the write options (see [Option]).
 func (c *Client) Increment(ctx context.Context, key string, delta int64, opts ...Option) (int64, error) {
-	cl := c.begin(wire.OpIncrement, c.stored(key))
+	cl := c.begin(wire.OpIncrement, c.storedKey(key))
 	defer c.release(cl)
 	cl.delta = delta
 	cl.dst = cl.scratch[:0]

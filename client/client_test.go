@@ -26,13 +26,13 @@ func TestMain(m *testing.M) {
 
 // open returns a client that is connected to s, after applying the given changes to its options.
 // The client is closed when the test ends.
-func open(t testing.TB, s *fakeServer, change ...func(*Options)) *Client {
+func open(t testing.TB, s *fakeServer, configure ...func(*Options)) *Client {
 	t.Helper()
 	opts := Options{Addresses: []string{s.address()}}
 	if s.listener == nil {
 		opts.Dial = s.dialPipe
 	}
-	for _, f := range change {
+	for _, f := range configure {
 		f(&opts)
 	}
 	c, err := Open(context.Background(), opts)
@@ -51,15 +51,15 @@ func eachServer(t *testing.T, f func(t *testing.T, c *Client)) {
 	if StartRealNode == nil { // real nodes are available only in integration tests
 		return
 	}
-	real := func(t *testing.T, secure bool) {
-		address, security := StartRealNode(t, secure)
-		c, err := Open(context.Background(), Options{Addresses: []string{address}, TLS: security})
+	runReal := func(t *testing.T, secure bool) {
+		address, tlsConfig := StartRealNode(t, secure)
+		c, err := Open(context.Background(), Options{Addresses: []string{address}, TLS: tlsConfig})
 		must(t, err)
 		t.Cleanup(func() { c.Close() })
 		f(t, c)
 	}
-	t.Run("real", func(t *testing.T) { real(t, false) })
-	t.Run("real over TLS", func(t *testing.T) { real(t, true) })
+	t.Run("real", func(t *testing.T) { runReal(t, false) })
+	t.Run("real over TLS", func(t *testing.T) { runReal(t, true) })
 }
 
 // These helpers are exported for the tests that use a real server. Those tests must be in package
@@ -295,7 +295,7 @@ func TestOptions_HeaderOptionsReachTheServer(t *testing.T) {
 	s := newFakeServer(t)
 	c := open(t, s)
 	seen := make(chan wire.Request, 1)
-	s.on(func(_ *fakeSession, r *wire.Request) bool {
+	s.setIntercept(func(_ *fakeSession, r *wire.Request) bool {
 		seen <- *r
 		return false
 	})
@@ -410,10 +410,10 @@ func TestScan_FindsTheKeys(t *testing.T) {
 				break
 			}
 		}
-		ended, cancel := context.WithCancel(ctx)
+		canceled, cancel := context.WithCancel(ctx)
 		cancel()
 		errs := 0
-		for _, err := range c.Scan(ended) {
+		for _, err := range c.Scan(canceled) {
 			wantErr(t, err, ErrCanceled)
 			errs++
 		}

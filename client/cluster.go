@@ -176,14 +176,14 @@ func (c *Client) doAll(ctx context.Context, calls []*call) []error {
 	errs := make([]error, len(calls))
 	conns := make([]*conn, len(calls))
 	deadlines := make([]time.Time, len(calls))
-	inTime := make([]bool, len(calls))
+	live := make([]bool, len(calls))
 	for i, cl := range calls {
 		if c.opts.Observer != nil {
 			end := c.observe(ctx, cl)
 			defer func() { end(errs[i]) }()
 		}
-		deadlines[i], inTime[i] = c.applyDeadline(ctx, cl)
-		if inTime[i] {
+		deadlines[i], live[i] = c.applyDeadline(ctx, cl)
+		if live[i] {
 			conns[i] = c.launch(ctx, cl)
 		} else {
 			errs[i] = c.failure(cl, nil)
@@ -191,7 +191,7 @@ func (c *Client) doAll(ctx context.Context, calls []*call) []error {
 	}
 	var wg sync.WaitGroup
 	for i, cl := range calls {
-		if !inTime[i] {
+		if !live[i] {
 			continue
 		}
 		if conns[i] != nil && c.awaitSuccess(ctx, cl, conns[i]) {
@@ -252,8 +252,8 @@ func (c *Client) onLeadersOnce(
 ) (again bool, err error) {
 	const op = wire.OpCount
 	r := c.routes.Load()
-	leaders, complete := r.leaders()
-	if !complete {
+	leaders, allKnown := r.leaders()
+	if !allKnown {
 		return true, &Error{Op: op.Name(), Status: statusUnavailable, Message: "the leader of a partition is unknown"}
 	}
 	var calls []*call
@@ -312,7 +312,7 @@ func (c *Client) onLeadersOnce(
 
 // leaders returns the leader of each partition, and reports whether all leaders are known. If r is
 // nil, as it is for a standalone server, leaders returns nil and true.
-func (r *routes) leaders() (all []*node, complete bool) {
+func (r *routes) leaders() (all []*node, allKnown bool) {
 	if r == nil {
 		return nil, true
 	}

@@ -73,7 +73,7 @@ func TestFailover_TheDeadlineDoesNotHideWhyAPartitionIsUnavailable(t *testing.T)
 	// deadline expires.
 	for _, delay := range []time.Duration{290 * time.Millisecond, 1100 * time.Millisecond, 4 * time.Second} {
 		clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
-			fc.on(func(_ int, fs *fakeSession, r *wire.Request) bool {
+			fc.setHooks(func(_ int, fs *fakeSession, r *wire.Request) bool {
 				if r.Op != wire.OpPut && r.Op != wire.OpGet {
 					return false
 				}
@@ -103,7 +103,7 @@ func TestFailover_TheDeadlineDoesNotHideWhyAPartitionIsUnavailable(t *testing.T)
 func TestFailover_AnUnknownOutcomeNamesTheUnavailablePartition(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		status := wire.UnknownOutcome
-		fc.on(func(_ int, fs *fakeSession, r *wire.Request) bool {
+		fc.setHooks(func(_ int, fs *fakeSession, r *wire.Request) bool {
 			if r.Op != wire.OpPut {
 				return false
 			}

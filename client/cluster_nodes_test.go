@@ -221,7 +221,7 @@ func TestCountAndFlush_CoverAllPartitions(t *testing.T) {
 		}
 		// The total must be correct even if a leader changes during the count.
 		moved := false
-		fc.on(func(node int, _ *fakeSession, r *wire.Request) bool {
+		fc.setHooks(func(node int, _ *fakeSession, r *wire.Request) bool {
 			fc.mu.Lock()
 			first := r.Op == wire.OpCount && !moved
 			moved = moved || first
@@ -235,7 +235,7 @@ func TestCountAndFlush_CoverAllPartitions(t *testing.T) {
 			t.Errorf("Count() = %d, %v, want 100", n, err)
 		}
 		// It must also be correct if a leader dies.
-		fc.on(nil, nil)
+		fc.setHooks(nil, nil)
 		fc.kill(2)
 		synctest.Wait()
 		result := make(chan int64)
@@ -249,8 +249,8 @@ func TestCountAndFlush_CoverAllPartitions(t *testing.T) {
 		if n := <-result; n != 100 {
 			t.Errorf("Count() across a failover = %d, want 100", n)
 		}
-		_, invalid := c.Count(ctx, WithTTL(time.Second))
-		wantErr(t, invalid, ErrInvalidArgument)
+		_, optErr := c.Count(ctx, WithTTL(time.Second))
+		wantErr(t, optErr, ErrInvalidArgument)
 		must(t, c.Flush(ctx))
 		if n, err := c.Count(ctx); n != 0 || err != nil {
 			t.Errorf("Count() = %d, %v, want 0", n, err)
@@ -286,7 +286,7 @@ func TestFlush_IsRetriedOnlyIfBothServersSupportSessions(t *testing.T) {
 			}
 			fc.nodes[0].dropConnections()
 			time.Sleep(time.Minute)
-			fc.on(func(_ int, fs *fakeSession, r *wire.Request) bool {
+			fc.setHooks(func(_ int, fs *fakeSession, r *wire.Request) bool {
 				lost := r.Op == wire.OpFlush && attempts.Add(1) == 1
 				if lost {
 					fc.nodes[0].dropConnections()
@@ -303,9 +303,9 @@ func TestFlush_IsRetriedOnlyIfBothServersSupportSessions(t *testing.T) {
 func TestWithNode_SelectsTheNode(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		ctx := context.Background()
-		at := -1
-		fc.on(func(node int, fs *fakeSession, r *wire.Request) bool {
-			at = node
+		lastNode := -1
+		fc.setHooks(func(node int, fs *fakeSession, r *wire.Request) bool {
+			lastNode = node
 			if r.Op == wire.OpAdmin {
 				fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 0, []byte("{}"))
 				return true
@@ -315,23 +315,23 @@ func TestWithNode_SelectsTheNode(t *testing.T) {
 		for i := range 3 {
 			for _, name := range []string{fmt.Sprint("id-", i), fakeAddress(i)} {
 				must(t, c.Ping(ctx, WithNode(name)))
-				if at != i {
-					t.Errorf("Ping(WithNode(%s)) went to node %d, want %d", name, at, i)
+				if lastNode != i {
+					t.Errorf("Ping(WithNode(%s)) went to node %d, want %d", name, lastNode, i)
 				}
 				_, err := c.Stats(ctx, WithNode(name))
 				must(t, err)
 				_, err = c.Admin(ctx, []byte("{}"), WithNode(name))
 				must(t, err)
 				must(t, c.Snapshot(ctx, WithNode(name)))
-				if at != i {
-					t.Errorf("Snapshot(WithNode(%s)) went to node %d, want %d", name, at, i)
+				if lastNode != i {
+					t.Errorf("Snapshot(WithNode(%s)) went to node %d, want %d", name, lastNode, i)
 				}
 			}
 		}
 		wantErr(t, c.Ping(ctx, WithNode("nobody")), ErrInvalidArgument)
 		snapshots := 0
 		var mu sync.Mutex
-		fc.on(func(_ int, _ *fakeSession, r *wire.Request) bool {
+		fc.setHooks(func(_ int, _ *fakeSession, r *wire.Request) bool {
 			mu.Lock()
 			defer mu.Unlock()
 			if r.Op == wire.OpSnapshot && r.OpFlags == wire.SnapshotWait {

@@ -64,7 +64,7 @@ func TestRelaxedReads_FallBackToTheLeaderWhenRejected(t *testing.T) {
 		_, err := c.Put(context.Background(), key, nil)
 		must(t, err)
 		for _, status := range []wire.Status{wire.NotLeader, wire.Unavailable} {
-			fc.on(func(node int, fs *fakeSession, r *wire.Request) bool {
+			fc.setHooks(func(node int, fs *fakeSession, r *wire.Request) bool {
 				if r.Op != wire.OpGet || node == 0 {
 					return false
 				}
@@ -88,7 +88,7 @@ func TestRelaxedReads_RedirectToADeadLeaderDoesNotOverrideTheTopology(t *testing
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		key := fc.keyIn(0)
 		fc.kill(2)
-		fc.on(func(node int, fs *fakeSession, r *wire.Request) bool {
+		fc.setHooks(func(node int, fs *fakeSession, r *wire.Request) bool {
 			if r.Op != wire.OpGet || node != 1 {
 				return false
 			}
@@ -138,10 +138,10 @@ func TestRelaxedReads_MoveAwayFromAHungReplica(t *testing.T) {
 func TestSessionReads_SendTheHighestIndexSeen(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		ctx := context.Background()
-		var asked []uint64
-		fc.on(func(_ int, _ *fakeSession, r *wire.Request) bool {
+		var gotTokens []uint64
+		fc.setHooks(func(_ int, _ *fakeSession, r *wire.Request) bool {
 			if r.Flags&wire.FlagConsistency != 0 {
-				asked = append(asked, r.ConsistencyArg)
+				gotTokens = append(gotTokens, r.ConsistencyArg)
 			}
 			return false
 		}, nil)
@@ -152,12 +152,12 @@ func TestSessionReads_SendTheHighestIndexSeen(t *testing.T) {
 			}
 		}
 		key := fc.keyIn(0)
-		other := fc.keyIn(1)
+		otherKey := fc.keyIn(1)
 		read(key)
 		v1, err := c.Put(ctx, key, nil)
 		must(t, err)
 		read(key)
-		read(other)
+		read(otherKey)
 		var b Batch
 		b.Put(key, nil)
 		b.Put(fc.keysIn(0, 2)[1], nil)
@@ -170,15 +170,15 @@ func TestSessionReads_SendTheHighestIndexSeen(t *testing.T) {
 		fc.mu.Unlock()
 		read(key) // the reply carries the new index
 		read(key)
-		_, err = c.GetBatch(ctx, []string{key, other, key}, WithConsistency(SessionReads))
+		_, err = c.GetBatch(ctx, []string{key, otherKey, key}, WithConsistency(SessionReads))
 		must(t, err)
 		// GetBatch sends one request for each of the two partitions, and they may arrive in either
 		// order.
-		last := asked[len(asked)-2:]
+		last := gotTokens[len(gotTokens)-2:]
 		slices.Sort(last)
 		want := []uint64{0, v1, 0, results[1].Version, results[1].Version, newest, 0, newest}
-		if !slices.Equal(asked, want) {
-			t.Errorf("the session reads carried the tokens %v, want %v", asked, want)
+		if !slices.Equal(gotTokens, want) {
+			t.Errorf("the session reads carried the tokens %v, want %v", gotTokens, want)
 		}
 	})
 }

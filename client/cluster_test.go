@@ -124,7 +124,7 @@ func TestRouting_StaleTopologyIsIgnored(t *testing.T) {
 		before := fc.topology()
 		fc.mu.Unlock()
 		fc.pushing = false
-		fc.on(func(_ int, fs *fakeSession, r *wire.Request) bool { // prevent topology refreshes
+		fc.setHooks(func(_ int, fs *fakeSession, r *wire.Request) bool { // prevent topology refreshes
 			if r.Op == wire.OpTopology {
 				fs.out = wire.AppendErrorReply(fs.out, r.ID, wire.Loading, 0, "")
 			}
@@ -193,14 +193,14 @@ func TestRouting_SessionReadsRenewTheirTokenAfterASplit(t *testing.T) {
 			_, err := c.Put(ctx, key, []byte(key))
 			must(t, err)
 		}
-		into := fc.split(0, 2)
+		newPart := fc.split(0, 2)
 		time.Sleep(time.Second)
-		var asked []wire.Consistency
-		fc.on(func(_ int, _ *fakeSession, r *wire.Request) bool {
-			if r.Op == wire.OpGet && fc.partitionOf(r) == into {
-				if asked = append(asked, r.Consistency); len(asked) > 1 && r.ConsistencyArg < fc.applied[into] {
+		var levels []wire.Consistency
+		fc.setHooks(func(_ int, _ *fakeSession, r *wire.Request) bool {
+			if r.Op == wire.OpGet && fc.partitionOf(r) == newPart {
+				if levels = append(levels, r.Consistency); len(levels) > 1 && r.ConsistencyArg < fc.applied[newPart] {
 					t.Errorf("a session read carried the token %d, want at least %d",
-						r.ConsistencyArg, fc.applied[into])
+						r.ConsistencyArg, fc.applied[newPart])
 				}
 			}
 			return false
@@ -212,9 +212,9 @@ func TestRouting_SessionReadsRenewTheirTokenAfterASplit(t *testing.T) {
 		}
 		_, err := c.GetBatch(ctx, keys)
 		must(t, err)
-		if len(asked) < 2 || asked[0] != wire.Linearizable || slices.ContainsFunc(asked[1:], func(c wire.Consistency) bool { return c != wire.SessionReads }) {
+		if len(levels) < 2 || levels[0] != wire.Linearizable || slices.ContainsFunc(levels[1:], func(c wire.Consistency) bool { return c != wire.SessionReads }) {
 			t.Errorf("reads of the new partition used the levels %v, want Linearizable once and "+
-				"then SessionReads", asked)
+				"then SessionReads", levels)
 		}
 		if n := fc.rejections(); n != 0 {
 			t.Errorf("%d requests went to a node that is not the leader, want 0", n)

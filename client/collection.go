@@ -25,17 +25,17 @@ type collection struct {
 }
 
 func (c *Client) collection(key string, opts []Option) collection {
-	return collection{c: c, key: c.stored(key), opts: opts}
+	return collection{c: c, key: c.storedKey(key), opts: opts}
 }
 
 // read executes a read-only command and decodes its reply with parse.
-func read[T any](ctx context.Context, v collection, as func(*reply) T, args ...string) (T, error) {
-	return runCommand(ctx, v, wire.CommandReads, as, args)
+func read[T any](ctx context.Context, v collection, parse func(*reply) T, args ...string) (T, error) {
+	return runCommand(ctx, v, wire.CommandReads, parse, args)
 }
 
 // write executes a command that may modify data and decodes its reply with parse.
-func write[T any](ctx context.Context, v collection, as func(*reply) T, args ...string) (T, error) {
-	return runCommand(ctx, v, 0, as, args)
+func write[T any](ctx context.Context, v collection, parse func(*reply) T, args ...string) (T, error) {
+	return runCommand(ctx, v, 0, parse, args)
 }
 
 // keyCount returns the number of keys in a command issued by a collection. The keys directly follow
@@ -54,7 +54,7 @@ func keyCount(args []string) int {
 // it sends nothing and returns the zero value (see withList). Within a transaction, it also records
 // the version of the key that was read.
 func runCommand[T any](
-	ctx context.Context, v collection, opFlags uint8, as func(*reply) T, args []string,
+	ctx context.Context, v collection, opFlags uint8, parse func(*reply) T, args []string,
 ) (value T, err error) {
 	if args == nil {
 		return value, nil
@@ -77,7 +77,7 @@ func runCommand[T any](
 		return value, err
 	}
 	r := reply{rest: cl.dst}
-	if value = as(&r); r.err != nil {
+	if value = parse(&r); r.err != nil {
 		err = v.c.annotate(cl, r.err)
 	}
 	if v.txn != nil {
@@ -103,12 +103,12 @@ func (cl *call) setCommandFor(respVersion uint8, args []string) {
 // options.
 func (cl *call) applyMatching(opts []Option) error {
 	matching := writeOptions
-	other := readOptions
+	skipped := readOptions
 	if cl.req.OpFlags&wire.CommandReads != 0 {
-		matching, other = other, matching
+		matching, skipped = skipped, matching
 	}
 	for i := range opts {
-		if opts[i].kind&matching == 0 && opts[i].kind&other != 0 {
+		if opts[i].kind&matching == 0 && opts[i].kind&skipped != 0 {
 			continue
 		}
 		if err := cl.apply(opts[i:i+1], matching); err != nil {
@@ -140,34 +140,34 @@ func popOrWait[T any](
 	v collection,
 	opts []Option,
 	opFlags uint8,
-	as func(*reply) T,
+	parse func(*reply) T,
 	args, blocking []string,
-) (none T, _ error) {
+) (zero T, _ error) {
 	for _, o := range opts {
 		if o.kind != optWait {
-			return none, invalidArgument(args[0], v.key, o.misplaced())
+			return zero, invalidArgument(args[0], v.key, o.unsupportedText())
 		}
 	}
 	if len(opts) == 0 {
-		return runCommand(ctx, v, opFlags, as, args)
+		return runCommand(ctx, v, opFlags, parse, args)
 	}
 	attempt := v
 	attempt.probes = true
-	awaited := blocking
+	waitArgs := blocking
 	if blocking[0] == "BLMOVE" { // only the source's leader can wait for the source list
-		awaited = []string{"BLPOP", v.key, "0"}
+		waitArgs = []string{"BLPOP", v.key, "0"}
 	}
 	for {
 		// Options.Timeout must not apply here. The command may have removed an element just before
 		// a long failover, and giving up would lose that element.
-		limit, cancel := context.WithTimeout(ctx, retry.DefaultAges().Retry)
-		value, err := runCommand(limit, attempt, opFlags, as, blocking)
+		attemptCtx, cancel := context.WithTimeout(ctx, retry.DefaultAges().Retry)
+		value, err := runCommand(attemptCtx, attempt, opFlags, parse, blocking)
 		cancel()
 		if !errors.Is(err, ErrNotFound) {
 			return value, err
 		}
-		limit, cancel = context.WithTimeout(ctx, blockTimeout)
-		_, err = runCommand(limit, v, wire.CommandReads|wire.CommandAwait, asInt, awaited)
+		attemptCtx, cancel = context.WithTimeout(ctx, blockTimeout)
+		_, err = runCommand(attemptCtx, v, wire.CommandReads|wire.CommandAwait, asInt, waitArgs)
 		cancel()
 		if err != nil && (ctx.Err() != nil || !errors.Is(err, ErrTimeout)) {
 			return value, err

@@ -30,13 +30,13 @@ func openReal(t testing.TB, change ...func(*vegadb.Config)) *Client {
 
 // A transcript records the results of a sequence of calls as text, so that they can be compared
 // with a list of expected results.
-type steps struct{ got []string }
+type transcript struct{ got []string }
 
 // record appends one call's results, formatted with fmt.Sprint. Since Sprint adds no space next to
 // a string, "Ann<nil>" stands for the string "Ann" and a nil error, and "3 <nil>" for the number 3
 // and a nil error. A call that fails with a well-known error is recorded as just the text of that
 // Err variable.
-func (s *steps) record(results ...any) {
+func (s *transcript) record(results ...any) {
 	line := fmt.Sprint(results...)
 	for _, known := range []error{ErrNotFound, ErrWrongType, ErrNotInteger, ErrOverflow, ErrAlreadyExists, ErrInvalidArgument, ErrTimeout} {
 		if err, ok := results[len(results)-1].(error); ok && errors.Is(err, known) {
@@ -48,7 +48,7 @@ func (s *steps) record(results ...any) {
 
 // want fails the test unless the recorded results equal want, with one element for each call to
 // record.
-func (s *steps) want(t *testing.T, want ...string) {
+func (s *transcript) want(t *testing.T, want ...string) {
 	t.Helper()
 	for i := range max(len(want), len(s.got)) {
 		if i >= len(want) || i >= len(s.got) || s.got[i] != want[i] {
@@ -61,7 +61,7 @@ func (s *steps) want(t *testing.T, want ...string) {
 func TestHash_MethodsRunTheirCommands(t *testing.T) {
 	c := openReal(t)
 	ctx := t.Context()
-	s := new(steps)
+	s := new(transcript)
 	h := c.Hash("user:1")
 	s.record(h.Get(ctx, "name"))
 	s.record(h.Set(ctx, "name", "Ann"))
@@ -93,7 +93,7 @@ func TestHash_MethodsRunTheirCommands(t *testing.T) {
 func TestList_MethodsRunTheirCommands(t *testing.T) {
 	c := openReal(t)
 	ctx := t.Context()
-	s := new(steps)
+	s := new(transcript)
 	l := c.List("jobs")
 	s.record(l.PopLeft(ctx))
 	s.record(l.PushRight(ctx, "b", "c", "d", "c"))
@@ -118,7 +118,7 @@ func TestList_MethodsRunTheirCommands(t *testing.T) {
 func TestSet_MethodsRunTheirCommands(t *testing.T) {
 	c := openReal(t)
 	ctx := t.Context()
-	s := new(steps)
+	s := new(transcript)
 	sorted := func(members []string, err error) (string, error) {
 		slices.Sort(members)
 		return fmt.Sprint(members), err
@@ -142,7 +142,7 @@ func TestSet_MethodsRunTheirCommands(t *testing.T) {
 func TestSortedSet_MethodsRunTheirCommands(t *testing.T) {
 	c := openReal(t)
 	ctx := t.Context()
-	s := new(steps)
+	s := new(transcript)
 	z := c.SortedSet("scores")
 	s.record(z.PopLowest(ctx))
 	s.record(z.Add(ctx, "ann", 1.5))
@@ -170,7 +170,7 @@ func TestSortedSet_MethodsRunTheirCommands(t *testing.T) {
 func TestStream_MethodsRunTheirCommands(t *testing.T) {
 	c := openReal(t)
 	ctx := t.Context()
-	s := new(steps)
+	s := new(transcript)
 	events := c.Stream("events")
 	fields := func(messages []Message, err error) (string, error) {
 		text := ""
@@ -221,11 +221,11 @@ func TestPop_WaitsForAnElement(t *testing.T) {
 			t.Fatalf("PopLeft() = %q, want %q", got, job)
 		}
 	}
-	timesOut(t, func(ctx context.Context) error {
+	wantTimeout(t, func(ctx context.Context) error {
 		_, err := c.List("jobs").PopLeft(ctx, WithWait())
 		return err
 	})
-	timesOut(t, func(ctx context.Context) error {
+	wantTimeout(t, func(ctx context.Context) error {
 		_, err := c.Stream("events").After(ctx, "0", 1, WithWait())
 		return err
 	})
@@ -234,7 +234,7 @@ func TestPop_WaitsForAnElement(t *testing.T) {
 // wantTimeout checks that call fails with ErrTimeout at its deadline. On a busy machine, the
 // deadline can pass while a write is in flight, in which case an unknown outcome is correct. When
 // that happens, wantTimeout tries again with twice the time, up to about 13 seconds.
-func timesOut(t *testing.T, call func(context.Context) error) {
+func wantTimeout(t *testing.T, call func(context.Context) error) {
 	t.Helper()
 	err := ErrUnknownOutcome
 	for limit := 50 * time.Millisecond; errors.Is(err, ErrUnknownOutcome) && limit < 20*time.Second; limit *= 2 {

@@ -55,7 +55,7 @@ func (c *Client) DoKey(
 	}
 	cl.tag = key
 	if c.routes.Load() != nil && len(args) > 2 {
-		c.describeRaw(cl, args)
+		c.routeRawCommand(cl, args)
 	}
 	cl.body = wire.AppendCommand(cl.body[:0], uint8(respVersion), args)
 	cl.value = cl.body
@@ -67,13 +67,13 @@ func (c *Client) DoKey(
 
 // routeRawCommand is like routeCommand, but accepts the byte slice arguments of DoKey. It skips
 // commands that have at most one key, which need no special routing.
-func (c *Client) describeRaw(cl *call, args [][]byte) {
+func (c *Client) routeRawCommand(cl *call, args [][]byte) {
 	name := strings.ToLower(string(args[0]))
 	if shape := knownCommands[name]; shape.first == shape.last && !slices.Contains(scriptCommands, name) {
 		return
 	}
 	words := resp.Words(args)
-	c.describe(cl, name, words, keyPositions(name, words))
+	c.routeCommand(cl, name, words, keyPositions(name, words))
 }
 
 // Admin sends an administrative request to a node and returns the reply. Both are encoded as JSON,

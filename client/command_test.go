@@ -10,18 +10,18 @@ import (
 
 // decodeCommand decodes the body of a COMMAND request into its RESP version and arguments.
 func decodeCommand(t *testing.T, body []byte) (version uint8, args []string) {
-	var walk wire.CommandArgs
-	if err := walk.Decode(body); err != nil {
+	var iter wire.CommandArgs
+	if err := iter.Decode(body); err != nil {
 		t.Error(err)
 		return 0, nil
 	}
 	for {
-		arg, ok, err := walk.Next()
+		arg, ok, err := iter.Next()
 		if err != nil {
 			t.Error(err)
 		}
 		if !ok {
-			return walk.RESPVersion, args
+			return iter.RESPVersion, args
 		}
 		args = append(args, string(arg))
 	}
@@ -29,7 +29,7 @@ func decodeCommand(t *testing.T, body []byte) (version uint8, args []string) {
 
 func TestDo_SendsACommandAndReturnsItsReply(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
-		s.on(func(fs *fakeSession, r *wire.Request) bool {
+		s.setIntercept(func(fs *fakeSession, r *wire.Request) bool {
 			version, args := decodeCommand(t, r.Body)
 			if version != 3 || len(args) != 3 || args[0] != "GETRANGE" || args[2] != "" || r.Writes() {
 				t.Errorf("the server got %+v with RESP%d and arguments %q, want a read-only RESP3 GETRANGE",
@@ -43,7 +43,7 @@ func TestDo_SendsACommandAndReturnsItsReply(t *testing.T) {
 			t.Errorf(`DoRaw(GETRANGE) = %q, %v, want the bulk string "hi"`, reply, err)
 		}
 		large := bytes.Repeat([]byte("x"), 100_000)
-		s.on(func(fs *fakeSession, r *wire.Request) bool {
+		s.setIntercept(func(fs *fakeSession, r *wire.Request) bool {
 			if _, args := decodeCommand(t, r.Body); len(args) != 3 || len(args[2]) != len(large) || !r.Writes() {
 				t.Errorf("the server got %+v with %d arguments, want a write with 3 arguments and the whole value",
 					r.Op, len(args))
@@ -78,7 +78,7 @@ func TestDo_LostCommandIsRetriedOnlyIfReadOnly(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		for _, readOnly := range []bool{true, false} {
 			lost := false
-			s.on(func(fs *fakeSession, r *wire.Request) bool {
+			s.setIntercept(func(fs *fakeSession, r *wire.Request) bool {
 				if !lost {
 					lost = true
 					fs.nc.Close()
@@ -99,7 +99,7 @@ func TestDo_LostCommandIsRetriedOnlyIfReadOnly(t *testing.T) {
 
 func TestAdmin_CarriesJSON(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
-		s.on(func(fs *fakeSession, r *wire.Request) bool {
+		s.setIntercept(func(fs *fakeSession, r *wire.Request) bool {
 			if r.Op != wire.OpAdmin || string(r.Body) != `{"op":"status"}` {
 				t.Errorf("the server got %v with %s, want ADMIN with the status request", r.Op, r.Body)
 			}

@@ -69,7 +69,7 @@ func TestConcurrency_CancelingDoesNotAffectOtherCalls(t *testing.T) {
 			}
 		}
 	})
-	var answered, ended atomic.Int64
+	var succeeded, interrupted atomic.Int64
 	for g := range 100 {
 		wg.Go(func() {
 			key := fmt.Sprint("key", g)
@@ -77,9 +77,9 @@ func TestConcurrency_CancelingDoesNotAffectOtherCalls(t *testing.T) {
 			dst := make([]byte, 0, 64)
 			for i := range 100 {
 				ctx, cancel := context.WithCancel(context.Background())
-				waitLimit := rng.IntN(20)
+				yields := rng.IntN(20)
 				go func() {
-					for range waitLimit {
+					for range yields {
 						runtime.Gosched()
 					}
 					if i%3 != 0 {
@@ -94,9 +94,9 @@ func TestConcurrency_CancelingDoesNotAffectOtherCalls(t *testing.T) {
 					if err == nil && string(got) != want {
 						t.Errorf("GetInto(%s) = %q, want %q", key, got, want)
 					}
-					answered.Add(1)
+					succeeded.Add(1)
 				} else if errors.Is(err, ErrCanceled) || errors.Is(err, ErrUnknownOutcome) {
-					ended.Add(1)
+					interrupted.Add(1)
 				} else {
 					t.Error(err)
 				}
@@ -112,8 +112,8 @@ func TestConcurrency_CancelingDoesNotAffectOtherCalls(t *testing.T) {
 	wg.Wait()
 	close(stop)
 	breaker.Wait()
-	if answered.Load() == 0 || ended.Load() == 0 {
-		t.Fatalf("%d calls succeeded and %d were interrupted, want some of each", answered.Load(), ended.Load())
+	if succeeded.Load() == 0 || interrupted.Load() == 0 {
+		t.Fatalf("%d calls succeeded and %d were interrupted, want some of each", succeeded.Load(), interrupted.Load())
 	}
 }
 
@@ -138,17 +138,17 @@ func TestConcurrency_NoSlotIsLeaked(t *testing.T) {
 	cn := c.seeds[0].links[0].conn.Load()
 	for deadline := time.Now().Add(time.Minute); ; runtime.Gosched() {
 		cn.mu.Lock()
-		unreleased := cn.inFlight
+		inFlight := cn.inFlight
 		bytes := cn.inFlightBytes
 		waiting := cn.waiting.first
-		free := len(cn.slots) - len(cn.free)
+		slotsInUse := len(cn.slots) - len(cn.free)
 		cn.mu.Unlock()
-		if unreleased == 0 && bytes == 0 && waiting == nil && free == 0 {
+		if inFlight == 0 && bytes == 0 && waiting == nil && slotsInUse == 0 {
 			return
 		}
 		if time.Now().After(deadline) {
 			t.Fatalf("%d requests and %d bytes in flight, %d slots in use, first waiting call %v, want none",
-				unreleased, bytes, free, waiting)
+				inFlight, bytes, slotsInUse, waiting)
 		}
 	}
 }
@@ -157,7 +157,7 @@ func TestConcurrency_NoSlotIsLeaked(t *testing.T) {
 // allocating.
 func staticServer(t testing.TB, value []byte) *fakeServer {
 	s := newFakeServer(t)
-	s.on(func(fs *fakeSession, r *wire.Request) bool {
+	s.setIntercept(func(fs *fakeSession, r *wire.Request) bool {
 		if r.Op == wire.OpGet {
 			fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 7, value)
 		} else {

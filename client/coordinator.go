@@ -66,12 +66,12 @@ func (c *Client) routeByKeys(cl *call, keys []string) {
 		return
 	}
 	first := r.slots.Of(viewOf(keys[0]))
-	cl.spans = slices.ContainsFunc(keys[1:], func(key string) bool { return r.slots.Of(viewOf(key)) != first })
+	cl.spansPartitions = slices.ContainsFunc(keys[1:], func(key string) bool { return r.slots.Of(viewOf(key)) != first })
 	switch {
-	case !cl.spans:
+	case !cl.spansPartitions:
 	case cl.req.Writes():
 		cl.req.OpFlags |= wire.CommandAcross
-	case cl.readsSession():
+	case cl.isSessionRead():
 		cl.req.Consistency = wire.Linearizable // a session read can track only one partition's log index
 	}
 }

@@ -11,7 +11,7 @@ import (
 // prefix exactly once, and strips it from the keys that it returns.
 
 // storedKey returns key with the prefix for Options.Database added.
-func (c *Client) stored(key string) string {
+func (c *Client) storedKey(key string) string {
 	if c.prefix == "" {
 		return key
 	}
@@ -26,11 +26,11 @@ func (c *Client) storedKeys(keys []string) []string {
 	if c.prefix == "" {
 		return keys
 	}
-	all := make([]string, len(keys))
+	stored := make([]string, len(keys))
 	for i, key := range keys {
-		all[i] = c.stored(key)
+		stored[i] = c.storedKey(key)
 	}
-	return all
+	return stored
 }
 
 // inDatabase returns opts with an option prepended that restricts Count or Flush to

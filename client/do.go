@@ -39,8 +39,8 @@ func (c *Client) execute(ctx context.Context, cl *call) error {
 		return c.failure(cl, nil)
 	}
 	var err error
-	attempt := c.attemptContext(ctx, cl)
-	if cn := c.launch(attempt, cl); cn == nil || !c.awaitSuccess(attempt, cl, cn) {
+	attemptCtx := c.attemptContext(ctx, cl)
+	if cn := c.launch(attemptCtx, cl); cn == nil || !c.awaitSuccess(attemptCtx, cl, cn) {
 		err = c.retryOrFail(ctx, cl, deadline)
 	}
 	if cl.session != nil {
@@ -78,13 +78,13 @@ func (c *Client) applyDeadline(ctx context.Context, cl *call) (deadline time.Tim
 // setDeadline stores the time remaining until deadline in the request header. It returns false if
 // the deadline has passed.
 func (cl *call) setDeadline(deadline time.Time) bool {
-	left := time.Until(deadline)
-	if left <= 0 {
+	remaining := time.Until(deadline)
+	if remaining <= 0 {
 		return false
 	}
 	if cl.req.Flags&wire.FlagTimeLimit == 0 { // otherwise, keep the time limit that a proxy has set
 		cl.req.Flags |= wire.FlagDeadline
-		cl.req.DeadlineMs = uint32(min(left/time.Millisecond+1, 1<<31))
+		cl.req.DeadlineMs = uint32(min(remaining/time.Millisecond+1, 1<<31))
 	}
 	return true
 }
@@ -122,10 +122,10 @@ func (c *Client) send(ctx context.Context, cl *call, cn *conn) bool {
 	}
 	// A session read carries a token, which is the highest log index that the client has seen in
 	// the partition. The replica must not return older data.
-	if cl.readsSession() && !cl.raw {
+	if cl.isSessionRead() && !cl.raw {
 		cl.req.ConsistencyArg = 0
-		if seen := c.tokens.Load(); seen != nil {
-			cl.req.ConsistencyArg = seen.of(cl.partition)
+		if toks := c.tokens.Load(); toks != nil {
+			cl.req.ConsistencyArg = toks.of(cl.partition)
 		} else { // the server may be a router, which could otherwise pick any replica
 			cl.req.Consistency = wire.Linearizable
 		}
@@ -160,8 +160,8 @@ func (c *Client) succeeded(cl *call) bool {
 	if cl.try.Outcome != retry.Replied {
 		return false
 	}
-	if seen := c.tokens.Load(); seen != nil {
-		cl.recordIndex(seen)
+	if toks := c.tokens.Load(); toks != nil {
+		cl.recordIndex(toks)
 	}
 	if cl.try.Status != wire.OK {
 		return false
@@ -182,12 +182,12 @@ func (c *Client) succeeded(cl *call) bool {
 // recordIndex updates the session read tokens with the log index from the call's reply. In
 // addition, if the call is a single-partition batch that was rejected as a whole, it sets the
 // call's status to the reason for the rejection.
-func (cl *call) recordIndex(seen *tokens) {
+func (cl *call) recordIndex(toks *tokens) {
 	if cl.singleAttempt { // the items may belong to many partitions
 		return
 	}
-	if !cl.raw && (cl.spans || cl.across()) { // the reply does not have an index for every partition
-		seen.invalid.Add(1)
+	if !cl.raw && (cl.spansPartitions || cl.across()) { // the reply does not have an index for every partition
+		toks.generation.Add(1)
 		return
 	}
 	index := cl.version
@@ -198,12 +198,12 @@ func (cl *call) recordIndex(seen *tokens) {
 	switch {
 	case cl.raw: // forwarded requests are not recorded (see Forward)
 	case index != 0:
-		seen.record(cl, index)
+		toks.record(cl, index)
 	case cl.req.Op == wire.OpCommand && cl.req.Writes():
-		seen.invalid.Add(1) // a script's reply has no index
+		toks.generation.Add(1) // a script's reply has no index
 	}
 	if hasIndex && cl.tokenGeneration != 0 {
-		seen.renewed(cl)
+		toks.renewed(cl)
 	}
 	if cl.try.Status == wire.OK && cl.partition >= 0 && cl.isBatch() {
 		cl.try.Status = commonRejection(cl.dst)

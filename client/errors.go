@@ -15,7 +15,7 @@ type sentinel struct {
 	text   string
 }
 
-func sentinelOf(status wire.Status, text string) error { return &sentinel{Status(status), text} }
+func newSentinel(status wire.Status, text string) error { return &sentinel{Status(status), text} }
 
 func (s *sentinel) Error() string { return "vegadb: " + s.text }
 
@@ -23,73 +23,73 @@ func (s *sentinel) Error() string { return "vegadb: " + s.text }
 // details, so test for them with [errors.Is] rather than ==.
 var (
 	// ErrNotFound is returned when the key, or the requested element of its value, does not exist.
-	ErrNotFound = sentinelOf(wire.NotFound, "not found")
+	ErrNotFound = newSentinel(wire.NotFound, "not found")
 	// ErrAlreadyExists is returned when a write with IfAbsent finds that the key exists, and by
 	// Group.Create when the group exists.
-	ErrAlreadyExists = sentinelOf(wire.AlreadyExists, "already exists")
+	ErrAlreadyExists = newSentinel(wire.AlreadyExists, "already exists")
 	// ErrConditionFailed is returned when a condition that has no more specific error, such as
 	// IfLater, is not met.
-	ErrConditionFailed = sentinelOf(wire.ConditionFailed, "condition not met")
+	ErrConditionFailed = newSentinel(wire.ConditionFailed, "condition not met")
 	// ErrVersionMismatch is returned when the entry's version differs from the version that a
 	// conditional write requires. Error.Version holds the current version.
-	ErrVersionMismatch = sentinelOf(wire.VersionMismatch, "version mismatch")
+	ErrVersionMismatch = newSentinel(wire.VersionMismatch, "version mismatch")
 	// ErrInvalidArgument is returned when an argument or option is invalid, or when two of them
 	// conflict.
-	ErrInvalidArgument = sentinelOf(wire.InvalidArgument, "invalid argument")
+	ErrInvalidArgument = newSentinel(wire.InvalidArgument, "invalid argument")
 	// ErrWrongType is returned when the key holds a value of a type that the operation does not
 	// support.
-	ErrWrongType = sentinelOf(wire.WrongType, "wrong type of value")
+	ErrWrongType = newSentinel(wire.WrongType, "wrong type of value")
 	// ErrNotInteger is returned by Increment when the current value is not an integer.
-	ErrNotInteger = sentinelOf(wire.NotInteger, "value is not an integer")
+	ErrNotInteger = newSentinel(wire.NotInteger, "value is not an integer")
 	// ErrOverflow is returned by Increment when the result does not fit in an int64.
-	ErrOverflow = sentinelOf(wire.Overflow, "integer overflow")
+	ErrOverflow = newSentinel(wire.Overflow, "integer overflow")
 	// ErrTooLarge is returned when a key, value or batch exceeds the server's limits.
-	ErrTooLarge = sentinelOf(wire.TooLarge, "too large")
+	ErrTooLarge = newSentinel(wire.TooLarge, "too large")
 	// ErrUnsupported is returned when the server does not support the operation.
-	ErrUnsupported = sentinelOf(wire.Unsupported, "not supported by the server")
+	ErrUnsupported = newSentinel(wire.Unsupported, "not supported by the server")
 	// ErrUnauthenticated is returned when the user name or password is missing or incorrect.
-	ErrUnauthenticated = sentinelOf(wire.Unauthenticated, "unauthenticated")
+	ErrUnauthenticated = newSentinel(wire.Unauthenticated, "unauthenticated")
 	// ErrPermission is returned when the user does not have permission to perform the operation.
-	ErrPermission = sentinelOf(wire.PermissionDenied, "permission denied")
+	ErrPermission = newSentinel(wire.PermissionDenied, "permission denied")
 	// ErrBusy is returned when the server remained overloaded until the deadline. No data was
 	// changed.
-	ErrBusy = sentinelOf(wire.Busy, "server is busy")
+	ErrBusy = newSentinel(wire.Busy, "server is busy")
 	// ErrCompacted is returned by a Watcher or Feed when the cluster no longer retains the changes
 	// that follow its position.
-	ErrCompacted = sentinelOf(wire.Compacted, "changes are no longer retained")
+	ErrCompacted = newSentinel(wire.Compacted, "changes are no longer retained")
 	// ErrOtherTimeline is returned by a Watcher or Feed whose position includes writes that the
 	// cluster no longer has. This happens when the cluster's data was rolled back to an earlier
 	// copy, or when the writes were lost in a power failure or a repair.
-	ErrOtherTimeline = sentinelOf(wire.OtherTimeline, "the position is on another timeline")
+	ErrOtherTimeline = newSentinel(wire.OtherTimeline, "the position is on another timeline")
 	// ErrMemoryLimit is returned when the server has reached its memory limit. No data was changed.
-	ErrMemoryLimit = sentinelOf(wire.MemoryLimit, "memory limit reached")
+	ErrMemoryLimit = newSentinel(wire.MemoryLimit, "memory limit reached")
 	// ErrNoSpace is returned when the server's disk is full. No data was changed.
-	ErrNoSpace = sentinelOf(wire.NoSpace, "no space on the server's disk")
+	ErrNoSpace = newSentinel(wire.NoSpace, "no space on the server's disk")
 	// ErrReadOnly is returned for a write to a standby cluster. No data was changed.
-	ErrReadOnly = sentinelOf(wire.ReadOnly, "the cluster is a standby")
+	ErrReadOnly = newSentinel(wire.ReadOnly, "the cluster is a standby")
 	// ErrNoReplicas is returned when a new cluster is still forming, or when the partition has
 	// fewer voting replicas than the min-replicas setting requires. The client retries until the
 	// deadline before returning this error. No data was changed.
-	ErrNoReplicas = sentinelOf(wire.NoReplicas, "not enough replicas")
+	ErrNoReplicas = newSentinel(wire.NoReplicas, "not enough replicas")
 	// ErrTimeout is returned when the deadline passes before a read has received its reply or
 	// before a write has been executed. A write that fails with ErrTimeout has not taken effect.
-	ErrTimeout = sentinelOf(wire.Timeout, "timed out")
+	ErrTimeout = newSentinel(wire.Timeout, "timed out")
 	// ErrUnknownOutcome is returned when a write was sent, but the deadline passed or the context
 	// was canceled before a reply arrived. The write may have taken effect, or may still take
 	// effect later. If sessions are not in use, a broken connection also causes this error.
-	ErrUnknownOutcome = sentinelOf(wire.UnknownOutcome, "unknown outcome")
+	ErrUnknownOutcome = newSentinel(wire.UnknownOutcome, "unknown outcome")
 	// ErrUnavailable is returned when the client cannot reach a server, or when no server can
 	// currently execute the request, for example because the server is starting up or shutting
 	// down, or because the partition has no leader. No data was changed.
-	ErrUnavailable = sentinelOf(wire.Unavailable, "unavailable")
+	ErrUnavailable = newSentinel(wire.Unavailable, "unavailable")
 	// ErrCorrupt is returned when the server detects a checksum mismatch in its data.
-	ErrCorrupt = sentinelOf(wire.Corrupt, "stored data is corrupt")
+	ErrCorrupt = newSentinel(wire.Corrupt, "stored data is corrupt")
 	// ErrInternal is returned when the request fails because of a bug or an unexpected failure in
 	// the server.
-	ErrInternal = sentinelOf(wire.Internal, "internal server error")
+	ErrInternal = newSentinel(wire.Internal, "internal server error")
 	// ErrProtocol is returned when the server does not speak a version of the native protocol that
 	// this client supports, or sends a malformed reply.
-	ErrProtocol = sentinelOf(wire.ProtocolError, "protocol error")
+	ErrProtocol = newSentinel(wire.ProtocolError, "protocol error")
 	// ErrCanceled is returned when the context is canceled before a read has received its reply or
 	// before a write has been sent. The returned error also matches context.Canceled.
 	ErrCanceled error = &sentinel{statusCanceled, "canceled"}

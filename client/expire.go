@@ -15,7 +15,7 @@ const NoExpiry time.Duration = -1
 // precision. It returns [NoExpiry] if the entry never expires, and [ErrNotFound] if the key does
 // not exist. It accepts the read options (see [Option]).
 func (c *Client) TTL(ctx context.Context, key string, opts ...Option) (time.Duration, error) {
-	cl := c.begin(wire.OpGet, c.stored(key))
+	cl := c.begin(wire.OpGet, c.storedKey(key))
 	defer c.release(cl)
 	cl.req.OpFlags |= wire.GetMeta | wire.GetNoValue
 	cl.dst = cl.scratch[:0]
@@ -29,8 +29,8 @@ func (c *Client) TTL(ctx context.Context, key string, opts ...Option) (time.Dura
 	if meta.RemainingMs < 0 {
 		return NoExpiry, nil
 	}
-	const longest = int64(1<<63-1) / int64(time.Millisecond)
-	return time.Duration(min(meta.RemainingMs, longest)) * time.Millisecond, nil
+	const maxMs = int64(1<<63-1) / int64(time.Millisecond)
+	return time.Duration(min(meta.RemainingMs, maxMs)) * time.Millisecond, nil
 }
 
 // Expire sets key to expire after ttl and returns the entry's new version. The duration must be
@@ -54,7 +54,7 @@ func (c *Client) ExpireAt(ctx context.Context, key string, t time.Time, opts ...
 
 // expire implements Expire and ExpireAt. The when argument is a WithTTL or WithExpireAt option.
 func (c *Client) expire(ctx context.Context, key string, when Option, opts []Option) (version uint64, err error) {
-	cl := c.begin(wire.OpExpire, c.stored(key))
+	cl := c.begin(wire.OpExpire, c.storedKey(key))
 	defer c.release(cl)
 	if err := cl.apply([]Option{when}, optTTL|optExpireAt); err != nil {
 		return 0, err
@@ -71,7 +71,7 @@ func (c *Client) expire(ctx context.Context, key string, when Option, opts []Opt
 func (c *Client) GetAndExpire(
 	ctx context.Context, key string, ttl time.Duration, opts ...Option,
 ) (value []byte, version uint64, err error) {
-	cl := c.begin(wire.OpCommand, c.stored(key))
+	cl := c.begin(wire.OpCommand, c.storedKey(key))
 	defer c.release(cl)
 	if err := cl.apply(opts, writeOptions); err != nil {
 		return nil, 0, err
@@ -91,7 +91,7 @@ func (c *Client) GetAndExpire(
 // Persist leaves it unchanged. It returns [ErrNotFound] if the key does not exist. It accepts the
 // write options (see [Option]).
 func (c *Client) Persist(ctx context.Context, key string, opts ...Option) (version uint64, err error) {
-	cl := c.begin(wire.OpPersist, c.stored(key))
+	cl := c.begin(wire.OpPersist, c.storedKey(key))
 	defer c.release(cl)
 	cl.dst = cl.scratch[:0]
 	err = c.doWith(ctx, cl, opts, writeOptions)

@@ -72,7 +72,7 @@ func newFakeCluster(t testing.TB, nodes, partitions int) *fakeCluster {
 			return wire.ServerHello{Version: h.Negotiate(), Limits: wire.DefaultLimits(), ClusterID: "c", NodeID: fmt.Sprint("id-", i),
 				Features: h.Features & (wire.FeaturePush | wire.FeatureSessions), TimeMs: uint64(time.Now().UnixMilli())}
 		}
-		s.on(func(fs *fakeSession, r *wire.Request) bool { return fc.handle(i, fs, r) })
+		s.setIntercept(func(fs *fakeSession, r *wire.Request) bool { return fc.handle(i, fs, r) })
 		fc.nodes = append(fc.nodes, s)
 		fc.members = append(fc.members, i)
 	}
@@ -247,7 +247,7 @@ func (fc *fakeCluster) unhang(node int) {
 
 // setHooks installs hooks that run before and after each request is executed, so that a test can
 // inject faults. Either hook may be nil. If before returns true, the request is not executed.
-func (fc *fakeCluster) on(before func(int, *fakeSession, *wire.Request) bool, after func(int, *fakeSession, *wire.Request)) {
+func (fc *fakeCluster) setHooks(before func(int, *fakeSession, *wire.Request) bool, after func(int, *fakeSession, *wire.Request)) {
 	fc.mu.Lock()
 	defer fc.mu.Unlock()
 	fc.before = before
@@ -356,10 +356,10 @@ func (fc *fakeCluster) execute(node int, fs *fakeSession, r *wire.Request) {
 		return
 	}
 	if r.Flags&wire.FlagSession != 0 && r.Writes() {
-		fs.out = fc.once(fakeWrite{r.Session, r.Sequence, p}, r, func() []byte { return fc.single(node, fs, r, p) }, fs.out)
+		fs.out = fc.executeOnce(fakeWrite{r.Session, r.Sequence, p}, r, func() []byte { return fc.executeSingle(node, fs, r, p) }, fs.out)
 		return
 	}
-	fs.out = append(fs.out, fc.single(node, fs, r, p)...)
+	fs.out = append(fs.out, fc.executeSingle(node, fs, r, p)...)
 }
 
 // serves reports whether node may serve r for partition p. fc.mu must be held.
@@ -381,23 +381,23 @@ func (fc *fakeCluster) reject(fs *fakeSession, r *wire.Request, p int) {
 // executeOnce executes a write in a session and appends its reply to out. If the write has been
 // executed before, it appends the stored reply instead. Sessions expire 10 minutes after the time
 // encoded in their ID. fc.mu must be held.
-func (fc *fakeCluster) once(w fakeWrite, r *wire.Request, execute func() []byte, out []byte) []byte {
+func (fc *fakeCluster) executeOnce(w fakeWrite, r *wire.Request, execute func() []byte, out []byte) []byte {
 	if created := binary.BigEndian.Uint64(r.Session[:]); created+600_000 <= uint64(time.Now().UnixMilli()) {
 		return wire.AppendErrorReply(out, r.ID, wire.SessionExpired, 0, "too old")
 	}
-	known, ok := fc.outcomes[w]
+	result, ok := fc.outcomes[w]
 	if !ok {
-		known = fakeResult{execute()}
-		fc.outcomes[w] = known
+		result = fakeResult{execute()}
+		fc.outcomes[w] = result
 	}
 	start := len(out)
-	out = append(out, known.reply...)
+	out = append(out, result.reply...)
 	binary.LittleEndian.PutUint32(out[start+8:], r.ID)
 	return out
 }
 
 // executeSingle executes a single-key request and returns the encoded reply. fc.mu must be held.
-func (fc *fakeCluster) single(node int, fs *fakeSession, r *wire.Request, p int) []byte {
+func (fc *fakeCluster) executeSingle(node int, fs *fakeSession, r *wire.Request, p int) []byte {
 	if p >= 0 {
 		fc.log = append(fc.log, fmt.Sprintf("%d %s %s", node, r.Op, wire.KeyOf(r.Op, r.OpFlags, r.Body)))
 	}
@@ -428,14 +428,14 @@ func (fc *fakeCluster) executeBatch(node int, fs *fakeSession, r *wire.Request) 
 	n := 0
 	add := func(op wire.Op, flags uint8, item []byte) {
 		n++
-		one := wire.Request{Op: op, OpFlags: flags, Flags: r.Flags &^ wire.FlagReceipt, Consistency: r.Consistency, Body: item}
-		p := fc.partitionOf(&one)
-		if !fc.serves(node, p, &one) {
+		itemReq := wire.Request{Op: op, OpFlags: flags, Flags: r.Flags &^ wire.FlagReceipt, Consistency: r.Consistency, Body: item}
+		p := fc.partitionOf(&itemReq)
+		if !fc.serves(node, p, &itemReq) {
 			fc.rejected++
 			body = wire.AppendItem(body, wire.NotLeader, 0, nil)
 			return
 		}
-		frame, _, _ := wire.ParseFrame(fc.single(node, fs, &one, p), 1<<30)
+		frame, _, _ := wire.ParseFrame(fc.executeSingle(node, fs, &itemReq, p), 1<<30)
 		var reply wire.Response
 		must(fc.t, reply.Decode(frame))
 		if reply.Status >= wire.InvalidArgument {
@@ -464,27 +464,27 @@ func (fc *fakeCluster) executeBatch(node int, fs *fakeSession, r *wire.Request) 
 		wire.FinishBatch(body, 0, n)
 		return wire.AppendReply(nil, r.ID, wire.OK, 0, body)
 	}
-	walk := items
+	iter := items
 	var item wire.WriteItem
-	first := -1
-	for ok, _ := walk.Next(&item); ok; ok, _ = walk.Next(&item) {
+	partition := -1
+	for ok, _ := iter.Next(&item); ok; ok, _ = iter.Next(&item) {
 		p := fc.slots.Of(wire.KeyOf(item.Op, item.OpFlags, item.Body))
 		partitions[p] = true
-		first = p
+		partition = p
 	}
 	if r.Flags&wire.FlagSession == 0 {
 		fs.out = append(fs.out, execute()...)
 		return
 	}
 	if len(partitions) > 1 { // the client believes that the node is standalone
-		fs.out = fc.once(fakeWrite{r.Session, r.Sequence, -1}, r, execute, fs.out)
+		fs.out = fc.executeOnce(fakeWrite{r.Session, r.Sequence, -1}, r, execute, fs.out)
 		return
 	}
-	if fc.leaders[first] != node {
+	if fc.leaders[partition] != node {
 		fs.out = append(fs.out, execute()...) // every item is rejected
 		return
 	}
-	fs.out = fc.once(fakeWrite{r.Session, r.Sequence, first}, r, execute, fs.out)
+	fs.out = fc.executeOnce(fakeWrite{r.Session, r.Sequence, partition}, r, execute, fs.out)
 }
 
 // executeScan returns one page of the partition named in the cursor. The cursor's low 32 bits are
@@ -590,7 +590,7 @@ func dialer(address func(string) string, dial func(context.Context, string, stri
 // split moves the upper half of partition p's slots to a new partition with the given leader, and
 // returns the new partition's number. The new partition's log continues from the index at which the
 // split occurred.
-func (fc *fakeCluster) split(p, leader int) (into int) {
+func (fc *fakeCluster) split(p, leader int) (newPart int) {
 	fc.mu.Lock()
 	firsts := make([]uint16, fc.slots.Len())
 	for i := range firsts {
@@ -600,13 +600,13 @@ func (fc *fakeCluster) split(p, leader int) (into int) {
 	slots, err := ring.FromFirsts(len(firsts)+1, append(firsts, (first+last)/2))
 	must(fc.t, err)
 	fc.slots = slots
-	into = len(fc.leaders)
+	newPart = len(fc.leaders)
 	fc.epoch++
 	fc.leaders = append(fc.leaders, -1)
 	fc.terms = append(fc.terms, 0)
 	fc.replicas = append(fc.replicas, fc.replicas[p])
 	fc.applied = append(fc.applied, fc.applied[p])
 	fc.mu.Unlock()
-	fc.lead(leader, into)
-	return into
+	fc.lead(leader, newPart)
+	return newPart
 }

@@ -54,7 +54,7 @@ type fakeSession struct {
 	r      wire.Request
 	lim    wire.Limits
 
-	writing sync.Mutex
+	writeMu sync.Mutex
 	greeted bool // the hello has been written; guarded by writeMu
 }
 
@@ -72,8 +72,8 @@ func (c *trackedConn) Close() error {
 // write sends complete frames. It holds a lock because other goroutines may push frames
 // concurrently.
 func (s *fakeSession) write(b []byte, greeting bool) error {
-	s.writing.Lock()
-	defer s.writing.Unlock()
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
 	s.greeted = s.greeted || greeting
 	_, err := s.nc.Write(b)
 	return err
@@ -85,8 +85,8 @@ func (s *fakeServer) push(frame []byte) {
 	defer s.mu.Unlock()
 	for _, session := range s.conns {
 		s.wg.Go(func() {
-			session.writing.Lock()
-			defer session.writing.Unlock()
+			session.writeMu.Lock()
+			defer session.writeMu.Unlock()
 			if session.greeted {
 				session.nc.Write(frame)
 			}
@@ -110,11 +110,11 @@ func newPipeServer(t testing.TB) *fakeServer {
 
 // dialPipe connects to the server through an in-memory pipe. It is used as Options.Dial.
 func (s *fakeServer) dialPipe(context.Context, string, string) (net.Conn, error) {
-	ours, theirs := net.Pipe()
-	if !s.adopt(theirs) {
+	clientEnd, serverEnd := net.Pipe()
+	if !s.adopt(serverEnd) {
 		return nil, errors.New("fake server is stopped")
 	}
-	return ours, nil
+	return clientEnd, nil
 }
 
 func (s *fakeServer) listen(address string) {
@@ -160,8 +160,10 @@ func (s *fakeServer) dropConnections() {
 	}
 }
 
-func (s *fakeServer) on(f func(s *fakeSession, r *wire.Request) bool) { s.intercept.Store(&f) }
-func (s *fakeServer) behave()                                         { s.intercept.Store(nil) }
+func (s *fakeServer) setIntercept(f func(s *fakeSession, r *wire.Request) bool) {
+	s.intercept.Store(&f)
+}
+func (s *fakeServer) clearIntercept() { s.intercept.Store(nil) }
 
 func (s *fakeServer) accept(l net.Listener) {
 	defer s.wg.Done()
@@ -249,16 +251,16 @@ func (s *fakeSession) greet(buf []byte) (int, error) {
 	if err != nil || n == 0 {
 		return 0, err
 	}
-	var theirs wire.ClientHello
-	if err := theirs.Decode(payload); err != nil {
+	var clientHello wire.ClientHello
+	if err := clientHello.Decode(payload); err != nil {
 		return 0, err
 	}
-	ours := wire.ServerHello{Version: theirs.Negotiate(), Limits: wire.DefaultLimits(), NodeID: "n", ClusterID: "c"}
+	serverHello := wire.ServerHello{Version: clientHello.Negotiate(), Limits: wire.DefaultLimits(), NodeID: "n", ClusterID: "c"}
 	if s.server.hello != nil {
-		ours = s.server.hello(theirs)
+		serverHello = s.server.hello(clientHello)
 	}
-	s.out = ours.Append(s.out)
-	if ours.Status != wire.OK {
+	s.out = serverHello.Append(s.out)
+	if serverHello.Status != wire.OK {
 		return n, errRejected
 	}
 	return n, nil
@@ -453,7 +455,7 @@ func (s *fakeServer) write(op wire.Op, flags uint8, body []byte, lim *wire.Limit
 			return wire.NotFound, 0, old, nil
 		}
 		delete(s.entries, string(d.Key))
-		return wire.OK, s.next(), old, nil
+		return wire.OK, s.nextVersion(), old, nil
 	case wire.OpIncrement:
 		return s.increment(flags, body, lim)
 	case wire.OpExpire, wire.OpPersist:
@@ -462,7 +464,7 @@ func (s *fakeServer) write(op wire.Op, flags uint8, body []byte, lim *wire.Limit
 	return 0, 0, nil, wire.ErrUnknownOp
 }
 
-func (s *fakeServer) next() uint64 { s.version++; return s.version }
+func (s *fakeServer) nextVersion() uint64 { s.version++; return s.version }
 
 func (s *fakeServer) put(flags uint8, body []byte, lim *wire.Limits) (wire.Status, uint64, []byte, error) {
 	var p wire.PutBody
@@ -486,7 +488,7 @@ func (s *fakeServer) put(flags uint8, body []byte, lim *wire.Limits) (wire.Statu
 		e.expireAt = expiryOf(flags, p.Expiry)
 	}
 	e.value = bytes.Clone(p.Value)
-	e.version = s.next()
+	e.version = s.nextVersion()
 	s.entries[string(p.Key)] = e
 	return wire.OK, e.version, old, nil
 }
@@ -521,7 +523,7 @@ func (s *fakeServer) increment(flags uint8, body []byte, lim *wire.Limits) (wire
 		e.expireAt = expiryOf(flags, i.Expiry)
 	}
 	e.value = strconv.AppendInt(nil, sum, 10)
-	e.version = s.next()
+	e.version = s.nextVersion()
 	s.entries[string(i.Key)] = e
 	return wire.OK, e.version, wire.AppendInt(nil, sum), nil
 }
@@ -538,17 +540,17 @@ func (s *fakeServer) changeExpiry(op wire.Op, flags uint8, body []byte, lim *wir
 		return wire.NotFound, 0, nil, nil
 	}
 	at := expiryOf(flags, x.Expiry)
-	late := func(t uint64) uint64 { return t - 1 } // 0 (no expiry) wraps around to the latest time
+	rank := func(t uint64) uint64 { return t - 1 } // 0 (no expiry) wraps around to the latest time
 	switch {
 	case op == wire.OpPersist && e.expireAt == 0,
 		op == wire.OpExpire && flags&wire.ExpireIfNone != 0 && e.expireAt != 0,
 		op == wire.OpExpire && flags&wire.ExpireIfSome != 0 && e.expireAt == 0,
-		op == wire.OpExpire && flags&wire.ExpireIfLater != 0 && late(at) <= late(e.expireAt),
-		op == wire.OpExpire && flags&wire.ExpireIfEarlier != 0 && late(at) >= late(e.expireAt):
+		op == wire.OpExpire && flags&wire.ExpireIfLater != 0 && rank(at) <= rank(e.expireAt),
+		op == wire.OpExpire && flags&wire.ExpireIfEarlier != 0 && rank(at) >= rank(e.expireAt):
 		return wire.ConditionFailed, e.version, nil, nil
 	}
 	e.expireAt = at
-	e.version = s.next()
+	e.version = s.nextVersion()
 	s.entries[string(x.Key)] = e
 	return wire.OK, e.version, nil, nil
 }

@@ -35,7 +35,7 @@ func TestConnection_LossRetriesAReadAndLeavesAWriteUnknown(t *testing.T) {
 		must(t, err)
 		dropOnce := func() {
 			first := true
-			s.on(func(fs *fakeSession, _ *wire.Request) bool {
+			s.setIntercept(func(fs *fakeSession, _ *wire.Request) bool {
 				if !first {
 					return false
 				}
@@ -67,7 +67,7 @@ func TestConnection_LossRetriesAReadAndLeavesAWriteUnknown(t *testing.T) {
 
 func TestConnection_UnsentWriteIsRetried(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
-		swallow(s, wire.OpPut)
+		withholdReplies(s, wire.OpPut)
 		var wg sync.WaitGroup
 		wg.Go(func() {
 			_, err := c.Put(context.Background(), "sent", nil)
@@ -80,7 +80,7 @@ func TestConnection_UnsentWriteIsRetried(t *testing.T) {
 			}
 		})
 		synctest.Wait()
-		s.behave()
+		s.clearIntercept()
 		s.dropConnections()
 		wg.Wait()
 		if n, err := c.Increment(context.Background(), "waiting", 0); n != 1 || err != nil {
@@ -178,7 +178,7 @@ func TestConnection_IsClosedOnGarbageFromTheServer(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
-				s.on(func(fs *fakeSession, r *wire.Request) bool {
+				s.setIntercept(func(fs *fakeSession, r *wire.Request) bool {
 					if s.accepted.Load() > 1 {
 						return false
 					}
@@ -195,7 +195,7 @@ func TestConnection_IsClosedOnGarbageFromTheServer(t *testing.T) {
 
 func TestConnection_MalformedReplyToAWriteIsAnUnknownOutcome(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
-		s.on(func(fs *fakeSession, r *wire.Request) bool {
+		s.setIntercept(func(fs *fakeSession, r *wire.Request) bool {
 			reply := wire.Response{ID: r.ID}
 			b := reply.Append(nil)
 			b[5] = 0xFF // unknown flags
@@ -209,7 +209,7 @@ func TestConnection_MalformedReplyToAWriteIsAnUnknownOutcome(t *testing.T) {
 
 func TestConnection_MalformedBodyFailsOnlyItsOwnCall(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
-		s.on(func(fs *fakeSession, r *wire.Request) bool {
+		s.setIntercept(func(fs *fakeSession, r *wire.Request) bool {
 			if r.Op == wire.OpPut {
 				return false
 			}
@@ -236,7 +236,7 @@ func TestConnection_MalformedBodyFailsOnlyItsOwnCall(t *testing.T) {
 
 func TestConnection_UnknownFrameKindIsIgnored(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
-		s.on(func(fs *fakeSession, r *wire.Request) bool {
+		s.setIntercept(func(fs *fakeSession, r *wire.Request) bool {
 			unknown := wire.Response{Kind: 7, Body: []byte("something new")}
 			fs.out = unknown.Append(fs.out)
 			return false
@@ -247,9 +247,9 @@ func TestConnection_UnknownFrameKindIsIgnored(t *testing.T) {
 }
 
 // oneByteConn is a net.Conn whose Read returns at most one byte at a time.
-type trickle struct{ net.Conn }
+type oneByteConn struct{ net.Conn }
 
-func (c trickle) Read(b []byte) (int, error) { return c.Conn.Read(b[:min(1, len(b))]) }
+func (c oneByteConn) Read(b []byte) (int, error) { return c.Conn.Read(b[:min(1, len(b))]) }
 
 func TestConnection_RepliesMayComeByteByByte(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
@@ -266,7 +266,7 @@ func TestConnection_RepliesMayComeByteByByte(t *testing.T) {
 		dial := o.Dial
 		o.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
 			nc, err := dial(ctx, network, address)
-			return trickle{nc}, err
+			return oneByteConn{nc}, err
 		}
 	})
 }
@@ -274,7 +274,7 @@ func TestConnection_RepliesMayComeByteByByte(t *testing.T) {
 func TestConnection_CallsTimeOutIfTheServerStopsReading(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		stuck := make(chan struct{})
-		s.on(func(*fakeSession, *wire.Request) bool { <-stuck; return true })
+		s.setIntercept(func(*fakeSession, *wire.Request) bool { <-stuck; return true })
 		var wg sync.WaitGroup
 		for i := range 20 {
 			wg.Go(func() {
@@ -296,7 +296,7 @@ func TestClose_AbortsPendingCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newPipeServer(t)
 		c := open(t, s, func(o *Options) { o.MaxInFlight = 2 })
-		swallow(s, wire.OpPut)
+		withholdReplies(s, wire.OpPut)
 		var wg sync.WaitGroup
 		var mu sync.Mutex
 		unknown := 0
@@ -350,9 +350,9 @@ func TestClose_AbortsAStalledHandshake(t *testing.T) {
 		c := open(t, s, func(o *Options) {
 			o.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
 				if stall {
-					ours, theirs := net.Pipe()
-					stalled = append(stalled, theirs)
-					return ours, nil
+					clientEnd, serverEnd := net.Pipe()
+					stalled = append(stalled, serverEnd)
+					return clientEnd, nil
 				}
 				return s.dialPipe(ctx, network, address)
 			}
@@ -422,9 +422,9 @@ func TestConnection_TLSHandshakeWithAHungNodeFails(t *testing.T) {
 		var silent []net.Conn
 		opts := Options{Addresses: []string{"silent:1"}, TLS: &tls.Config{InsecureSkipVerify: true}, DialTimeout: time.Second}
 		opts.Dial = func(context.Context, string, string) (net.Conn, error) {
-			ours, theirs := net.Pipe()
-			silent = append(silent, theirs)
-			return ours, nil
+			clientEnd, serverEnd := net.Pipe()
+			silent = append(silent, serverEnd)
+			return clientEnd, nil
 		}
 		for range 200 { // the handshake races with its timeout, so try many times
 			_, err := Open(context.Background(), opts)

@@ -71,12 +71,12 @@ func (c *Client) Feed(ctx context.Context, opts ...Option) (*Feed, error) {
 	source := &historyReader{c: c}
 	source.Flags = wire.HistoryCommands
 	source.WaitMs = watchWait.Milliseconds()
-	begin := func() (changelog.Position, error) { return source.Newest(ctx) }
+	startPosition := func() (changelog.Position, error) { return source.Newest(ctx) }
 	for _, o := range opts {
 		if o.kind != optAfter {
-			return nil, changeLogError(wire.InvalidArgument, o.misplaced())
+			return nil, changeLogError(wire.InvalidArgument, o.unsupportedText())
 		}
-		begin = func() (changelog.Position, error) {
+		startPosition = func() (changelog.Position, error) {
 			position, err := source.ParsePosition(o.text)
 			if err == nil {
 				_, err = source.EndsAfter(ctx, position)
@@ -84,7 +84,7 @@ func (c *Client) Feed(ctx context.Context, opts ...Option) (*Feed, error) {
 			return position, err
 		}
 	}
-	position, err := begin()
+	position, err := startPosition()
 	if err != nil {
 		return nil, err
 	}
@@ -130,12 +130,12 @@ func (f *Feed) Transactions(ctx context.Context) iter.Seq2[Transaction, error] {
 }
 
 // transactionOf converts commands from the change log to their public form.
-func transactionOf(at int64, commands []changelog.Command) Transaction {
-	t := Transaction{Time: time.UnixMilli(at), Commands: make([]Command, len(commands))}
+func transactionOf(unixMilli int64, commands []changelog.Command) Transaction {
+	t := Transaction{Time: time.UnixMilli(unixMilli), Commands: make([]Command, len(commands))}
 	for i, c := range commands {
 		t.Commands[i] = Command{Database: c.Database, Args: c.Args, Time: time.UnixMilli(c.Time)}
-		for _, place := range c.Keys {
-			t.Commands[i].Keys = append(t.Commands[i].Keys, string(c.Args[place]))
+		for _, argIndex := range c.Keys {
+			t.Commands[i].Keys = append(t.Commands[i].Keys, string(c.Args[argIndex]))
 		}
 	}
 	return t

@@ -22,7 +22,7 @@ import (
 )
 
 // A feedTester writes to a cluster and reads the resulting change feed.
-type feedUser struct {
+type feedTester struct {
 	*testing.T
 	c    *Client
 	feed *Feed
@@ -30,7 +30,7 @@ type feedUser struct {
 
 // newFeedTester connects to the given addresses and opens a feed that resumes after position, or
 // starts at the current end if position is empty.
-func newFeedUser(t *testing.T, position string, addresses ...string) *feedUser {
+func newFeedTester(t *testing.T, position string, addresses ...string) *feedTester {
 	c, err := Open(t.Context(), Options{Dial: bubble.Dialer(t), Addresses: addresses, Timeout: time.Minute})
 	must(t, err)
 	t.Cleanup(func() { c.Close() })
@@ -40,11 +40,11 @@ func newFeedUser(t *testing.T, position string, addresses ...string) *feedUser {
 	}
 	feed, err := c.Feed(t.Context(), options...)
 	must(t, err)
-	return &feedUser{t, c, feed}
+	return &feedTester{t, c, feed}
 }
 
 // do executes a command given as a line of space-separated words.
-func (u *feedUser) do(line string) {
+func (u *feedTester) do(line string) {
 	u.Helper()
 	words := strings.Split(line, " ")
 	var args []any
@@ -57,7 +57,7 @@ func (u *feedUser) do(line string) {
 }
 
 // next returns the next transaction from the feed.
-func (u *feedUser) next() (t Transaction) {
+func (u *feedTester) next() (t Transaction) {
 	u.Helper()
 	ctx, cancel := context.WithTimeout(u.Context(), 2*time.Minute)
 	defer cancel()
@@ -71,7 +71,7 @@ func (u *feedUser) next() (t Transaction) {
 // expect checks that the next transaction consists of the given commands, in any order. Each is
 // written as a database number (-1 for all databases) followed by the command, such as "0 SET a 1".
 // The want list must be sorted.
-func (u *feedUser) expect(want ...string) {
+func (u *feedTester) expect(want ...string) {
 	u.Helper()
 	var got []string
 	for _, c := range u.next().Commands {
@@ -100,7 +100,7 @@ func TestFeed_DeliversWholeTransactionsAcrossARestart(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		node := vegadbtest.Start(t, onDisk(dir))
-		u := newFeedUser(t, "", node.Addr())
+		u := newFeedTester(t, "", node.Addr())
 		start := u.feed.Position()
 		steps := []struct {
 			line string
@@ -123,7 +123,7 @@ func TestFeed_DeliversWholeTransactionsAcrossARestart(t *testing.T) {
 		end := u.feed.Position()
 		vegadbtest.Stop(t, node)
 
-		u = newFeedUser(t, start, vegadbtest.Start(t, onDisk(dir)).Addr())
+		u = newFeedTester(t, start, vegadbtest.Start(t, onDisk(dir)).Addr())
 		var got, want []string
 		for _, step := range steps {
 			if step.want != nil {
@@ -143,7 +143,7 @@ func TestFeed_DeliversWholeTransactionsAcrossARestart(t *testing.T) {
 // deliver the list's contents, as a RESTORE command.
 func TestFeed_DeliversACollectionThatIsLoggedByReference(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		u := newFeedUser(t, "", vegadbtest.Start(t, onDisk(t.TempDir())).Addr())
+		u := newFeedTester(t, "", vegadbtest.Start(t, onDisk(t.TempDir())).Addr())
 		u.do("rpush a" + strings.Repeat(" element", 3000))
 		u.next()
 		u.do("rename a b")
@@ -164,7 +164,7 @@ func TestFeed_DeliversACollectionThatIsLoggedByReference(t *testing.T) {
 
 func TestFeed_DeliversAValueLargerThanOneReply(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		u := newFeedUser(t, "", vegadbtest.Start(t, onDisk(t.TempDir()), func(c *vegadb.Config) { c.MaxValueBytes = 6 << 20 }).Addr())
+		u := newFeedTester(t, "", vegadbtest.Start(t, onDisk(t.TempDir()), func(c *vegadb.Config) { c.MaxValueBytes = 6 << 20 }).Addr())
 		large := strings.Repeat("0123456789", 500_000)
 		for _, value := range []string{"before", large, "after"} {
 			u.do("set b " + value)
@@ -177,7 +177,7 @@ func TestFeed_DeliversAValueLargerThanOneReply(t *testing.T) {
 
 func TestFeed_FailsIfTheChangesAreUnavailable(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		u := newFeedUser(t, "", vegadbtest.Start(t, onDisk(t.TempDir()), func(c *vegadb.Config) { c.Partitions = 1 }).Addr())
+		u := newFeedTester(t, "", vegadbtest.Start(t, onDisk(t.TempDir()), func(c *vegadb.Config) { c.Partitions = 1 }).Addr())
 		cluster, _, _ := strings.Cut(u.feed.Position(), "/")
 		if _, err := u.c.Feed(t.Context(), After("00000000/0:0")); !strings.Contains(fmt.Sprint(err), "from cluster 00000000") {
 			t.Errorf("Feed() with a position from another cluster returned %v, want an error that "+
@@ -203,13 +203,13 @@ func TestFeed_FailsIfTheChangesAreUnavailable(t *testing.T) {
 func TestFeed_ContinuesThroughASplitAndAFailover(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.Partitions = 1 })
-		direct := newFeedUser(t, "", cluster.Addrs()...)
-		proxied := newFeedUser(t, "", inprocess.StartRouter(t, cluster.Addrs()).Addr())
+		direct := newFeedTester(t, "", cluster.Addrs()...)
+		proxied := newFeedTester(t, "", inprocess.StartRouter(t, cluster.Addrs()).Addr())
 		n := 0
 		write := func() {
 			n++
 			direct.do(fmt.Sprintf("mset a %d b %d", n, n))
-			for _, u := range []*feedUser{direct, proxied} {
+			for _, u := range []*feedTester{direct, proxied} {
 				u.expect(fmt.Sprint("0 SET a ", n), fmt.Sprint("0 SET b ", n))
 			}
 		}

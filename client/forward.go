@@ -180,7 +180,7 @@ func (cl *call) copyReply(reply *wire.Response) {
 // one second if the context has no deadline. It returns an error only if no node replies
 // successfully.
 func (c rawClient) ForwardToAll(ctx context.Context, req *wire.Request) (replies [][]byte, err error) {
-	if _, limited := ctx.Deadline(); !limited {
+	if _, hasDeadline := ctx.Deadline(); !hasDeadline {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, publishTimeout)
 		defer cancel()

@@ -20,7 +20,7 @@ import (
 func TestForward_SendsTheRequestUnchanged(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		var seen atomic.Pointer[wire.Request]
-		s.on(func(_ *fakeSession, r *wire.Request) bool {
+		s.setIntercept(func(_ *fakeSession, r *wire.Request) bool {
 			copied := *r
 			copied.Body = bytes.Clone(r.Body)
 			seen.Store(&copied)
@@ -85,7 +85,7 @@ func TestForward_ReturnsRejectionsAsReplies(t *testing.T) {
 func TestForward_ReportsAnUnknownOutcome(t *testing.T) {
 	bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
 		must(t, c.Ping(t.Context()))
-		s.on(func(fs *fakeSession, _ *wire.Request) bool {
+		s.setIntercept(func(fs *fakeSession, _ *wire.Request) bool {
 			fs.nc.Close()
 			return true
 		})
@@ -115,7 +115,7 @@ func TestOffer_MatchesTheServersHandshake(t *testing.T) {
 func TestForwardToAll_RetriesTheInventoryOfARestartedNode(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		var restarted atomic.Bool
-		fc.on(func(node int, fs *fakeSession, r *wire.Request) bool {
+		fc.setHooks(func(node int, fs *fakeSession, r *wire.Request) bool {
 			switch {
 			case r.Op != wire.OpHistory:
 				return false

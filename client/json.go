@@ -38,7 +38,7 @@ func (c *Client) JSON(key string, opts ...Option) JSON {
 
 // Get decodes the first value selected by path into the value that dst points to, using
 // [json.Unmarshal]. It returns [ErrNotFound] if the key does not exist or the path selects nothing.
-func (j JSONReader) Get(ctx context.Context, path string, to any) error {
+func (j JSONReader) Get(ctx context.Context, path string, dst any) error {
 	var all []json.RawMessage
 	if err := j.GetAll(ctx, path, &all); err != nil {
 		return err
@@ -46,12 +46,12 @@ func (j JSONReader) Get(ctx context.Context, path string, to any) error {
 	if len(all) == 0 {
 		return &Error{Op: "JSON.GET", Key: j.key, Status: Status(wire.NotFound)}
 	}
-	return json.Unmarshal(all[0], to)
+	return json.Unmarshal(all[0], dst)
 }
 
 // GetAll decodes all values selected by path into the slice that dst points to. It returns
 // [ErrNotFound] if the key does not exist.
-func (j JSONReader) GetAll(ctx context.Context, path string, to any) error {
+func (j JSONReader) GetAll(ctx context.Context, path string, dst any) error {
 	args, err := j.request("JSON.GET", path)
 	if err != nil {
 		return err
@@ -60,7 +60,7 @@ func (j JSONReader) GetAll(ctx context.Context, path string, to any) error {
 	if err != nil {
 		return err
 	}
-	return json.Unmarshal([]byte(text), to)
+	return json.Unmarshal([]byte(text), dst)
 }
 
 // request builds the arguments of the named command, encoding each value as JSON.
@@ -83,13 +83,13 @@ func (j JSONReader) request(name, path string, values ...any) ([]string, error) 
 
 // writeJSON executes the named JSON command and decodes its reply with parse.
 func writeJSON[T any](
-	ctx context.Context, j JSON, as func(*reply) T, name, path string, values ...any,
-) (none T, err error) {
+	ctx context.Context, j JSON, parse func(*reply) T, name, path string, values ...any,
+) (zero T, err error) {
 	args, err := j.request(name, path, values...)
 	if err != nil {
-		return none, err
+		return zero, err
 	}
-	return write(ctx, j.collection, as, args...)
+	return write(ctx, j.collection, parse, args...)
 }
 
 // Set replaces the values selected by path, or adds a member if the path names a new member of an
@@ -133,10 +133,10 @@ func (tx *Txn) JSON(key string) TxnJSON { return TxnJSON{JSONReader{tx.collectio
 
 // queueJSON is like writeJSON, but queues the command in a transaction. An invalid path or value
 // makes the whole transaction fail.
-func queueJSON[T any](j TxnJSON, as func(*reply) T, name, path string, values ...any) *Later[T] {
+func queueJSON[T any](j TxnJSON, parse func(*reply) T, name, path string, values ...any) *Later[T] {
 	args, err := j.request(name, path, values...)
 	j.txn.err = cmp.Or(j.txn.err, err)
-	return queueWrite(j.collection, as, args...)
+	return queueWrite(j.collection, parse, args...)
 }
 
 // Set queues a write that replaces the values selected by path or adds a member to an object, like

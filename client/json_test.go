@@ -16,7 +16,7 @@ import (
 func TestJSON_MethodsRunTheirCommands(t *testing.T) {
 	c := openReal(t)
 	ctx := t.Context()
-	s := new(steps)
+	s := new(transcript)
 	j := c.JSON("order")
 	var id int64
 	var counts []int

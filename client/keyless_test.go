@@ -58,7 +58,7 @@ func TestEval_WithoutKeysKeepsItsSequenceNumberInAFailover(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
-				fc.on(nil, func(node int, fs *fakeSession, r *wire.Request) {
+				fc.setHooks(nil, func(node int, fs *fakeSession, r *wire.Request) {
 					if marked := r.OpFlags&wire.CommandRetry != 0; r.Op == wire.OpCommand && node != 0 && marked != (node == 2) {
 						t.Errorf("the attempt on node %d has CommandRetry = %v, want it set only on node 2",
 							node, marked)

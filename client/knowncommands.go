@@ -4,7 +4,7 @@ package client
 
 // knownCommands is what Do needs of the server's table of commands. Read only.
 var knownCommands = byName(map[commandShape][]string{
-	{first: 0, last: 0, step: 0, reads: true}: {
+	{first: 0, last: 0, step: 0, readOnly: true}: {
 		"clusterscan",
 		"dbsize",
 		"keys",
@@ -21,7 +21,7 @@ var knownCommands = byName(map[commandShape][]string{
 		"zintercard",
 		"zunion",
 	},
-	{first: 1, last: -1, step: 1, reads: false}: {
+	{first: 1, last: -1, step: 1, readOnly: false}: {
 		"del",
 		"pfmerge",
 		"sdiffstore",
@@ -29,7 +29,7 @@ var knownCommands = byName(map[commandShape][]string{
 		"sunionstore",
 		"unlink",
 	},
-	{first: 1, last: -1, step: 1, reads: true}: {
+	{first: 1, last: -1, step: 1, readOnly: true}: {
 		"exists",
 		"mget",
 		"pfcount",
@@ -38,17 +38,17 @@ var knownCommands = byName(map[commandShape][]string{
 		"sunion",
 		"touch",
 	},
-	{first: 1, last: -1, step: 2, reads: false}: {
+	{first: 1, last: -1, step: 2, readOnly: false}: {
 		"mset",
 		"msetnx",
 	},
-	{first: 1, last: -1, step: 3, reads: false}: {
+	{first: 1, last: -1, step: 3, readOnly: false}: {
 		"json.mset",
 	},
-	{first: 1, last: -2, step: 1, reads: true}: {
+	{first: 1, last: -2, step: 1, readOnly: true}: {
 		"json.mget",
 	},
-	{first: 1, last: 1, step: 1, reads: false}: {
+	{first: 1, last: 1, step: 1, readOnly: false}: {
 		"append",
 		"bf.add",
 		"bf.insert",
@@ -142,7 +142,7 @@ var knownCommands = byName(map[commandShape][]string{
 		"zremrangebyrank",
 		"zremrangebyscore",
 	},
-	{first: 1, last: 1, step: 1, reads: true}: {
+	{first: 1, last: 1, step: 1, readOnly: true}: {
 		"bf.card",
 		"bf.debug",
 		"bf.exists",
@@ -222,7 +222,7 @@ var knownCommands = byName(map[commandShape][]string{
 		"zscan",
 		"zscore",
 	},
-	{first: 1, last: 2, step: 1, reads: false}: {
+	{first: 1, last: 2, step: 1, readOnly: false}: {
 		"geosearchstore",
 		"lmove",
 		"lmovem",
@@ -232,10 +232,10 @@ var knownCommands = byName(map[commandShape][]string{
 		"smove",
 		"zrangestore",
 	},
-	{first: 1, last: 2, step: 1, reads: true}: {
+	{first: 1, last: 2, step: 1, readOnly: true}: {
 		"lcs",
 	},
-	{first: 2, last: -1, step: 1, reads: false}: {
+	{first: 2, last: -1, step: 1, readOnly: false}: {
 		"bitop",
 	},
 })

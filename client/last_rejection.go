@@ -21,17 +21,17 @@ type lastRejection struct {
 
 	// The following fields describe the last attempt. The status is OK unless the attempt was
 	// rejected because there was no leader, there were too few replicas, or the server was busy.
-	status wire.Status
-	text   string
-	took   time.Duration
+	status   wire.Status
+	text     string
+	duration time.Duration
 }
 
 // newLastRejection returns the tracker for a call that has just made its first attempt. The
 // hasDeadline argument reports whether the deadline of ctx was set by the caller rather than by
 // Options.Timeout.
-func (c *Client) newLastRejection(ctx context.Context, cl *call, bounded bool) lastRejection {
+func (c *Client) newLastRejection(ctx context.Context, cl *call, hasDeadline bool) lastRejection {
 	r := lastRejection{timeout: c.opts.Timeout}
-	if bounded {
+	if hasDeadline {
 		r.timeout = time.Duration(cl.req.DeadlineMs) * time.Millisecond
 	}
 	r.deadline, _ = ctx.Deadline()
@@ -43,12 +43,12 @@ func (c *Client) newLastRejection(ctx context.Context, cl *call, bounded bool) l
 func (r *lastRejection) record(cl *call) {
 	r.status = wire.OK
 	r.text = cl.text
-	r.took = 0
+	r.duration = 0
 	switch {
 	case cl.try.Outcome != retry.Replied, r.deadline.IsZero():
 	case cl.try.Status == wire.Unavailable:
 		r.status = wire.Unavailable
-		r.took = time.Since(r.sentAt) // a retry may take as long, e.g. waiting for the same lock
+		r.duration = time.Since(r.sentAt) // a retry may take as long, e.g. waiting for the same lock
 	case cl.try.Status == wire.NotLeader, cl.try.Status == wire.Busy, cl.try.Status == wire.NoReplicas:
 		r.status = cl.try.Status
 	}
@@ -62,7 +62,7 @@ func (r *lastRejection) beginAttempt(cl *call) bool {
 	if r.status == wire.OK || cl.try.MayHaveExecuted || !cl.request().Writes {
 		return true
 	}
-	return r.deadline.Sub(r.sentAt) >= retry.TimeForReply(r.timeout, r.took)
+	return r.deadline.Sub(r.sentAt) >= retry.TimeForReply(r.timeout, r.duration)
 }
 
 // explainTimeout replaces the outcome of an attempt that timed out with the rejection of the

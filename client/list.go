@@ -68,10 +68,10 @@ func (l List) PopRight(ctx context.Context, opts ...Option) (string, error) {
 //
 // Use PopLeftTo to build a reliable queue: a job remains in the second list while a worker
 // processes it, so it is not lost if the worker dies.
-func (l List) PopLeftTo(ctx context.Context, other string, opts ...Option) (string, error) {
-	other = l.c.stored(other)
+func (l List) PopLeftTo(ctx context.Context, dst string, opts ...Option) (string, error) {
+	dst = l.c.storedKey(dst)
 	return popOrWait(ctx, l.collection, opts, 0, asPopped,
-		[]string{"LMOVE", l.key, other, "LEFT", "RIGHT"}, []string{"BLMOVE", l.key, other, "LEFT", "RIGHT", "0"})
+		[]string{"LMOVE", l.key, dst, "LEFT", "RIGHT"}, []string{"BLMOVE", l.key, dst, "LEFT", "RIGHT", "0"})
 }
 
 // SetAt replaces the element at the given index. It returns [ErrInvalidArgument] if the index is

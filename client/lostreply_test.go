@@ -19,29 +19,29 @@ import (
 
 // A replyDropper dials connections that can lose a reply. When a request contains the stored text,
 // the dropper clears the text and breaks that connection before the reply is delivered.
-type cutter struct{ text atomic.Pointer[string] }
+type replyDropper struct{ text atomic.Pointer[string] }
 
-type cutConn struct {
+type droppingConn struct {
 	net.Conn
-	by  *cutter
-	cut atomic.Bool
+	dropper  *replyDropper
+	dropNext atomic.Bool
 }
 
-func (c *cutter) dial(ctx context.Context, network, address string) (net.Conn, error) {
+func (c *replyDropper) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	nc, err := new(net.Dialer).DialContext(ctx, network, address)
-	return &cutConn{Conn: nc, by: c}, err
+	return &droppingConn{Conn: nc, dropper: c}, err
 }
 
-func (c *cutConn) Write(b []byte) (int, error) {
-	if text := c.by.text.Load(); text != nil && bytes.Contains(b, []byte(*text)) && c.by.text.CompareAndSwap(text, nil) {
-		c.cut.Store(true)
+func (c *droppingConn) Write(b []byte) (int, error) {
+	if text := c.dropper.text.Load(); text != nil && bytes.Contains(b, []byte(*text)) && c.dropper.text.CompareAndSwap(text, nil) {
+		c.dropNext.Store(true)
 	}
 	return c.Conn.Write(b)
 }
 
-func (c *cutConn) Read(b []byte) (int, error) {
+func (c *droppingConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	if c.cut.Load() {
+	if c.dropNext.Load() {
 		c.Close()
 		return 0, errors.New("cut by the test")
 	}
@@ -49,18 +49,18 @@ func (c *cutConn) Read(b []byte) (int, error) {
 }
 
 func TestLostReply_WritesWhoseReplyIsLostHappenOnce(t *testing.T) {
-	cut := new(cutter)
-	c, err := Open(t.Context(), Options{Addresses: []string{vegadbtest.Start(t).Addr()}, Dial: cut.dial})
+	dropper := new(replyDropper)
+	c, err := Open(t.Context(), Options{Addresses: []string{vegadbtest.Start(t).Addr()}, Dial: dropper.dial})
 	Must(t, err)
 	defer c.Close()
 	ctx := t.Context()
-	lose := func(text string) { cut.text.Store(&text) }
+	loseReplyTo := func(text string) { dropper.text.Store(&text) }
 	for want := int64(1); want <= 3; want++ {
-		lose("RPUSH")
+		loseReplyTo("RPUSH")
 		if n, err := c.List("list").PushRight(ctx, "x"); n != want || err != nil {
 			t.Fatalf("PushRight() = %d, %v, want %d", n, err, want)
 		}
-		lose("COMMIT")
+		loseReplyTo("COMMIT")
 		var length, sum *Later[int64]
 		err := c.Transact(ctx, func(tx *Txn) error {
 			_, err := tx.List("other").Len(ctx)
@@ -76,11 +76,11 @@ func TestLostReply_WritesWhoseReplyIsLostHappenOnce(t *testing.T) {
 		if n, err := sum.Result(); n != want || err != nil {
 			t.Fatalf("result of Increment in the transaction = %d, %v, want %d", n, err, want)
 		}
-		if cut.text.Load() != nil {
+		if dropper.text.Load() != nil {
 			t.Fatal("no connection was broken, so the test did not exercise a lost reply")
 		}
 	}
-	lose("LPOP")
+	loseReplyTo("LPOP")
 	if element, err := c.List("list").PopLeft(ctx); element != "x" || err != nil {
 		t.Errorf(`PopLeft() = %q, %v, want "x"`, element, err)
 	}
@@ -91,17 +91,17 @@ func TestLostReply_WritesWhoseReplyIsLostHappenOnce(t *testing.T) {
 
 // lossyClient returns a client for a real server. The client loses the reply to its first request
 // that contains text.
-func cutClient(t *testing.T, text string) *Client {
-	cut := new(cutter)
-	cut.text.Store(&text)
-	c, err := Open(t.Context(), Options{Addresses: []string{vegadbtest.Start(t).Addr()}, Dial: cut.dial})
+func lossyClient(t *testing.T, text string) *Client {
+	dropper := new(replyDropper)
+	dropper.text.Store(&text)
+	c, err := Open(t.Context(), Options{Addresses: []string{vegadbtest.Start(t).Addr()}, Dial: dropper.dial})
 	Must(t, err)
 	t.Cleanup(func() { c.Close() })
 	return c
 }
 
 func TestLostReply_RetryOfACommittedTransactionSucceeds(t *testing.T) {
-	Must(t, cutClient(t, "COMMIT").Transact(t.Context(), func(tx *Txn) error {
+	Must(t, lossyClient(t, "COMMIT").Transact(t.Context(), func(tx *Txn) error {
 		tx.Increment("k", 1) // would fail if it were executed a second time
 		tx.Put("k", []byte("no number"))
 		return nil
@@ -109,7 +109,7 @@ func TestLostReply_RetryOfACommittedTransactionSucceeds(t *testing.T) {
 }
 
 func TestLostReply_MessageWhoseReplyIsLostIsNotSentAgain(t *testing.T) {
-	if _, err := cutClient(t, "news").Publish(t.Context(), "news", nil); err == nil {
+	if _, err := lossyClient(t, "news").Publish(t.Context(), "news", nil); err == nil {
 		t.Error("Publish() succeeded although its reply was lost, so the message was sent twice; want an error")
 	}
 }

@@ -11,7 +11,7 @@ import (
 // split off, even though the client has not been sent the new topology.
 
 // splitWithoutPush splits partition 0 without pushing the new topology to the client.
-func unnoticedSplit(fc *fakeCluster) {
+func splitWithoutPush(fc *fakeCluster) {
 	fc.mu.Lock()
 	fc.pushing = false
 	fc.mu.Unlock()
@@ -21,19 +21,19 @@ func unnoticedSplit(fc *fakeCluster) {
 // Each case runs one operation after three partitions have become four, and returns the number of
 // partitions that the operation covered.
 func TestSplit_ScansWatchesAndBackupsDiscoverASplit(t *testing.T) {
-	answer := func(fc *fakeCluster, op wire.Op, body func(*wire.Request) []byte) {
-		fc.on(func(_ int, fs *fakeSession, r *wire.Request) bool {
+	replyTo := func(fc *fakeCluster, op wire.Op, body func(*wire.Request) []byte) {
+		fc.setHooks(func(_ int, fs *fakeSession, r *wire.Request) bool {
 			if r.Op == op {
 				fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 0, body(r))
 			}
 			return r.Op == op
 		}, nil)
 	}
-	nothing := func(*wire.Request) []byte { return nil }
+	emptyBody := func(*wire.Request) []byte { return nil }
 	for name, partitions := range map[string]func(*testing.T, *fakeCluster, *Client) int{
 		"scan": func(t *testing.T, fc *fakeCluster, c *Client) (pages int) {
 			// Each node believes that its partition is the last one.
-			answer(fc, wire.OpScan, func(*wire.Request) []byte {
+			replyTo(fc, wire.OpScan, func(*wire.Request) []byte {
 				pages++
 				page := wire.BeginScanPage(nil)
 				wire.FinishScanPage(page, 0, 0, 0)
@@ -45,7 +45,7 @@ func TestSplit_ScansWatchesAndBackupsDiscoverASplit(t *testing.T) {
 			return pages
 		},
 		"scan whose replies count the partitions": func(t *testing.T, fc *fakeCluster, c *Client) (pages int) {
-			fc.on(func(_ int, fs *fakeSession, r *wire.Request) bool {
+			fc.setHooks(func(_ int, fs *fakeSession, r *wire.Request) bool {
 				if r.Op == wire.OpScan {
 					pages++
 					reply := wire.Response{ID: r.ID, Flags: wire.ReplyPartitions, Partitions: 4, Body: wire.BeginScanPage(nil)}
@@ -59,13 +59,13 @@ func TestSplit_ScansWatchesAndBackupsDiscoverASplit(t *testing.T) {
 			return pages
 		},
 		"watch": func(t *testing.T, fc *fakeCluster, c *Client) int {
-			answer(fc, wire.OpWatch, nothing)
+			replyTo(fc, wire.OpWatch, emptyBody)
 			w, err := c.WatchPrefix(t.Context(), "p")
 			must(t, err)
 			return len(w.parts)
 		},
 		"backup": func(t *testing.T, fc *fakeCluster, c *Client) int {
-			answer(fc, wire.OpBackup, nothing)
+			replyTo(fc, wire.OpBackup, emptyBody)
 			must(t, rawclient.Of(c).Forward(t.Context(), 0,
 				&wire.Request{Op: wire.OpBackup, Body: new(wire.BackupBody).Append(nil)}, new(wire.Response)))
 			topology, err := c.Topology(t.Context())
@@ -74,7 +74,7 @@ func TestSplit_ScansWatchesAndBackupsDiscoverASplit(t *testing.T) {
 		},
 	} {
 		clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
-			unnoticedSplit(fc)
+			splitWithoutPush(fc)
 			if n := partitions(t, fc, c); n != 4 {
 				t.Errorf("%s covered %d partitions, want 4", name, n)
 			}
@@ -109,9 +109,9 @@ func TestSplit_ProxyContinuesAScanInAnUnknownPartition(t *testing.T) {
 			fc.mu.Lock()
 			before := fc.topology().Append(nil)
 			fc.mu.Unlock()
-			unnoticedSplit(fc)
+			splitWithoutPush(fc)
 			// Only node 0 knows about partition 3.
-			fc.on(func(node int, fs *fakeSession, r *wire.Request) bool {
+			fc.setHooks(func(node int, fs *fakeSession, r *wire.Request) bool {
 				switch {
 				case r.Op == wire.OpTopology && node != 0:
 					fs.out = wire.AppendReply(fs.out, r.ID, wire.OK, 0, before)
@@ -144,13 +144,13 @@ func TestSplit_ProxyContinuesAScanInAnUnknownPartition(t *testing.T) {
 
 func TestSplit_TopologyFetchedAfterLoadingIsUsedForRouting(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, _ *Client) {
-		fc.on(func(_ int, fs *fakeSession, r *wire.Request) bool {
+		fc.setHooks(func(_ int, fs *fakeSession, r *wire.Request) bool {
 			fs.out = wire.AppendErrorReply(fs.out, r.ID, wire.Loading, 0, "loading")
 			return true
 		}, nil)
 		c := fc.open(t)
 		defer c.Close()
-		fc.on(nil, nil)
+		fc.setHooks(nil, nil)
 		if _, err := c.Topology(t.Context()); err != nil || len(c.nodesNotDown()) != 3 {
 			t.Errorf("after Topology(), the client knows %d nodes (error: %v), want 3", len(c.nodesNotDown()), err)
 		}

@@ -132,7 +132,7 @@ func (n *node) connectFirst(ctx context.Context) error {
 	n.start()
 	for {
 		changed := n.client.changes()
-		if ended, err := n.firstAttempt(ctx); ended {
+		if finished, err := n.firstAttempt(ctx); finished {
 			return err
 		}
 		select {
@@ -144,7 +144,7 @@ func (n *node) connectFirst(ctx context.Context) error {
 
 // firstAttempt reports whether the node's first link has finished an attempt to connect, and
 // returns the error if the attempt failed. If ctx is done, the attempt counts as failed.
-func (n *node) firstAttempt(ctx context.Context) (ended bool, err error) {
+func (n *node) firstAttempt(ctx context.Context) (finished bool, err error) {
 	l := n.links[0]
 	if l.conn.Load() != nil {
 		return true, nil
@@ -198,16 +198,16 @@ func (n *node) close() {
 // link returns the link assigned to lane, an arbitrary number that spreads calls across the links.
 // If that link is disconnected, it returns a connected link instead, provided that there is one.
 func (n *node) link(lane uint32) *link {
-	own := n.links[int(lane)%len(n.links)]
-	if len(n.links) == 1 || own.conn.Load() != nil {
-		return own
+	assigned := n.links[int(lane)%len(n.links)]
+	if len(n.links) == 1 || assigned.conn.Load() != nil {
+		return assigned
 	}
 	for _, l := range n.links {
 		if l.conn.Load() != nil {
 			return l
 		}
 	}
-	return own
+	return assigned
 }
 
 // linkOf returns the link on which cl should be sent.
@@ -231,7 +231,7 @@ func (l *link) lastError() error {
 
 // setConn stores the link's new connection, or the reason why it has none, and wakes all calls that
 // are waiting for a connection.
-func (l *link) publish(cn *conn, err error) {
+func (l *link) setConn(cn *conn, err error) {
 	l.mu.Lock()
 	l.conn.Store(cn)
 	l.lastErr = err
@@ -259,11 +259,11 @@ func (l *link) run() {
 	for l.park(); l.ctx.Err() == nil; l.park() {
 		cn, err := l.dial()
 		if err != nil {
-			l.publish(nil, err)
+			l.setConn(nil, err)
 		} else {
-			l.publish(cn, nil)
+			l.setConn(cn, nil)
 			l.serve(cn)
-			l.publish(nil, &Error{
+			l.setConn(nil, &Error{
 				Op:     "CONNECTION",
 				Node:   l.node.address,
 				Status: statusUnavailable,
@@ -284,7 +284,7 @@ func (l *link) run() {
 		case <-l.ctx.Done():
 		}
 	}
-	l.publish(nil, ErrClosed)
+	l.setConn(nil, ErrClosed)
 }
 
 // serve runs the connection's reader and writer until the connection breaks. Both have finished by
@@ -292,13 +292,13 @@ func (l *link) run() {
 func (l *link) serve(cn *conn) {
 	stop := context.AfterFunc(l.ctx, func() { cn.fail(ErrClosed) })
 	defer stop()
-	written := make(chan struct{})
+	writerDone := make(chan struct{})
 	go func() {
-		defer close(written)
+		defer close(writerDone)
 		cn.write()
 	}()
 	cn.read()
-	<-written
+	<-writerDone
 }
 
 // dial establishes a connection and performs the handshake.
@@ -323,8 +323,8 @@ func (l *link) dial() (*conn, error) {
 	hello, rest, err := l.handshake(nc)
 	if afterHello := l.node.client.afterHello; err == nil && afterHello != nil {
 		early := earlyConn{conn: nc, maxFrame: hello.Limits.MaxFrame, unread: rest}
-		if failure := afterHello(early.roundTrip); failure != nil {
-			err = l.dialError(wire.Unavailable, failure)
+		if stepErr := afterHello(early.roundTrip); stepErr != nil {
+			err = l.dialError(wire.Unavailable, stepErr)
 		}
 		rest = early.unread
 	}
@@ -342,17 +342,17 @@ func (l *link) dial() (*conn, error) {
 // read beyond the end of the hello in rest.
 func (l *link) handshake(nc net.Conn) (hello wire.ServerHello, rest []byte, err error) {
 	opts := &l.node.client.opts
-	ours := wire.ClientHello{MinVersion: wire.Version1, MaxVersion: wire.Version1, ClientName: opts.Name,
+	clientHello := wire.ClientHello{MinVersion: wire.Version1, MaxVersion: wire.Version1, ClientName: opts.Name,
 		Features: wire.AllFeatures}
 	if opts.NoSessions {
-		ours.Features &^= wire.FeatureSessions
+		clientHello.Features &^= wire.FeatureSessions
 	}
 	if opts.Username != "" || opts.Password != "" {
-		ours.Auth = wire.AuthPassword
-		ours.Username = opts.Username
-		ours.Password = opts.Password
+		clientHello.Auth = wire.AuthPassword
+		clientHello.Username = opts.Username
+		clientHello.Password = opts.Password
 	}
-	if _, err := nc.Write(ours.Append(nil)); err != nil {
+	if _, err := nc.Write(clientHello.Append(nil)); err != nil {
 		return hello, nil, l.dialError(wire.Unavailable, fmt.Errorf("sending the handshake: %w", err))
 	}
 	buf := make([]byte, 0, 1024)

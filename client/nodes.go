@@ -38,8 +38,8 @@ func (c *Client) nodeAt(address string) *node {
 	}
 	n := newNode(c, address)
 	c.byAddress[address] = n
-	more := append(slices.Clip(all), n) // copy, because readers may still use the old slice
-	c.all.Store(&more)
+	updated := append(slices.Clip(all), n) // copy, because readers may still use the old slice
+	c.all.Store(&updated)
 	return n
 }
 
@@ -59,8 +59,8 @@ func (c *Client) releaseRetired(n *node) bool {
 	}
 	n.close()
 	delete(c.byAddress, n.address)
-	fewer := slices.DeleteFunc(slices.Clone(*c.all.Load()), func(other *node) bool { return other == n })
-	c.all.Store(&fewer)
+	updated := slices.DeleteFunc(slices.Clone(*c.all.Load()), func(other *node) bool { return other == n })
+	c.all.Store(&updated)
 	return true
 }
 
@@ -98,17 +98,17 @@ func (c *Client) connected(cn *conn) {
 // execute. It returns the preferred seed if that is reachable, and otherwise switches to another
 // reachable seed if there is one.
 func (c *Client) pick() *node {
-	at := int(c.preferred.Load())
-	n := c.seeds[at]
+	preferred := int(c.preferred.Load())
+	n := c.seeds[preferred]
 	if len(c.seeds) == 1 || n.reachable() {
 		return n
 	}
 	for i := 1; i < len(c.seeds); i++ {
-		other := (at + i) % len(c.seeds)
-		c.seeds[other].start()
-		if c.seeds[other].reachable() {
-			c.preferred.CompareAndSwap(int32(at), int32(other))
-			return c.seeds[other]
+		next := (preferred + i) % len(c.seeds)
+		c.seeds[next].start()
+		if c.seeds[next].reachable() {
+			c.preferred.CompareAndSwap(int32(preferred), int32(next))
+			return c.seeds[next]
 		}
 	}
 	return n
@@ -128,8 +128,8 @@ func (c *Client) reachableNodes() (nodes []*node) {
 		}
 	}
 	if len(nodes) > 1 { // rotate the list to spread the load
-		at := int(c.topologyRequests.Add(1)) % len(nodes)
-		nodes = slices.Concat(nodes[at:], nodes[:at])
+		start := int(c.topologyRequests.Add(1)) % len(nodes)
+		nodes = slices.Concat(nodes[start:], nodes[:start])
 	}
 	return append(nodes, silent...)
 }

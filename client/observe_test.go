@@ -37,8 +37,8 @@ func (n *recordingObserver) Begin(ctx context.Context, operation, key string) fu
 }
 
 func TestObserver_SeesEachRequest(t *testing.T) {
-	seen := new(recordingObserver)
-	c, err := Open(t.Context(), Options{Addresses: []string{vegadbtest.Start(t).Addr()}, Observer: seen})
+	observer := new(recordingObserver)
+	c, err := Open(t.Context(), Options{Addresses: []string{vegadbtest.Start(t).Addr()}, Observer: observer})
 	Must(t, err)
 	defer c.Close()
 	ctx := context.WithValue(t.Context(), callerKey{}, "ann")
@@ -48,8 +48,8 @@ func TestObserver_SeesEachRequest(t *testing.T) {
 	c.Hash("h").Set(ctx, "f", "v")
 	c.Transact(ctx, func(tx *Txn) error { tx.Delete("k"); return nil })
 	want := []string{"ann GET none true true 0", "ann PUT k true false 1", "ann HSET h true false 2", "ann TRANSACT k true false 3"}
-	if !slices.Equal(seen.lines, want) {
-		t.Errorf("the observer recorded %q, want %q", seen.lines, want)
+	if !slices.Equal(observer.lines, want) {
+		t.Errorf("the observer recorded %q, want %q", observer.lines, want)
 	}
 }
 

@@ -152,7 +152,7 @@ func (c *Client) connectSeeds(ctx context.Context) (int, error) {
 	next := time.NewTimer(nextSeedAfter)
 	defer next.Stop()
 	c.seeds[0].start()
-	began := time.Now()
+	start := time.Now()
 	started := 1
 	lastIsSilent := false // the most recently started seed has not responded for nextSeedAfter
 	for {
@@ -163,8 +163,8 @@ func (c *Client) connectSeeds(ctx context.Context) (int, error) {
 		// addresses, so it takes precedence.
 		var authErr error
 		for i, n := range c.seeds[:started] {
-			ended, err := n.firstAttempt(ctx)
-			if ended && err == nil {
+			finished, err := n.firstAttempt(ctx)
+			if finished && err == nil {
 				return i, nil
 			}
 			if errors.Is(err, ErrUnauthenticated) {
@@ -174,10 +174,10 @@ func (c *Client) connectSeeds(ctx context.Context) (int, error) {
 			// A node that is starting up does not accept logins. Open waits for it until the
 			// timeout, as a call would.
 			if e, ok := errors.AsType[*Error](err); ok && wire.Status(e.Status) == wire.Loading {
-				ended = ctx.Err() != nil || time.Since(began) > c.opts.Timeout
+				finished = ctx.Err() != nil || time.Since(start) > c.opts.Timeout
 			}
 			failures[i] = err
-			waiting = waiting || !ended
+			waiting = waiting || !finished
 		}
 		tryNext := lastIsSilent || failures[started-1] != nil
 		if tryNext && started < len(c.seeds) && ctx.Err() == nil {
@@ -287,7 +287,7 @@ func (c *Client) begin(op wire.Op, key string) *call {
 	cl := c.calls.Get().(*call)
 	cl.req.Op = op
 	cl.key = key
-	cl.partition = unplaced
+	cl.partition = unrouted
 	return cl
 }
 

@@ -131,7 +131,7 @@ func TestOpen_RejectsAServerFromAnotherCluster(t *testing.T) {
 func TestOpen_SkipsANodeThatIsLoading(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, _ *Client) {
 		fc.lead(1, 0)
-		fc.on(func(node int, fs *fakeSession, r *wire.Request) bool {
+		fc.setHooks(func(node int, fs *fakeSession, r *wire.Request) bool {
 			if node == 0 {
 				fs.out = wire.AppendErrorReply(fs.out, r.ID, wire.Loading, 0, "loading")
 			}

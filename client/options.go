@@ -141,12 +141,12 @@ const (
 //   - The read options are [WithConsistency], [WithMaxStaleness] and [WithReceipt].
 //   - The write options are [WithDurability], [WithAcks] and [WithReceipt].
 type Option struct {
-	kind    optionKind
-	flag    uint8 // operation flag to set in the request, or 0
-	n       uint64
-	text    string
-	receipt *Receipt
-	before  *Previous
+	kind     optionKind
+	flag     uint8 // operation flag to set in the request, or 0
+	n        uint64
+	text     string
+	receipt  *Receipt
+	previous *Previous
 }
 
 // optionKind identifies an option. Each kind is a single bit, so a set of kinds can describe the
@@ -274,7 +274,7 @@ func WithReceipt(r *Receipt) Option { return Option{kind: optReceipt, receipt: r
 // WithPrevious makes Put or Delete store the entry's previous state in *p. The state is stored even
 // if the call fails because its condition was not met.
 func WithPrevious(p *Previous) Option {
-	return Option{kind: optPrevious, flag: wire.WriteReturnOld, before: p}
+	return Option{kind: optPrevious, flag: wire.WriteReturnOld, previous: p}
 }
 
 // WithPrefix restricts Scan to the keys that begin with prefix.
@@ -352,6 +352,6 @@ func ttlMs(d time.Duration) uint64 {
 func unixMs(t time.Time) uint64 { return uint64(max(t.UnixMilli(), 1)) }
 
 // unsupportedText returns the error message for passing o to a method that does not accept it.
-func (o *Option) misplaced() string {
+func (o *Option) unsupportedText() string {
 	return "option " + o.kind.String() + " is not supported by this operation"
 }

@@ -102,20 +102,20 @@ func (c rawClient) ForwardMessage(
 		cl.req.Publisher = from
 	}
 	errs := c.doAll(ctx, calls)
-	answered := false
+	delivered := false
 	for i, cl := range calls {
 		if errs[i] == nil {
-			n, bad := wire.DecodeInt(cl.dst)
-			if bad != nil {
-				errs[i] = c.malformed(cl, bad)
+			n, decodeErr := wire.DecodeInt(cl.dst)
+			if decodeErr != nil {
+				errs[i] = c.malformed(cl, decodeErr)
 			}
 			receivers += n
-			answered = answered || bad == nil
+			delivered = delivered || decodeErr == nil
 		}
 		cl.recordLostMessage()
 		c.release(cl)
 	}
-	if answered {
+	if delivered {
 		return receivers, nil
 	}
 	return 0, errors.Join(errs...)
@@ -147,15 +147,15 @@ func (c *Client) callsToAll(ctx context.Context, op wire.Op, flags uint8, body [
 // awaitConnections waits briefly for any nodes to which the client is still making its first
 // connection. Calls to all nodes are not retried, so these nodes would otherwise be skipped.
 func awaitConnections(ctx context.Context, nodes []*node) {
-	missing := func(n *node) bool { return n != nil && !n.reachable() }
-	if !slices.ContainsFunc(nodes, missing) {
+	unreachable := func(n *node) bool { return n != nil && !n.reachable() }
+	if !slices.ContainsFunc(nodes, unreachable) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, publishTimeout/2)
 	defer cancel()
 	var wg sync.WaitGroup
 	for _, n := range nodes {
-		if missing(n) {
+		if unreachable(n) {
 			wg.Go(func() { _ = n.connectFirst(ctx) }) // the call itself will report the error
 		}
 	}

@@ -117,18 +117,18 @@ func (r *reader) consume() error {
 // section, and then decodes each reply and wakes its caller without holding the lock.
 func (r *reader) complete(count int) error {
 	cn := r.cn
-	var failed error
+	var firstErr error
 	cn.mu.Lock()
 	for i, frame := range r.frames[:count] {
 		var err error
 		r.calls[i], err = r.claim(frame)
 		if err != nil {
-			failed = err
+			firstErr = err
 			count = i
 			break
 		}
 	}
-	wakeWriter := cn.admitWaiting()
+	wakeWriter := cn.sendWaiting()
 	cn.mu.Unlock()
 	if wakeWriter {
 		cn.wake <- struct{}{}
@@ -141,8 +141,8 @@ func (r *reader) complete(count int) error {
 		if cl == nil {
 			continue
 		}
-		if err := cl.fill(r.frames[i], &r.scratch); err != nil && failed == nil {
-			failed = err
+		if err := cl.fill(r.frames[i], &r.scratch); err != nil && firstErr == nil {
+			firstErr = err
 		}
 		cn.link.node.client.recordBulkJob(cl)
 		cl.complete()
@@ -153,14 +153,14 @@ func (r *reader) complete(count int) error {
 	clear(r.calls[:count])
 	r.scratch.Body = nil
 	r.scratch.Leader = nil
-	return failed
+	return firstErr
 }
 
 // completeRare handles the uncommon frames that claim has set aside: pushed topologies, and replies
 // to writes whose callers have stopped waiting. It is called without cn.mu held.
 func (r *reader) completeRare() {
-	for _, d := range r.abandoned {
-		d.release()
+	for _, write := range r.abandoned {
+		write.release()
 	}
 	r.abandoned = nil
 	if r.pushed == nil {
@@ -182,15 +182,15 @@ func (r *reader) claim(frame []byte) (*call, error) {
 		}
 		return nil, nil
 	}
-	at := id & 0xFFFF
-	if int(at) >= len(cn.slots) || !cn.slots[at].inUse || cn.slots[at].generation != uint16(id>>16) {
+	index := id & 0xFFFF
+	if int(index) >= len(cn.slots) || !cn.slots[index].inUse || cn.slots[index].generation != uint16(id>>16) {
 		return nil, cn.unexpectedReply(frame)
 	}
-	cl := cn.slots[at].call
-	if d := cn.slots[at].abandoned; d != nil {
-		r.abandoned = append(r.abandoned, d)
+	cl := cn.slots[index].call
+	if write := cn.slots[index].abandoned; write != nil {
+		r.abandoned = append(r.abandoned, write)
 	}
-	cn.freeSlot(at)
+	cn.freeSlot(index)
 	if cl == nil {
 		return nil, nil
 	}
@@ -198,7 +198,7 @@ func (r *reader) claim(frame []byte) (*call, error) {
 	// Record progress for the timeouts of later calls. Calls with their own deadline do not count,
 	// because they may be long polls, which do not hold up later calls.
 	if cl.mayExpire {
-		cn.oldestAnswered = min(cn.oldestAnswered, cl.position)
+		cn.oldestReplied = min(cn.oldestReplied, cl.position)
 	}
 	// If the reply settles the outcome of a write, release its sequence number now, while the lock
 	// is held anyway.

@@ -29,16 +29,16 @@ func TestRealCluster_ServesTheClient(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := startCluster(t, 3)
-		bubble.Step(t, "serves every kind of call", func(t *testing.T) { servesEveryCall(t, cluster, nil) })
-		bubble.Step(t, "publishes its first message to all nodes", func(t *testing.T) { publishesToAll(t, cluster) })
+		bubble.Step(t, "serves every kind of call", func(t *testing.T) { checkEveryCall(t, cluster, nil) })
+		bubble.Step(t, "publishes its first message to all nodes", func(t *testing.T) { checkPublishReachesAll(t, cluster) })
 		bubble.Step(t, "applies each write once during a rolling restart",
-			func(t *testing.T) { countsOnce(t, cluster) })
+			func(t *testing.T) { checkRollingRestart(t, cluster) })
 	})
 }
 
 // checkPublishReachesAll checks that the first message from a new client reaches the subscribers on
 // all nodes, even though the client has so far connected only to the first node.
-func publishesToAll(t *testing.T, cluster *vegadb.DevCluster) {
+func checkPublishReachesAll(t *testing.T, cluster *vegadb.DevCluster) {
 	addrs := cluster.Addrs()
 	for _, addr := range addrs {
 		resptest.Dial(t, addr, "SUBSCRIBE news")
@@ -64,12 +64,12 @@ func TestRealCluster_ServesTheClientOverTLS(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cert, key, pool := certificate(t, t.TempDir())
 		cluster := startCluster(t, 3, func(cfg *vegadb.Config) { cfg.TLSCert, cfg.TLSKey = cert, key })
-		security := &tls.Config{RootCAs: pool}
-		servesEveryCall(t, cluster, security)
+		tlsConfig := &tls.Config{RootCAs: pool}
+		checkEveryCall(t, cluster, tlsConfig)
 		// Close interrupts any handshakes that are still in progress with nodes that the Put did
 		// not need.
 		for i := range 30 {
-			c, err := Open(context.Background(), Options{Dial: bubble.Dialer(t), Addresses: cluster.Addrs(), TLS: security, Timeout: time.Minute})
+			c, err := Open(context.Background(), Options{Dial: bubble.Dialer(t), Addresses: cluster.Addrs(), TLS: tlsConfig, Timeout: time.Minute})
 			must(t, err)
 			_, err = c.Put(context.Background(), fmt.Sprint("key-", i), nil)
 			must(t, err)
@@ -80,8 +80,8 @@ func TestRealCluster_ServesTheClientOverTLS(t *testing.T) {
 
 // checkEveryCall writes 300 keys in a batch, reads them back at several consistency levels and with
 // a scan, and then exercises the calls that address nodes or the whole cluster.
-func servesEveryCall(t *testing.T, cluster *vegadb.DevCluster, security *tls.Config) {
-	c, err := Open(context.Background(), Options{Dial: bubble.Dialer(t), Addresses: cluster.Addrs()[:1], TLS: security, Timeout: time.Minute})
+func checkEveryCall(t *testing.T, cluster *vegadb.DevCluster, tlsConfig *tls.Config) {
+	c, err := Open(context.Background(), Options{Dial: bubble.Dialer(t), Addresses: cluster.Addrs()[:1], TLS: tlsConfig, Timeout: time.Minute})
 	must(t, err)
 	defer c.Close()
 	ctx := context.Background()
@@ -147,7 +147,7 @@ func servesEveryCall(t *testing.T, cluster *vegadb.DevCluster, security *tls.Con
 
 // appendInTxn appends element n to a list in a transaction, after checking that the list holds
 // exactly n-1 elements. It returns the new length.
-func transacted(c *Client, key string, n int64) (int64, error) {
+func appendInTxn(c *Client, key string, n int64) (int64, error) {
 	var length *Later[int64]
 	err := c.Transact(context.Background(), func(tx *Txn) error {
 		if before, err := tx.List(key).Len(context.Background()); err != nil || before != n-1 {
@@ -164,7 +164,7 @@ func transacted(c *Client, key string, n int64) (int64, error) {
 
 // checkRollingRestart restarts each node in turn while eight workers write through plain calls,
 // batches, hashes and transactions. Every write must be applied exactly once.
-func countsOnce(t *testing.T, cluster *vegadb.DevCluster) {
+func checkRollingRestart(t *testing.T, cluster *vegadb.DevCluster) {
 	c, err := Open(context.Background(), Options{Dial: bubble.Dialer(t), Addresses: cluster.Addrs(), Timeout: time.Minute})
 	must(t, err)
 	defer c.Close()
@@ -174,7 +174,7 @@ func countsOnce(t *testing.T, cluster *vegadb.DevCluster) {
 	for w := range 8 {
 		wg.Go(func() {
 			key := fmt.Sprint("counter-", w)
-			beside := fmt.Sprint("beside-", w)
+			batchKey := fmt.Sprint("beside-", w)
 			for n := int64(1); ; n++ {
 				select {
 				case <-stop:
@@ -186,17 +186,17 @@ func countsOnce(t *testing.T, cluster *vegadb.DevCluster) {
 					return
 				}
 				var b Batch
-				b.Increment(beside, 1)
+				b.Increment(batchKey, 1)
 				results, err := c.Batch(context.Background(), &b)
 				if err != nil || results[0].Int != n {
-					t.Errorf("Batch() incrementing %s = %+v, %v, want %d", beside, results, err, n)
+					t.Errorf("Batch() incrementing %s = %+v, %v, want %d", batchKey, results, err, n)
 					return
 				}
 				if got, err := c.Hash(fmt.Sprint("hash-", w)).Increment(context.Background(), "n", 1); got != n || err != nil {
 					t.Errorf("Hash(hash-%d).Increment() = %d, %v, want %d", w, got, err, n)
 					return
 				}
-				if got, err := transacted(c, fmt.Sprint("list-", w), n); got != n || err != nil {
+				if got, err := appendInTxn(c, fmt.Sprint("list-", w), n); got != n || err != nil {
 					t.Errorf("transaction on list-%d returned the length %d, %v, want %d", w, got, err, n)
 					return
 				}

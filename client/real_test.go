@@ -197,14 +197,14 @@ func TestRealServer_ServesManyGoroutines(t *testing.T) {
 
 // breakingConn is a net.Conn that breaks after a given number of bytes have been read, losing any
 // replies that are in flight.
-type brittle struct {
+type breakingConn struct {
 	net.Conn
-	left atomic.Int64
+	remaining atomic.Int64
 }
 
-func (c *brittle) Read(b []byte) (int, error) {
+func (c *breakingConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	if c.left.Add(-int64(n)) < 0 {
+	if c.remaining.Add(-int64(n)) < 0 {
 		c.Conn.Close()
 		return 0, errors.New("the line is cut")
 	}
@@ -223,8 +223,8 @@ func TestRealServer_AppliesRetriedWritesOnce(t *testing.T) {
 		if err != nil {
 			return nil, err
 		}
-		c := &brittle{Conn: nc}
-		c.left.Store(1000 + dials.Add(1)*37%500)
+		c := &breakingConn{Conn: nc}
+		c.remaining.Store(1000 + dials.Add(1)*37%500)
 		return c, nil
 	}
 	c, err := Open(context.Background(), opts)

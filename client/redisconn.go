@@ -84,8 +84,8 @@ func (rc *redisConn) logIn(ctx context.Context, o *Options) error {
 		if err != nil {
 			return err
 		}
-		if failed := replyError(reply); failed != nil && step.required {
-			return failed
+		if replyErr := replyError(reply); replyErr != nil && step.required {
+			return replyErr
 		}
 	}
 	return nil

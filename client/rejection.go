@@ -49,10 +49,10 @@ func (cl *call) batchStatus() wire.Status {
 		return wire.OK
 	}
 	var item wire.ItemResult
-	all := items.Len()
+	total := items.Len()
 	expired := 0
 	busy := 0
-	for range all {
+	for range total {
 		if _, err := items.Next(&item); err != nil {
 			return wire.OK // the caller reports the malformed reply
 		}
@@ -66,10 +66,10 @@ func (cl *call) batchStatus() wire.Status {
 			return wire.UnknownOutcome
 		}
 	}
-	if busy > 0 && busy == all {
+	if busy > 0 && busy == total {
 		return wire.Busy
 	}
-	if expired > 0 && expired == all {
+	if expired > 0 && expired == total {
 		return wire.SessionExpired
 	}
 	if expired > 0 && cl.session != nil {

@@ -17,7 +17,7 @@ import (
 // simply the result. If an earlier attempt may have been executed, however, it says nothing about
 // that attempt, so the outcome must be unknown. The want field is the status that the retry policy
 // should see.
-func TestRefusals_InAReplyBodyReachTheRetryPolicy(t *testing.T) {
+func TestRejection_InAReplyBodyReachesTheRetryPolicy(t *testing.T) {
 	batch := func(statuses ...wire.Status) string {
 		body := wire.BeginBatch(nil)
 		for _, s := range statuses {
@@ -54,15 +54,15 @@ func TestRefusals_InAReplyBodyReachTheRetryPolicy(t *testing.T) {
 
 // A server at its connection limit responds to the handshake with a Redis error. The client must
 // not mistake this for a protocol error.
-func TestRefusal_ServerAtItsConnectionLimitIsUnavailable(t *testing.T) {
+func TestRejection_ServerAtItsConnectionLimitIsUnavailable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		_, err := Open(ctx, Options{Addresses: []string{"full:1"}, Dial: func(context.Context, string, string) (net.Conn, error) {
-			here, there := net.Pipe()
-			go io.Copy(io.Discard, there)
-			go io.WriteString(there, "-ERR max number of clients reached\r\n")
-			return here, nil
+			clientEnd, serverEnd := net.Pipe()
+			go io.Copy(io.Discard, serverEnd)
+			go io.WriteString(serverEnd, "-ERR max number of clients reached\r\n")
+			return clientEnd, nil
 		}})
 		if !errors.Is(err, ErrUnavailable) || errors.Is(err, ErrProtocol) {
 			t.Error(err)

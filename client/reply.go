@@ -118,11 +118,11 @@ func asPopped(r *reply) string {
 }
 
 // listOf parses an array, calling parse for each element. It treats a null array as empty.
-func listOf[T any](r *reply, as func(*reply) T) []T {
+func listOf[T any](r *reply, parse func(*reply) T) []T {
 	n, _ := r.array()
 	all := make([]T, 0, n)
 	for range n {
-		all = append(all, as(r))
+		all = append(all, parse(r))
 	}
 	return all
 }

@@ -26,14 +26,14 @@ func (cl *call) exceedsReplyBudget() bool {
 // If the time left until the deadline is less than 1/16 of the time already spent retrying, it
 // returns an error rather than allowing another attempt. An attempt that times out could remove an
 // element from a queue without any client receiving it.
-func (cn *conn) awaitReplyBudget(ctx context.Context, maxWait time.Duration, began time.Time) error {
+func (cn *conn) awaitReplyBudget(ctx context.Context, maxWait time.Duration, start time.Time) error {
 	select {
 	case <-cn.replyBudgetFreed:
 	case <-time.After(maxWait):
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < time.Since(began)/16 {
+	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < time.Since(start)/16 {
 		return context.DeadlineExceeded
 	}
 	return nil

@@ -30,19 +30,19 @@ func (c *Client) worthRetrying(cl *call) bool {
 // retry retries a call whose first attempt has failed, until the call succeeds, fails permanently
 // or reaches its deadline.
 func (c *Client) retry(ctx context.Context, cl *call, deadline time.Time) error {
-	bounded := !deadline.IsZero()
-	if !bounded && cl.mayExpire {
+	hasDeadline := !deadline.IsZero()
+	if !hasDeadline && cl.mayExpire {
 		// From here on, a timer enforces the rest of Options.Timeout instead of the sweeper.
 		cl.mayExpire = false
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, c.opts.Timeout-c.sweeper.spent(cl))
 		defer cancel()
 	}
-	began := time.Now()
-	last := c.newLastRejection(ctx, cl, bounded)
+	start := time.Now()
+	last := c.newLastRejection(ctx, cl, hasDeadline)
 	for {
 		last.record(cl)
-		if err := c.pauseBeforeAttempt(ctx, cl, began); err != nil {
+		if err := c.pauseBeforeAttempt(ctx, cl, start); err != nil {
 			return err
 		}
 		cn, err := c.connection(ctx, cl)
@@ -55,7 +55,7 @@ func (c *Client) retry(ctx context.Context, cl *call, deadline time.Time) error 
 			<-ctx.Done()
 			return c.failure(cl, ctx.Err())
 		}
-		if bounded && !cl.setDeadline(deadline) {
+		if hasDeadline && !cl.setDeadline(deadline) {
 			cl.try.Outcome = retry.TimedOut
 			last.explainTimeout(cl)
 			return c.failure(cl, context.DeadlineExceeded)
@@ -64,8 +64,8 @@ func (c *Client) retry(ctx context.Context, cl *call, deadline time.Time) error 
 			return c.failure(cl, nil)
 		}
 		cl.markRetry()
-		attempt := c.attemptContext(ctx, cl)
-		if c.send(attempt, cl, cn) && c.awaitSuccess(attempt, cl, cn) {
+		attemptCtx := c.attemptContext(ctx, cl)
+		if c.send(attemptCtx, cl, cn) && c.awaitSuccess(attemptCtx, cl, cn) {
 			return nil
 		}
 		if last.explainTimeout(cl) {
@@ -79,7 +79,7 @@ func (c *Client) retry(ctx context.Context, cl *call, deadline time.Time) error 
 
 // pauseBeforeAttempt backs off before the next attempt of a call; start is the time at which
 // retrying began. It returns the call's final error if no further attempt should be made.
-func (c *Client) pauseBeforeAttempt(ctx context.Context, cl *call, began time.Time) error {
+func (c *Client) pauseBeforeAttempt(ctx context.Context, cl *call, start time.Time) error {
 	wait, again := c.nextAttempt(cl)
 	switch {
 	case !again:
@@ -88,7 +88,7 @@ func (c *Client) pauseBeforeAttempt(ctx context.Context, cl *call, began time.Ti
 		if !cl.try.MayHaveExecuted && !rawclient.AwaitCaller(ctx) {
 			return c.failure(cl, nil)
 		}
-		if err := cl.via.awaitReplyBudget(ctx, wait, began); err != nil {
+		if err := cl.via.awaitReplyBudget(ctx, wait, start); err != nil {
 			return c.failure(cl, err)
 		}
 	case wait > 0 && !timeutil.Sleep(ctx, wait):
@@ -104,8 +104,8 @@ func (c *Client) nextAttempt(cl *call) (wait time.Duration, again bool) {
 		c.redirectToCoordinator(cl)
 		return 0, true
 	}
-	elsewhere := cl.repliedWith(wire.NotLeader) && c.redirect(cl, cl.via.link.node, cl.leader)
-	decision := cl.try.Next(elsewhere, cl.retryAfter(), rand.Uint64())
+	redirected := cl.repliedWith(wire.NotLeader) && c.redirect(cl, cl.via.link.node, cl.leader)
+	decision := cl.try.Next(redirected, cl.retryAfter(), rand.Uint64())
 	if decision.Refresh && (cl.try.Outcome == retry.Replied || c.routes.Load() != nil) {
 		c.refreshSoon()
 	}
@@ -129,15 +129,15 @@ func (c *Client) renewSession(cl *call, noSession bool) {
 	cn := old.conn
 	cn.dropSession(old)
 	if cn.clock.NeedsResync(&old.Session, retry.DefaultAges(), time.Now()) {
-		cn.fail(errClock)
+		cn.fail(errClockJumped)
 	}
 }
 
 // errPinnedConnLost is the error for a scan that has lost the only connection on which its cursor
 // is valid.
-var errPin = errors.New("the scan lost the connection on which its cursor is valid")
+var errPinnedConnLost = errors.New("the scan lost the connection on which its cursor is valid")
 
-var errClock = errors.New("the server's clock has jumped")
+var errClockJumped = errors.New("the server's clock has jumped")
 
 // clearSession removes the call from its session. It must not be called while an attempt is in
 // progress.
@@ -151,12 +151,12 @@ func (cl *call) clearSession() {
 // mayResend reports whether it is safe to send the call again on cn. If so, it also updates the
 // session fields of the request.
 func (c *Client) mayResend(cl *call, cn *conn) bool {
-	var place *retry.Session
+	var sess *retry.Session
 	if cl.session != nil {
-		place = &cl.session.Session
+		sess = &cl.session.Session
 	}
-	permission := cl.try.Resend(cl.request(), place, cn.deduplicates(cl.req.Op), retry.DefaultAges(), time.Now())
-	if permission == retry.Renumber {
+	verdict := cl.try.Resend(cl.request(), sess, cn.deduplicates(cl.req.Op), retry.DefaultAges(), time.Now())
+	if verdict == retry.Renumber {
 		cl.clearSession()
 	}
 	if s := cl.session; s != nil { // acknowledge recent replies, so that the server can free them
@@ -164,7 +164,7 @@ func (c *Client) mayResend(cl *call, cn *conn) bool {
 		cl.req.Acknowledged = s.Acked()
 		s.conn.mu.Unlock()
 	}
-	return permission != retry.Denied
+	return verdict != retry.Denied
 }
 
 // connection waits until there is a connection to a node that can execute cl, and returns it. It
@@ -178,7 +178,7 @@ func (c *Client) connection(ctx context.Context, cl *call) (*conn, error) {
 		cn := l.conn.Load()
 		if cl.pin != nil && cn != cl.pin {
 			cl.try.Outcome = retry.LostUnsent
-			cl.cause = errPin
+			cl.cause = errPinnedConnLost
 			return nil, c.failure(cl, nil)
 		}
 		if cn != nil && cn.cause() == nil {
@@ -196,14 +196,14 @@ func (c *Client) connection(ctx context.Context, cl *call) (*conn, error) {
 			return nil, c.annotate(cl, e)
 		}
 		n.start()
-		var again <-chan time.Time
+		var pollTimer <-chan time.Time
 		if clustered { // the leader may have changed
 			c.refreshSoon()
-			again = time.After(poll.NextJittered(retry.ElectPauses, rand.Uint64()))
+			pollTimer = time.After(poll.NextJittered(retry.ElectPauses, rand.Uint64()))
 		}
 		select {
 		case <-changed:
-		case <-again:
+		case <-pollTimer:
 		case <-c.ctx.Done():
 		case <-ctx.Done():
 			return nil, c.annotate(cl, cl.notConnected(ctx.Err(), err, clustered))

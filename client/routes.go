@@ -23,7 +23,7 @@ type routes struct {
 }
 
 // unrouted is the value of call.partition before the partition has been computed.
-const unplaced = -2
+const unrouted = -2
 
 // cursorBits is the number of low bits in a scan cursor that the server interprets. The client
 // stores the partition number in the remaining high bits.
@@ -47,14 +47,14 @@ func (c *Client) route(cl *call) *node {
 	}
 	// Compute the partition on the first attempt, and again if a split has since changed the slot
 	// table.
-	if cl.partition == unplaced || (cl.placed && cl.slots != r.slots) {
-		cl.partition = r.place(cl)
+	if cl.partition == unrouted || (cl.routedByKey && cl.slots != r.slots) {
+		cl.partition = r.partitionOf(cl)
 		cl.slots = r.slots
-		cl.placed = true
+		cl.routedByKey = true
 	}
-	if cl.readsSession() && !cl.raw {
-		if seen := c.tokens.Load(); seen != nil {
-			seen.prepare(cl)
+	if cl.isSessionRead() && !cl.raw {
+		if toks := c.tokens.Load(); toks != nil {
+			toks.prepare(cl)
 		}
 	}
 	if cl.keyless() {
@@ -62,9 +62,9 @@ func (c *Client) route(cl *call) *node {
 			return n
 		}
 	}
-	to := cl.destination()
-	if r.has(to) {
-		if n := r.parts[to].Pick(cl.allowsFollower(), &cl.rotation, rand.Uint64, (*node).health); n != nil {
+	dest := cl.destination()
+	if r.has(dest) {
+		if n := r.parts[dest].Pick(cl.allowsFollower(), &cl.rotation, rand.Uint64, (*node).health); n != nil {
 			return n
 		}
 	}
@@ -78,7 +78,7 @@ func (r *routes) has(partition int) bool {
 
 // partitionOf returns the partition that cl accesses, or AnyPartition if the call is not tied to
 // one.
-func (r *routes) place(cl *call) int {
+func (r *routes) partitionOf(cl *call) int {
 	key := cl.tag
 	switch cl.req.Op {
 	case wire.OpGet, wire.OpPut, wire.OpDelete, wire.OpIncrement, wire.OpExpire, wire.OpPersist:
@@ -172,8 +172,8 @@ func (c *Client) setTopology(t *wire.Topology, slots *ring.Table, from *conn) {
 		}
 	} else {
 		r := c.newRoutes(t, slots, from, old)
-		if seen := c.tokens.Load(); seen == nil || seen.slots != r.slots {
-			c.tokens.Store(newTokens(r.slots, seen != nil))
+		if toks := c.tokens.Load(); toks == nil || toks.slots != r.slots {
+			c.tokens.Store(newTokens(r.slots, toks != nil))
 		}
 		c.routes.Store(r)
 	}
@@ -242,23 +242,23 @@ func (c *Client) newRoutes(t *wire.Topology, slots *ring.Table, from *conn, old 
 	}
 	for p := range r.parts {
 		part := &r.parts[p]
-		described := &t.Partitions[p]
+		info := &t.Partitions[p]
 		var leader *node
-		var replicas, near []*node
-		for _, i := range described.Replicas {
+		var replicas, sameZone []*node
+		for _, i := range info.Replicas {
 			n := r.nodes[i]
 			if n == nil {
 				continue
 			}
 			replicas = append(replicas, n)
 			if inZone[i] {
-				near = append(near, n)
+				sameZone = append(sameZone, n)
 			}
 		}
-		if described.Leader != wire.NoLeader {
-			leader = r.nodes[described.Leader]
+		if info.Leader != wire.NoLeader {
+			leader = r.nodes[info.Leader]
 		}
-		part.Set(leader, described.Term, replicas, near)
+		part.Set(leader, info.Term, replicas, sameZone)
 		if old != nil && p < len(old.parts) {
 			part.KeepNewer(&old.parts[p], func(n *node) bool { return n.inTopology }, (*node).health)
 		}
@@ -274,11 +274,11 @@ func (c *Client) nodeOf(t *wire.TopologyNode, from *conn) *node {
 		}
 		return nil
 	}
-	return c.nodeAt(c.mapped(t.Address))
+	return c.nodeAt(c.mapAddress(t.Address))
 }
 
 // mapAddress applies Options.AddressMap to an advertised address and returns the address to dial.
-func (c *Client) mapped(address string) string {
+func (c *Client) mapAddress(address string) string {
 	if c.opts.AddressMap == nil {
 		return address
 	}
@@ -293,18 +293,18 @@ func (c *Client) redirect(cl *call, from *node, address string) bool {
 	defer c.mu.Unlock()
 	var n *node
 	if dialable(address) && !c.closed {
-		if n = c.nodeAt(c.mapped(address)); n != nil {
+		if n = c.nodeAt(c.mapAddress(address)); n != nil {
 			n.inTopology = true // assume so until the next topology arrives
 			n.startLocked()
 		}
 	}
 	r := c.routes.Load()
-	to := cl.destination()
-	if !r.has(to) {
+	dest := cl.destination()
+	if !r.has(dest) {
 		cl.hint = n
 		return n != nil && n != from
 	}
-	elsewhere, changed := r.parts[to].Redirect(from, n)
+	elsewhere, changed := r.parts[dest].Redirect(from, n)
 	if changed {
 		c.changeCount++
 		c.notifyChangeLocked()

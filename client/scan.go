@@ -34,9 +34,9 @@ const maxRestarts = 16
 // and the read options (see [Option]).
 func (c *Client) Scan(ctx context.Context, opts ...Option) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
-		at := scanPosition{}
+		pos := scanPosition{}
 		for {
-			page, err := c.scanPage(ctx, &at, opts)
+			page, err := c.scanPage(ctx, &pos, opts)
 			if err != nil {
 				yield(Entry{}, err)
 				return
@@ -65,7 +65,7 @@ func (c *Client) Scan(ctx context.Context, opts ...Option) iter.Seq2[Entry, erro
 			if page.NextCursor == 0 {
 				return
 			}
-			at.advance(page.NextCursor)
+			pos.advance(page.NextCursor)
 		}
 	}
 }
@@ -89,42 +89,42 @@ func (p *scanPosition) advance(next uint64) {
 // midPartition reports whether the cursor points into the middle of a partition. Such a cursor is
 // valid only on the node that returned it, and only until that node restarts, so the scan must stay
 // on the same connection.
-func (p *scanPosition) inside() bool { return p.cursor&(1<<cursorBits-1) != 0 }
+func (p *scanPosition) midPartition() bool { return p.cursor&(1<<cursorBits-1) != 0 }
 
 // scanPage fetches the page at the given position. If the cursor is no longer valid, it restarts
 // from the beginning of the current partition.
-func (c *Client) scanPage(ctx context.Context, at *scanPosition, opts []Option) (wire.ScanPage, error) {
+func (c *Client) scanPage(ctx context.Context, pos *scanPosition, opts []Option) (wire.ScanPage, error) {
 	for {
-		page, lost, err := c.scanPageOnce(ctx, at, opts)
-		if !lost || at.restarts >= maxRestarts {
+		page, lost, err := c.scanPageOnce(ctx, pos, opts)
+		if !lost || pos.restarts >= maxRestarts {
 			return page, err
 		}
-		at.restarts++
-		at.cursor &^= 1<<cursorBits - 1
+		pos.restarts++
+		pos.cursor &^= 1<<cursorBits - 1
 	}
 }
 
 // scanPageOnce fetches the page at the given position. The lost result reports whether the request
 // failed because the cursor is no longer valid.
 func (c *Client) scanPageOnce(
-	ctx context.Context, at *scanPosition, opts []Option,
+	ctx context.Context, pos *scanPosition, opts []Option,
 ) (page wire.ScanPage, lost bool, err error) {
 	cl := c.begin(wire.OpScan, "")
 	defer c.release(cl)
-	cl.cursor = at.cursor
+	cl.cursor = pos.cursor
 	cl.limit = defaultPageSize
 	if err := cl.apply(opts, readOptions|optPrefix|optKeysOnly|optAllTypes|optNoLarge|optPageSize); err != nil {
 		return page, false, err
 	}
-	cl.key = c.stored(cl.key)
-	if at.inside() {
-		cl.pin = at.via
-		cl.partition = int(at.cursor >> cursorBits)
+	cl.key = c.storedKey(cl.key)
+	if pos.midPartition() {
+		cl.pin = pos.via
+		cl.partition = int(pos.cursor >> cursorBits)
 	}
 	if err := c.do(ctx, cl); err != nil {
 		return page, cl.pin != nil && !c.isClosed() && cl.wrongNode(), err
 	}
-	at.via = cl.via
+	pos.via = cl.via
 	if err := page.Decode(cl.req.OpFlags, cl.dst); err != nil {
 		return page, false, c.malformed(cl, err)
 	}

@@ -96,11 +96,11 @@ type abandonedWrite struct {
 // release records that one attempt has received its reply or been lost. Releasing the last
 // reference allows the session to acknowledge the write. The caller must not hold a connection's
 // mu.
-func (d *abandonedWrite) release() {
-	if d.references.Add(-1) == 0 {
-		d.session.conn.mu.Lock()
-		d.session.Release(d.sequence)
-		d.session.conn.mu.Unlock()
+func (w *abandonedWrite) release() {
+	if w.references.Add(-1) == 0 {
+		w.session.conn.mu.Lock()
+		w.session.Release(w.sequence)
+		w.session.conn.mu.Unlock()
 	}
 }
 
@@ -108,25 +108,25 @@ func (d *abandonedWrite) release() {
 // stopped waiting. If the outcome is undecided, the acknowledgment is deferred until all
 // outstanding attempts have finished.
 func (cl *call) leaveSession() {
-	d := &abandonedWrite{session: cl.session, sequence: cl.req.Sequence}
+	w := &abandonedWrite{session: cl.session, sequence: cl.req.Sequence}
 	cl.session = nil
-	d.references.Store(1)
+	w.references.Store(1)
 	if !cl.try.Decided() {
-		for _, attempt := range cl.unanswered {
-			attempt.conn.attachAbandoned(attempt, d)
+		for _, attempt := range cl.outstanding {
+			attempt.conn.attachAbandoned(attempt, w)
 		}
 	}
-	d.release()
+	w.release()
 }
 
 // attachAbandoned adds a reference to w on behalf of attempt, if that attempt is still waiting for
 // its reply.
-func (cn *conn) attachAbandoned(attempt sentAttempt, d *abandonedWrite) {
+func (cn *conn) attachAbandoned(attempt sentAttempt, w *abandonedWrite) {
 	cn.mu.Lock()
 	defer cn.mu.Unlock()
 	if s := &cn.slots[attempt.slot]; cn.err == nil && s.inUse && s.generation == attempt.generation {
-		d.references.Add(1)
-		s.abandoned = d
+		w.references.Add(1)
+		s.abandoned = w
 	}
 }
 

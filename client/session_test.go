@@ -26,7 +26,7 @@ import (
 func loseReplies(fc *fakeCluster, op wire.Op, n int32) {
 	var left atomic.Int32
 	left.Store(n)
-	fc.on(nil, func(_ int, fs *fakeSession, r *wire.Request) {
+	fc.setHooks(nil, func(_ int, fs *fakeSession, r *wire.Request) {
 		if r.Op == op && left.Add(-1) >= 0 {
 			fs.out = nil
 			fs.nc.Close()
@@ -71,7 +71,7 @@ func TestSession_WriteWhoseReplyWasLostTakesEffectOnce(t *testing.T) {
 func TestSession_WriteWhoseReplyWasLostInAFailoverTakesEffectOnce(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		key := fc.keyIn(1)
-		fc.on(nil, func(node int, fs *fakeSession, r *wire.Request) {
+		fc.setHooks(nil, func(node int, fs *fakeSession, r *wire.Request) {
 			if r.Op == wire.OpIncrement && node == 1 {
 				fs.out = nil
 				fc.mu.Lock()
@@ -99,7 +99,7 @@ func TestSession_LostWriteIsUnknownAtTheDeadline(t *testing.T) {
 		loseReplies(fc, wire.OpIncrement, 1)
 		fc.kill(0) // leave no node to retry on once the reply is lost
 		fc.kill(2)
-		fc.on(nil, func(node int, fs *fakeSession, r *wire.Request) {
+		fc.setHooks(nil, func(node int, fs *fakeSession, r *wire.Request) {
 			if r.Op == wire.OpIncrement {
 				fs.out = nil
 				fc.mu.Lock()
@@ -122,7 +122,7 @@ func TestSession_RejectionAfterALostReplyLeavesTheOutcomeUnknown(t *testing.T) {
 	for _, status := range []wire.Status{wire.Busy, wire.PermissionDenied, wire.MemoryLimit, wire.SessionExpired} {
 		clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 			lost := false
-			fc.on(func(_ int, fs *fakeSession, r *wire.Request) bool {
+			fc.setHooks(func(_ int, fs *fakeSession, r *wire.Request) bool {
 				if r.Op == wire.OpIncrement && lost {
 					fs.out = wire.AppendErrorReply(fs.out, r.ID, status, 0, "refused")
 					return true
@@ -153,7 +153,7 @@ func TestDo_UnstoredErrorAfterALostReplyIsUnknown(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		var lose bool
 		var flags wire.ReplyFlags
-		fc.on(func(_ int, fs *fakeSession, r *wire.Request) bool {
+		fc.setHooks(func(_ int, fs *fakeSession, r *wire.Request) bool {
 			switch {
 			case r.Op != wire.OpCommand:
 				return false
@@ -188,7 +188,7 @@ func TestSession_ARetryWithoutReplyBudgetAcknowledgesAllEarlierWrites(t *testing
 		const timeout = 5 * time.Second
 		began := time.Now()
 		attempts := uint64(0)
-		fc.on(func(_ int, fs *fakeSession, r *wire.Request) bool {
+		fc.setHooks(func(_ int, fs *fakeSession, r *wire.Request) bool {
 			if r.Op != wire.OpIncrement {
 				return false
 			}
@@ -225,10 +225,10 @@ func TestSession_FinalErrorAfterALostReplyIsReturned(t *testing.T) {
 
 func TestSession_UnknownOutcomeFromTheServerIsRetried(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
-		answers := 0
-		fc.on(nil, func(_ int, fs *fakeSession, r *wire.Request) {
-			if r.Op == wire.OpIncrement && answers < 2 { // executed, but leadership was lost
-				answers++
+		injected := 0
+		fc.setHooks(nil, func(_ int, fs *fakeSession, r *wire.Request) {
+			if r.Op == wire.OpIncrement && injected < 2 { // executed, but leadership was lost
+				injected++
 				fs.out = wire.AppendErrorReply(nil, r.ID, wire.UnknownOutcome, 0, "leadership was lost")
 			}
 		})
@@ -237,11 +237,11 @@ func TestSession_UnknownOutcomeFromTheServerIsRetried(t *testing.T) {
 		}
 		// The number of retries is limited, after which the outcome remains unknown. Starting the
 		// count at -100 makes every attempt fail.
-		answers = -100
+		injected = -100
 		_, err := c.Increment(context.Background(), "k", 1)
 		wantErr(t, err, ErrUnknownOutcome)
-		if answers != -100+1+retry.MaxUnknownOutcomes {
-			t.Errorf("the client made %d attempts, want %d", answers+100, 1+retry.MaxUnknownOutcomes)
+		if injected != -100+1+retry.MaxUnknownOutcomes {
+			t.Errorf("the client made %d attempts, want %d", injected+100, 1+retry.MaxUnknownOutcomes)
 		}
 	})
 }
@@ -249,7 +249,7 @@ func TestSession_UnknownOutcomeFromTheServerIsRetried(t *testing.T) {
 func TestSession_ExpiredSessionIsReplacedWhenNothingWasExecuted(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		sessions := map[wire.SessionID]bool{}
-		fc.on(func(_ int, fs *fakeSession, r *wire.Request) bool {
+		fc.setHooks(func(_ int, fs *fakeSession, r *wire.Request) bool {
 			if r.Op == wire.OpTopology {
 				return false
 			}
@@ -274,7 +274,7 @@ func TestSession_ExpiredSessionIsReplacedWhenNothingWasExecuted(t *testing.T) {
 
 func TestSession_ServerThatExpiresEverySessionGetsPlainWrites(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
-		fc.on(func(_ int, fs *fakeSession, r *wire.Request) bool {
+		fc.setHooks(func(_ int, fs *fakeSession, r *wire.Request) bool {
 			if r.Flags&wire.FlagSession != 0 {
 				fs.out = wire.AppendErrorReply(fs.out, r.ID, wire.SessionExpired, 0, "too old")
 				return true
@@ -291,10 +291,10 @@ func TestSession_ServerThatExpiresEverySessionGetsPlainWrites(t *testing.T) {
 
 // recordSessionWrites starts recording the requests that carry a session. The returned function
 // returns the requests that were recorded since it was last called.
-func sessionsSeen(fc *fakeCluster) func() []wire.Request {
+func recordSessionWrites(fc *fakeCluster) func() []wire.Request {
 	var mu sync.Mutex
 	var seen []wire.Request
-	fc.on(func(_ int, _ *fakeSession, r *wire.Request) bool {
+	fc.setHooks(func(_ int, _ *fakeSession, r *wire.Request) bool {
 		mu.Lock()
 		defer mu.Unlock()
 		if r.Flags&wire.FlagSession != 0 {
@@ -320,7 +320,7 @@ func TestSessions_AreNumberedFromOneAndCarryTheServersTime(t *testing.T) {
 		}
 		fc.nodes[0].dropConnections()
 		time.Sleep(time.Minute)
-		seen := sessionsSeen(fc)
+		seen := recordSessionWrites(fc)
 		for i := range 5 {
 			_, err := c.Put(context.Background(), fmt.Sprint(i), nil)
 			must(t, err)
@@ -335,8 +335,8 @@ func TestSessions_AreNumberedFromOneAndCarryTheServersTime(t *testing.T) {
 					r, i+1)
 			}
 		}
-		born := time.UnixMilli(int64(binary.BigEndian.Uint64(requests[0].Session[:])))
-		if off := time.Now().Add(ahead).Sub(born); off < -time.Second || off > time.Second || len(requests) != 6 {
+		created := time.UnixMilli(int64(binary.BigEndian.Uint64(requests[0].Session[:])))
+		if off := time.Now().Add(ahead).Sub(created); off < -time.Second || off > time.Second || len(requests) != 6 {
 			t.Errorf("got %d requests in a session whose timestamp is off by %v, want 6 requests and at most 1s",
 				len(requests), off)
 		}
@@ -345,15 +345,15 @@ func TestSessions_AreNumberedFromOneAndCarryTheServersTime(t *testing.T) {
 
 func TestSessions_Rotate(t *testing.T) {
 	clusterBubble(t, 1, 4, func(t *testing.T, fc *fakeCluster, c *Client) {
-		seen := sessionsSeen(fc)
+		seen := recordSessionWrites(fc)
 		ids := map[wire.SessionID]int{}
 		for range 60 {
 			_, err := c.Put(context.Background(), "k", nil)
 			must(t, err)
 			for _, r := range seen() {
 				ids[r.Session]++
-				born := time.UnixMilli(int64(binary.BigEndian.Uint64(r.Session[:])))
-				if age := time.Since(born); age > retry.DefaultAges().Use+time.Second {
+				created := time.UnixMilli(int64(binary.BigEndian.Uint64(r.Session[:])))
+				if age := time.Since(created); age > retry.DefaultAges().Use+time.Second {
 					t.Errorf("a write used a session that is %v old, want at most %v", age, retry.DefaultAges().Use)
 				}
 			}
@@ -372,7 +372,7 @@ func TestSessions_Rotate(t *testing.T) {
 // that session's window is full, the client must start a new session rather than block.
 func TestSession_StuckWriteDoesNotStopTheOthers(t *testing.T) {
 	clusterBubble(t, 1, 4, func(t *testing.T, fc *fakeCluster, c *Client) {
-		fc.on(func(_ int, fs *fakeSession, r *wire.Request) bool {
+		fc.setHooks(func(_ int, fs *fakeSession, r *wire.Request) bool {
 			return r.Op == wire.OpPut && strings.Contains(string(r.Body), "stuck")
 		}, nil)
 		var wg sync.WaitGroup
@@ -404,41 +404,41 @@ func TestSession_StuckWriteDoesNotStopTheOthers(t *testing.T) {
 
 func TestSession_AbandonedWriteIsAcknowledgedOnlyAfterItsReply(t *testing.T) {
 	clusterBubble(t, 1, 4, func(t *testing.T, fc *fakeCluster, c *Client) {
-		release := make(chan struct{})
-		answer := make(chan func(), 1)
-		fc.on(func(_ int, fs *fakeSession, r *wire.Request) bool {
+		returned := make(chan struct{})
+		lateReply := make(chan func(), 1)
+		fc.setHooks(func(_ int, fs *fakeSession, r *wire.Request) bool {
 			if r.Op != wire.OpIncrement {
 				return false
 			}
 			id := r.ID
-			answer <- func() { fs.write(wire.AppendReply(nil, id, wire.OK, 9, wire.AppendInt(nil, 1)), true) }
+			lateReply <- func() { fs.write(wire.AppendReply(nil, id, wire.OK, 9, wire.AppendInt(nil, 1)), true) }
 			return true
 		}, nil)
 		ctx, cancel := context.WithCancel(context.Background())
 		go func() {
 			_, err := c.Increment(ctx, "slow", 1)
 			wantErr(t, err, ErrUnknownOutcome)
-			close(release)
+			close(returned)
 		}()
-		reply := <-answer
+		reply := <-lateReply
 		cancel()
-		<-release
+		<-returned
 		// nextAck makes another write and returns the sequence number that it acknowledges.
-		last := func() uint64 {
-			seen := sessionsSeen(fc)
+		nextAck := func() uint64 {
+			seen := recordSessionWrites(fc)
 			_, err := c.Put(context.Background(), "k", nil)
 			must(t, err)
 			return seen()[0].Acknowledged
 		}
-		if n := last(); n != 0 {
+		if n := nextAck(); n != 0 {
 			t.Errorf("Acknowledged = %d while the abandoned write is in flight, want 0", n)
 		}
-		if n := last(); n != 0 {
+		if n := nextAck(); n != 0 {
 			t.Errorf("Acknowledged = %d while the abandoned write is still in flight, want 0", n)
 		}
 		reply()
 		synctest.Wait()
-		if n := last(); n != 3 {
+		if n := nextAck(); n != 3 {
 			t.Errorf("Acknowledged = %d after the late reply, want 3", n)
 		}
 	})
@@ -474,7 +474,7 @@ func TestSession_IsNotUsedIfTheServerDoesNotSupportIt(t *testing.T) {
 		}
 		fc.nodes[0].dropConnections()
 		synctest.Wait() // let the client notice, since the old connection still uses sessions
-		seen := sessionsSeen(fc)
+		seen := recordSessionWrites(fc)
 		_, err := c.Put(context.Background(), "k", nil)
 		must(t, err)
 		if n := len(seen()); n != 0 {
@@ -488,7 +488,7 @@ func TestSession_IsNotUsedIfTheServerDoesNotSupportIt(t *testing.T) {
 
 func TestSession_LostWriteIsNotRetriedOnAServerWithoutSessions(t *testing.T) {
 	clusterBubble(t, 1, 1, func(t *testing.T, fc *fakeCluster, c *Client) {
-		fc.on(nil, func(_ int, fs *fakeSession, r *wire.Request) {
+		fc.setHooks(nil, func(_ int, fs *fakeSession, r *wire.Request) {
 			if r.Op != wire.OpIncrement {
 				return
 			}
@@ -511,7 +511,7 @@ func TestSession_LargeWritesCarryTheSessionToo(t *testing.T) {
 		loseReplies(fc, wire.OpPut, 1)
 		_, err := c.Put(context.Background(), fc.keyIn(1), make([]byte, 5*largeFrame))
 		must(t, err)
-		seen := sessionsSeen(fc)
+		seen := recordSessionWrites(fc)
 		_, err = c.Put(context.Background(), fc.keyIn(1), make([]byte, 5*largeFrame))
 		must(t, err)
 		if r := seen(); len(r) != 1 || r[0].Sequence == 0 {
@@ -526,7 +526,7 @@ func TestSession_WritesWithSessionsAllocateNothing(t *testing.T) {
 	s.hello = func(h wire.ClientHello) wire.ServerHello {
 		return wire.ServerHello{Version: 1, Limits: wire.DefaultLimits(), ClusterID: "c", Features: h.Features & wire.FeatureSessions}
 	}
-	s.on(func(fs *fakeSession, r *wire.Request) bool {
+	s.setIntercept(func(fs *fakeSession, r *wire.Request) bool {
 		if r.Flags&wire.FlagSession == 0 {
 			t.Error("the server got a write without a session, want one with a session")
 		}

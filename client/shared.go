@@ -17,7 +17,7 @@ import (
 //
 // Contexts are identified by their Done channels. The fields are guarded by the connection's mu.
 type sharedContext struct {
-	ended  <-chan struct{} // Done channel of the shared context, or else of the last call's context
+	done   <-chan struct{} // Done channel of the shared context, or else of the last call's context
 	streak int             // number of consecutive calls that have used that context
 	stop   func() bool     // unregisters the callback; nil if no context is shared
 }
@@ -30,22 +30,22 @@ const sharedAfter = 32
 // sharesContext reports whether ctx is the connection's shared context, in which case the
 // connection will complete the call when ctx is done. It starts sharing ctx once enough consecutive
 // calls have used it. The done argument is ctx.Done(). cn.mu must be held.
-func (cn *conn) sharesContext(ctx context.Context, ended <-chan struct{}) bool {
+func (cn *conn) sharesContext(ctx context.Context, done <-chan struct{}) bool {
 	s := &cn.shared
 	switch {
-	case ended == nil:
+	case done == nil:
 		return false
 	case s.stop != nil:
-		return ended == s.ended
-	case ended != s.ended:
-		s.ended = ended
+		return done == s.done
+	case done != s.done:
+		s.done = done
 		s.streak = 0
 	}
 	s.streak++
 	if s.streak < sharedAfter {
 		return false
 	}
-	s.stop = context.AfterFunc(ctx, func() { cn.cancelShared(ended, ctx.Err()) })
+	s.stop = context.AfterFunc(ctx, func() { cn.cancelShared(done, ctx.Err()) })
 	return true
 }
 
@@ -58,10 +58,10 @@ func (s *sharedContext) reset() {
 }
 
 // cancelShared is called when the shared context is done, and completes all calls that rely on it.
-func (cn *conn) cancelShared(ended <-chan struct{}, cause error) {
+func (cn *conn) cancelShared(done <-chan struct{}, cause error) {
 	cn.mu.Lock()
 	var canceled []*call
-	if cn.shared.ended == ended { // otherwise, this context is no longer the shared one
+	if cn.shared.done == done { // otherwise, this context is no longer the shared one
 		cn.shared.reset()
 		canceled = cn.endCalls(func(cl *call) retry.Outcome {
 			if !cl.sharesContext {

@@ -19,7 +19,7 @@ func watchedContext(c *Client) <-chan struct{} {
 	if cn.shared.stop == nil {
 		return nil
 	}
-	return cn.shared.ended
+	return cn.shared.done
 }
 
 // startPuts starts n concurrent writes and returns a channel that receives their results. Each
@@ -40,7 +40,7 @@ func TestSharedContext_CancellationFailsOnlyItsOwnCalls(t *testing.T) {
 	const sent, unsent = 2 * sharedAfter, 10
 	for _, cause := range []error{context.Canceled, context.DeadlineExceeded} {
 		bubble(t, func(t *testing.T, s *fakeServer, c *Client) {
-			answer := swallow(s, wire.OpPut)
+			release := withholdReplies(s, wire.OpPut)
 			shared, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
 			inWindow := startPuts(shared, c, sent)
@@ -52,9 +52,9 @@ func TestSharedContext_CancellationFailsOnlyItsOwnCalls(t *testing.T) {
 			if watchedContext(c) != shared.Done() {
 				t.Fatal("the connection is not watching the shared context")
 			}
-			known := ErrTimeout
+			wantUnsent := ErrTimeout
 			if cause == context.Canceled {
-				known = ErrCanceled
+				wantUnsent = ErrCanceled
 				cancel()
 			}
 			<-shared.Done()
@@ -71,10 +71,10 @@ func TestSharedContext_CancellationFailsOnlyItsOwnCalls(t *testing.T) {
 				}
 			}
 			for range unsent {
-				wantErr(t, <-waiting, known)
+				wantErr(t, <-waiting, wantUnsent)
 			}
-			s.behave()
-			answer()
+			s.clearIntercept()
+			release()
 			must(t, <-others)
 			must(t, <-others)
 		}, func(o *Options) { o.MaxInFlight = sent + 1 })

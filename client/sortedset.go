@@ -157,14 +157,14 @@ func asScored(r *reply) []Scored {
 
 // asOneScored parses the member and score returned by ZPOPMIN or ZPOPMAX. It also accepts the reply
 // of their blocking variants, which begins with the key.
-func asOneScored(r *reply) (one Scored) {
+func asOneScored(r *reply) (scored Scored) {
 	switch n, _ := r.array(); n {
 	case 0:
 		r.missing()
 	case 3:
 		asText(r)
 	}
-	one.Member = asText(r)
-	one.Score = asFloat(r)
-	return one
+	scored.Member = asText(r)
+	scored.Score = asFloat(r)
+	return scored
 }

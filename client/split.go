@@ -116,12 +116,12 @@ type batchRun struct {
 	key   func(i int) []byte
 	isInt func(i int) bool // whether item i returns an integer; nil if all items return values
 
-	buf      *BatchBuffer // memory for the replies; allocated if nil
-	results  []Result
-	receipt  *Receipt
-	answered bool  // at least one part has received a reply
-	failed   int   // number of items in failed parts
-	err      error // error from a failed part; an unknown outcome takes precedence
+	buf     *BatchBuffer // memory for the replies; allocated if nil
+	results []Result
+	receipt *Receipt
+	replied bool  // at least one part has received a reply
+	failed  int   // number of items in failed parts
+	err     error // error from a failed part; an unknown outcome takes precedence
 }
 
 // A batchPart is the subset of a batch that is sent in one request.
@@ -135,22 +135,22 @@ type batchPart struct {
 // partition and sent once more.
 func (b *batchRun) do(ctx context.Context) ([]Result, error) {
 	c := b.c
-	began := time.Time{}
+	start := time.Time{}
 	var moved []int // items that were sent to the wrong node
 	if r := c.routes.Load(); r != nil {
-		began = time.Now()
-		moved = b.send(ctx, b.split(r, b.all(), b.op == wire.OpGetBatch && !b.wantsToken()))
+		start = time.Now()
+		moved = b.send(ctx, b.split(r, b.all(), b.op == wire.OpGetBatch && !b.usesSessionReads()))
 	} else {
 		moved = b.send(ctx, []batchPart{{cl: c.begin(b.op, "")}})
 	}
 	if len(moved) > 0 {
 		if _, ok := ctx.Deadline(); !ok && c.opts.Timeout > 0 {
-			left := c.opts.Timeout
-			if !began.IsZero() {
-				left -= time.Since(began)
+			remaining := c.opts.Timeout
+			if !start.IsZero() {
+				remaining -= time.Since(start)
 			}
 			var cancel context.CancelFunc
-			ctx, cancel = context.WithTimeout(ctx, left)
+			ctx, cancel = context.WithTimeout(ctx, remaining)
 			defer cancel()
 		}
 		if r := c.awaitRoutes(ctx); r != nil {
@@ -176,7 +176,7 @@ func (b *batchRun) all() []int {
 // usesSessionReads reports whether the batch uses SessionReads. If so, each partition needs a
 // separate request, because a request can carry only one token, the log index that the read must
 // reflect.
-func (b *batchRun) wantsToken() bool {
+func (b *batchRun) usesSessionReads() bool {
 	return slices.ContainsFunc(b.opts, func(o Option) bool {
 		return o.kind == optConsistency && o.n == uint64(SessionReads)
 	})
@@ -186,21 +186,21 @@ func (b *batchRun) wantsToken() bool {
 // currently serves them. A part that is grouped by node is attempted only once, because its items
 // may have moved to different nodes by the time of a retry.
 func (b *batchRun) split(r *routes, items []int, byNode bool) (parts []batchPart) {
-	relaxed := slices.ContainsFunc(b.opts, func(o Option) bool {
+	allowFollower := slices.ContainsFunc(b.opts, func(o Option) bool {
 		return o.kind == optMaxStaleness || (o.kind == optConsistency && o.n >= uint64(SessionReads))
 	})
 	// Pack each item's group into the high 32 bits and its index into the low 32 bits, so that
 	// sorting makes each group contiguous and preserves the order within it. A group is a partition
 	// number, or a node's index plus the number of partitions.
 	order := make([]uint64, len(items))
-	for at, i := range items {
+	for pos, i := range items {
 		group := uint64(r.slots.Of(b.key(i)))
 		if byNode {
-			if n := r.server(int(group), relaxed); n >= 0 {
+			if n := r.server(int(group), allowFollower); n >= 0 {
 				group = uint64(len(r.parts) + n)
 			}
 		}
-		order[at] = group<<32 | uint64(i)
+		order[pos] = group<<32 | uint64(i)
 	}
 	slices.Sort(order)
 	for first := 0; first < len(order); {
@@ -225,12 +225,12 @@ func (b *batchRun) split(r *routes, items []int, byNode bool) (parts []batchPart
 
 // server returns the index of the node that should serve reads for a partition, or -1 if no such
 // node is known and reachable. If allowFollower is set, the node may be a follower.
-func (r *routes) server(partition int, relaxed bool) int {
+func (r *routes) server(partition int, allowFollower bool) int {
 	part := &r.parts[partition]
 	n := part.Leader()
-	if relaxed {
-		if near := part.Replica(rand.Uint64(), (*node).health); near != nil {
-			n = near
+	if allowFollower {
+		if replica := part.Replica(rand.Uint64(), (*node).health); replica != nil {
+			n = replica
 		}
 	}
 	if n == nil || !n.reachable() {
@@ -283,8 +283,8 @@ func (b *batchRun) encode(p *batchPart) error {
 		return nil
 	}
 	cl.body = wire.BeginBatch(cl.body[:0])
-	for at := range p.len(b) {
-		cl.body = b.item(cl.body, p.index(at))
+	for pos := range p.len(b) {
+		cl.body = b.item(cl.body, p.index(pos))
 	}
 	wire.FinishBatch(cl.body, 0, p.len(b))
 	cl.value = cl.body
@@ -300,11 +300,11 @@ func (p *batchPart) len(b *batchRun) int {
 }
 
 // index converts a position within the part to an index in the whole batch.
-func (p *batchPart) index(at int) int {
+func (p *batchPart) index(pos int) int {
 	if p.items == nil {
-		return at
+		return pos
 	}
-	return int(uint32(p.items[at]))
+	return int(uint32(p.items[pos]))
 }
 
 // storeOutcome stores the results or the error of a finished part. It appends the items that must
@@ -316,7 +316,7 @@ func (b *batchRun) storeOutcome(p *batchPart, err error, moved []int) []int {
 	}
 	switch {
 	case err == nil:
-		b.answered = true
+		b.replied = true
 		if b.receipt != nil {
 			*b.receipt = p.receipt
 		}
@@ -325,13 +325,13 @@ func (b *batchRun) storeOutcome(p *batchPart, err error, moved []int) []int {
 		b.err = err
 	case cl.singleAttempt && b.c.mayTryAgain(cl),
 		cl.try.Outcome == retry.Replied && cl.boundToNode() && cl.wrongNode():
-		for at := range p.len(b) {
-			moved = append(moved, p.index(at))
+		for pos := range p.len(b) {
+			moved = append(moved, p.index(pos))
 		}
 		return moved
 	}
-	for at := range p.len(b) {
-		b.fail(p.index(at), err)
+	for pos := range p.len(b) {
+		b.fail(p.index(pos), err)
 	}
 	return moved
 }
@@ -356,13 +356,13 @@ func (b *batchRun) decode(p *batchPart, moved []int) ([]int, error) {
 	if items.Len() != p.len(b) {
 		return moved, c.malformed(cl, wire.ErrTruncated)
 	}
-	seen := c.tokens.Load()
+	toks := c.tokens.Load()
 	var item wire.ItemResult
-	for at := range items.Len() {
+	for pos := range items.Len() {
 		if _, err := items.Next(&item); err != nil {
 			return moved, c.malformed(cl, err)
 		}
-		i := p.index(at)
+		i := p.index(pos)
 		r := &b.results[i]
 		r.Status = Status(item.Status)
 		r.Version = item.Version
@@ -384,8 +384,8 @@ func (b *batchRun) decode(p *batchPart, moved []int) ([]int, error) {
 			}
 			r.Int = sum
 		}
-		if seen != nil && !cl.singleAttempt {
-			seen.record(cl, item.Version)
+		if toks != nil && !cl.singleAttempt {
+			toks.record(cl, item.Version)
 		}
 	}
 	return moved, nil
@@ -410,7 +410,7 @@ func (b *batchRun) outcome() ([]Result, error) {
 	switch {
 	case b.err == nil:
 		return b.results, nil
-	case !b.answered:
+	case !b.replied:
 		return nil, b.err
 	case b.op == wire.OpGetBatch:
 		return b.results, b.err

@@ -24,12 +24,12 @@ import (
 func TestBatch_IsSplitAndItsResultsAreInOrder(t *testing.T) {
 	clusterBubble(t, 3, 8, func(t *testing.T, fc *fakeCluster, c *Client) {
 		ctx := context.Background()
-		frames := map[wire.Op]int{}
+		requestsByOp := map[wire.Op]int{}
 		var mu sync.Mutex
-		fc.on(func(_ int, _ *fakeSession, r *wire.Request) bool {
+		fc.setHooks(func(_ int, _ *fakeSession, r *wire.Request) bool {
 			mu.Lock()
 			defer mu.Unlock()
-			frames[r.Op]++
+			requestsByOp[r.Op]++
 			return false
 		}, nil)
 		var b Batch
@@ -70,9 +70,9 @@ func TestBatch_IsSplitAndItsResultsAreInOrder(t *testing.T) {
 			}
 		}
 		wantErr(t, results[100].Err(), ErrNotFound)
-		if frames[wire.OpWriteBatch] != 8 || frames[wire.OpGetBatch] != 3 || fc.rejections() != 0 {
+		if requestsByOp[wire.OpWriteBatch] != 8 || requestsByOp[wire.OpGetBatch] != 3 || fc.rejections() != 0 {
 			t.Errorf("requests by op = %v with %d rejected, want 8 write batches, 3 read batches and no rejections",
-				frames, fc.rejections())
+				requestsByOp, fc.rejections())
 		}
 	})
 }
@@ -167,7 +167,7 @@ func TestBatch_ResendsOnlyItemsWhoseLeaderMoved(t *testing.T) {
 
 // One node hangs or dies, and its partitions fail over 500 ms later. Batches that include those
 // partitions must complete soon after the failover.
-func TestBatch_WaitsForTheNewLeaderOfAPart(t *testing.T) {
+func TestBatch_WaitsForFailoverOfAPartition(t *testing.T) {
 	for _, hang := range []bool{true, false} {
 		clusterBubble(t, 3, 6, func(t *testing.T, fc *fakeCluster, c *Client) {
 			if hang {
@@ -208,7 +208,7 @@ func TestBatch_WaitsForTheNewLeaderOfAPart(t *testing.T) {
 
 // One of three partitions has no reachable leader. A batch that spans all three returns an error
 // together with per-item results that identify the failed items.
-func TestBatch_ResultsShowWhichPartFailed(t *testing.T) {
+func TestBatch_ResultsShowWhichItemsFailed(t *testing.T) {
 	clusterBubble(t, 3, 3, func(t *testing.T, fc *fakeCluster, c *Client) {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
@@ -258,9 +258,9 @@ func TestBatches_RejectInapplicableOptions(t *testing.T) {
 		b.Put("b", nil)
 		_, err = c.Batch(context.Background(), &b, WithConsistency(Lease))
 		wantErr(t, err, ErrInvalidArgument)
-		ended, cancel := context.WithCancel(context.Background())
+		canceled, cancel := context.WithCancel(context.Background())
 		cancel()
-		_, err = c.Batch(ended, &b)
+		_, err = c.Batch(canceled, &b)
 		wantErr(t, err, ErrCanceled)
 	})
 }
@@ -325,7 +325,7 @@ func TestScan_StaysOnOneOfSeveralConnections(t *testing.T) {
 // If a scan loses its node partway through a partition, it restarts that partition. It may return a
 // few keys twice, but it must not miss any.
 func TestScan_RestartsPartitionWhenItsNodeIsLost(t *testing.T) {
-	for name, disturb := range map[string]func(fc *fakeCluster, node int){
+	for name, disrupt := range map[string]func(fc *fakeCluster, node int){
 		"leader changes":     func(fc *fakeCluster, node int) { fc.lead((node+1)%3, node) },
 		"connection is lost": func(fc *fakeCluster, node int) { fc.nodes[node].dropConnections(); synctest.Wait() },
 		"node dies":          func(fc *fakeCluster, node int) { fc.kill(node); fc.failOver(node) },
@@ -346,13 +346,13 @@ func TestScan_RestartsPartitionWhenItsNodeIsLost(t *testing.T) {
 					must(t, err)
 				}
 				seen := 0
-				disturbed := false
+				disrupted := false
 				for e, err := range c.Scan(ctx, WithPageSize(10)) {
 					must(t, err)
 					delete(want, e.Key)
-					if seen++; seen == 15 && !disturbed {
-						disturbed = true
-						disturb(fc, 0) // in the middle of partition 0
+					if seen++; seen == 15 && !disrupted {
+						disrupted = true
+						disrupt(fc, 0) // in the middle of partition 0
 					}
 				}
 				if len(want) != 0 || seen > 120+20 {
@@ -373,18 +373,18 @@ func TestScan_LimitsItsRestarts(t *testing.T) {
 			_, err := c.Put(ctx, fmt.Sprint("key-", i), nil)
 			must(t, err)
 		}
-		var last error
-		pages := 0
+		var lastErr error
+		entries := 0
 		for _, err := range c.Scan(ctx, WithPageSize(3)) {
-			if pages++; pages%3 == 0 {
+			if entries++; entries%3 == 0 {
 				fc.nodes[0].dropConnections()
 				synctest.Wait()
 			}
-			last = err
+			lastErr = err
 		}
-		if last == nil || pages > 3*(maxRestarts+3) {
+		if lastErr == nil || entries > 3*(maxRestarts+3) {
 			t.Errorf("Scan() ended with error %v after %d entries, want an error within %d restarts",
-				last, pages, maxRestarts)
+				lastErr, entries, maxRestarts)
 		}
 	})
 }

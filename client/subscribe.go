@@ -96,17 +96,17 @@ func (s *Subscription) connect(ctx context.Context) error {
 	defer cancel()
 	rc, err := s.c.dialRedis(ctx)
 	if err != nil {
-		return s.named(err)
+		return s.withOp(err)
 	}
 	// The server subscribes to all channels before it confirms the first, so one reply is enough.
 	raw, err := rc.do(ctx, s.command...)
 	if err != nil {
 		rc.close()
-		return s.named(s.c.interrupted(ctx, err))
+		return s.withOp(s.c.interrupted(ctx, err))
 	}
-	if failed := replyError(raw); failed != nil {
+	if replyErr := replyError(raw); replyErr != nil {
 		rc.close()
-		return s.named(failed)
+		return s.withOp(replyErr)
 	}
 	s.rc = rc
 	s.detach = context.AfterFunc(s.ctx, rc.close)
@@ -114,9 +114,9 @@ func (s *Subscription) connect(ctx context.Context) error {
 }
 
 // withOp sets the Op field of err to the name of the subscribe command, and returns err.
-func (s *Subscription) named(err error) error {
-	if failed, ok := errors.AsType[*Error](err); ok {
-		failed.Op = s.command[0]
+func (s *Subscription) withOp(err error) error {
+	if e, ok := errors.AsType[*Error](err); ok {
+		e.Op = s.command[0]
 	}
 	return err
 }
@@ -161,7 +161,7 @@ func (s *Subscription) next(ctx context.Context) (Publication, error) {
 		}
 		pause.Sleep(ctx, retry.DialPauses)
 	}
-	return Publication{}, s.named(s.c.interrupted(ctx, nil))
+	return Publication{}, s.withOp(s.c.interrupted(ctx, nil))
 }
 
 // receive reads from the connection until a message arrives. After an error, the connection must

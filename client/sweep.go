@@ -49,7 +49,7 @@ const (
 	silentAfter = time.Second
 	// noPosition is the value of conn.oldestReplied when no reply has arrived since the last tick.
 	// No call's position is greater.
-	noneAnswered = math.MaxUint64
+	noPosition = math.MaxUint64
 )
 
 func (s *sweeper) init(timeout time.Duration) {
@@ -64,8 +64,8 @@ func (s *sweeper) init(timeout time.Duration) {
 
 // setTimeout sets the tick at which cl times out. If hasDeadline is true, the call's context has
 // its own deadline, so the sweeper does not time it out.
-func (s *sweeper) setTimeout(cl *call, bounded bool) {
-	cl.mayExpire = !bounded && s.timeoutTicks > 0
+func (s *sweeper) setTimeout(cl *call, hasDeadline bool) {
+	cl.mayExpire = !hasDeadline && s.timeoutTicks > 0
 	cl.expires = s.now.Load() + s.timeoutTicks
 }
 
@@ -154,21 +154,21 @@ func (cn *conn) expire(now uint32, tick time.Duration) (busy bool) {
 	silent := cn.silent.Load()
 	sharedInUse := false
 	extended := false
-	unexplained := false
+	needsPing := false
 	alive := cn.reads.Load() != cn.lastSeen
 	cn.mu.Lock()
 	busy = cn.inFlight > 0
-	late := cn.endCalls(func(cl *call) retry.Outcome {
+	expired := cn.endCalls(func(cl *call) retry.Outcome {
 		sharedInUse = sharedInUse || cl.sharesContext
-		unexplained = client.sweeper.allowForBulkJob(cl, now) || unexplained
-		extends := cl.detached.extraTicks > 0 && cl.state == callSent
-		if extends {
+		needsPing = client.sweeper.allowForBulkJob(cl, now) || needsPing
+		hasExtension := cl.detached.extraTicks > 0 && cl.state == callSent
+		if hasExtension {
 			cl.detached.extraTicks--
 			extended = true
 		}
 		// Restart the timeout if an earlier call has received a reply, or if the call has been
 		// granted extra time (see bulk.go) and the node is still sending data.
-		if cl.position > cn.oldestAnswered || (extends && alive) {
+		if cl.position > cn.oldestReplied || (hasExtension && alive) {
 			cl.expires = now + client.sweeper.timeoutTicks
 		}
 		if timedOut := cl.mayExpire && int32(now-cl.expires) >= 0; timedOut {
@@ -181,15 +181,15 @@ func (cn *conn) expire(now uint32, tick time.Duration) (busy bool) {
 		}
 		return retry.Untried
 	})
-	cn.oldestAnswered = noneAnswered
+	cn.oldestReplied = noPosition
 	if !sharedInUse {
 		cn.shared.reset() // allow another context to become the shared one
 	}
 	cn.mu.Unlock()
-	wake(late)
+	wake(expired)
 	// A PING reveals whether a bulk job is delaying the calls, and its reply shows that the node is
 	// alive, which keeps extended calls from timing out.
-	if unexplained || (extended && cn.silentFor >= min(silentAfter, client.opts.Timeout)/2) {
+	if needsPing || (extended && cn.silentFor >= min(silentAfter, client.opts.Timeout)/2) {
 		cn.sendProbe()
 	}
 	if busy {

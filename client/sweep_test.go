@@ -26,12 +26,12 @@ func TestProbe_IsNotResentDuringReplyDelivery(t *testing.T) {
 	claimAll := func() []*call { return cn.endCalls(func(*call) retry.Outcome { return retry.Replied }) }
 
 	cn.sendProbe()
-	answered := claimAll()
+	claimed := claimAll()
 	cn.sendProbe()
 	if len(claimAll()) > 0 {
 		t.Fatal("the probe was resent before its previous completion was delivered")
 	}
-	wake(answered)
+	wake(claimed)
 	cn.sendProbe()
 	if len(claimAll()) != 1 {
 		t.Error("the probe was not resent after its previous completion was delivered")

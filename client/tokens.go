@@ -20,14 +20,14 @@ type tokens struct {
 	// of an older slot table, for each reply to a call that was routed with an older table, and for
 	// each reply that covers several partitions. A token is valid if it was renewed in the current
 	// generation.
-	invalid atomic.Uint64
-	parts   []token
+	generation atomic.Uint64
+	parts      []token
 }
 
 // A token holds the highest log index that the client has seen in one partition.
 type token struct {
-	index atomic.Uint64
-	valid atomic.Uint64 // tokens.generation when the read that renewed the token was sent
+	index      atomic.Uint64
+	generation atomic.Uint64 // tokens.generation when the read that renewed the token was sent
 }
 
 // newTokens returns the tokens for a slot table. If changed is true, the client has used a
@@ -35,7 +35,7 @@ type token struct {
 func newTokens(slots *ring.Table, changed bool) *tokens {
 	t := &tokens{slots: slots, parts: make([]token, slots.Len())}
 	if changed {
-		t.invalid.Store(1)
+		t.generation.Store(1)
 	}
 	return t
 }
@@ -47,14 +47,14 @@ func (t *tokens) record(cl *call, index uint64) {
 		return
 	}
 	if cl.slots != nil && cl.slots != t.slots {
-		t.invalid.Add(1)
+		t.generation.Add(1)
 		return
 	}
-	raise(&t.parts[cl.partition].index, index)
+	storeMax(&t.parts[cl.partition].index, index)
 }
 
 // storeMax atomically sets a to the given value if that is greater than its current value.
-func raise(a *atomic.Uint64, to uint64) {
+func storeMax(a *atomic.Uint64, to uint64) {
 	for old := a.Load(); to > old && !a.CompareAndSwap(old, to); {
 		old = a.Load()
 	}
@@ -65,9 +65,9 @@ func (t *tokens) prepare(cl *call) {
 	if cl.partition < 0 || cl.partition >= len(t.parts) {
 		return
 	}
-	if invalid := t.invalid.Load(); t.parts[cl.partition].valid.Load() < invalid {
+	if gen := t.generation.Load(); t.parts[cl.partition].generation.Load() < gen {
 		cl.req.Consistency = wire.Linearizable
-		cl.tokenGeneration = invalid
+		cl.tokenGeneration = gen
 		cl.req.Flags |= wire.FlagReceipt // request the log index in the reply
 	}
 }
@@ -76,7 +76,7 @@ func (t *tokens) prepare(cl *call) {
 // index.
 func (t *tokens) renewed(cl *call) {
 	if cl.slots == t.slots {
-		raise(&t.parts[cl.partition].valid, cl.tokenGeneration)
+		storeMax(&t.parts[cl.partition].generation, cl.tokenGeneration)
 	}
 }
 

@@ -85,8 +85,8 @@ func (c *Client) WatchTopology(ctx context.Context) iter.Seq[Topology] {
 		seen := uint64(0)
 		for {
 			changed := c.changes()
-			if t, number, ok := c.view(); ok && number != seen {
-				if seen = number; !yield(t) {
+			if t, count, ok := c.view(); ok && count != seen {
+				if seen = count; !yield(t) {
 					return
 				}
 			}
@@ -103,7 +103,7 @@ func (c *Client) WatchTopology(ctx context.Context) iter.Seq[Topology] {
 
 // view returns the current topology and the value of c.changeCount. It returns false if no topology
 // is known yet.
-func (c *Client) view() (t Topology, number uint64, ok bool) {
+func (c *Client) view() (t Topology, changeCount uint64, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.topology == nil {

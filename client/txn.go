@@ -244,7 +244,7 @@ var errNotCommitted = errors.New("vegadb: the transaction was not committed")
 
 // queueWrite adds a command to the transaction and returns a Later for its result. When the
 // transaction commits, the command's reply is decoded with parse and stored in the Later.
-func queueWrite[T any](v collection, as func(*reply) T, args ...string) *Later[T] {
+func queueWrite[T any](v collection, parse func(*reply) T, args ...string) *Later[T] {
 	tx := v.txn
 	key := v.key
 	l := &Later[T]{err: errNotCommitted}
@@ -259,7 +259,7 @@ func queueWrite[T any](v collection, as func(*reply) T, args ...string) *Later[T
 	}
 	tx.args += 1 + len(args)
 	tx.results = append(tx.results, func(r *reply) {
-		l.value = as(r)
+		l.value = parse(r)
 		l.err = nil
 		// ErrNotFound is this command's result, not a failure of the transaction.
 		if r.err != nil && r.err.Status == Status(wire.NotFound) {

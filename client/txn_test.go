@@ -36,20 +36,20 @@ func TestTransaction_ReadsAndWritesAllTypes(t *testing.T) {
 	t.Parallel()
 	eachTopology(t, func(t *testing.T, c *Client) {
 		ctx := t.Context()
-		s := new(steps)
+		s := new(transcript)
 		s.record(c.Hash("{a}h").Set(ctx, "tea", "2"))
 		_, err := c.List("{a}l").PushRight(ctx, "first")
 		Must(t, err)
-		var popped, none *Later[string]
-		var left *Later[int64]
+		var popped, poppedEmpty *Later[string]
+		var remaining *Later[int64]
 		Must(t, c.Transact(ctx, func(tx *Txn) error {
 			s.record(tx.Hash("{a}h").Get(ctx, "tea"))
 			s.record(tx.Get(ctx, "{a}s"))
-			left = tx.Hash("{a}h").Increment("tea", -1)
-			_, err := left.Result()
+			remaining = tx.Hash("{a}h").Increment("tea", -1)
+			_, err := remaining.Result()
 			s.record(err != nil)
 			popped = tx.List("{a}l").PopLeft()
-			none = tx.List("{a}l").PopLeft()
+			poppedEmpty = tx.List("{a}l").PopLeft()
 			tx.Put("{a}s", []byte("text"), WithTTL(time.Hour))
 			tx.Set("{a}set").Add("x")
 			tx.SortedSet("{a}z").Add(Scored{"x", 1}, Scored{"y", 2})
@@ -60,9 +60,9 @@ func TestTransaction_ReadsAndWritesAllTypes(t *testing.T) {
 			s.record(err)
 			return nil
 		}))
-		s.record(left.Result())
+		s.record(remaining.Result())
 		s.record(popped.Result())
-		s.record(none.Result())
+		s.record(poppedEmpty.Result())
 		s.record(c.Hash("{a}h").All(ctx))
 		s.record(c.SortedSet("{a}z").Range(ctx, 0, -1))
 		s.record(c.Stream("{a}st").Len(ctx))
@@ -80,9 +80,9 @@ func TestTransaction_IsAllOrNothing(t *testing.T) {
 		ctx := t.Context()
 		version, err := c.Put(ctx, "{a}text", []byte("x"))
 		Must(t, err)
-		sum := errors.New("changed my mind")
+		errAborted := errors.New("changed my mind")
 		for want, fn := range map[error]func(tx *Txn) error{
-			sum:           func(tx *Txn) error { return sum },
+			errAborted:    func(tx *Txn) error { return errAborted },
 			ErrWrongType:  func(tx *Txn) error { tx.Hash("{a}text").Set("f", "v"); return nil },
 			ErrNotInteger: func(tx *Txn) error { tx.Increment("{a}text", 1); return nil },
 			ErrVersionMismatch: func(tx *Txn) error {
@@ -130,7 +130,7 @@ func TestTransaction_IsAllOrNothing(t *testing.T) {
 func TestTransactions_AreSerializable(t *testing.T) {
 	t.Parallel()
 	eachTopology(t, func(t *testing.T, c *Client) {
-		const accounts, workers, moves = 3, 4, 30
+		const accounts, workers, transfers = 3, 4, 30
 		key := func(i int) string { return fmt.Sprint("{bank}", i%accounts) }
 		for i := range accounts {
 			_, err := c.Put(t.Context(), key(i), []byte("100"))
@@ -164,7 +164,7 @@ func TestTransactions_AreSerializable(t *testing.T) {
 		var wg sync.WaitGroup
 		for w := range workers {
 			wg.Go(func() {
-				for i := range moves {
+				for i := range transfers {
 					err := c.Transact(ctx, func(tx *Txn) error {
 						from, err := balance(tx, w+i)
 						if err != nil {
@@ -195,7 +195,7 @@ func TestTransactions_AreSerializable(t *testing.T) {
 
 func TestTransaction_GivesUpAtItsDeadline(t *testing.T) {
 	c := openReal(t)
-	timesOut(t, func(ctx context.Context) error {
+	wantTimeout(t, func(ctx context.Context) error {
 		return c.Transact(ctx, func(tx *Txn) error {
 			if _, err := tx.Get(ctx, "k"); err != nil && !errors.Is(err, ErrNotFound) {
 				return err

@@ -16,7 +16,7 @@ import (
 // requiring the version at which you acquired a lock ensures that the writes are applied only if no
 // other client has acquired the lock since.
 func (tx *Txn) Require(key string, version uint64) {
-	k := tx.keyState(tx.c.stored(key))
+	k := tx.keyState(tx.c.storedKey(key))
 	tx.conflict = tx.conflict || (k.read && k.version != version)
 	k.read = true
 	k.required = true
@@ -26,12 +26,12 @@ func (tx *Txn) Require(key string, version uint64) {
 // Get returns the value stored under key, or [ErrNotFound] if the key does not exist. In either
 // case, the transaction is retried if the key changes before the commit.
 func (tx *Txn) Get(ctx context.Context, key string) ([]byte, error) {
-	if err := tx.mayRead(tx.c.stored(key)); err != nil {
+	if err := tx.mayRead(tx.c.storedKey(key)); err != nil {
 		return nil, err
 	}
 	e, err := tx.c.GetEntry(ctx, key)
 	if err == nil || errors.Is(err, ErrNotFound) {
-		tx.recordRead(tx.c.stored(key), e.Version)
+		tx.recordRead(tx.c.storedKey(key), e.Version)
 	}
 	return e.Value, err
 }
@@ -78,7 +78,7 @@ type TxnHash struct{ HashReader }
 func (tx *Txn) Hash(key string) TxnHash { return TxnHash{HashReader{tx.collection(key)}} }
 
 func (tx *Txn) collection(key string) collection {
-	return collection{c: tx.c, txn: tx, key: tx.c.stored(key)}
+	return collection{c: tx.c, txn: tx, key: tx.c.storedKey(key)}
 }
 
 // Set queues a write that sets field to value.

@@ -123,7 +123,7 @@ func (o *Options) setAddresses(list, defaultPort string) error {
 			address = net.JoinHostPort(strings.Trim(address, "[]"), defaultPort)
 		}
 		host, port, err := net.SplitHostPort(address)
-		if _, bad := strconv.ParseUint(port, 10, 16); err != nil || bad != nil || host == "" {
+		if _, portErr := strconv.ParseUint(port, 10, 16); err != nil || portErr != nil || host == "" {
 			// Do not include the address in the error. If the URL has no host, it could be the
 			// password.
 			return errURL("address %d is not of the form HOST or HOST:PORT", i+1)
@@ -145,7 +145,7 @@ func (o *Options) setDatabase(number string) error {
 var errUnknownParameter = errors.New("there is no parameter")
 
 // set applies one query parameter to o. TLS parameters are collected in tlsParams instead.
-func (o *Options) set(name, value string, secure *urlTLS) (err error) {
+func (o *Options) set(name, value string, tlsParams *urlTLS) (err error) {
 	switch name {
 	case "db":
 		err = o.setDatabase(value)
@@ -166,20 +166,20 @@ func (o *Options) set(name, value string, secure *urlTLS) (err error) {
 	case "no_sessions":
 		o.NoSessions, err = strconv.ParseBool(value)
 	default:
-		err = secure.set(name, value)
+		err = tlsParams.set(name, value)
 	}
 	return err
 }
 
 // setParameters applies all query parameters to o. The schemeTLS argument reports whether the URL's
 // scheme implies TLS.
-func (o *Options) setParameters(values url.Values, wantsTLS bool) error {
-	secure := urlTLS{wanted: wantsTLS}
+func (o *Options) setParameters(values url.Values, schemeTLS bool) error {
+	tlsParams := urlTLS{enabled: schemeTLS}
 	for name, list := range values {
 		if len(list) > 1 {
 			return errURL("parameter %q is given twice", name)
 		}
-		err := o.set(name, list[0], &secure)
+		err := o.set(name, list[0], &tlsParams)
 		if err == errUnknownParameter {
 			return errURL("%v %q", err, name)
 		}
@@ -188,24 +188,24 @@ func (o *Options) setParameters(values url.Values, wantsTLS bool) error {
 		}
 	}
 	var err error
-	o.TLS, err = secure.config()
+	o.TLS, err = tlsParams.config()
 	return err
 }
 
 // urlTLS collects the TLS parameters of a URL. The enabled field is set if the scheme or any
 // parameter implies TLS, and disabled is set by an explicit tls=false.
 type urlTLS struct {
-	wanted, off bool
-	cert, key   string
-	settings    tls.Config
+	enabled, disabled bool
+	cert, key         string
+	settings          tls.Config
 }
 
 func (u *urlTLS) set(name, value string) (err error) {
 	switch name {
 	case "tls":
 		on, err := strconv.ParseBool(value)
-		u.wanted = u.wanted || on
-		u.off = !on
+		u.enabled = u.enabled || on
+		u.disabled = !on
 		return err
 	case "tls_ca":
 		certificates, err := os.ReadFile(value)
@@ -227,16 +227,16 @@ func (u *urlTLS) set(name, value string) (err error) {
 	default:
 		return errUnknownParameter
 	}
-	u.wanted = true
+	u.enabled = true
 	return err
 }
 
 // config returns the TLS configuration, or nil if the URL does not enable TLS.
 func (u *urlTLS) config() (*tls.Config, error) {
 	switch {
-	case !u.wanted:
+	case !u.enabled:
 		return nil, nil
-	case u.off:
+	case u.disabled:
 		return nil, errURL("tls=false contradicts the scheme or the other TLS parameters")
 	case u.cert != "" || u.key != "":
 		pair, err := tls.LoadX509KeyPair(u.cert, u.key)

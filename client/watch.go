@@ -80,7 +80,7 @@ type Watcher struct {
 // each request lets the server detect a position from another branch (see ErrOtherTimeline).
 type watchedPartition struct {
 	number   int
-	at       wire.WatchPosition // position after the last change that Changes yielded
+	pos      wire.WatchPosition // position after the last change that Changes yielded
 	timeline changelog.Timeline // timeline of the last reply, or 0 if unknown
 }
 
@@ -119,7 +119,7 @@ const (
 // changes, and must start over by calling Watch and reading the keys again. The same applies after
 // [ErrOtherTimeline].
 func (c *Client) Watch(ctx context.Context, key string, opts ...Option) (*Watcher, error) {
-	return c.watch(ctx, &Watcher{c: c, key: c.stored(key)}, opts)
+	return c.watch(ctx, &Watcher{c: c, key: c.storedKey(key)}, opts)
 }
 
 // WatchPrefix is like [Client.Watch], but watches all keys that begin with prefix.
@@ -127,7 +127,7 @@ func (c *Client) Watch(ctx context.Context, key string, opts ...Option) (*Watche
 // Changes within one partition are delivered in order, but there is no ordering between partitions.
 // Keys that share a hash tag, such as "{user7}", always belong to the same partition.
 func (c *Client) WatchPrefix(ctx context.Context, prefix string, opts ...Option) (*Watcher, error) {
-	return c.watch(ctx, &Watcher{c: c, key: c.stored(prefix), prefix: true}, opts)
+	return c.watch(ctx, &Watcher{c: c, key: c.storedKey(prefix), prefix: true}, opts)
 }
 
 // watch implements Watch and WatchPrefix. It determines which partitions to watch and the starting
@@ -136,7 +136,7 @@ func (c *Client) watch(ctx context.Context, w *Watcher, opts []Option) (*Watcher
 	after := ""
 	for i := range opts {
 		if opts[i].kind != optAfter {
-			return nil, invalidArgument(wire.OpWatch.Name(), w.key, opts[i].misplaced())
+			return nil, invalidArgument(wire.OpWatch.Name(), w.key, opts[i].unsupportedText())
 		}
 		after = opts[i].text
 	}
@@ -155,11 +155,11 @@ func (c *Client) watch(ctx context.Context, w *Watcher, opts []Option) (*Watcher
 		return w, w.setPosition(after)
 	}
 	errs := make([]error, len(w.parts))
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	for i := range w.parts {
-		all.Go(func() { errs[i] = w.begin(ctx, &w.parts[i]) })
+		wg.Go(func() { errs[i] = w.begin(ctx, &w.parts[i]) })
 	}
-	all.Wait()
+	wg.Wait()
 	// The client has discovered a new partition in the meantime (see discoverPartitions), so start
 	// over.
 	if r := c.routes.Load(); w.prefix && r != nil && len(r.parts) > len(w.parts) {
@@ -175,7 +175,7 @@ func (w *Watcher) begin(ctx context.Context, p *watchedPartition) error {
 	if err := w.request(ctx, *p, wire.WatchBegin, 0, &reply); err != nil {
 		return err
 	}
-	p.at = wire.WatchPosition{Index: reply.Version + 1}
+	p.pos = wire.WatchPosition{Index: reply.Version + 1}
 	if w.request(ctx, *p, 0, 0, &reply) == nil { // a persistent error will resurface in Changes
 		p.timeline = changelog.Timeline(reply.Version)
 	}
@@ -195,7 +195,7 @@ func (w *Watcher) request(
 	body := wire.WatchBody{
 		Partition: uint32(p.number),
 		WaitMs:    uint32(wait.Milliseconds()),
-		From:      p.at,
+		From:      p.pos,
 		Timeline:  uint32(p.timeline),
 		Key:       []byte(w.key),
 	}
@@ -231,14 +231,14 @@ func (w *Watcher) Changes(ctx context.Context) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
 		ctx, cancel := context.WithCancel(ctx)
 		pages := make(chan watchPage)
-		var all sync.WaitGroup
-		defer all.Wait()
+		var wg sync.WaitGroup
+		defer wg.Wait()
 		defer cancel()
-		for fetched := 0; ; {
-			for ; fetched < len(w.parts); fetched++ { // only this goroutine modifies w.parts
-				part := fetched
-				p := w.parts[fetched]
-				all.Go(func() { w.fetch(ctx, part, p, pages) })
+		for started := 0; ; {
+			for ; started < len(w.parts); started++ { // only this goroutine modifies w.parts
+				part := started
+				p := w.parts[started]
+				wg.Go(func() { w.fetch(ctx, part, p, pages) })
 			}
 			select {
 			case page := <-pages:
@@ -279,7 +279,7 @@ func (w *Watcher) fetch(ctx context.Context, part int, p watchedPartition, pages
 		if page.err != nil {
 			return
 		}
-		p.at = page.next
+		p.pos = page.next
 		p.timeline = page.timeline
 	}
 }
@@ -299,16 +299,16 @@ func (w *Watcher) yieldPage(page *watchPage, yield func(Change, error) bool) boo
 		if page.err != nil {
 			break
 		}
-		at := wire.WatchPosition{Index: c.At.Index, Seen: c.At.Seen + 1}
+		pos := wire.WatchPosition{Index: c.At.Index, Seen: c.At.Seen + 1}
 		if c.Type == wire.ChangeSplit {
 			w.addPartition(int(c.Previous), c.At.Index)
-			w.advance(page, at)
+			w.advance(page, pos)
 			continue
 		}
 		if !w.prefix && c.Type != wire.ChangeExpire {
-			at = wire.WatchPosition{Index: c.At.Index + 1} // a log entry changes a key at most once
+			pos = wire.WatchPosition{Index: c.At.Index + 1} // a log entry changes a key at most once
 		}
-		w.advance(page, at)
+		w.advance(page, pos)
 		if !yield(w.changeOf(&c), nil) {
 			return false
 		}
@@ -356,19 +356,19 @@ func (w *Watcher) changeOf(c *wire.Change) Change {
 func (w *Watcher) addPartition(number int, index uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if !w.follows(number) {
-		w.parts = append(w.parts, watchedPartition{number: number, at: wire.WatchPosition{Index: index + 1}})
+	if !w.watches(number) {
+		w.parts = append(w.parts, watchedPartition{number: number, pos: wire.WatchPosition{Index: index + 1}})
 	}
 }
 
-func (w *Watcher) follows(partition int) bool {
+func (w *Watcher) watches(partition int) bool {
 	return slices.ContainsFunc(w.parts, func(p watchedPartition) bool { return p.number == partition })
 }
 
 // advance records a new position for the partition from which page came.
-func (w *Watcher) advance(page *watchPage, at wire.WatchPosition) {
+func (w *Watcher) advance(page *watchPage, pos wire.WatchPosition) {
 	w.mu.Lock()
-	w.parts[page.part].at = at
+	w.parts[page.part].pos = pos
 	w.parts[page.part].timeline = page.timeline
 	w.mu.Unlock()
 }
@@ -409,10 +409,10 @@ func (w *Watcher) setPosition(text string) error {
 	}
 	w.parts = nil
 	for part := range strings.SplitSeq(text, ",") {
-		name, place, _ := strings.Cut(part, ":")
-		number, badNumber := strconv.ParseUint(name, 10, 16)
+		name, pos, _ := strings.Cut(part, ":")
+		number, err := strconv.ParseUint(name, 10, 16)
 		p := watchedPartition{number: int(number)}
-		if badNumber != nil || p.parse(place) != nil || w.follows(p.number) {
+		if err != nil || p.parse(pos) != nil || w.watches(p.number) {
 			return invalid
 		}
 		w.parts = append(w.parts, p)
@@ -424,9 +424,9 @@ func (w *Watcher) setPosition(text string) error {
 // changes up to version 17, and "17+2" additionally includes the first two changes of the next log
 // entry. The timeline is appended if it is known.
 func (p *watchedPartition) text() string {
-	text := strconv.FormatUint(p.at.Index-1, 10)
-	if p.at.Seen > 0 {
-		text += "+" + strconv.FormatUint(uint64(p.at.Seen), 10)
+	text := strconv.FormatUint(p.pos.Index-1, 10)
+	if p.pos.Seen > 0 {
+		text += "+" + strconv.FormatUint(uint64(p.pos.Seen), 10)
 	}
 	if p.timeline != 0 {
 		text += "@" + p.timeline.String()
@@ -436,15 +436,15 @@ func (p *watchedPartition) text() string {
 
 // parse parses a position in the format that the text method produces.
 func (p *watchedPartition) parse(text string) error {
-	text, badTimeline := p.timeline.Cut(text)
+	text, timelineErr := p.timeline.Cut(text)
 	version, changes, more := strings.Cut(text, "+")
 	if !more {
 		changes = "0"
 	}
-	index, badIndex := strconv.ParseUint(version, 10, 63)
-	seen, badSeen := strconv.ParseUint(changes, 10, 32)
-	p.at = wire.WatchPosition{Index: index + 1, Seen: uint32(seen)}
-	return errors.Join(badTimeline, badIndex, badSeen)
+	index, indexErr := strconv.ParseUint(version, 10, 63)
+	seen, seenErr := strconv.ParseUint(changes, 10, 32)
+	p.pos = wire.WatchPosition{Index: index + 1, Seen: uint32(seen)}
+	return errors.Join(timelineErr, indexErr, seenErr)
 }
 
 // After makes [Client.Watch], [Client.WatchPrefix] or [Client.Feed] resume after a position that

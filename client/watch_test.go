@@ -21,7 +21,7 @@ import (
 
 // readChanges reads the next n changes from w. It formats each one as "TYPE KEY VALUE", followed by
 // " was PREVIOUS" if the key had a previous value.
-func take(t *testing.T, w *Watcher, n int) (all []string) {
+func readChanges(t *testing.T, w *Watcher, n int) (all []string) {
 	t.Helper()
 	if n == 0 {
 		return nil
@@ -42,7 +42,7 @@ func take(t *testing.T, w *Watcher, n int) (all []string) {
 // expectChanges checks that the next changes from w are want, in the format of readChanges.
 func expectChanges(t *testing.T, w *Watcher, want ...string) {
 	t.Helper()
-	if got := take(t, w, len(want)); fmt.Sprint(got) != fmt.Sprint(want) {
+	if got := readChanges(t, w, len(want)); fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("changes = %q, want %q", got, want)
 	}
 }
@@ -203,10 +203,10 @@ func TestWatcher_RequiresPermissionForWholePrefix(t *testing.T) {
 	c, err := Open(t.Context(), Options{Dial: bubble.Dialer(t), Addresses: []string{node.Addr()}, Username: "shop", Password: "secret"})
 	must(t, err)
 	defer c.Close()
-	for prefix, may := range map[string]bool{"shop:": true, "shop:cart:": true, "shop": false, "": false, "bank:": false} {
-		if _, err := c.WatchPrefix(t.Context(), prefix); (err == nil) != may ||
-			(!may && !errors.Is(err, ErrPermission)) {
-			t.Errorf("WatchPrefix(%q) returned %v, want allowed = %v", prefix, err, may)
+	for prefix, allowed := range map[string]bool{"shop:": true, "shop:cart:": true, "shop": false, "": false, "bank:": false} {
+		if _, err := c.WatchPrefix(t.Context(), prefix); (err == nil) != allowed ||
+			(!allowed && !errors.Is(err, ErrPermission)) {
+			t.Errorf("WatchPrefix(%q) returned %v, want allowed = %v", prefix, err, allowed)
 		}
 	}
 }

@@ -58,9 +58,9 @@ func (t *narrator) onAccountReplica(n *nodeView, r world.Replica) {
 	switch {
 	case a == nil:
 		return
-	case r.Leads && a.leader != n.at:
-		a.leader = n.at
-	case !r.Leads && a.leader == n.at:
+	case r.Leads && a.leader != n.number:
+		a.leader = n.number
+	case !r.Leads && a.leader == n.number:
 		a.leader = 0
 	default:
 		return
@@ -90,8 +90,8 @@ func (t *narrator) showAccount(card *State) {
 // only once.
 func (t *narrator) firstTime(values ...any) bool {
 	key := fmt.Sprintln(values...)
-	seen := t.told[key]
-	t.told[key] = true
+	seen := t.narrated[key]
+	t.narrated[key] = true
 	return !seen
 }
 
@@ -101,13 +101,13 @@ func (t *narrator) onExchange(n *nodeView, e *world.Exchange) {
 	if t.accountIn(e.Partition) == nil || t.now < 0 {
 		return
 	}
-	arrow := t.arrow(n.at, e.Message, "raft")
+	arrow := t.arrow(n.number, e.Message, "raft")
 	if e.Answer != nil {
 		label := t.replyLabel(e)
 		t.send(arrow, label, label == "")
 		return
 	}
-	t.tellRequest(n, e.Request)
+	t.narrateRequest(n, e.Request)
 	name := messageName(e.Request)
 	lostAgain := arrow.Lost && !t.firstTime("lost", name, arrow.From, arrow.To)
 	t.send(arrow, name, lostAgain)
@@ -117,7 +117,7 @@ func (t *narrator) onExchange(n *nodeView, e *world.Exchange) {
 }
 
 // narrateRequest narrates a transfer's first PREPARE, or the decision to commit it.
-func (t *narrator) tellRequest(coordinator *nodeView, request txn.Message) {
+func (t *narrator) narrateRequest(coordinator *nodeView, request txn.Message) {
 	const code = "coordinator.Coordinator.Commit"
 	switch m := request.(type) {
 	case *txn.Prepare:
@@ -128,10 +128,10 @@ func (t *narrator) tellRequest(coordinator *nodeView, request txn.Message) {
 		}
 	case *txn.Finish:
 		if m.Commit && !isRecovery(m) && t.firstTime("commit", m.ID) {
-			t.markAt(-.3, coordinator.at, "voted", "committed", false)
+			t.markAt(-.3, coordinator.number, "voted", "committed", false)
 			t.stepAt(-.3, "good", code,
 				"Both partitions have voted yes, so the transfer is **committed**. Node %d sends **FINISH** to both.",
-				coordinator.at)
+				coordinator.number)
 		}
 	}
 }
@@ -165,7 +165,7 @@ func (t *narrator) replyLabel(e *world.Exchange) string {
 }
 
 // narrateNewCoordinator narrates the start of recovery by n, the new leader of partition 0.
-func (t *narrator) tellNewCoordinator(n *nodeView) {
+func (t *narrator) narrateNewCoordinator(n *nodeView) {
 	t.step("good", "coordinator.Coordinator.Run",
 		"%s has won the election in partition 0, so it is the **new coordinator**. It sends **FENCE** to "+
 			"each partition to find out how far the transfer got.", n)
@@ -175,7 +175,7 @@ func (t *narrator) tellNewCoordinator(n *nodeView) {
 // coordinator.
 func (t *narrator) onParticipated(n *nodeView, e world.Participated) {
 	a := t.accountIn(e.Partition)
-	if a == nil || a.leader != n.at {
+	if a == nil || a.leader != n.number {
 		return
 	}
 	wasLocked := a.locked
@@ -184,7 +184,7 @@ func (t *narrator) onParticipated(n *nodeView, e world.Participated) {
 	// The transaction that writes the initial balances runs before the story begins, and is not
 	// narrated.
 	if t.now >= 0 {
-		if !t.tellEffect(n, a, e.Message, wasLocked) {
+		if !t.narrateEffect(n, a, e.Message, wasLocked) {
 			return
 		}
 		a.log = append(a.log, Cell{messageName(e.Message), "committed"})
@@ -194,14 +194,14 @@ func (t *narrator) onParticipated(n *nodeView, e world.Participated) {
 
 // narrateEffect narrates the effect of a message on an account. It returns false if the message had
 // no effect, as is the case for a duplicate or a rejected PREPARE.
-func (t *narrator) tellEffect(n *nodeView, a *account, message txn.Message, wasLocked bool) bool {
+func (t *narrator) narrateEffect(n *nodeView, a *account, message txn.Message, wasLocked bool) bool {
 	switch m := message.(type) {
 	case *txn.Prepare:
 		if wasLocked || !a.locked {
 			return false
 		}
 		a.progress = transferPrepared
-		t.markAt(-.2, n.at, "locked", a.Key+" locked", false)
+		t.markAt(-.2, n.number, "locked", a.Key+" locked", false)
 		t.stepAt(-.2, "", applyCode,
 			"%s has PREPARE in its log. It **locks** %s and votes **yes**, but does not change "+
 				"the balance yet.", n, a.Key)
@@ -214,14 +214,14 @@ func (t *narrator) tellEffect(n *nodeView, a *account, message txn.Message, wasL
 				choose(m.Commit, "commit", "abort"))
 		}
 		a.progress = choose(m.Commit, transferApplied, transferUnseen)
-		t.markAt(-.2, n.at, "value", a.Key+" = "+a.Value, false)
+		t.markAt(-.2, n.number, "value", a.Key+" = "+a.Value, false)
 		t.stepAt(-.2, "", applyCode, "%s %s its half and releases the lock: **%s = %s**.",
 			n, choose(m.Commit, "applies", "drops"), a.Key, a.Value)
 	case *txn.Fence:
 		if !t.firstTime("fence", m.Epoch, a.Key) {
 			return false
 		}
-		t.markAt(-.2, n.at, "asked", a.progress, false)
+		t.markAt(-.2, n.number, "asked", a.progress, false)
 		t.stepAt(-.2, "", applyCode, "%s will now reject the old coordinator. It reports the transfer's "+
 			"status for %s: **%s**.",
 			n, a.Key, a.progress)
@@ -233,7 +233,7 @@ func (t *narrator) tellEffect(n *nodeView, a *account, message txn.Message, wasL
 // link between nodes 1 and 3 would be drawn across node 2 for the entire recovery.
 func (t *narrator) endLinkFaults(n *nodeView) {
 	for _, s := range t.story.Spans {
-		if s.What == "link" && s.Place == n.at && s.To == 0 {
+		if s.What == "link" && s.Place == n.number && s.To == 0 {
 			s.To = t.now
 		}
 	}

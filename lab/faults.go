@@ -55,7 +55,7 @@ func (t *narrator) onFault(n *nodeView, e world.Fault) {
 		t.step("bad", "", "%s: %s.", n, e.Name)
 	case e.Ends:
 		for _, s := range t.story.Spans {
-			if s.What == e.Name && s.Place == n.at && s.Peer == e.Peer && s.To == 0 {
+			if s.What == e.Name && s.Place == n.number && s.Peer == e.Peer && s.To == 0 {
 				s.To = t.now
 			}
 		}
@@ -71,7 +71,7 @@ func (t *narrator) onFault(n *nodeView, e world.Fault) {
 		} else {
 			t.step("bad", "", "%s", fill(text.starts))
 		}
-		span := &Span{From: max(t.now, t.story.FromMs), What: e.Name, Place: n.at, Peer: e.Peer, Text: text.label}
+		span := &Span{From: max(t.now, t.story.FromMs), What: e.Name, Place: n.number, Peer: e.Peer, Text: text.label}
 		t.story.Spans = append(t.story.Spans, span)
 	}
 }

@@ -25,8 +25,8 @@ func TestMain(m *testing.M) {
 }
 
 func TestStory_SameOrderGivesTheSameStory(t *testing.T) {
-	a := simulator.Run(t, click())
-	b := simulator.Run(t, click())
+	a := simulator.Run(t, lostReplyOrder())
+	b := simulator.Run(t, lostReplyOrder())
 	if !reflect.DeepEqual(a, b) {
 		t.Error("running the same order twice produced different stories")
 	}
@@ -34,9 +34,9 @@ func TestStory_SameOrderGivesTheSameStory(t *testing.T) {
 
 // Changing a scenario must not affect any event before the change. Shared links rely on this.
 func TestStory_FaultChangesNothingBeforeIt(t *testing.T) {
-	later := click()
+	later := lostReplyOrder()
 	later.Scenario.Faults = append(later.Scenario.Faults, world.ScheduledFault{AtMs: 1000, What: "power", Node: "3"})
-	a := simulator.Run(t, click())
+	a := simulator.Run(t, lostReplyOrder())
 	b := simulator.Run(t, later)
 	for i, step := range a.Steps {
 		if step.At < 1000 && step != b.Steps[i] {
@@ -49,7 +49,7 @@ func TestStory_FaultChangesNothingBeforeIt(t *testing.T) {
 }
 
 func TestStory_DescribesALostReply(t *testing.T) {
-	s := simulator.Run(t, click())
+	s := simulator.Run(t, lostReplyOrder())
 	var text strings.Builder
 	for _, step := range s.Steps {
 		text.WriteString(step.Text + "\n")
@@ -68,10 +68,10 @@ func TestStory_DescribesALostReply(t *testing.T) {
 // A follower often sends the same acknowledgment twice. The story must not confuse the two arrows,
 // or the commit would be drawn before the acknowledgment that caused it.
 func TestStory_CommitIsDrawnAfterItsAcknowledgement(t *testing.T) {
-	for o := click(); o.Seed < 17; o.Seed++ {
+	for o := lostReplyOrder(); o.Seed < 17; o.Seed++ {
 		s := simulator.Run(t, o)
 		commit := s.Marks[slices.IndexFunc(s.Marks, func(m lab.Mark) bool { return m.Kind == "commit" })]
-		if !slices.ContainsFunc(s.Arrows, func(a *lab.Arrow) bool { return a.Text == "saved" && !a.Minor && a.Came <= commit.At }) {
+		if !slices.ContainsFunc(s.Arrows, func(a *lab.Arrow) bool { return a.Text == "saved" && !a.Minor && a.ArrivedAt <= commit.At }) {
 			t.Errorf("seed %d: the commit at %v ms is drawn before any acknowledgment arrives", o.Seed, commit.At)
 		}
 	}
@@ -80,7 +80,7 @@ func TestStory_CommitIsDrawnAfterItsAcknowledgement(t *testing.T) {
 // When a reader follows one key, the story omits all other keys, but the underlying run stays the
 // same.
 func TestStory_FollowsOneKey(t *testing.T) {
-	o := click()
+	o := lostReplyOrder()
 	o.Scenario.Clients = append(o.Scenario.Clients, []world.Step{{AtMs: 300, Do: "put", Key: "weather", Value: "rain"}, {AtMs: 600, Do: "get", Key: "weather"}})
 	all := simulator.Run(t, o)
 	o.Key = "weather"
@@ -99,7 +99,7 @@ func TestStory_FollowsOneKey(t *testing.T) {
 
 // A value counts as stale only if an acknowledged write has replaced it.
 func TestStory_ValueAfterADeleteOrAnUnknownWriteIsNotOld(t *testing.T) {
-	o := click()
+	o := lostReplyOrder()
 	o.Scenario.NoRetry, o.Scenario.Faults[0].AtMs = true, 100
 	o.Scenario.Clients = [][]world.Step{{
 		{AtMs: 20, Do: "put", Key: "likes", Value: "1"}, {AtMs: 40, Do: "delete", Key: "likes"},
@@ -122,7 +122,7 @@ func TestStory_ValueAfterADeleteOrAnUnknownWriteIsNotOld(t *testing.T) {
 func TestStory_EveryNodeShowsTheValueAfterEachFault(t *testing.T) {
 	for _, nodes := range []int{1, 5} {
 		for _, what := range []string{"power", "kill", "pause", "stall", "isolate"} {
-			o := click()
+			o := lostReplyOrder()
 			o.Nodes, o.Scenario.EndMs, o.Scenario.Faults[0].What = nodes, 4000, what
 			s := simulator.Run(t, o)
 			values := make([]string, nodes)

@@ -18,15 +18,15 @@ func (t *narrator) onMembers(m world.Members) {
 	old := t.members
 	t.members = m
 	for i := 1; i <= t.story.Nodes; i++ {
-		switch now, was := slices.Contains(m.Voters, i), slices.Contains(old.Voters, i); {
-		case now && !was:
+		switch isVoter, wasVoter := slices.Contains(m.Voters, i), slices.Contains(old.Voters, i); {
+		case isVoter && !wasVoter:
 			t.markAt(0, i, "leads", "has a vote", false)
-		case was && !now:
+		case wasVoter && !isVoter:
 			t.markAt(0, i, "odd", "no vote", false)
 		}
 	}
 	const code = "reconfig.Mover.Drive"
-	switch voters, before := listed(m.Voters), listed(old.Voters); {
+	switch voters, before := nodeList(m.Voters), nodeList(old.Voters); {
 	case len(m.Outgoing) > 0:
 		t.step("odd", code,
 			"The change starts. Until it is complete, each decision needs **two majorities**: a majority "+
@@ -37,7 +37,7 @@ func (t *narrator) onMembers(m world.Members) {
 	// The voters changed without a joint configuration, which is unsafe.
 	case before != voters:
 		t.step("bad", code, "In a single step, the voters change from %[2]s to **%[1]s**.", voters, before)
-		t.indexJump = fmt.Sprintf("a majority of the new voters (%s) and a majority of the old voters (%s) "+
+		t.unsafeVoterChange = fmt.Sprintf("a majority of the new voters (%s) and a majority of the old voters (%s) "+
 			"need not have a node in common",
 			voters, before)
 	case len(m.Learners) > len(old.Learners):
@@ -46,7 +46,7 @@ func (t *narrator) onMembers(m world.Members) {
 }
 
 // nodeList formats node numbers for a sentence, as in "nodes 1, 2 and 3".
-func listed(nodes []int) string {
+func nodeList(nodes []int) string {
 	return choose(len(nodes) < 2, "node ", "nodes ") + enumerate(nodes)
 }
 

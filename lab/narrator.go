@@ -22,27 +22,27 @@ type narrator struct {
 	visible bool          // whether the current time is part of the story
 	ended   bool
 
-	people []*person
-	nodes  []*nodeView
-	texts  map[world.Write]string // text of each write's log entry
-	tags   map[world.Write]int    // short display numbers for idempotency keys
-	values map[string]*values     // by key
+	people         []*person
+	nodes          []*nodeView
+	texts          map[world.Write]string // text of each write's log entry
+	requestNumbers map[world.Write]int    // short display numbers for idempotency keys
+	values         map[string]*values     // by key
 	// lastLost holds, for each pair of sender and receiver, the text of the last important message
 	// if that message was lost.
-	lost      map[[2]int]string
-	changes   []world.Applied // changes to Order.Key, as first applied by any node
-	group     uint32          // the Raft group that stores Order.Key
-	snapped   bool            // whether snapshots have been explained yet
-	members   world.Members   // the current configuration
-	indexJump string          // describes a voter change that skipped the joint configuration
+	lastLost           map[[2]int]string
+	changes            []world.Applied // changes to Order.Key, as first applied by any node
+	group              uint32          // the Raft group that stores Order.Key
+	explainedSnapshots bool            // whether snapshots have been explained yet
+	members            world.Members   // the current configuration
+	unsafeVoterChange  string          // describes a voter change that skipped the joint configuration
 
 	accounts []*account      // the scenario's accounts, if any
 	transfer txn.ID          // ID from the most recent PREPARE
-	told     map[string]bool // see firstTime
+	narrated map[string]bool // see firstTime
 
 	// repeating is the number of clients that are currently repeating an operation many times.
 	// While it is positive, the story omits routine messages.
-	bulk int
+	repeating int
 }
 
 func newNarrator(o *Order, r *world.Result) *narrator {
@@ -59,11 +59,11 @@ func newNarrator(o *Order, r *world.Result) *narrator {
 			Steps:   []Step{},
 			Answers: []Answer{},
 		},
-		texts:  map[world.Write]string{},
-		tags:   map[world.Write]int{},
-		values: map[string]*values{},
-		told:   map[string]bool{},
-		lost:   map[[2]int]string{},
+		texts:          map[world.Write]string{},
+		requestNumbers: map[world.Write]int{},
+		values:         map[string]*values{},
+		narrated:       map[string]bool{},
+		lastLost:       map[[2]int]string{},
 	}
 	t.story.FromMs = float64(o.FromMs)
 	t.story.Nodes = r.Config.Nodes
@@ -77,7 +77,7 @@ func newNarrator(o *Order, r *world.Result) *narrator {
 	t.person(firstPerson + r.Config.Clients - 1)
 	t.now = t.ms(0)
 	for i := range t.story.Nodes {
-		t.nodes = append(t.nodes, &nodeView{at: i + 1, role: "down", texts: map[uint64]string{}})
+		t.nodes = append(t.nodes, &nodeView{number: i + 1, role: "down", texts: map[uint64]string{}})
 		t.addState(t.nodes[i])
 	}
 	return t
@@ -124,7 +124,7 @@ func (t *narrator) stepAt(us float64, tone, code, format string, args ...any) {
 	if t.visible {
 		t.story.Steps = append(t.story.Steps, Step{
 			At:   t.now + us/1000,
-			Text: capital(fmt.Sprintf(format, args...)),
+			Text: capitalize(fmt.Sprintf(format, args...)),
 			Tone: tone,
 			Code: code,
 		})
@@ -152,7 +152,7 @@ func (t *narrator) markAt(us float64, place int, kind, text string, minor bool) 
 	}
 }
 
-func capital(s string) string {
+func capitalize(s string) string {
 	if s == "" {
 		return s
 	}
@@ -173,22 +173,22 @@ func when(condition bool, text string) string { return choose(condition, text, "
 func nodeName(place int) string { return fmt.Sprintf("node %d", place) }
 
 // narrate adds an event to the story.
-func (t *narrator) tell(e *world.Event) {
+func (t *narrator) narrate(e *world.Event) {
 	t.now = t.ms(e.At)
 	t.visible = t.now >= t.story.FromMs
-	t.addLateStates()
+	t.addDeferredStates()
 	switch {
 	case e.Place >= firstPerson:
-		t.tellOfPerson(t.person(e.Place), e.What)
+		t.narratePersonEvent(t.person(e.Place), e.What)
 	case e.Place > 0:
-		t.tellOfNode(t.nodes[e.Place-1], e.What)
+		t.narrateNodeEvent(t.nodes[e.Place-1], e.What)
 	case e.What == world.Phase("end"):
-		t.tellWaiting()
+		t.narrateWaiting()
 		t.ended = true
 	}
 }
 
-func (t *narrator) tellOfPerson(p *person, what any) {
+func (t *narrator) narratePersonEvent(p *person, what any) {
 	switch e := what.(type) {
 	case world.Call:
 		t.onCall(p, e)
@@ -201,7 +201,7 @@ func (t *narrator) tellOfPerson(p *person, what any) {
 	}
 }
 
-func (t *narrator) tellOfNode(n *nodeView, what any) {
+func (t *narrator) narrateNodeEvent(n *nodeView, what any) {
 	switch e := what.(type) {
 	case world.Fault:
 		t.onFault(n, e)
@@ -239,12 +239,12 @@ func (t *narrator) tellOfNode(n *nodeView, what any) {
 // µs earlier, so that it precedes the marks for the message's effects.
 func (t *narrator) arrow(from int, m world.Message, kind string) *Arrow {
 	return &Arrow{
-		From: from,
-		To:   m.To,
-		Left: t.now,
-		Came: max(t.now, t.ms(m.Arrived)-.0005),
-		Kind: kind,
-		Lost: m.Arrived == 0,
+		From:      from,
+		To:        m.To,
+		SentAt:    t.now,
+		ArrivedAt: max(t.now, t.ms(m.Arrived)-.0005),
+		Kind:      kind,
+		Lost:      m.Arrived == 0,
 	}
 }
 
@@ -252,7 +252,7 @@ func (t *narrator) arrow(from int, m world.Message, kind string) *Arrow {
 func (t *narrator) send(a *Arrow, text string, minor bool) {
 	a.Text = text
 	a.Minor = minor
-	if t.visible && (t.bulk == 0 || !minor) {
+	if t.visible && (t.repeating == 0 || !minor) {
 		t.story.Arrows = append(t.story.Arrows, a)
 	}
 }

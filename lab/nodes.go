@@ -16,37 +16,37 @@ import (
 
 // nodeView is the last known state of a node.
 type nodeView struct {
-	at        int
-	role      string
-	state     world.Replica
-	value     string
-	texts     map[uint64]string // text of each log entry by index; empty unless a client wrote it
-	change    world.Applied     // most recent change to Order.Key
-	applied   uint64            // last index that the current process has applied
-	saved     uint64            // last index acknowledged to the leader
-	round     uint64            // latest ReadIndex round started for a client's read
-	seeks     string            // election phase: "pre", "vote", "again" (a later vote) or empty
-	seeksIn   uint64            // the term of that election
-	yields    uint64            // term of the node to which it transferred leadership
-	inherited uint64            // last log index when it became the leader
-	succeeds  uint64            // term in which it became the leader through a transfer
-	snapshot  uint64            // index of its newest snapshot, or 0 if the story has seen none
-	replayed  int               // number of log entries replayed at the last startup
-	starting  bool
-	shown     State // the last state added to the story
-	late      bool  // whether a newer state is waiting to be added
-	starts    int
+	number          int
+	role            string
+	state           world.Replica
+	value           string
+	texts           map[uint64]string // text of each log entry by index; empty unless a client wrote it
+	change          world.Applied     // most recent change to Order.Key
+	applied         uint64            // last index that the current process has applied
+	ackedIndex      uint64            // last index acknowledged to the leader
+	readRound       uint64            // latest ReadIndex round started for a client's read
+	electionPhase   string            // election phase: "pre", "vote", "again" (a later vote) or empty
+	electionTerm    uint64            // the term of that election
+	transferOutTerm uint64            // term of the node to which it transferred leadership
+	inheritedIndex  uint64            // last log index when it became the leader
+	transferInTerm  uint64            // term in which it became the leader through a transfer
+	snapshot        uint64            // index of its newest snapshot, or 0 if the story has seen none
+	replayed        int               // number of log entries replayed at the last startup
+	starting        bool
+	shown           State // the last state added to the story
+	deferred        bool  // whether a newer state is waiting to be added
+	starts          int
 }
 
 // String returns the node's name in sentences: "node 2".
-func (n *nodeView) String() string { return nodeName(n.at) }
+func (n *nodeView) String() string { return nodeName(n.number) }
 
 // cellsOnCard is the number of log entries shown on a node's card.
 const cellsOnCard = 2
 
 // cardIntervalMs is the minimum interval between updates to a node's card while a client is
 // repeating an operation many times.
-const bulkStateMs = 100
+const cardIntervalMs = 100
 
 // missedEntries is the number of entries that a follower must receive in one message for the story
 // to say that it is catching up.
@@ -66,10 +66,10 @@ func (t *narrator) onAppended(n *nodeView, entries world.Appended) {
 			continue
 		}
 		changes++
-		if t.bulk > 0 {
+		if t.repeating > 0 {
 			continue
 		}
-		t.markAt(0, n.at, "entry", when(leads, text), false)
+		t.markAt(0, n.number, "entry", when(leads, text), false)
 		if leads {
 			log := choose(t.commitsInMemory(), "its log, without waiting for the disk", "its log, a file on its disk")
 			t.detail(0, "", "raftgroup.Host.Propose", "%s appends “%s” to %s, and sends it to the other nodes.",
@@ -122,7 +122,7 @@ func (t *narrator) valueAt(n *nodeView) string {
 			n.change = c
 		}
 	}
-	return when(n.state.Applied > 0, clipped(n.change.Value, valueRunes))
+	return when(n.state.Applied > 0, truncate(n.change.Value, valueRunes))
 }
 
 // dropLostChanges discards the changes that a new leader does not have, for example after a power
@@ -139,40 +139,40 @@ func (t *narrator) onReplica(n *nodeView, now world.Replica) {
 	if now.Group != t.group {
 		return
 	}
-	t.tellRole(n, &now)
+	t.narrateRole(n, &now)
 	was := n.state
 	old := n.value
 	n.state = now
 	n.role = roleOf(&now)
 	if now.Leads && !was.Leads {
-		n.inherited = now.Last
+		n.inheritedIndex = now.Last
 		t.dropLostChanges(&now)
 	}
 	n.value = t.valueAt(n)
 	if now.HasLeader {
-		n.seeks = ""
+		n.electionPhase = ""
 	}
 	switch {
 	case n.starting:
-		t.tellRecovery(n)
-	case t.bulk == 0:
+		t.narrateRecovery(n)
+	case t.repeating == 0:
 		// These events have the same simulator time, so use small offsets to show them in the order
 		// synced, committed, applied.
-		if n.writes(was.Synced, now.Synced) > 0 {
-			t.markAt(-.4, n.at, "disk", "on disk", false)
+		if n.countWrites(was.Synced, now.Synced) > 0 {
+			t.markAt(-.4, n.number, "disk", "on disk", false)
 		}
-		if now.Leads && was.Leads && t.story.Nodes > 1 && n.writes(max(was.Commit, n.inherited), now.Commit) > 0 {
-			t.tellCommit(n)
+		if now.Leads && was.Leads && t.story.Nodes > 1 && n.countWrites(max(was.Commit, n.inheritedIndex), now.Commit) > 0 {
+			t.narrateCommit(n)
 		}
 		if now.Applied > was.Applied {
-			t.tellApply(n, old)
+			t.narrateApply(n, old)
 		}
 	}
 	t.addState(n)
 }
 
 // countWrites returns the number of client entries with an index in the range (after, last].
-func (n *nodeView) writes(after, last uint64) (count int) {
+func (n *nodeView) countWrites(after, last uint64) (count int) {
 	for i := after + 1; i <= last; i++ {
 		if n.texts[i] != "" {
 			count++
@@ -198,25 +198,25 @@ func roleOf(st *world.Replica) string {
 // role or term changes.
 func (t *narrator) addState(n *nodeView) {
 	sameRole := n.role == n.shown.Role && n.state.Term == n.shown.Term
-	n.late = t.visible && t.bulk > 0 && sameRole && t.now < n.shown.At+bulkStateMs
-	if n.late {
+	n.deferred = t.visible && t.repeating > 0 && sameRole && t.now < n.shown.At+cardIntervalMs
+	if n.deferred {
 		return
 	}
 	s := State{
-		At: max(t.now, t.story.FromMs), Node: n.at, Role: n.role, Term: n.state.Term, Snapshot: n.snapshot,
+		At: max(t.now, t.story.FromMs), Node: n.number, Role: n.role, Term: n.state.Term, Snapshot: n.snapshot,
 		Value: cmp.Or(n.value, t.order.Nothing), Log: n.newestCells(),
 	}
 	if n.role == "leader" && t.now < 0 {
-		t.story.Leader = n.at
+		t.story.Leader = n.number
 	}
 	if t.accounts != nil {
 		t.showAccount(&s)
 	}
 	states := t.story.States
 	if t.now < t.story.FromMs { // s replaces the node's initial state
-		states = slices.DeleteFunc(states, func(other State) bool { return other.Node == n.at })
+		states = slices.DeleteFunc(states, func(other State) bool { return other.Node == n.number })
 	}
-	if last := len(states) - 1; last >= 0 && states[last].Node == n.at && states[last].At == s.At {
+	if last := len(states) - 1; last >= 0 && states[last].Node == n.number && states[last].At == s.At {
 		states = states[:last]
 	}
 	t.story.States = append(states, s)
@@ -239,9 +239,9 @@ func (n *nodeView) newestCells() (cells []Cell) {
 }
 
 // addDeferredStates adds the states that addState deferred, if they are now due.
-func (t *narrator) addLateStates() {
+func (t *narrator) addDeferredStates() {
 	for _, n := range t.nodes {
-		if n.late {
+		if n.deferred {
 			t.addState(n)
 		}
 	}
@@ -254,17 +254,17 @@ func (t *narrator) commitsInMemory() bool {
 }
 
 // narrateCommit narrates the leader committing a client's entry.
-func (t *narrator) tellCommit(n *nodeView) {
-	t.markAt(-.3, n.at, "commit", "committed", false)
+func (t *narrator) narrateCommit(n *nodeView) {
+	t.markAt(-.3, n.number, "commit", "committed", false)
 	where := choose(t.commitsInMemory(), "in memory", "on disk")
 	voters := len(t.members.Voters)
 	t.detail(-.3, "good", "etcd raft", "%s of %s nodes have it %s. That is a majority, so the write "+
 		"is **committed**.",
-		count(voters/2+1), count(voters), where)
+		numberWord(voters/2+1), numberWord(voters), where)
 }
 
 // numberWord spells out n if it is small.
-func count(n int) string {
+func numberWord(n int) string {
 	if n < 8 {
 		return []string{"no", "one", "two", "three", "four", "five", "six", "seven"}[n]
 	}
@@ -272,7 +272,7 @@ func count(n int) string {
 }
 
 // narrateApply narrates the effect of applying a committed entry. old is the key's previous value.
-func (t *narrator) tellApply(n *nodeView, old string) {
+func (t *narrator) narrateApply(n *nodeView, old string) {
 	text := n.texts[n.state.Applied]
 	if text == "" {
 		return
@@ -280,21 +280,21 @@ func (t *narrator) tellApply(n *nodeView, old string) {
 	leads := n.state.Leads
 	value := cmp.Or(n.value, t.nothing())
 	if n.value != old {
-		t.markAt(-.2, n.at, "value", t.order.Key+" = "+value, !leads)
+		t.markAt(-.2, n.number, "value", t.order.Key+" = "+value, !leads)
 		switch {
-		case leads && n.change.Index <= n.inherited:
+		case leads && n.change.Index <= n.inheritedIndex:
 			t.detail(-.2, "", applyCode,
 				"%s applies a write that was in its log before it became the leader: **%s = %s**.",
 				n, t.order.Key, value)
 		case leads:
 			t.detail(-.2, "", applyCode, "%s applies it: **%s = %s**.%s",
-				n, t.order.Key, value, when(t.awaited(n), " It sends the reply."))
+				n, t.order.Key, value, when(t.isAwaited(n), " It sends the reply."))
 		}
 		return
 	}
 	// The value did not change. If the entry is a retry, explain that it was deduplicated.
-	if _, number, ok := strings.Cut(text, " #"); ok && t.repeated(n, text) {
-		t.markAt(-.2, n.at, "same", t.order.Key+" = "+value, !leads)
+	if _, number, ok := strings.Cut(text, " #"); ok && t.appliedTwice(n, text) {
+		t.markAt(-.2, n.number, "same", t.order.Key+" = "+value, !leads)
 		if leads {
 			t.stepAt(-.2, "good", "statemachine.Sessions.begin",
 				"%s finds #%s in its list of completed requests. It changes nothing, and sends the same reply again.",
@@ -304,14 +304,14 @@ func (t *narrator) tellApply(n *nodeView, old string) {
 }
 
 // isAwaited reports whether a client is waiting for n to reply to the last change that n applied.
-func (t *narrator) awaited(n *nodeView) bool {
+func (t *narrator) isAwaited(n *nodeView) bool {
 	return slices.ContainsFunc(t.people, func(p *person) bool {
-		return p.waits && p.request != nil && p.asked == n.at && p.request.Write == n.change.Write
+		return p.waiting && p.request != nil && p.lastNode == n.number && p.request.Write == n.change.Write
 	})
 }
 
 // appliedTwice reports whether n has applied more than one entry with the given text.
-func (t *narrator) repeated(n *nodeView, text string) bool {
+func (t *narrator) appliedTwice(n *nodeView, text string) bool {
 	times := 0
 	for i := uint64(1); i <= n.state.Applied; i++ {
 		if n.texts[i] == text {

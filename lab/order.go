@@ -58,13 +58,13 @@ type Verb struct {
 
 // These limits on an order prevent a malicious link from hanging the browser.
 const (
-	maxNodes   = 7
-	maxPeople  = 6
-	maxSteps   = 1000
-	maxFaults  = 100
-	maxEndMs   = 30_000
-	maxDrawn   = 64
-	maxFlagsMs = 60_000
+	maxNodes      = 7
+	maxPeople     = 6
+	maxSteps      = 1000
+	maxFaults     = 100
+	maxEndMs      = 30_000
+	maxFlagsCount = 64
+	maxFlagsMs    = 60_000
 )
 
 // config returns the configuration for the simulator.
@@ -129,10 +129,10 @@ func (o *Order) configFromFlags() (c world.Config, err error) {
 	if err := fs.Parse(strings.Fields(o.Flags)); err != nil {
 		return c, err
 	}
-	if c.Nodes > maxNodes || max(c.Partitions, c.Clients, c.Keys) > maxDrawn ||
+	if c.Nodes > maxNodes || max(c.Partitions, c.Clients, c.Keys) > maxFlagsCount ||
 		max(c.SafetyMs, c.LivenessMs) > maxFlagsMs {
 		return c, fmt.Errorf("the flags exceed the limits of %d nodes, %d partitions, clients or keys, and %d ms: %s",
-			maxNodes, maxDrawn, maxFlagsMs, o.Flags)
+			maxNodes, maxFlagsCount, maxFlagsMs, o.Flags)
 	}
 	c.Observe = true
 	return c, c.Check()

@@ -10,7 +10,7 @@ import (
 
 // lostReplyOrder returns an order (a description of a simulator run) in which a client increments a
 // counter and the reply is lost.
-func click() *lab.Order {
+func lostReplyOrder() *lab.Order {
 	return &lab.Order{Seed: 7, Nodes: 3, People: []string{"Ana"}, Key: "likes", Scenario: &world.Scenario{
 		EndMs: 1300, Clients: [][]world.Step{{{AtMs: 20, Do: "incr", Key: "likes"}, {AtMs: 1200, Do: "get", Key: "likes"}}},
 		Faults: []world.ScheduledFault{{AtMs: 10, ForMs: 250, What: "replies", Node: "leader"}},
@@ -23,7 +23,7 @@ func TestOrder_MissedFlipIsAnErrorNotAViolation(t *testing.T) {
 	missed := func(world.Config) *world.Result {
 		return &world.Result{Broken: []string{"1.5s: node 2: " + world.NoFlip + "the text is not in the log"}}
 	}
-	if _, err := lab.Run(click(), missed); err == nil || !strings.HasSuffix(err.Error(), "not in the log") {
+	if _, err := lab.Run(lostReplyOrder(), missed); err == nil || !strings.HasSuffix(err.Error(), "not in the log") {
 		t.Error(err)
 	}
 }
@@ -50,7 +50,7 @@ func TestOrder_BeyondTheLimitsIsRejected(t *testing.T) {
 		"unknown flags":     func(o *lab.Order) { o.Flags = "-gremlins" },
 		"a large placement": func(o *lab.Order) { o.Placement = &lab.Placement{Nodes: 3, Partitions: 1 << 30, Rule: "ring"} },
 	} {
-		o := click()
+		o := lostReplyOrder()
 		change(o)
 		if _, err := lab.Run(o, nil); err == nil || strings.Contains(err.Error(), "{") {
 			t.Errorf("%s: Run() = %v, want a readable error", name, err)

@@ -16,30 +16,30 @@ import (
 
 // person tracks a client and its current operation.
 type person struct {
-	at      int
-	name    string
-	script  []world.Step // the remaining steps
-	step    world.Step   // the current step
-	verb    Verb
-	longest float64 // longest wait for a reply in the current step, in ms
-	failed  int     // number of unsuccessful operations in the current step
-	repeats *Span   // the current step's span, if the step repeats
-	waits   bool    // the operation has no outcome yet
-	hidden  bool    // the story omits the operation's key
-	began   float64
-	ended   float64 // when the last operation ended
-	known   int     // number of acknowledged values for the key when the operation began
-	tries   int
-	request *world.Request  // the last attempt
-	asked   int             // the node that the last attempt was sent to
-	told    map[string]bool // sentences already used for the current operation
-	tags    map[int]bool    // sequence numbers used by attempts of the current write
+	lane         int
+	name         string
+	script       []world.Step // the remaining steps
+	step         world.Step   // the current step
+	verb         Verb
+	maxWaitMs    float64 // longest wait for a reply in the current step, in ms
+	failed       int     // number of unsuccessful operations in the current step
+	repeatSpan   *Span   // the current step's span, if the step repeats
+	waiting      bool    // the operation has no outcome yet
+	hidden       bool    // the story omits the operation's key
+	began        float64
+	ended        float64 // when the last operation ended
+	ackedAtStart int     // number of acknowledged values for the key when the operation began
+	tries        int
+	request      *world.Request  // the last attempt
+	lastNode     int             // the node that the last attempt was sent to
+	narrated     map[string]bool // sentences already used for the current operation
+	usedNumbers  map[int]bool    // sequence numbers used by attempts of the current write
 }
 
 // person returns the person on the given lane, creating it if necessary.
 func (t *narrator) person(place int) *person {
 	for i := len(t.people); i <= place-firstPerson; i++ {
-		p := &person{at: firstPerson + i, name: fmt.Sprintf("client %d", i+1)}
+		p := &person{lane: firstPerson + i, name: fmt.Sprintf("client %d", i+1)}
 		if i < len(t.order.People) {
 			p.name = t.order.People[i]
 		}
@@ -53,7 +53,7 @@ func (t *narrator) person(place int) *person {
 }
 
 // defaultVerbs holds the texts for operations that Order.Words does not cover.
-var plainVerbs = map[string]Verb{
+var defaultVerbs = map[string]Verb{
 	"get":    {"read", "{key}?", "{who} reads “{key}”."},
 	"put":    {"write", "{key} = {value}", "{who} sets “{key}” to “{value}”."},
 	"incr":   {"add 1", "{key} + 1", "{who} adds 1 to “{key}”."},
@@ -67,7 +67,7 @@ var plainVerbs = map[string]Verb{
 }
 
 // expand fills in the placeholders of a template from the current operation.
-func (p *person) say(template string) string {
+func (p *person) expand(template string) string {
 	return strings.NewReplacer("{who}", p.name, "{key}", p.step.Key, "{value}", p.step.Value).Replace(template)
 }
 
@@ -81,44 +81,44 @@ func (t *narrator) onCall(p *person, op world.Call) {
 		p.step = p.script[0]
 		p.script = p.script[1:]
 	} else {
-		p.step = world.Step{Do: opName(op.Kind), Key: op.Key, Value: clipped(op.Value, valueRunes), Level: op.Level}
+		p.step = world.Step{Do: opName(op.Kind), Key: op.Key, Value: truncate(op.Value, valueRunes), Level: op.Level}
 	}
-	var worded bool
-	p.verb, worded = t.order.Words[p.step.Do+" "+op.Key]
-	if !worded {
-		p.verb = plainVerbs[p.step.Do]
+	var hasVerb bool
+	p.verb, hasVerb = t.order.Words[p.step.Do+" "+op.Key]
+	if !hasVerb {
+		p.verb = defaultVerbs[p.step.Do]
 	}
 	if op.Key != "" && !slices.Contains(t.story.Keys, op.Key) {
 		t.story.Keys = append(t.story.Keys, op.Key)
 	}
 	if before.Times > 1 && !p.hidden && !continues(&before, &p.step) {
-		t.bulk--
+		t.repeating--
 	}
-	t.called(p, history.Op(op))
+	t.recordCall(p, history.Op(op))
 	p.hidden = t.order.Only && op.Key != t.order.Key
-	p.waits = true
+	p.waiting = true
 	p.began = t.now
 	p.tries = 0
-	p.asked = 0
-	p.tags = map[int]bool{}
-	p.told = map[string]bool{}
+	p.lastNode = 0
+	p.usedNumbers = map[int]bool{}
+	p.narrated = map[string]bool{}
 	repeats := p.step.Times > 1
 	if p.hidden || (repeats && continues(&before, &p.step)) {
 		return
 	}
-	p.longest = 0
+	p.maxWaitMs = 0
 	p.failed = 0
 	us := 0.
 	if p.ended == t.now {
 		us = .7 // place the mark after the previous operation's outcome
 	}
-	t.markAt(us, p.at, "call", p.say(p.verb.Mark), false)
+	t.markAt(us, p.lane, "call", p.expand(p.verb.Mark), false)
 	if repeats {
-		t.step("", "client", "%s", p.say(p.verb.Sentence))
-		t.bulk++
-		p.repeats = &Span{From: t.now, What: "repeats", Place: p.at, Text: fmt.Sprintf("%d times", p.step.Times)}
+		t.step("", "client", "%s", p.expand(p.verb.Sentence))
+		t.repeating++
+		p.repeatSpan = &Span{From: t.now, What: "repeats", Place: p.lane, Text: fmt.Sprintf("%d times", p.step.Times)}
 		if t.visible {
-			t.story.Spans = append(t.story.Spans, p.repeats)
+			t.story.Spans = append(t.story.Spans, p.repeatSpan)
 		}
 	}
 }
@@ -143,34 +143,34 @@ func opName(k history.Kind) string {
 func (t *narrator) onRequest(p *person, r *world.Request) {
 	// Ignore requests that do not belong to the current operation. They come from workloads that do
 	// not record a history.
-	if !p.waits || r.Key != p.step.Key {
+	if !p.waiting || r.Key != p.step.Key {
 		return
 	}
-	if r.Write.Sequence != 0 && p.step.Times <= 1 && t.tags[r.Write] == 0 {
-		t.tags[r.Write] = len(t.tags) + 1
+	if r.Write.Sequence != 0 && p.step.Times <= 1 && t.requestNumbers[r.Write] == 0 {
+		t.requestNumbers[r.Write] = len(t.requestNumbers) + 1
 	}
 	if p.hidden {
 		return
 	}
-	a := t.arrow(p.at, r.Message, "client")
-	number := t.tags[r.Write]
+	a := t.arrow(p.lane, r.Message, "client")
+	number := t.requestNumbers[r.Write]
 	p.request = r
 	if r.Write.Sequence != 0 {
-		t.texts[r.Write] = entryText(r) + numbered(number)
+		t.texts[r.Write] = entryText(r) + numberSuffix(number)
 	}
-	t.send(a, strings.TrimSpace(p.say(p.verb.Message)+numbered(number)), t.bulk > 0 && p.tries != 1)
-	if t.bulk == 0 {
-		t.tellAttempt(p, a, number)
+	t.send(a, strings.TrimSpace(p.expand(p.verb.Message)+numberSuffix(number)), t.repeating > 0 && p.tries != 1)
+	if t.repeating == 0 {
+		t.narrateAttempt(p, a, number)
 	}
 	p.tries++
-	p.asked = a.To
-	p.tags[number] = true
-	if a.Lost && t.bulk == 0 {
+	p.lastNode = a.To
+	p.usedNumbers[number] = true
+	if a.Lost && t.repeating == 0 {
 		t.stepAt(1, "bad", "", "The request is lost in transit. Node %d never receives it.", a.To)
 	}
 }
 
-func numbered(tag int) string { return when(tag != 0, fmt.Sprint(" #", tag)) }
+func numberSuffix(tag int) string { return when(tag != 0, fmt.Sprint(" #", tag)) }
 
 // title returns the node's name, followed by "the leader" or "the old leader" if that applies.
 func (t *narrator) title(n *nodeView) string {
@@ -180,37 +180,37 @@ func (t *narrator) title(n *nodeView) string {
 }
 
 // narrateAttempt narrates a client's attempt to send its operation.
-func (t *narrator) tellAttempt(p *person, a *Arrow, number int) {
-	whom := t.title(t.nodes[a.To-1])
+func (t *narrator) narrateAttempt(p *person, a *Arrow, number int) {
+	target := t.title(t.nodes[a.To-1])
 	switch {
 	case p.tries == 0:
-		details := fmt.Sprintf(" The app asks %s.", whom)
+		details := fmt.Sprintf(" The app asks %s.", target)
 		if number > 0 {
 			details += fmt.Sprintf(" The request carries the sequence number **#%d**.", number)
 		}
-		t.step("", "client", "%s%s", p.say(p.verb.Sentence), when(!t.order.Brief, details))
-	case !p.writes() && a.To == p.asked:
-		t.once(p, a, "retry.State.Next", "%s's app asks %s again.", p.name, nodeName(a.To))
+		t.step("", "client", "%s%s", p.expand(p.verb.Sentence), when(!t.order.Brief, details))
+	case !p.writes() && a.To == p.lastNode:
+		t.stepOnce(p, a, "retry.State.Next", "%s's app asks %s again.", p.name, nodeName(a.To))
 	case !p.writes():
-		t.once(p, a, "retry.State.Next", "%s's app asks another node: %s.", p.name, whom)
-	case p.tags[number]:
-		t.once(p, a, "retry.State.Resend",
-			"%s's app sends the request again, to %s, with the **same number**, #%d.", p.name, whom, number)
+		t.stepOnce(p, a, "retry.State.Next", "%s's app asks another node: %s.", p.name, target)
+	case p.usedNumbers[number]:
+		t.stepOnce(p, a, "retry.State.Resend",
+			"%s's app sends the request again, to %s, with the **same number**, #%d.", p.name, target, number)
 	default:
-		t.once(p, a, "retry.State.Resend",
-			"%s's app sends the request again, to %s, as a **new request**, #%d.", p.name, whom, number)
+		t.stepOnce(p, a, "retry.State.Resend",
+			"%s's app sends the request again, to %s, as a **new request**, #%d.", p.name, target, number)
 	}
 }
 
 // stepOnce adds a sentence unless it has already been used for the current operation. In that case,
 // it marks the arrow as minor instead.
-func (t *narrator) once(p *person, a *Arrow, code, format string, args ...any) {
+func (t *narrator) stepOnce(p *person, a *Arrow, code, format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
-	if p.told[text] || t.order.Flags != "" {
+	if p.narrated[text] || t.order.Flags != "" {
 		a.Minor = true
 		return
 	}
-	p.told[text] = true
+	p.narrated[text] = true
 	t.step("", code, "%s", text)
 }
 
@@ -221,15 +221,15 @@ func (t *narrator) onResponse(n *nodeView, r *world.Response) {
 	if p.request != r.Request {
 		return
 	}
-	a := t.arrow(n.at, r.Message, "client")
+	a := t.arrow(n.number, r.Message, "client")
 	text := t.responseText(r)
 	rejected := text == notMe
-	t.send(a, text, t.bulk > 0 && p.tries != 2)
-	if rejected && !a.Lost && t.bulk == 0 {
-		t.once(p, a, "partition.RaftState.Begin",
+	t.send(a, text, t.repeating > 0 && p.tries != 2)
+	if rejected && !a.Lost && t.repeating == 0 {
+		t.stepOnce(p, a, "partition.RaftState.Begin",
 			"%s is not the leader, or cannot confirm that it is. It rejects the request.", n)
 	}
-	if !a.Lost || t.bulk > 0 {
+	if !a.Lost || t.repeating > 0 {
 		return
 	}
 	if p.writes() && r.Status == wire.OK {
@@ -247,8 +247,8 @@ func (t *narrator) onTimeout(p *person, node int) {
 	if p.hidden {
 		return
 	}
-	t.markAt(-.4, p.at, "timeout", "no reply", false)
-	if t.bulk > 0 {
+	t.markAt(-.4, p.lane, "timeout", "no reply", false)
+	if t.repeating > 0 {
 		return // the total wait is reported when the reply arrives
 	}
 	if p.writes() {
@@ -257,10 +257,10 @@ func (t *narrator) onTimeout(p *person, node int) {
 				"app cannot tell.**", p.name)
 		return
 	}
-	if p.told["silence"] {
+	if p.narrated["silence"] {
 		return
 	}
-	p.told["silence"] = true
+	p.narrated["silence"] = true
 	if t.nodes[node-1].role == "down" || t.hasFault(node, "pause", "replies", "requests") {
 		t.stepAt(-.4, "bad", "", "%s does not reply. %s's app has waited for 0.4 seconds.", nodeName(node), p.name)
 		return
@@ -271,16 +271,16 @@ func (t *narrator) onTimeout(p *person, node int) {
 }
 
 // narrateWaiting narrates the people who are still waiting for a reply when the story ends.
-func (t *narrator) tellWaiting() {
+func (t *narrator) narrateWaiting() {
 	for _, p := range t.people {
-		if p.waits && !p.hidden && t.order.Scenario != nil {
+		if p.waiting && !p.hidden && t.order.Scenario != nil {
 			t.story.Answers = append(t.story.Answers, Answer{
 				Who:   p.name,
 				Do:    p.step.Do,
 				Value: "no reply",
 				Ms:    roundMs(t.now - p.began),
 			})
-			t.markAt(0, p.at, "timeout", "no reply", false)
+			t.markAt(0, p.lane, "timeout", "no reply", false)
 			t.stepAt(0, "bad", "", "%s is still waiting. **No reply arrives.**", p.name)
 		}
 	}
@@ -289,36 +289,36 @@ func (t *narrator) tellWaiting() {
 // onReturn handles the end of an operation.
 func (t *narrator) onReturn(p *person, e world.Return) {
 	op := history.Op(e)
-	p.waits = false
+	p.waiting = false
 	p.ended = t.now
 	if p.hidden {
 		return
 	}
 	a := Answer{Who: p.name, Do: p.step.Do, Value: t.result(op), Ms: roundMs(t.now - p.began)}
 	if op.Outcome == history.OK {
-		t.compare(p, op, &a)
+		t.checkOutcome(p, op, &a)
 	} else {
 		a.Value = string(op.Outcome)
 		p.failed++
 	}
 	t.story.Answers = append(t.story.Answers, a)
-	p.longest = max(p.longest, a.Ms)
+	p.maxWaitMs = max(p.maxWaitMs, a.Ms)
 	if p.step.Times > 1 && (len(p.script) == 0 || !continues(&p.step, &p.script[0])) {
-		p.repeats.To = t.now
-		t.markAt(1.1, p.at, "reply", a.Value, false)
+		p.repeatSpan.To = t.now
+		t.markAt(1.1, p.lane, "reply", a.Value, false)
 		done := choose(p.failed == 0, "All", fmt.Sprint(p.step.Times-p.failed, " of"))
 		t.stepAt(1, "", "", "%s %d requests have succeeded. The longest that %s had to wait for a reply was **%s**.",
-			done, p.step.Times, p.name, seconds(p.longest))
+			done, p.step.Times, p.name, seconds(p.maxWaitMs))
 	}
-	if t.bulk == 0 || a.Ms > 300 {
-		t.tellOutcome(p, a)
+	if t.repeating == 0 || a.Ms > 300 {
+		t.narrateOutcome(p, a)
 	}
 }
 
 // narrateOutcome narrates the outcome of an operation.
-func (t *narrator) tellOutcome(p *person, a Answer) {
+func (t *narrator) narrateOutcome(p *person, a Answer) {
 	isOdd := a.Old || a.Foreign || slices.Contains([]string{"unknown", "failed", "refused"}, a.Value)
-	t.markAt(.6, p.at, choose(isOdd, "odd", "reply"), a.Value, false)
+	t.markAt(.6, p.lane, choose(isOdd, "odd", "reply"), a.Value, false)
 	tone, code, sentence := t.outcomeSentence(p, a)
 	t.stepAt(.5, tone, code, "%s", strings.NewReplacer("{who}", p.name, "{value}", a.Value).Replace(sentence))
 }
@@ -336,7 +336,7 @@ func (t *narrator) outcomeSentence(p *person, a Answer) (tone, code, sentence st
 		return "", "", "{who} **acquires the lock**."
 	case a.Value == "refused":
 		return "odd", "command.PutOp", "{who}'s app is told that the write was **refused**."
-	case t.bulk > 0:
+	case t.repeating > 0:
 		return "odd", "", fmt.Sprintf("{who} had to wait **%.1f seconds** for this reply.", a.Ms/1000)
 	case a.Foreign:
 		return "bad", "", "{who} sees **{value}**. No client ever wrote that value."

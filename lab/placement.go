@@ -38,7 +38,7 @@ type Point struct {
 
 // The ring has only a few points and positions, to keep the diagram legible. Real rings have many
 // more.
-const pointsPerNode, places = 4, 48
+const pointsPerNode, ringPositions = 4, 48
 
 // rule is a placement algorithm, along with the sentences that describe the initial placement and
 // the join.
@@ -83,19 +83,19 @@ func (p *Placement) story() (*Story, error) {
 	if p.Rule == "ring" {
 		s.Ring.Points = points(s.Nodes)
 	}
-	held := make([]int, s.Nodes)
+	counts := make([]int, s.Nodes)
 	for _, node := range before {
-		held[node]++
+		counts[node]++
 		s.Ring.Owners = append(s.Ring.Owners, node+1)
 	}
-	for n := range held {
-		s.holds(0, n, held[n])
+	for n := range counts {
+		s.addPartitionCount(0, n, counts[n])
 	}
 	say := func(at float64, tone, format string, args ...any) {
 		s.Steps = append(s.Steps, Step{At: at, Text: fmt.Sprintf(format, args...), Tone: tone, Code: r.code})
 	}
 	say(0, "", "A hash maps each key to one of %d **partitions**.", p.Partitions)
-	say(1, "", "%s The nodes hold %s partitions.", r.start, enumerate(held[:p.Nodes]))
+	say(1, "", "%s The nodes hold %s partitions.", r.start, enumerate(counts[:p.Nodes]))
 	s.Marks = append(s.Marks, Mark{At: joinsAtMs, Place: s.Nodes, Kind: "start", Text: "joins"})
 	say(joinsAtMs, "", "Node %d joins. %s", s.Nodes, r.joins)
 	at := float64(joinsAtMs)
@@ -106,41 +106,41 @@ func (p *Placement) story() (*Story, error) {
 		}
 		at += moveMs
 		s.Arrows = append(s.Arrows, &Arrow{
-			From: from + 1, To: to + 1, Left: at, Came: at + 1,
+			From: from + 1, To: to + 1, SentAt: at, ArrivedAt: at + 1,
 			Kind: "move", Text: fmt.Sprintf("partition %d", part+1),
 		})
 		say(at, "odd", "Partition %d moves from node %d to node %d, with all its keys.", part+1, from+1, to+1)
-		held[from]--
-		held[to]++
-		s.holds(at+1, from, held[from])
-		s.holds(at+1, to, held[to])
+		counts[from]--
+		counts[to]++
+		s.addPartitionCount(at+1, from, counts[from])
+		s.addPartitionCount(at+1, to, counts[to])
 	}
 	say(at+moveMs, "good", "In total, **%d** of %d partitions moved. The nodes hold %s partitions.",
-		len(s.Arrows), p.Partitions, enumerate(held))
+		len(s.Arrows), p.Partitions, enumerate(counts))
 	s.Found = fmt.Sprint(len(s.Arrows))
 	s.Verdict = Verdict{Legal: true, Note: fmt.Sprintf("the fullest node holds %d partitions, and the "+
 		"emptiest holds %d.",
-		slices.Max(held), slices.Min(held))}
+		slices.Max(counts), slices.Min(counts))}
 	return s, nil
 }
 
 // addPartitionCount adds a state that shows how many partitions a node holds.
-func (s *Story) holds(at float64, node, partitions int) {
+func (s *Story) addPartitionCount(at float64, node, partitions int) {
 	s.States = append(s.States, State{At: at, Node: node + 1, Role: "member", Value: fmt.Sprint(partitions)})
 }
 
 // points returns the ring points for the given number of nodes, sorted by position.
 func points(nodes int) (all []Point) {
-	var taken [places]bool
+	var taken [ringPositions]bool
 	for n := 1; n <= nodes; n++ {
 		for i := 1; i <= pointsPerNode; i++ {
 			hash := sha256.Sum256(fmt.Appendf(nil, "node %d point %d", n, i))
-			place := int(binary.BigEndian.Uint16(hash[:])) * places >> 16
+			place := int(binary.BigEndian.Uint16(hash[:])) * ringPositions >> 16
 			for taken[place] {
-				place = (place + 1) % places
+				place = (place + 1) % ringPositions
 			}
 			taken[place] = true
-			all = append(all, Point{At: (float64(place) + .5) / places, Node: n})
+			all = append(all, Point{At: (float64(place) + .5) / ringPositions, Node: n})
 		}
 	}
 	slices.SortFunc(all, func(a, b Point) int { return cmp.Compare(a.At, b.At) })
@@ -165,17 +165,17 @@ func placeModulo(partitions, nodes int, _ []int) (out []int) {
 
 // placeBalanced runs VegaDB's real placement algorithm, with one replica per partition. previous is
 // the placement to start from, or nil for a new cluster.
-func placeBalanced(partitions, nodes int, present []int) (out []int) {
+func placeBalanced(partitions, nodes int, previous []int) (out []int) {
 	id := func(i int) ring.NodeID { return ring.NodeID{byte(i + 1)} }
 	var members []ring.Member
 	for i := range nodes {
 		members = append(members, ring.Member{ID: id(i)})
 	}
-	var now [][]ring.NodeID
-	for _, n := range present {
-		now = append(now, []ring.NodeID{id(n)})
+	var current [][]ring.NodeID
+	for _, n := range previous {
+		current = append(current, []ring.NodeID{id(n)})
 	}
-	for _, set := range ring.Place(members, partitions, 1, now) {
+	for _, set := range ring.Place(members, partitions, 1, current) {
 		out = append(out, int(set[0][0])-1)
 	}
 	return out

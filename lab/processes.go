@@ -14,16 +14,16 @@ import (
 // onProcess handles a node's process starting or exiting.
 func (t *narrator) onProcess(n *nodeView, up bool) {
 	n.starting = up
-	n.seeks = ""
+	n.electionPhase = ""
 	if up {
 		n.replayed = 0
 		n.applied = 0
-		n.saved = 0
+		n.ackedIndex = 0
 		n.starts++
 		if n.starts == 1 {
 			n.role = "spare"
 		}
-		t.markAt(0, n.at, "start", "starts", false)
+		t.markAt(0, n.number, "start", "starts", false)
 	} else {
 		n.state = world.Replica{Last: n.state.Synced, Synced: n.state.Synced} // unsynced entries are lost
 		n.role = "down"
@@ -38,27 +38,27 @@ func (t *narrator) onProcess(n *nodeView, up bool) {
 
 // onFatal handles a node that exits with a fatal error.
 func (t *narrator) onFatal(n *nodeView, e world.Fatal) {
-	why := gist(e.Text)
+	why := shortError(e.Text)
 	if e.Starting {
-		t.markAt(0, n.at, "down", "fails to start", false)
+		t.markAt(0, n.number, "down", "fails to start", false)
 		t.step("good", "node.Load", "%s fails to start. It reports: `%s`", n, why)
 		return
 	}
-	t.markAt(0, n.at, "down", "ends", false)
+	t.markAt(0, n.number, "down", "ends", false)
 	t.step("odd", "raftgroup.Host", "%s detects a fatal error and stops. It reports: `%s`",
 		n, why)
 }
 
 // onHalted handles a replica that halts because its log contradicts the leader's.
 func (t *narrator) onHalted(n *nodeView) {
-	t.markAt(0, n.at, "down", "halts", false)
+	t.markAt(0, n.number, "down", "halts", false)
 	t.step("odd", "raftgroup.Host", "%s detects that the leader is missing some of its committed entries. "+
 		"It **halts**, but keeps its files.", n)
 }
 
 // shortError shortens an error message to its first sentence, dropping the leading context and any
 // advice that follows.
-func gist(err string) string {
+func shortError(err string) string {
 	for _, end := range []string{"\n", ". ", ": was ", "`"} {
 		err, _, _ = strings.Cut(err, end)
 	}
@@ -71,14 +71,14 @@ func (t *narrator) onSnapshot(n *nodeView, index uint64) {
 	if t.now < 0 { // the cluster's initial snapshot
 		return
 	}
-	t.markAt(0, n.at, "snap", "snapshot", false)
+	t.markAt(0, n.number, "snap", "snapshot", false)
 	switch {
 	case t.order.Brief || n.snapshot > 0:
-	case t.snapped:
+	case t.explainedSnapshots:
 		t.step("", "node.truncator.Round",
 			"%s writes a snapshot, too. Each node does this when its own log has grown long.", n)
 	default:
-		t.snapped = true
+		t.explainedSnapshots = true
 		t.step("", "node.truncator.Round",
 			"%s writes a **snapshot**, a single file that contains all its data. It no longer needs the "+
 				"log before that point.",
@@ -90,27 +90,27 @@ func (t *narrator) onSnapshot(n *nodeView, index uint64) {
 
 // restartWindowMs is the window within which the restarts of several nodes are narrated as one
 // step.
-const togetherMs = 100
+const restartWindowMs = 100
 
 // narrateRecovery narrates what a node read from disk during startup.
-func (t *narrator) tellRecovery(n *nodeView) {
+func (t *narrator) narrateRecovery(n *nodeView) {
 	n.starting = false
 	if n.starts == 1 {
 		return
 	}
 	// Also count the entries that the node has read but will apply only once it learns that they
 	// are committed.
-	n.replayed += n.writes(n.state.Applied, n.state.Last)
+	n.replayed += n.countWrites(n.state.Applied, n.state.Last)
 	steps := t.story.Steps
-	if len(steps) > 0 && steps[len(steps)-1].Code == "replay.Group" && t.now < steps[len(steps)-1].At+togetherMs {
-		steps[len(steps)-1].Text += fmt.Sprintf(" Node %d starts, too.", n.at)
+	if len(steps) > 0 && steps[len(steps)-1].Code == "replay.Group" && t.now < steps[len(steps)-1].At+restartWindowMs {
+		steps[len(steps)-1].Text += fmt.Sprintf(" Node %d starts, too.", n.number)
 		return
 	}
 	from := choose(n.snapshot > 0, "its newest **snapshot**", "the cluster's initial snapshot")
 	entries := choose(n.replayed == 1, "entry", "entries")
 	// A story with repeated operations omits routine events, so it has space to describe recovery
 	// in two steps.
-	if t.bulk > 0 {
+	if t.repeating > 0 {
 		t.step("", "datadir.Open", "%s starts again. Its memory is empty, so it must recover its data from disk.", n)
 		t.stepAt(1, "good", "replay.Group", "It loads %s, and then replays **%d** %s from its log.",
 			from, n.replayed, entries)

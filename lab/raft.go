@@ -16,24 +16,24 @@ import (
 
 // onFrame draws one arrow for a frame, which carries one or more messages between two nodes.
 func (t *narrator) onFrame(n *nodeView, f *world.Frame) {
-	a := t.arrow(n.at, f.Message, "raft")
+	a := t.arrow(n.number, f.Message, "raft")
 	text := ""
 	minor := true
-	ours := false
+	relevant := false
 	_ = raftgroup.DecodeMessages(f.Data, func(m *raftgroup.Message) {
-		ours = ours || t.concerns(a, m)
-		said, matters := t.describe(a, m)
-		if matters || text == "" {
-			text = said
-			minor = minor && !matters
+		relevant = relevant || t.concerns(a, m)
+		label, important := t.describe(a, m)
+		if important || text == "" {
+			text = label
+			minor = minor && !important
 		}
 	})
 	// If the same message is lost repeatedly, only the first loss is important.
-	if way := [2]int{a.From, a.To}; ours && !minor {
-		minor = a.Lost && t.lost[way] == text
-		t.lost[way] = when(a.Lost, text)
+	if link := [2]int{a.From, a.To}; relevant && !minor {
+		minor = a.Lost && t.lastLost[link] == text
+		t.lastLost[link] = when(a.Lost, text)
 	}
-	if ours && (text != "" || !t.order.Brief) { // brief stories omit heartbeats
+	if relevant && (text != "" || !t.order.Brief) { // brief stories omit heartbeats
 		t.send(a, text, minor)
 	}
 }
@@ -46,7 +46,7 @@ func (t *narrator) concerns(a *Arrow, m *raftgroup.Message) bool {
 	case m.Round == nil:
 		return m.Group == t.group
 	case m.Round.IsResponse:
-		return t.nodes[a.To-1].round == m.Round.Seq
+		return t.nodes[a.To-1].readRound == m.Round.Seq
 	}
 	return t.nodes[a.From-1].state.Leads && t.reader(a.From) != nil
 }
@@ -54,7 +54,7 @@ func (t *narrator) concerns(a *Arrow, m *raftgroup.Message) bool {
 // reader returns a person who is waiting for the node to serve a read, or nil if there is none.
 func (t *narrator) reader(node int) *person {
 	for _, p := range t.people {
-		if p.asked == node && p.waits && !p.writes() && !p.hidden {
+		if p.lastNode == node && p.waiting && !p.writes() && !p.hidden {
 			return p
 		}
 	}
@@ -63,7 +63,7 @@ func (t *narrator) reader(node int) *person {
 
 // describe returns the label for a message between nodes, and reports whether the message is
 // important to the story.
-func (t *narrator) describe(a *Arrow, m *raftgroup.Message) (text string, matters bool) {
+func (t *narrator) describe(a *Arrow, m *raftgroup.Message) (text string, important bool) {
 	r := m.Raft
 	from := t.nodes[a.From-1]
 	switch {
@@ -72,38 +72,38 @@ func (t *narrator) describe(a *Arrow, m *raftgroup.Message) (text string, matter
 	case m.Round != nil && m.Round.IsResponse:
 		return "yes", true
 	case m.Round != nil:
-		from.round = m.Round.Seq
-		t.tellReadIndex(a)
+		from.readRound = m.Round.Seq
+		t.narrateReadIndex(a)
 		return "still leader?", true
 	}
 	switch r.GetType() {
 	case raftpb.MsgApp:
 		if e := r.GetEntries(); len(e) > 0 {
 			text := from.texts[e[len(e)-1].GetIndex()]
-			return text, text != "" && t.bulk == 0
+			return text, text != "" && t.repeating == 0
 		}
 	case raftpb.MsgAppResp:
-		if i := r.GetIndex(); !r.GetReject() && i > from.saved {
-			from.saved = i
-			return "saved", from.texts[i] != "" && t.bulk == 0
+		if i := r.GetIndex(); !r.GetReject() && i > from.ackedIndex {
+			from.ackedIndex = i
+			return "saved", from.texts[i] != "" && t.repeating == 0
 		}
 	case raftpb.MsgPreVote:
-		t.tellElection(from, "pre", r.GetTerm())
+		t.narrateElection(from, "pre", r.GetTerm())
 		return "would you vote for me?", true
 	case raftpb.MsgVote:
 		if len(r.GetContext()) == 0 { // not a leader transfer
-			t.tellElection(from, "vote", r.GetTerm())
+			t.narrateElection(from, "vote", r.GetTerm())
 		}
 		return fmt.Sprintf("vote for me in term %d", r.GetTerm()), true
 	case raftpb.MsgPreVoteResp, raftpb.MsgVoteResp:
 		return choose(r.GetReject(), "no", "yes"), true
 	case raftpb.MsgTimeoutNow:
-		if from.yields <= r.GetTerm() {
+		if from.transferOutTerm <= r.GetTerm() {
 			t.step("", "reconfig.Mover.Drive", "%s **transfers** leadership to %s.",
 				from, nodeName(a.To))
 		}
-		from.yields = r.GetTerm() + 1
-		t.nodes[a.To-1].succeeds = r.GetTerm() + 1
+		from.transferOutTerm = r.GetTerm() + 1
+		t.nodes[a.To-1].transferInTerm = r.GetTerm() + 1
 		return "take over", true
 	}
 	return "", false
@@ -111,13 +111,13 @@ func (t *narrator) describe(a *Arrow, m *raftgroup.Message) (text string, matter
 
 // narrateReadIndex narrates a leader checking with a majority before it serves a read. It does so
 // once per read.
-func (t *narrator) tellReadIndex(a *Arrow) {
+func (t *narrator) narrateReadIndex(a *Arrow) {
 	p := t.reader(a.From)
 	// If the read moves on to another node, that node's check is not narrated again.
-	if t.bulk > 0 || p.told["still leads"] {
+	if t.repeating > 0 || p.narrated["still leads"] {
 		return
 	}
-	p.told["still leads"] = true
+	p.narrated["still leads"] = true
 	t.detail(0, "", "raftgroup.Host.Read",
 		"Before it replies, %s asks the others whether it is **still the leader**, because a replaced "+
 			"leader could return a stale value.",
@@ -130,27 +130,27 @@ const wouldVote = "%s has not heard from a leader for a while. Before it starts 
 
 // narrateElection narrates a node's attempt to become the leader. phase is "pre" for a pre-vote, or
 // "vote". If a node fails repeatedly, only its first two attempts are narrated.
-func (t *narrator) tellElection(n *nodeView, how string, term uint64) {
-	before := n.seeks
-	termBefore := n.seeksIn
-	n.seeksIn = term
-	if before == "vote" && how == "vote" && term > termBefore {
-		n.seeks = "again"
+func (t *narrator) narrateElection(n *nodeView, phase string, term uint64) {
+	before := n.electionPhase
+	termBefore := n.electionTerm
+	n.electionTerm = term
+	if before == "vote" && phase == "vote" && term > termBefore {
+		n.electionPhase = "again"
 		t.detail(0, "odd", "raft campaign",
 			"%s has not won, so it starts **term %d**. Each further attempt increments its term.", n, term)
 		return
 	}
-	if before == how || (before == "again" && how == "vote") {
+	if before == phase || (before == "again" && phase == "vote") {
 		return
 	}
-	n.seeks = how
-	if how == "pre" {
+	n.electionPhase = phase
+	if phase == "pre" {
 		t.detail(0, "odd", "raft PreVote", wouldVote, n)
 		return
 	}
 	asked := ""
 	last := len(t.story.Steps) - 1
-	if before == "pre" && last >= 0 && t.story.Steps[last].Text == capital(fmt.Sprintf(wouldVote, n)) {
+	if before == "pre" && last >= 0 && t.story.Steps[last].Text == capitalize(fmt.Sprintf(wouldVote, n)) {
 		t.story.Steps = t.story.Steps[:last] // merge the pre-vote and the vote into one step
 		asked = "A majority would vote for it. "
 	}
@@ -159,21 +159,21 @@ func (t *narrator) tellElection(n *nodeView, how string, term uint64) {
 }
 
 // narrateRole narrates a node becoming the leader or stepping down.
-func (t *narrator) tellRole(n *nodeView, now *world.Replica) {
+func (t *narrator) narrateRole(n *nodeView, now *world.Replica) {
 	switch {
 	case now.Leads == n.state.Leads, t.story.Nodes == 1:
 	case now.Leads:
-		t.markAt(0, n.at, "leads", fmt.Sprintf("leads, term %d", now.Term), false)
+		t.markAt(0, n.number, "leads", fmt.Sprintf("leads, term %d", now.Term), false)
 		if t.accounts != nil {
-			t.tellNewCoordinator(n)
-		} else if n.succeeds != now.Term {
+			t.narrateNewCoordinator(n)
+		} else if n.transferInTerm != now.Term {
 			t.step("good", "raftgroup.Host",
 				"%s has the votes of a majority. It becomes the **leader** for term %d.", n, now.Term)
 		}
-	case n.yields == now.Term:
+	case n.transferOutTerm == now.Term:
 	case now.Term > n.state.Term:
 		t.step("odd", "raft Step", "%s sees a newer term, %d, and steps down.", n, now.Term)
-	case !slices.Contains(t.members.Voters, n.at) && !slices.Contains(t.members.Outgoing, n.at):
+	case !slices.Contains(t.members.Voters, n.number) && !slices.Contains(t.members.Outgoing, n.number):
 		t.step("odd", "statemachine.Group",
 			"%s learns that it is no longer a member, and steps down.", n)
 	default:

@@ -17,7 +17,7 @@ func (t *narrator) result(op history.Op) string {
 	case op.Kind == history.CompareAndPut && !op.Found:
 		return "refused"
 	case op.Kind == history.Get && op.Found, op.Kind == history.Do:
-		return clipped(op.Got, valueRunes)
+		return truncate(op.Got, valueRunes)
 	case op.Kind == history.Get:
 		return t.nothing()
 	case op.Kind == history.Increment:
@@ -33,7 +33,7 @@ const notMe = "not me"
 func (t *narrator) responseText(r *world.Response) string {
 	switch r.Status {
 	case wire.OK:
-		return cmp.Or(clipped(r.Value, valueRunes), "done")
+		return cmp.Or(truncate(r.Value, valueRunes), "done")
 	case wire.NotFound:
 		return t.nothing()
 	case wire.NotLeader, wire.Unavailable:
@@ -52,16 +52,16 @@ func entryText(r *world.Request) string {
 	case wire.OpDelete:
 		return "delete"
 	}
-	return clipped(cmp.Or(r.Value, r.Key), entryRunes)
+	return truncate(cmp.Or(r.Value, r.Key), entryRunes)
 }
 
 // The maximum lengths, in runes, of log entries and values in a story.
 const entryRunes, valueRunes = 12, 24
 
 // truncate shortens text to at most maxRunes runes, ending it with an ellipsis if it was too long.
-func clipped(text string, most int) string {
-	if r := []rune(text); len(r) > most {
-		return string(r[:most-1]) + "…"
+func truncate(text string, maxRunes int) string {
+	if r := []rune(text); len(r) > maxRunes {
+		return string(r[:maxRunes-1]) + "…"
 	}
 	return text
 }

@@ -56,7 +56,7 @@ func (s *Story) Sketch() Sketch {
 			kind = "lost"
 			to = (x(a.From) + to) / 2 // the arrow ends halfway
 		}
-		if at := y(a.Left); !a.Minor && at < sketchHeight-4 {
+		if at := y(a.SentAt); !a.Minor && at < sketchHeight-4 {
 			sketch.Lines = append(sketch.Lines, [5]any{kind, x(a.From), at, to, at + 3})
 		}
 	}
@@ -69,7 +69,7 @@ func (s *Story) firstTimes() []float64 {
 	var times []float64
 	for _, a := range s.Arrows {
 		if !a.Minor {
-			times = append(times, a.Left)
+			times = append(times, a.SentAt)
 		}
 	}
 	for _, span := range s.Spans {

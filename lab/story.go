@@ -42,14 +42,14 @@ type Story struct {
 // Arrow is a message in the diagram. From and To are lane numbers, which start at 1 for nodes and
 // at 101 for people.
 type Arrow struct {
-	From  int     `json:"from"`
-	To    int     `json:"to"`
-	Left  float64 `json:"t"`
-	Came  float64 `json:"u"`
-	Kind  string  `json:"kind"` // client, raft or move
-	Text  string  `json:"text,omitempty"`
-	Lost  bool    `json:"lost,omitempty"`
-	Minor bool    `json:"minor,omitempty"` // not important to the story
+	From      int     `json:"from"`
+	To        int     `json:"to"`
+	SentAt    float64 `json:"t"`
+	ArrivedAt float64 `json:"u"`
+	Kind      string  `json:"kind"` // client, raft or move
+	Text      string  `json:"text,omitempty"`
+	Lost      bool    `json:"lost,omitempty"`
+	Minor     bool    `json:"minor,omitempty"` // not important to the story
 }
 
 // Mark is an event on the lane of one node or person.
@@ -124,7 +124,7 @@ func Run(o *Order, simulate func(world.Config) *world.Result) (*Story, error) {
 		return nil, err
 	}
 	r := simulate(c)
-	told := *o
+	effective := *o
 	for _, b := range r.Broken {
 		// A bit flip that could not be injected is a mistake in the order, not a bug in VegaDB.
 		if _, why, missed := strings.Cut(b, world.NoFlip); missed {
@@ -134,15 +134,15 @@ func Run(o *Order, simulate func(world.Config) *world.Result) (*Story, error) {
 	// A run given by simulator flags has thousands of operations, so keep its story brief. If it
 	// violated a guarantee, focus on the affected key.
 	if o.Flags != "" {
-		told.Brief = true
+		effective.Brief = true
 		if problems := r.History.Problems; o.Key == "" && len(problems) > 0 {
-			told.Key = problems[len(problems)-1].Key
-			told.Only = true
+			effective.Key = problems[len(problems)-1].Key
+			effective.Only = true
 		}
 	}
-	t := newNarrator(&told, r)
+	t := newNarrator(&effective, r)
 	for i := 0; i < len(r.Events) && !t.ended; i++ {
-		t.tell(&r.Events[i])
+		t.narrate(&r.Events[i])
 	}
 	return t.finish(r), nil
 }
@@ -150,8 +150,8 @@ func Run(o *Order, simulate func(world.Config) *world.Result) (*Story, error) {
 // finish completes the story after the run.
 func (t *narrator) finish(r *world.Result) *Story {
 	s := t.story
-	t.bulk = 0
-	t.addLateStates()
+	t.repeating = 0
+	t.addDeferredStates()
 	for _, a := range t.order.Asides {
 		s.Spans = append(s.Spans, &Span{
 			From:  float64(a.AtMs),
@@ -168,8 +168,8 @@ func (t *narrator) finish(r *world.Result) *Story {
 	s.Verdict = t.judge(r)
 	s.Found = measures[t.order.Measure](t)
 	for _, a := range s.Arrows {
-		a.Left = roundMs(a.Left)
-		a.Came = roundMs(a.Came)
+		a.SentAt = roundMs(a.SentAt)
+		a.ArrivedAt = roundMs(a.ArrivedAt)
 	}
 	return s
 }

@@ -16,16 +16,16 @@ type values struct {
 }
 
 // recordCall records the start of an operation.
-func (t *narrator) called(p *person, op history.Op) {
+func (t *narrator) recordCall(p *person, op history.Op) {
 	v := t.values[op.Key]
 	if v == nil {
 		v = &values{acknowledged: []string{t.nothing()}, computed: t.order.Scenario == nil}
 		t.values[op.Key] = v
 	}
-	p.known = len(v.acknowledged)
+	p.ackedAtStart = len(v.acknowledged)
 	switch op.Kind {
 	case history.Put, history.CompareAndPut:
-		v.sent = append(v.sent, clipped(op.Value, valueRunes))
+		v.sent = append(v.sent, truncate(op.Value, valueRunes))
 	case history.Increment:
 		v.computed = true
 	}
@@ -33,13 +33,13 @@ func (t *narrator) called(p *person, op history.Op) {
 
 // checkOutcome records an acknowledged write. For a read, it compares the result with the recorded
 // writes, and sets a.Old and a.Foreign.
-func (t *narrator) compare(p *person, op history.Op, a *Answer) {
+func (t *narrator) checkOutcome(p *person, op history.Op, a *Answer) {
 	v := t.values[op.Key]
 	switch {
 	case op.Kind == history.Do && t.accounts != nil: // the operation spans several keys
 	case !p.writes():
 		// A value is stale if it had already been replaced when the read began.
-		a.Old = slices.Contains(v.acknowledged, a.Value) && !slices.Contains(v.acknowledged[p.known-1:], a.Value)
+		a.Old = slices.Contains(v.acknowledged, a.Value) && !slices.Contains(v.acknowledged[p.ackedAtStart-1:], a.Value)
 		a.Foreign = op.Found && !v.computed && !slices.Contains(v.sent, a.Value)
 	case a.Value == "refused", a.Do == "lock": // a lock expires without a write
 	case op.Kind == history.Increment:
@@ -47,6 +47,6 @@ func (t *narrator) compare(p *person, op history.Op, a *Answer) {
 	case op.Kind == history.Delete:
 		v.acknowledged = append(v.acknowledged, t.nothing())
 	default:
-		v.acknowledged = append(v.acknowledged, clipped(op.Value, valueRunes))
+		v.acknowledged = append(v.acknowledged, truncate(op.Value, valueRunes))
 	}
 }

@@ -27,9 +27,9 @@ func (t *narrator) judge(r *world.Result) Verdict {
 	for _, b := range r.Broken {
 		line, _, _ := strings.Cut(b, "\n")
 		_, line, _ = strings.Cut(line, ": ") // strip the timestamp
-		if t.order.Flags == "" && t.indexJump != "" && strings.Contains(line, "in common") {
+		if t.order.Flags == "" && t.unsafeVoterChange != "" && strings.Contains(line, "in common") {
 			// Use a description that does not require knowing the simulator's notation.
-			line = t.indexJump
+			line = t.unsafeVoterChange
 		}
 		v.Broken = append(v.Broken, line)
 	}

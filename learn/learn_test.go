@@ -36,11 +36,11 @@ func read(t *testing.T, path string) string {
 
 // steps returns the directories of the steps, in order.
 func steps(t *testing.T) []string {
-	folders, err := filepath.Glob("[01][0-9]-*")
-	if err != nil || len(folders) < 10 {
-		t.Fatalf("found step directories %v (error: %v), want at least 10", folders, err)
+	dirs, err := filepath.Glob("[01][0-9]-*")
+	if err != nil || len(dirs) < 10 {
+		t.Fatalf("found step directories %v (error: %v), want at least 10", dirs, err)
 	}
-	return folders
+	return dirs
 }
 
 // goFiles returns the non-test Go files in dir and its subdirectories.

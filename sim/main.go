@@ -45,7 +45,7 @@ func run(args []string) (failed bool, err error) {
 func runSeeds(ctx context.Context, o options) (failed bool, err error) {
 	fmt.Fprintf(os.Stderr, "starting at seed %d\n", o.seeds.First)
 	var total world.Figures
-	began := time.Now()
+	start := time.Now()
 	cpu := time.Duration(0)
 	for r := range o.program.Runs(ctx, o.seeds, o.flags...) {
 		total.Add(&r.Figures)
@@ -56,13 +56,13 @@ func runSeeds(ctx context.Context, o options) (failed bool, err error) {
 		}
 		if total.Seeds%progressEvery == 0 {
 			fmt.Fprintf(os.Stderr, "%d seeds after %v, %d failed\n",
-				total.Seeds, time.Since(began).Round(time.Second), total.Failed)
+				total.Seeds, time.Since(start).Round(time.Second), total.Failed)
 		}
 	}
 	if o.json {
 		return total.Failed > 0, json.NewEncoder(os.Stdout).Encode(total)
 	}
 	_, err = fmt.Printf("%v%-11s %v; %.3f s of CPU time per seed\n",
-		&total, "took", time.Since(began).Round(time.Millisecond), cpu.Seconds()/float64(max(total.Seeds, 1)))
+		&total, "took", time.Since(start).Round(time.Millisecond), cpu.Seconds()/float64(max(total.Seeds, 1)))
 	return total.Failed > 0, err
 }

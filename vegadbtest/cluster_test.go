@@ -77,9 +77,9 @@ func TestCluster_CrashedNodeDropsItsClientsAndRestartsAtItsAddress(t *testing.T)
 	if err := cluster.WaitSettled(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	again := resptest.Dial(t, cluster.Addrs()[0])
-	again.Want(len(large), "STRLEN large")
-	again.Want(1, "EXISTS meanwhile")
+	restarted := resptest.Dial(t, cluster.Addrs()[0])
+	restarted.Want(len(large), "STRLEN large")
+	restarted.Want(1, "EXISTS meanwhile")
 	if got := cluster.Addrs()[0]; got != address && isFree(address) {
 		t.Errorf("the node restarted at %s, want %s", got, address)
 	}

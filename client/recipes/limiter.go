@@ -56,11 +56,11 @@ func (l Limiter) Allow(ctx context.Context, key string, n int) (wait time.Durati
 	if err != nil {
 		return 0, err
 	}
-	us, ok := reply.(int64)
+	waitMicros, ok := reply.(int64)
 	if !ok {
 		return 0, fmt.Errorf("recipes: rate limiter script returned %v, expected an integer", reply)
 	}
-	return time.Duration(us) * time.Microsecond, nil
+	return time.Duration(waitMicros) * time.Microsecond, nil
 }
 
 // Wait blocks until it has acquired n permits for key, or until ctx is done.

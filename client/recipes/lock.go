@@ -79,7 +79,7 @@ func TryAcquire(ctx context.Context, db *client.Client, key string, o Options) (
 // acquire blocks until it has acquired any one of the locks at keys. All keys must start with
 // prefix, which acquire watches to learn when a lock becomes free.
 func acquire(ctx context.Context, db *client.Client, keys []string, prefix string, o Options) (*Lock, error) {
-	var changes *client.Watcher
+	var watcher *client.Watcher
 	for {
 		for _, key := range keys {
 			if l, err := TryAcquire(ctx, db, key, o); l != nil || err != nil {
@@ -88,14 +88,14 @@ func acquire(ctx context.Context, db *client.Client, keys []string, prefix strin
 		}
 		// Start watching, and then try again right away in case a lock was released before the
 		// watch began.
-		if changes == nil {
+		if watcher == nil {
 			var err error
-			if changes, err = db.WatchPrefix(ctx, prefix); err != nil {
+			if watcher, err = db.WatchPrefix(ctx, prefix); err != nil {
 				return nil, err
 			}
 			continue
 		}
-		if err := awaitRelease(ctx, changes, o.ttl()); err != nil {
+		if err := awaitRelease(ctx, watcher, o.ttl()); err != nil {
 			return nil, err
 		}
 	}
@@ -103,10 +103,10 @@ func acquire(ctx context.Context, db *client.Client, keys []string, prefix strin
 
 // awaitRelease blocks until a watched lock may have become free. Because the watch can miss a
 // change, it also returns nil after timeout.
-func awaitRelease(ctx context.Context, changes *client.Watcher, timeout time.Duration) error {
-	waiting, cancel := context.WithTimeout(ctx, timeout)
+func awaitRelease(ctx context.Context, watcher *client.Watcher, timeout time.Duration) error {
+	waitCtx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	for c, err := range changes.Changes(waiting) {
+	for c, err := range watcher.Changes(waitCtx) {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -141,30 +141,30 @@ func (l *Lock) Release() {
 // If no renewal succeeds before expiry, renew declares the lock lost. The expiry time is measured
 // from just before the last successful write was sent. The server starts counting the TTL later, so
 // the holder always gives up the lock before the server expires it.
-func (l *Lock) renew(until time.Time) {
+func (l *Lock) renew(expiry time.Time) {
 	defer close(l.done)
 	defer l.release()
 	timer := time.NewTimer(l.ttl / 3)
 	defer timer.Stop()
 	for {
-		end := time.AfterFunc(time.Until(until), func() { l.cancel(ErrLost) })
+		expiryTimer := time.AfterFunc(time.Until(expiry), func() { l.cancel(ErrLost) })
 		select {
 		case <-l.ctx.Done():
-			end.Stop()
+			expiryTimer.Stop()
 			return
 		case <-timer.C:
 		}
 		began := time.Now()
-		attempt, cancel := context.WithDeadline(l.ctx, until)
-		err := l.extend(attempt)
+		attemptCtx, cancel := context.WithDeadline(l.ctx, expiry)
+		err := l.extend(attemptCtx)
 		cancel()
-		end.Stop()
+		expiryTimer.Stop()
 		switch {
 		case errors.Is(err, ErrLost):
 			l.cancel(ErrLost)
 			return
 		case err == nil:
-			until = began.Add(l.ttl)
+			expiry = began.Add(l.ttl)
 			timer.Reset(l.ttl / 3)
 		default:
 			// The error may be transient, so keep retrying until the lock expires.
@@ -186,9 +186,9 @@ func (l *Lock) extend(ctx context.Context) error {
 	}
 	// The version also differs if an earlier renewal succeeded but its reply was lost, so check who
 	// owns the entry.
-	if mine, err := l.checkOwner(ctx); err != nil {
+	if owned, err := l.checkOwner(ctx); err != nil {
 		return err
-	} else if !mine {
+	} else if !owned {
 		return ErrLost
 	}
 	return l.extend(ctx)
@@ -196,16 +196,16 @@ func (l *Lock) extend(ctx context.Context) error {
 
 // checkOwner reads the lock's entry and reports whether it still belongs to l. If it does,
 // checkOwner also refreshes l.version.
-func (l *Lock) checkOwner(ctx context.Context) (mine bool, err error) {
+func (l *Lock) checkOwner(ctx context.Context) (owned bool, err error) {
 	entry, err := l.db.GetEntry(ctx, l.key)
 	if errors.Is(err, client.ErrNotFound) {
 		return false, nil
 	}
-	mine = err == nil && bytes.Equal(entry.Value, l.value)
-	if mine {
+	owned = err == nil && bytes.Equal(entry.Value, l.value)
+	if owned {
 		l.version = entry.Version
 	}
-	return mine, err
+	return owned, err
 }
 
 // release deletes the entry if it still belongs to l. Errors are ignored because the entry expires
@@ -213,7 +213,7 @@ func (l *Lock) checkOwner(ctx context.Context) (mine bool, err error) {
 func (l *Lock) release() {
 	ctx, cancel := context.WithTimeout(context.Background(), l.ttl)
 	defer cancel()
-	if mine, err := l.checkOwner(ctx); err == nil && mine {
+	if owned, err := l.checkOwner(ctx); err == nil && owned {
 		_, _ = l.db.Delete(ctx, l.key, client.IfVersion(l.version))
 	}
 }

@@ -27,7 +27,7 @@ func connect(t testing.TB, addr string) *client.Client {
 }
 
 // longTTL configures a lock that does not expire during a test.
-var long = recipes.Options{TTL: time.Minute}
+var longTTL = recipes.Options{TTL: time.Minute}
 
 // Eight workers compete for one lock. Only one may hold it at a time, and each holder's fencing
 // token must be greater than the previous one.
@@ -35,12 +35,12 @@ func TestLock_HasOneHolderAtATime(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		db := open(t)
-		var holders, last atomic.Int64
-		var all sync.WaitGroup
+		var holders, lastToken atomic.Int64
+		var wg sync.WaitGroup
 		for i := range 8 {
-			all.Go(func() {
+			wg.Go(func() {
 				for range 5 {
-					l, err := recipes.Acquire(t.Context(), db, "lock", long)
+					l, err := recipes.Acquire(t.Context(), db, "lock", longTTL)
 					if err != nil {
 						t.Errorf("Acquire() in worker %d returned %v, want the lock", i, err)
 						return
@@ -48,7 +48,7 @@ func TestLock_HasOneHolderAtATime(t *testing.T) {
 					if n := holders.Add(1); n != 1 {
 						t.Errorf("the lock has %d holders, want 1", n)
 					}
-					if token := int64(l.Token()); last.Swap(token) >= token {
+					if token := int64(l.Token()); lastToken.Swap(token) >= token {
 						t.Errorf("Token() = %d, want it to be greater than the previous holder's token", token)
 					}
 					holders.Add(-1)
@@ -56,7 +56,7 @@ func TestLock_HasOneHolderAtATime(t *testing.T) {
 				}
 			})
 		}
-		all.Wait()
+		wg.Wait()
 	})
 }
 
@@ -75,7 +75,7 @@ func TestLock_IsRenewedWhileItsHolderWorks(t *testing.T) {
 			}
 			version = entry.Version
 		}
-		if other, err := recipes.TryAcquire(t.Context(), db, "lock", long); other != nil || err != nil {
+		if other, err := recipes.TryAcquire(t.Context(), db, "lock", longTTL); other != nil || err != nil {
 			t.Errorf("TryAcquire() on a held lock = %v, %v; want nil, nil", other, err)
 		}
 		if owner, ok, err := recipes.Leader(t.Context(), db, "lock"); owner != "ann" || !ok || err != nil {
@@ -117,26 +117,26 @@ func TestSemaphore_LimitsTheNumberOfHolders(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		db := open(t)
-		const places = 3
+		const permits = 3
 		var holders atomic.Int64
-		var all sync.WaitGroup
+		var wg sync.WaitGroup
 		for range 10 {
-			all.Go(func() {
+			wg.Go(func() {
 				for range 3 {
-					l, err := recipes.AcquireOneOf(t.Context(), db, "places", places, long)
+					l, err := recipes.AcquireOneOf(t.Context(), db, "places", permits, longTTL)
 					if err != nil {
 						t.Error(err)
 						return
 					}
-					if n := holders.Add(1); n > places {
-						t.Errorf("the semaphore has %d holders, want at most %d", n, places)
+					if n := holders.Add(1); n > permits {
+						t.Errorf("the semaphore has %d holders, want at most %d", n, permits)
 					}
 					holders.Add(-1)
 					l.Release()
 				}
 			})
 		}
-		all.Wait()
+		wg.Wait()
 	})
 }
 
@@ -150,7 +150,7 @@ func TestElection_NextCandidateTakesOver(t *testing.T) {
 		first := make(chan uint64)
 		done := make(chan error)
 		go func() {
-			done <- recipes.Lead(ctx, db, "leader", long, func(ctx context.Context, term uint64) error {
+			done <- recipes.Lead(ctx, db, "leader", longTTL, func(ctx context.Context, term uint64) error {
 				first <- term
 				<-ctx.Done()
 				return nil
@@ -159,7 +159,7 @@ func TestElection_NextCandidateTakesOver(t *testing.T) {
 		term := <-first
 		second := make(chan uint64, 1)
 		go func() {
-			done <- recipes.Lead(t.Context(), db, "leader", long, func(_ context.Context, term uint64) error {
+			done <- recipes.Lead(t.Context(), db, "leader", longTTL, func(_ context.Context, term uint64) error {
 				second <- term
 				return errors.New("enough")
 			})
@@ -186,35 +186,35 @@ func TestLeases_DeadHolderLosesPermitAndLeadership(t *testing.T) {
 		addr := vegadbtest.Start(t).Addr()
 		dying := connect(t, addr)
 		db := connect(t, addr)
-		short := recipes.Options{TTL: 500 * time.Millisecond}
-		place, err := recipes.AcquireOneOf(t.Context(), dying, "places", 1, short)
+		shortTTL := recipes.Options{TTL: 500 * time.Millisecond}
+		permit, err := recipes.AcquireOneOf(t.Context(), dying, "places", 1, shortTTL)
 		if err != nil {
 			t.Fatal(err)
 		}
-		leads := make(chan context.Context, 1)
-		go recipes.Lead(t.Context(), dying, "leader", short, func(ctx context.Context, _ uint64) error {
-			leads <- ctx
+		elected := make(chan context.Context, 1)
+		go recipes.Lead(t.Context(), dying, "leader", shortTTL, func(ctx context.Context, _ uint64) error {
+			elected <- ctx
 			<-ctx.Done()
 			return nil
 		})
-		first := <-leads
+		oldLeaderCtx := <-elected
 		dying.Close()
 
-		next, err := recipes.AcquireOneOf(t.Context(), db, "places", 1, long)
+		next, err := recipes.AcquireOneOf(t.Context(), db, "places", 1, longTTL)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if place.Context().Err() == nil || next.Token() <= place.Token() {
+		if permit.Context().Err() == nil || next.Token() <= permit.Token() {
 			t.Errorf("the permit passed from token %d to token %d, want a greater token and the old "+
-				"holder's context canceled", place.Token(), next.Token())
+				"holder's context canceled", permit.Token(), next.Token())
 		}
-		enough := errors.New("enough")
-		if err := recipes.Lead(t.Context(), db, "leader", long, func(context.Context, uint64) error {
-			if first.Err() == nil {
+		errDone := errors.New("enough")
+		if err := recipes.Lead(t.Context(), db, "leader", longTTL, func(context.Context, uint64) error {
+			if oldLeaderCtx.Err() == nil {
 				t.Error("a new leader was elected before the old leader's context was canceled")
 			}
-			return enough
-		}); !errors.Is(err, enough) {
+			return errDone
+		}); !errors.Is(err, errDone) {
 			t.Error(err)
 		}
 	})

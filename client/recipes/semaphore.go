@@ -19,8 +19,8 @@ func AcquireOneOf(ctx context.Context, db *client.Client, key string, n int, o O
 	prefix := "{" + key + "}:"
 	keys := make([]string, n)
 	// Try the permits in random order, so that callers do not all compete for the first one.
-	for i, place := range rand.Perm(n) {
-		keys[i] = prefix + strconv.Itoa(place)
+	for i, permit := range rand.Perm(n) {
+		keys[i] = prefix + strconv.Itoa(permit)
 	}
 	return acquire(ctx, db, keys, prefix, o)
 }

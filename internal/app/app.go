@@ -303,17 +303,17 @@ const majorityTimeout = 2 * time.Second
 // awaitUsers returns an error if the node cannot apply its access control settings, in which case
 // it must not serve clients.
 func (n *Node) awaitUsers(ctx context.Context) error {
-	ended := make(chan error, 1)
+	runErr := make(chan error, 1)
 	if !n.cfg.InMemory {
-		n.watchers.Go(func() { ended <- n.users.Run(ctx) })
+		n.watchers.Go(func() { runErr <- n.users.Run(ctx) })
 	}
-	waiting, cancel := context.WithTimeout(ctx, 10*majorityTimeout)
+	waitCtx, cancel := context.WithTimeout(ctx, 10*majorityTimeout)
 	defer cancel()
 	for {
 		select {
 		case <-n.users.Accepting():
 			return nil
-		case err := <-ended:
+		case err := <-runErr:
 			return err
 		case <-time.After(majorityTimeout):
 			if status := n.node.Status(); status.Detached() != "" || !status.Cluster.HearsMetaLeader() {
@@ -321,7 +321,7 @@ func (n *Node) awaitUsers(ctx context.Context) error {
 				// majority and is merely slow.
 				return nil
 			}
-		case <-waiting.Done():
+		case <-waitCtx.Done():
 			return nil
 		}
 	}
@@ -357,7 +357,7 @@ func (n *Node) WaitReady(ctx context.Context) error {
 
 // Progress describes the current loading step and reports how many of its bytes have been
 // processed.
-func (n *Node) Progress() (what string, done, total int64) {
+func (n *Node) Progress() (step string, done, total int64) {
 	p := n.node.Progress()
 	return p.What, p.Done, p.Total
 }
@@ -366,7 +366,7 @@ func (n *Node) Progress() (what string, done, total int64) {
 func (n *Node) Reload() error {
 	_, before := n.users.Document()
 	err := errors.Join(n.ports.Reload(), n.users.Reload(context.Background()))
-	if _, now := n.users.Document(); now != before && n.users.Known() {
+	if _, after := n.users.Document(); after != before && n.users.Known() {
 		n.server.ConfirmUsers() // logs its own result
 	}
 	return err

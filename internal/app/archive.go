@@ -63,8 +63,8 @@ func (n *archivedNode) DumpFunctions(ctx context.Context) (revision uint64, dump
 // newArchiver creates the node's archiver. It returns nil in the browser, for an in-memory node,
 // and for a simulated node that has no simulated object store.
 func (n *Node) newArchiver() archiver {
-	lacksStore := n.cfg.simulated() && n.cfg.ObjectStore == nil
-	if inBrowser || n.cfg.InMemory || lacksStore {
+	noStore := n.cfg.simulated() && n.cfg.ObjectStore == nil
+	if inBrowser || n.cfg.InMemory || noStore {
 		return nil
 	}
 	return archive.New(archive.Options{Node: &n.archived, Open: n.cfg.openArchive, Logger: n.cfg.Logger})

@@ -35,14 +35,14 @@ func (n *Node) backup(ctx context.Context, w io.Writer) error {
 // writeRDB writes the cluster's contents to w in Redis's RDB format, for clients that download it
 // with SYNC. If withEntries is false, it writes only the function libraries. It implements
 // server.Options.WriteRDB.
-func (n *Node) writeRDB(ctx context.Context, w io.Writer, entries bool) error {
+func (n *Node) writeRDB(ctx context.Context, w io.Writer, withEntries bool) error {
 	db, err := n.connectCluster(ctx, "sync")
 	if err != nil {
 		return err
 	}
 	defer db.Close()
 	// SYNC cannot return a warning to its client, so log the warning instead.
-	if entries {
+	if withEntries {
 		// If the cluster is unavailable, WriteRDB reports the error below.
 		meta, _ := metadata.Read(ctx, db)
 		if skipped := meta.UnknownToRedis(); len(skipped) > 0 {
@@ -51,5 +51,5 @@ func (n *Node) writeRDB(ctx context.Context, w io.Writer, entries bool) error {
 				"first", skipped[0], "count", len(skipped))
 		}
 	}
-	return backup.WriteRDB(ctx, db, w, entries)
+	return backup.WriteRDB(ctx, db, w, withEntries)
 }

@@ -24,7 +24,7 @@ func (n *Node) newConsole() *console.Console {
 	o := console.Options{
 		Commands: types.Table(), Source: n, Access: n.consoleAccess, Connect: n.connectUser, Admin: n.server.Admin,
 		Backup: n.backup, HotKeys: n.server.HotKeys, SlowRequests: n.server.SlowRequests, Logger: n.logger,
-		AskPeers: n.queryPeers, Audited: n.server.Audited.Since, History: n.keyHistory,
+		QueryPeers: n.queryPeers, Audited: n.server.Audited.Since, History: n.keyHistory,
 		ScanMemory: n.scanMemory, ErrorTexts: n.server.Counters.ErrorTexts,
 	}
 	if !n.cfg.InMemory {
@@ -41,12 +41,12 @@ func (n *Node) keyHistory(ctx context.Context, database int, key []byte) (any, e
 		return nil, err
 	}
 	defer db.Close()
-	past, err := undo.OpenForKey(ctx, db)
+	source, err := undo.OpenForKey(ctx, db)
 	if err != nil {
 		return nil, err
 	}
 	limits := undo.HistoryOptions{MaxChanges: 200, MaxArgBytes: 512}
-	history, err := past.History(ctx, undo.Key{Database: database, Name: string(key)}, limits)
+	history, err := source.History(ctx, undo.Key{Database: database, Name: string(key)}, limits)
 	if err != nil {
 		return nil, err
 	}
@@ -99,16 +99,16 @@ func (n *Node) consoleAccess() string {
 // connectUser returns an in-process connection to this node that is already authenticated as the
 // given console user.
 func (n *Node) connectUser(user *auth.User, from netip.AddrPort) net.Conn {
-	here, there := net.Pipe()
-	n.server.ServeUser(there, from, user)
-	return here
+	clientEnd, serverEnd := net.Pipe()
+	n.server.ServeUser(serverEnd, from, user)
+	return clientEnd
 }
 
 // scanMemory implements console.Options.ScanMemory. It scans the keys that user may access and
 // sends periodic progress reports. The scan is aborted if the user's permissions change while it
 // runs.
-func (n *Node) scanMemory(ctx context.Context, user *auth.User, wanted keystats.Request, send func(any) error) error {
-	const listed, reportEvery = 25, 500 * time.Millisecond
+func (n *Node) scanMemory(ctx context.Context, user *auth.User, req keystats.Request, send func(any) error) error {
+	const maxListed, reportEvery = 25, 500 * time.Millisecond
 	if user.Guest {
 		return auth.ErrLoading
 	}
@@ -117,17 +117,17 @@ func (n *Node) scanMemory(ctx context.Context, user *auth.User, wanted keystats.
 		return err
 	}
 	defer db.Close()
-	wanted.Rules = user.Delegation()
-	scan := memscan.New(db, wanted)
-	var sent time.Time
+	req.Rules = user.Delegation()
+	scan := memscan.New(db, req)
+	var lastSent time.Time
 	for more := true; more && err == nil; {
 		more = scan.Next(ctx)
-		if now := n.users.Current(user); now == nil || now.Rules() != user.Rules() {
+		if current := n.users.Current(user); current == nil || current.Rules() != user.Rules() {
 			return errors.New("your permissions have changed; restart the scan")
 		}
-		if !more || time.Since(sent) >= reportEvery {
-			err = send(scan.Report(listed))
-			sent = time.Now()
+		if !more || time.Since(lastSent) >= reportEvery {
+			err = send(scan.Report(maxListed))
+			lastSent = time.Now()
 		}
 	}
 	return err

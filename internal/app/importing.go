@@ -30,7 +30,7 @@ func (c *Config) checkImport() error {
 // openImport opens the source named by Config.Import. The source can be a single file, a backup or
 // an archive, and can be stored locally or in object storage. A directory is tried first as a
 // backup and then as an archive.
-func (c *Config) openImport(ctx context.Context) (from importer.Source, err error) {
+func (c *Config) openImport(ctx context.Context) (src importer.Source, err error) {
 	location := c.Import
 	dir := backup.Local(vfs.OS(), filepath.Dir(location))
 	// name is the file to import from dir. It is empty if dir itself is the source.
@@ -38,7 +38,7 @@ func (c *Config) openImport(ctx context.Context) (from importer.Source, err erro
 	if backup.IsObjectURL(location) {
 		dir, name, err = c.splitObjectURL(ctx, location)
 		if err != nil {
-			return from, err
+			return src, err
 		}
 	} else if info, err := os.Stat(location); err == nil && info.IsDir() {
 		dir = backup.Local(vfs.OS(), location)
@@ -46,7 +46,7 @@ func (c *Config) openImport(ctx context.Context) (from importer.Source, err erro
 	}
 	if name != "" {
 		if rdb.HasAppendOnlyName(name) {
-			return from, fmt.Errorf("%s: %w", location, rdb.ErrAppendOnly)
+			return src, fmt.Errorf("%s: %w", location, rdb.ErrAppendOnly)
 		}
 		f, err := dir.Open(name)
 		if !backup.IsObjectURL(location) || !errors.Is(err, os.ErrNotExist) {
@@ -58,13 +58,13 @@ func (c *Config) openImport(ctx context.Context) (from importer.Source, err erro
 	}
 	b, err := backup.Open(dir)
 	if errors.Is(err, backup.ErrNoBackup) {
-		if from, err := c.importArchive(ctx, dir); !errors.Is(err, archive.ErrNoArchive) {
-			return from, err
+		if src, err := c.importArchive(ctx, dir); !errors.Is(err, archive.ErrNoArchive) {
+			return src, err
 		}
 		err = fmt.Errorf("not a snapshot file, and %w; %w", err, rdb.ErrAppendOnly)
 	}
 	if err != nil {
-		return from, err
+		return src, err
 	}
 	return importer.Source{
 		Load: b.Load, Entries: b.Entries, Bytes: b.Bytes, Libraries: b.LibrarySources(),
@@ -75,20 +75,20 @@ func (c *Config) openImport(ctx context.Context) (from importer.Source, err erro
 // importArchive opens the archive in dir as an import source that restores the most recent state.
 // If the archive holds several timelines (histories that have diverged), Config.ImportTimeline
 // selects one.
-func (c *Config) importArchive(ctx context.Context, dir backup.Folder) (from importer.Source, err error) {
+func (c *Config) importArchive(ctx context.Context, dir backup.Folder) (src importer.Source, err error) {
 	if inBrowser {
-		return from, archive.ErrNoArchive
+		return src, archive.ErrNoArchive
 	}
 	r, err := archive.Open(ctx, dir, c.ImportTimeline)
 	if errors.Is(err, archive.ErrFork) {
 		err = fmt.Errorf("%w\nchoose a timeline with --import-timeline", err)
 	}
 	if err != nil {
-		return from, err
+		return src, err
 	}
 	plan, err := undo.FromArchive(r).Plan(ctx, undo.Latest())
 	if err != nil {
-		return from, fmt.Errorf("%w; vega-client undo --archive may be able to restore an earlier point in time", err)
+		return src, fmt.Errorf("%w; vega-client undo --archive may be able to restore an earlier point in time", err)
 	}
 	c.Logger.Info("importing " + plan.Describe())
 	if warning := plan.Warning(); warning != "" {
@@ -96,12 +96,12 @@ func (c *Config) importArchive(ctx context.Context, dir backup.Folder) (from imp
 	}
 	functions, err := r.Functions(ctx)
 	if functions != nil {
-		from.Libraries, err = rdb.RestoreLibraries(functions)
+		src.Libraries, err = rdb.RestoreLibraries(functions)
 	}
-	from.Load = plan.Load
-	from.VersionOffset = plan.NextVersionOffset(time.Now())
-	from.Entries, from.Bytes = plan.BaseSize()
-	return from, err
+	src.Load = plan.Load
+	src.VersionOffset = plan.NextVersionOffset(time.Now())
+	src.Entries, src.Bytes = plan.BaseSize()
+	return src, err
 }
 
 // splitObjectURL splits an object storage URL into its parent directory and its final path element.

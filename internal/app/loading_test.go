@@ -39,7 +39,7 @@ type startingNode struct {
 // system that blocks reads of the last partition's snapshot. It returns once the recovery is
 // blocked. Key "k" holds the value "precious", which the tests search for in replies to detect
 // leaked data.
-func holdInRecovery(t *testing.T, peerAddr, password string) *startingNode {
+func startPausedNode(t *testing.T, peerAddr, password string) *startingNode {
 	t.Helper()
 	cfg := app.Config{Server: config.Default()}
 	cfg.DataDir = "data"
@@ -69,13 +69,13 @@ func holdInRecovery(t *testing.T, peerAddr, password string) *startingNode {
 		t.Fatal(err)
 	}
 
-	held := make(chan struct{})
+	paused := make(chan struct{})
 	released := make(chan struct{})
-	hold := sync.OnceFunc(func() { close(held) })
+	signalPaused := sync.OnceFunc(func() { close(paused) })
 	lastPartition, _, _ := strings.Cut(snapshot.FileName(2, 0), "-")
 	cfg.Machine = &node.Machine{Network: network.OS(), FS: vfs.Inject(disk, func(op vfs.Op) error {
 		if op.Kind == vfs.OpRead && strings.HasPrefix(filepath.Base(op.Name), lastPartition) {
-			hold()
+			signalPaused()
 			<-released
 		}
 		return nil
@@ -91,7 +91,7 @@ func holdInRecovery(t *testing.T, peerAddr, password string) *startingNode {
 		}
 	})
 	select {
-	case <-held:
+	case <-paused:
 	case <-n.Ready():
 		t.Fatal("the node became ready, want its recovery to be blocked")
 	}
@@ -131,7 +131,7 @@ func TestLoading_NoPortServesDataDuringRecovery(t *testing.T) {
 		for _, password := range []string{"", "secret"} {
 			t.Run(fmt.Sprintf("peer address %s, password %q", peerAddr, password), func(t *testing.T) {
 				t.Parallel()
-				n := holdInRecovery(t, peerAddr, password)
+				n := startPausedNode(t, peerAddr, password)
 				for port, addr := range n.ports {
 					n.sendEveryCommand(port, addr)
 					n.sendEveryNativeOperation(port, addr)
@@ -220,7 +220,7 @@ func (n *startingNode) sendEveryNativeOperation(port string, addr net.Addr) {
 	}
 	_ = conn.(interface{ CloseWrite() error }).CloseWrite() // the server may have closed the connection already
 	replies, _ := io.ReadAll(conn)
-	payload, took, _ := wire.ParseHello(replies)
+	payload, consumed, _ := wire.ParseHello(replies)
 	var hello wire.ServerHello
 	if err := hello.Decode(payload); err != nil || (hello.Status != wire.OK && hello.Status != wire.Loading) {
 		n.t.Fatalf("handshake on the %s returned status %v, error %v; want OK or LOADING", port, hello.Status, err)
@@ -229,9 +229,9 @@ func (n *startingNode) sendEveryNativeOperation(port string, addr net.Addr) {
 		return
 	}
 	for range wire.Ops() {
-		replies = replies[took:]
+		replies = replies[consumed:]
 		var reply wire.Response
-		payload, took, _ = wire.ParseFrame(replies, 1<<20)
+		payload, consumed, _ = wire.ParseFrame(replies, 1<<20)
 		if err := reply.Decode(payload); err != nil {
 			n.t.Fatalf("cannot decode a native reply from the %s: %v", port, err)
 		}

@@ -77,7 +77,7 @@ func (n *Node) advertisedPort(bound string) string {
 	if err != nil {
 		return ""
 	}
-	if own, _, _ := net.SplitHostPort(n.Addr()); host == own || net.ParseIP(host).IsUnspecified() {
+	if clientHost, _, _ := net.SplitHostPort(n.Addr()); host == clientHost || net.ParseIP(host).IsUnspecified() {
 		host, _, _ = net.SplitHostPort(n.advertised())
 	}
 	return net.JoinHostPort(host, port)

@@ -46,9 +46,9 @@ import (
 type role int
 
 const (
-	reads role = iota + 1
-	writes
-	administers
+	roleReader role = iota + 1
+	roleWriter
+	roleAdmin
 )
 
 // testUser describes a user of a securedCluster. The password is the same as the name.
@@ -59,13 +59,13 @@ type testUser struct {
 }
 
 var testUsers = []testUser{
-	{"ops", administers, ""}, {"app", writes, ""}, {"viewer", reads, ""},
-	{"shop", writes, "shop:"}, {"guest", reads, "shop:"},
+	{"ops", roleAdmin, ""}, {"app", roleWriter, ""}, {"viewer", roleReader, ""},
+	{"shop", roleWriter, "shop:"}, {"guest", roleReader, "shop:"},
 }
 
 // securedCluster is a two-node, single-partition cluster and a router, all of which require clients
 // to log in as one of testUsers. It implements io.Writer to collect their logs.
-type guardedCluster struct {
+type securedCluster struct {
 	t        *testing.T
 	leader   *vegadb.Node
 	follower *vegadb.Node
@@ -75,14 +75,14 @@ type guardedCluster struct {
 	log bytes.Buffer // guarded by mu; output of the nodes and the router
 }
 
-func (c *guardedCluster) Write(p []byte) (int, error) {
+func (c *securedCluster) Write(p []byte) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.log.Write(p)
 }
 
 // takeLog returns the lines that were logged since the previous call.
-func (c *guardedCluster) takeLog() []string {
+func (c *securedCluster) takeLog() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	defer c.log.Reset()
@@ -91,7 +91,7 @@ func (c *guardedCluster) takeLog() []string {
 
 // startSecuredCluster starts a securedCluster. Its "client port" belongs to the follower, so
 // requests sent there are forwarded to the leader.
-func startGuarded(t *testing.T) *guardedCluster {
+func startSecuredCluster(t *testing.T) *securedCluster {
 	t.Helper()
 	must := func(err error) {
 		t.Helper()
@@ -104,10 +104,10 @@ func startGuarded(t *testing.T) *guardedCluster {
 	for _, u := range testUsers {
 		hash, err := auth.HashIterations(u.name, 10_000)
 		must(err)
-		rules := map[role]string{administers: authtest.Admin, writes: authtest.Writer(u.prefix), reads: authtest.Reader(u.prefix)}
+		rules := map[role]string{roleAdmin: authtest.Admin, roleWriter: authtest.Writer(u.prefix), roleReader: authtest.Reader(u.prefix)}
 		fmt.Fprintf(&users, "user %s on #%s %s\n", u.name, hash, rules[u.role])
 	}
-	c := &guardedCluster{t: t}
+	c := &securedCluster{t: t}
 	file := filepath.Join(t.TempDir(), "users.acl")
 	must(os.WriteFile(file, []byte(users.String()), 0o600))
 	logger := slog.New(slog.NewTextHandler(c, nil))
@@ -129,7 +129,7 @@ func startGuarded(t *testing.T) *guardedCluster {
 	return c
 }
 
-func (c *guardedCluster) dial(addr, user string) *redis.Conn {
+func (c *securedCluster) dial(addr, user string) *redis.Conn {
 	c.t.Helper()
 	server := redis.Server{Address: addr, Username: user, Password: user, Timeout: time.Minute, Dialer: bubble.Dialer(c.t)}
 	conn, err := server.Dial(c.t.Context())
@@ -185,7 +185,7 @@ func inScript(args []string) []string {
 // interfaces returns every way in which user can execute a command, keyed by a descriptive name.
 // For each port, a command can be sent directly, in a transaction, from a script, wrapped in a VEGA
 // command, or over the native protocol. It can also be sent through the web console.
-func (c *guardedCluster) interfaces(user string) map[string]sendFunc {
+func (c *securedCluster) interfaces(user string) map[string]sendFunc {
 	all := map[string]sendFunc{}
 	for port, addr := range c.ports {
 		var conn *redis.Conn
@@ -224,7 +224,7 @@ func (c *guardedCluster) interfaces(user string) map[string]sendFunc {
 	return all
 }
 
-func (c *guardedCluster) open(addr, user string) *client.Client {
+func (c *securedCluster) open(addr, user string) *client.Client {
 	c.t.Helper()
 	o := client.Options{Addresses: []string{addr}, Username: user, Password: user, Connections: 1, Timeout: time.Minute}
 	return inprocess.Open(c.t, o)
@@ -232,7 +232,7 @@ func (c *guardedCluster) open(addr, user string) *client.Client {
 
 // console returns a sendFunc that runs commands as user through n's web console. It retries if it
 // hits the console's rate limit.
-func (c *guardedCluster) console(n *vegadb.Node, user string) sendFunc {
+func (c *securedCluster) console(n *vegadb.Node, user string) sendFunc {
 	browser := &http.Client{Transport: &http.Transport{DialContext: bubble.Dialer(c.t)}}
 	return func(args []string) string {
 		line := ""
@@ -312,22 +312,22 @@ func shortestRequest(spec *command.Spec, name string) (args []string, named bool
 
 // requiredRole returns the lowest role that may run the command. It does not use command.Access, so
 // that it is independent of the code under test.
-func leastRole(spec *command.Spec) role {
+func requiredRole(spec *command.Spec) role {
 	switch spec.FullName() {
 	case "flushall", "flushdb", "swapdb", "migrate", "lastsave", "memory|purge",
 		"script|flush", "script|kill", "function|flush", "function|kill", "function|restore",
 		"vega|replay", "vega|stage", "vega|install", "ft._list":
-		return administers
+		return roleAdmin
 	case "publish", "spublish":
-		return writes
+		return roleWriter
 	}
 	switch {
 	case spec.Flags&command.FlagAdmin != 0:
-		return administers
+		return roleAdmin
 	case spec.Flags&command.FlagWrite != 0:
-		return writes
+		return roleWriter
 	}
-	return reads
+	return roleReader
 }
 
 func containsAny(text string, parts ...string) bool {
@@ -383,13 +383,13 @@ func eachRequest(t *testing.T, name string, f func(spec *command.Spec, args []st
 // Every user sends every command through every interface. Whether the command is allowed must
 // depend only on the user's role and key prefix, never on the interface, and each denial must
 // explain its cause.
-func TestRights_AreTheSameForEveryCommandRoleAndInterface(t *testing.T) {
+func TestPermissions_AreTheSameForEveryCommandRoleAndInterface(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c := startGuarded(t)
+		c := startSecuredCluster(t)
 		checked := 0
-		for turn, u := range testUsers {
-			ways := c.interfaces(u.name)
+		for rotation, u := range testUsers {
+			interfaces := c.interfaces(u.name)
 			names := []string{"other"}
 			if u.prefix != "" {
 				names = append(names, u.prefix+"1")
@@ -398,38 +398,38 @@ func TestRights_AreTheSameForEveryCommandRoleAndInterface(t *testing.T) {
 				eachRequest(t, name, func(spec *command.Spec, args []string, named bool) {
 					// Outside the long suite, most data commands are sent through fewer interfaces
 					// and by fewer users, rotating through the ports.
-					short := !suite.Long && (spec.Kind == command.KindRead || spec.Kind == command.KindWrite) &&
+					sampled := !suite.Long && (spec.Kind == command.KindRead || spec.Kind == command.KindWrite) &&
 						spec.Name != "get" && spec.Name != "set"
-					if (!named && name != names[0]) || (short && u.name == "guest") {
+					if (!named && name != names[0]) || (sampled && u.name == "guest") {
 						return
 					}
-					turn++
-					port := []string{"Redis Cluster port", "client port", "router", "console"}[turn%4]
+					rotation++
+					port := []string{"Redis Cluster port", "client port", "router", "console"}[rotation%4]
 					// A user with a key prefix may neither name a key outside it nor run a write
 					// that names no keys.
-					foreign := u.prefix != "" && ((named && name == "other") || (!named && leastRole(spec) == writes))
+					outsidePrefix := u.prefix != "" && ((named && name == "other") || (!named && requiredRole(spec) == roleWriter))
 					// Search commands get their keys from an index, which does not exist in this
 					// test.
-					foreign = foreign && spec.Group != "search"
-					allowed := u.role >= leastRole(spec) && !foreign
-					for wayName, send := range ways {
-						if strings.HasSuffix(spec.Name, "subscribe") && strings.Contains(wayName, "native") {
+					outsidePrefix = outsidePrefix && spec.Group != "search"
+					allowed := u.role >= requiredRole(spec) && !outsidePrefix
+					for iface, send := range interfaces {
+						if strings.HasSuffix(spec.Name, "subscribe") && strings.Contains(iface, "native") {
 							continue // the native protocol has no subscriptions
 						}
-						if short && (containsAny(wayName, "VEGA", "native script") || !strings.HasPrefix(wayName, port)) {
+						if sampled && (containsAny(iface, "VEGA", "native script") || !strings.HasPrefix(iface, port)) {
 							continue
 						}
 						checked++
 						switch reply := send(args); {
 						case allowed && denied(reply):
 							t.Errorf("user %s: %q via %s = %.150q, want it to be allowed",
-								u.name, args, wayName, reply)
+								u.name, args, iface, reply)
 						case !allowed && !denied(reply) && !unavailable(reply):
 							t.Errorf("user %s: %q via %s = %.150q, want it to be denied",
-								u.name, args, wayName, reply)
+								u.name, args, iface, reply)
 						case denied(reply) && !namesCause(reply, u.name, spec):
 							t.Errorf("denial of %q for user %s via %s = %.200q, want it to name the user, "+
-								"the command and any offending key", args, u.name, wayName, reply)
+								"the command and any offending key", args, u.name, iface, reply)
 						}
 					}
 				})
@@ -441,15 +441,15 @@ func TestRights_AreTheSameForEveryCommandRoleAndInterface(t *testing.T) {
 
 // Every user sends every native operation to every port. The operation must be denied exactly when
 // the user's role is too low for it.
-func TestRights_AreTheSameForEveryNativeOperation(t *testing.T) {
+func TestPermissions_AreTheSameForEveryNativeOperation(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c := startGuarded(t)
-		least := map[wire.Op]role{
-			wire.OpSnapshot: administers, wire.OpFlush: administers, wire.OpAdmin: administers, wire.OpBackup: administers,
-			wire.OpPut: writes, wire.OpDelete: writes, wire.OpIncrement: writes, wire.OpExpire: writes,
-			wire.OpPersist: writes, wire.OpWriteBatch: writes, wire.OpPublish: writes, wire.OpRouter: administers,
-			wire.OpExchange: administers,
+		c := startSecuredCluster(t)
+		minRole := map[wire.Op]role{
+			wire.OpSnapshot: roleAdmin, wire.OpFlush: roleAdmin, wire.OpAdmin: roleAdmin, wire.OpBackup: roleAdmin,
+			wire.OpPut: roleWriter, wire.OpDelete: roleWriter, wire.OpIncrement: roleWriter, wire.OpExpire: roleWriter,
+			wire.OpPersist: roleWriter, wire.OpWriteBatch: roleWriter, wire.OpPublish: roleWriter, wire.OpRouter: roleAdmin,
+			wire.OpExchange: roleAdmin,
 		}
 		for port, addr := range c.ports {
 			for _, u := range testUsers {
@@ -459,13 +459,13 @@ func TestRights_AreTheSameForEveryNativeOperation(t *testing.T) {
 					var reply wire.Response
 					err := rawclient.Of(db).Forward(t.Context(), 0, &wire.Request{Op: op}, &reply)
 					text := fmt.Sprint(string(reply.Body), err)
-					refused := strings.Contains(text, "User "+u.name+" has no permissions to run the 'native."+op.Name()+"'") &&
+					gotDenied := strings.Contains(text, "User "+u.name+" has no permissions to run the 'native."+op.Name()+"'") &&
 						// HISTORY also requires access to all keys, which is a separate check that
 						// follows the role check.
 						!strings.Contains(text, "on all keys")
-					if refused != (u.role < least[op]) {
+					if gotDenied != (u.role < minRole[op]) {
 						t.Errorf("%s by user %s on the %s = %v %q, %v; want denied = %v",
-							op, u.name, port, reply.Status, reply.Body, err, u.role < least[op])
+							op, u.name, port, reply.Status, reply.Body, err, u.role < minRole[op])
 					}
 				}
 			}
@@ -475,10 +475,10 @@ func TestRights_AreTheSameForEveryNativeOperation(t *testing.T) {
 
 // Denials of native operations and console requests must name the user, the operation and the key,
 // just as denials of Redis commands do.
-func TestRefusals_NativeAndConsoleErrorsNameTheCause(t *testing.T) {
+func TestRejections_NativeAndConsoleErrorsNameTheCause(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c := startGuarded(t)
+		c := startSecuredCluster(t)
 		ctx := t.Context()
 		for port, addr := range c.ports {
 			db := c.open(addr, "shop")
@@ -535,23 +535,23 @@ func TestRefusals_NativeAndConsoleErrorsNameTheCause(t *testing.T) {
 func TestConsole_ChangesNothingInReadMode(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c := startGuarded(t)
+		c := startSecuredCluster(t)
 		conn := c.dial(c.follower.Addr(), "ops")
 		defer conn.Close()
 		exchange(conn, []string{"CONFIG", "SET", "console", "read"})
 		console := c.console(c.follower, "ops")
-		inspecting := []string{"get", "len", "list", "users", "getuser", "dryrun", "latest", "history", "histogram",
+		readOnlyAdmin := []string{"get", "len", "list", "users", "getuser", "dryrun", "latest", "history", "histogram",
 			"doctor", "replicas", "slaves", "lastsave", "no-evict", "ft._list"}
 		eachRequest(t, "key", func(spec *command.Spec, args []string, _ bool) {
-			changes := leastRole(spec) > reads && !slices.Contains(inspecting, spec.Name)
+			modifies := requiredRole(spec) > roleReader && !slices.Contains(readOnlyAdmin, spec.Name)
 			for _, request := range [][]string{args, vegaExec("EXEC", args), vegaExec("COMMIT", args), inScript(args),
 				append([]string{"VEGA", "AS", "rules", "3", "app", "-", authtest.Writer("")}, inScript(args)...)} {
-				refusal := "the console is read-only"
+				wantErr := "the console is read-only"
 				if request[0] == "monitor" { // not allowed in any mode
-					refusal = "a separate connection"
+					wantErr = "a separate connection"
 				}
-				if reply := console(request); changes && !strings.Contains(reply, refusal) {
-					t.Errorf("console reply to %q = %s, want it to contain %q", request, reply, refusal)
+				if reply := console(request); modifies && !strings.Contains(reply, wantErr) {
+					t.Errorf("console reply to %q = %s, want it to contain %q", request, reply, wantErr)
 				}
 			}
 		})
@@ -566,8 +566,8 @@ func TestConsole_ChangesNothingInReadMode(t *testing.T) {
 func TestAudit_NamesUserAndAddressOnEveryInterface(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c := startGuarded(t)
-		logged := func(what, name string) {
+		c := startSecuredCluster(t)
+		wantLogged := func(what, name string) {
 			t.Helper()
 			lines := c.takeLog()
 			if !slices.ContainsFunc(lines, func(line string) bool {
@@ -579,13 +579,13 @@ func TestAudit_NamesUserAndAddressOnEveryInterface(t *testing.T) {
 				t.Errorf("%s logged a password: %q", what, lines)
 			}
 		}
-		for wayName, send := range c.interfaces("ops") {
+		for iface, send := range c.interfaces("ops") {
 			for _, line := range []string{"FLUSHALL", "FLUSHDB", "SCRIPT FLUSH", "FUNCTION FLUSH", "SWAPDB 0 1",
 				"CONFIG SET slowlog-max-len 100", "ACL SETUSER bob +hunter2", "ACL DELUSER bob"} {
 				args := strings.Fields(line)
 				if reply := send(args); !unavailable(reply) && !strings.Contains(reply, "only commands with keys") {
 					spec, _ := types.Table().Resolve(asBytes(args))
-					logged(line+" via "+wayName, spec.FullName())
+					wantLogged(line+" via "+iface, spec.FullName())
 				}
 			}
 		}
@@ -593,19 +593,19 @@ func TestAudit_NamesUserAndAddressOnEveryInterface(t *testing.T) {
 			if err := c.open(addr, "ops").Flush(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			logged("FLUSH via "+port, "native.FLUSH")
+			wantLogged("FLUSH via "+port, "native.FLUSH")
 		}
 		change := wire.AdminRequest{Op: wire.AdminUsers, Document: "hunter2"}
 		// The request is rejected, but the attempt must still be logged.
 		c.open(c.leader.Addr(), "ops").Admin(t.Context(), change.Append(nil))
-		logged("ADMIN", "native.admin")
+		wantLogged("ADMIN", "native.admin")
 	})
 }
 
 func TestAudit_LogsStandbyChangesButNotStatusReports(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c := startGuarded(t)
+		c := startSecuredCluster(t)
 		db := c.open(c.leader.Addr(), "ops")
 		c.takeLog()
 		for _, r := range []wire.AdminRequest{{CompleteMs: 1}, {Problem: "the source is down"}, {Value: "off"}} {
@@ -623,26 +623,26 @@ func TestAudit_LogsStandbyChangesButNotStatusReports(t *testing.T) {
 func TestChannels_AreListedOnlyForTheirUsersAtEveryPort(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c := startGuarded(t)
+		c := startSecuredCluster(t)
 		for _, subscribe := range []string{"SUBSCRIBE", "SSUBSCRIBE"} {
 			conn := c.dial(c.leader.Addr(), "ops")
 			defer conn.Close()
 			exchange(conn, []string{subscribe, "shop:news"}, []string{subscribe, "secret"})
 		}
-		for wayName, send := range c.interfaces("guest") {
+		for iface, send := range c.interfaces("guest") {
 			for _, list := range []string{"CHANNELS", "SHARDCHANNELS"} {
 				reply := send([]string{"PUBSUB", list})
 				// The native client sends the command to a single node, which may not be the one
 				// with the subscribers.
-				anyNode := wayName == "Redis Cluster port, native"
+				anyNode := iface == "Redis Cluster port, native"
 				missing := !strings.Contains(reply, "shop:news") && !unavailable(reply) && !anyNode
 				if missing || strings.Contains(reply, "secret") {
 					t.Errorf(`PUBSUB %s via %s = %s, want it to list "shop:news" but not "secret"`,
-						list, wayName, reply)
+						list, iface, reply)
 				}
 			}
 			if reply := send([]string{"PUBSUB", "NUMSUB", "secret"}); !denied(reply) && !unavailable(reply) {
-				t.Errorf("PUBSUB NUMSUB secret via %s = %s, want it to be denied", wayName, reply)
+				t.Errorf("PUBSUB NUMSUB secret via %s = %s, want it to be denied", iface, reply)
 			}
 		}
 	})

@@ -44,9 +44,9 @@ func (n *Node) dialNode(ctx context.Context, _, addr string) (net.Conn, error) {
 		}
 		return n.node.Network().DialMember(ctx, addr)
 	}
-	here, there := net.Pipe()
-	n.server.ServeNode(there)
-	return here, nil
+	clientEnd, serverEnd := net.Pipe()
+	n.server.ServeNode(serverEnd)
+	return clientEnd, nil
 }
 
 // serveNode executes the requests that another node forwards over conn.

@@ -106,22 +106,22 @@ func TestAdmin_MetricsInTheDocumentationExist(t *testing.T) {
 	r := startRouter(t, f, withAdmin)
 	r.dial().Want("-CLUSTERDOWN no leader", "GET k")
 	_, metrics := r.get("/metrics")
-	named := regexp.MustCompile(`vegadb_router_[a-z_]+`).FindAllString(string(text), -1)
-	if len(named) == 0 {
+	documented := regexp.MustCompile(`vegadb_router_[a-z_]+`).FindAllString(string(text), -1)
+	if len(documented) == 0 {
 		t.Error("docs/router.md does not mention any metric")
 	}
-	for _, name := range named {
+	for _, name := range documented {
 		if !strings.Contains(metrics, "# TYPE "+name+" ") {
 			t.Errorf("docs/router.md mentions %s, which the router does not export", name)
 		}
 	}
 	// Conversely, every exported metric must be documented, either in router.md or as a node metric
 	// in metrics.md.
-	ofNodes, err := os.ReadFile(filepath.Join("..", "..", "docs", "metrics.md"))
+	nodeDocs, err := os.ReadFile(filepath.Join("..", "..", "docs", "metrics.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	text = append(text, bytes.ReplaceAll(ofNodes, []byte("vegadb_"), []byte("vegadb_router_"))...)
+	text = append(text, bytes.ReplaceAll(nodeDocs, []byte("vegadb_"), []byte("vegadb_router_"))...)
 	for _, m := range regexp.MustCompile(`# TYPE (vegadb_router_[a-z_]+) `).FindAllStringSubmatch(metrics, -1) {
 		if !strings.Contains(string(text), "`"+m[1]+"`") && !strings.Contains(string(text), "`"+m[1]+"{") {
 			t.Errorf("metric %s is not documented in docs/router.md or docs/metrics.md", m[1])

@@ -64,7 +64,7 @@ func writeUsers(t testing.TB, path string, names ...string) {
 
 // startSecuredRouter starts a node with the given users file, and a router that logs in to the node
 // as "ops".
-func guardedRouter(t *testing.T, users string, change ...func(*config.Router)) (*testRouter, *vegadb.Node) {
+func startSecuredRouter(t *testing.T, users string, change ...func(*config.Router)) (*testRouter, *vegadb.Node) {
 	t.Helper()
 	node := vegadbtest.Start(t, func(c *vegadb.Config) { c.UsersFile = users })
 	return startRealRouter(t, []string{node.Addr()}, append(change, loggingInAs(t, "ops", "secret"))...), node
@@ -80,7 +80,7 @@ func loggingInAs(t *testing.T, user, password string) func(*config.Router) {
 }
 
 func TestAuth_UsersMayDoWhatTheirRulesAllow(t *testing.T) {
-	r, _ := guardedRouter(t, usersFile(t))
+	r, _ := startSecuredRouter(t, usersFile(t))
 	c := r.dial()
 	c.Want("+OK", "AUTH ops secret")
 	c.Want("+OK", "MSET app:1 x other y")
@@ -116,7 +116,7 @@ func TestAuth_UsersMayDoWhatTheirRulesAllow(t *testing.T) {
 }
 
 func TestAuth_NativeUsersMayDoWhatTheirRulesAllow(t *testing.T) {
-	r, _ := guardedRouter(t, usersFile(t))
+	r, _ := startSecuredRouter(t, usersFile(t))
 	open := func(name, password string) (*client.Client, error) {
 		return client.Open(t.Context(), client.Options{Addresses: []string{r.Addr()}, Username: name, Password: password})
 	}
@@ -187,7 +187,7 @@ func TestAuth_NativeUsersMayDoWhatTheirRulesAllow(t *testing.T) {
 func TestAuth_RouterServesOnlyWhenItCanReadClusterUsers(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		path := usersFile(t)
-		r, node := guardedRouter(t, path)
+		r, node := startSecuredRouter(t, path)
 		reload := func() {
 			t.Helper()
 			if err := node.Reload(); err != nil {
@@ -229,7 +229,7 @@ func TestAuth_RouterServesOnlyWhenItCanReadClusterUsers(t *testing.T) {
 }
 
 func TestAuth_FailedLoginsAreLimited(t *testing.T) {
-	r, _ := guardedRouter(t, usersFile(t), func(s *config.Router) { s.Front.AuthFailuresPerMinute = 2 })
+	r, _ := startSecuredRouter(t, usersFile(t), func(s *config.Router) { s.Front.AuthFailuresPerMinute = 2 })
 	c := r.dial()
 	// Repeating the same wrong password counts as a single failure.
 	for range 5 {
@@ -247,7 +247,7 @@ func TestAuth_FailedLoginsAreLimited(t *testing.T) {
 
 // selfSignedCert creates a self-signed certificate for 127.0.0.1 and returns the paths of the
 // certificate and key files.
-func certificate(t testing.TB) (cert, key string) {
+func selfSignedCert(t testing.TB) (cert, key string) {
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -279,7 +279,7 @@ func certificate(t testing.TB) (cert, key string) {
 
 // tlsConfigTrusting returns a client TLS configuration that trusts the certificate in the file
 // cert.
-func trusting(t testing.TB, cert string) *tls.Config {
+func tlsConfigTrusting(t testing.TB, cert string) *tls.Config {
 	t.Helper()
 	text, err := os.ReadFile(cert)
 	if err != nil {
@@ -293,8 +293,8 @@ func trusting(t testing.TB, cert string) *tls.Config {
 // This is a typical multi-machine setup, with TLS and authentication both between the client and
 // the router and between the router and the node.
 func TestAuth_WorksWithTLSOnBothSides(t *testing.T) {
-	nodeCert, nodeKey := certificate(t)
-	frontCert, frontKey := certificate(t)
+	nodeCert, nodeKey := selfSignedCert(t)
+	frontCert, frontKey := selfSignedCert(t)
 	password := filepath.Join(t.TempDir(), "password")
 	if err := os.WriteFile(password, []byte("secret\nnot this line\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -314,7 +314,7 @@ func TestAuth_WorksWithTLSOnBothSides(t *testing.T) {
 		s.Front.TLSCert = frontCert
 		s.Front.TLSKey = frontKey
 	})
-	c, err := client.Open(t.Context(), client.Options{Addresses: []string{r.Addr()}, Username: "app", Password: "secret", TLS: trusting(t, frontCert)})
+	c, err := client.Open(t.Context(), client.Options{Addresses: []string{r.Addr()}, Username: "app", Password: "secret", TLS: tlsConfigTrusting(t, frontCert)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -322,7 +322,7 @@ func TestAuth_WorksWithTLSOnBothSides(t *testing.T) {
 	if _, err := c.Put(t.Context(), "app:k", []byte("v")); err != nil {
 		t.Fatal(err)
 	}
-	config := trusting(t, frontCert)
+	config := tlsConfigTrusting(t, frontCert)
 	conn, err := tls.Dial("tcp", r.Addr(), config)
 	if err != nil {
 		t.Fatal(err)

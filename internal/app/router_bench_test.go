@@ -29,15 +29,15 @@ func (*instantCluster) Forward(_ context.Context, _ int, _ *wire.Request, reply 
 func BenchmarkPipelinedGet(b *testing.B) {
 	const depth = 100
 	c := startRouter(b, &instantCluster{fakeProxyClient{t: b, slots: ring.Even(64)}}).dial()
-	var sent bytes.Buffer
+	var pipeline bytes.Buffer
 	for i := range depth {
-		sent.WriteString(resptest.Command("GET", fmt.Sprint("key:", i)))
+		pipeline.WriteString(resptest.Command("GET", fmt.Sprint("key:", i)))
 	}
 	got := make([]byte, depth*len(instantReply))
 	b.ReportAllocs()
 	b.ResetTimer()
 	for n := 0; n < b.N; n += depth {
-		if _, err := c.Write(sent.Bytes()); err != nil {
+		if _, err := c.Write(pipeline.Bytes()); err != nil {
 			b.Fatal(err)
 		}
 		if _, err := io.ReadFull(c, got); err != nil {

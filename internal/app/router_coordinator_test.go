@@ -25,17 +25,17 @@ func TestMultiKeyCommands_OnlyCrossPartitionWritesUseCoordinator(t *testing.T) {
 	c := startRouter(t, f).dial()
 	a := f.keyIn(3, 0)
 	b := f.keyIn(5, 0)
-	nearA := f.keyIn(3, 1)
+	samePartitionAsA := f.keyIn(3, 1)
 	c.Want("+OK", fmt.Sprintf("MSET %s 1 %s 2", a, b))
 	c.Want([]any{"2", "1"}, fmt.Sprintf("MGET %s %s", b, a))
-	c.Want(1, fmt.Sprintf("DEL %s %s", a, nearA))
+	c.Want(1, fmt.Sprintf("DEL %s %s", a, samePartitionAsA))
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	var across []bool
+	var viaCoordinator []bool
 	for _, req := range f.requests {
-		across = append(across, req.OpFlags&wire.CommandAcross != 0)
+		viaCoordinator = append(viaCoordinator, req.OpFlags&wire.CommandAcross != 0)
 	}
-	if got := fmt.Sprint(across, f.redirects.Load()); got != "[true false false] 0" {
+	if got := fmt.Sprint(viaCoordinator, f.redirects.Load()); got != "[true false false] 0" {
 		t.Errorf("coordinator flags and redirect count = %s, want [true false false] 0", got)
 	}
 }
@@ -44,7 +44,7 @@ func TestMultiKeyCommands_OnlyCrossPartitionWritesUseCoordinator(t *testing.T) {
 // redirected, and the retry goes to the coordinator.
 func TestMultiKeyCommands_GoToTheCoordinatorIfASplitHasSeparatedTheirKeys(t *testing.T) {
 	f := newFakeProxyClient(t)
-	f.shown = ring.Even(1)
+	f.staleSlots = ring.Even(1)
 	c := startRouter(t, f).dial()
 	c.Want("+OK", "MSET a 1 b 2 foo 3")
 	c.Want([]any{"1", "2", "3"}, "MGET a b foo")
@@ -59,7 +59,7 @@ func TestMultiKeyCommands_GoToTheCoordinatorIfASplitHasSeparatedTheirKeys(t *tes
 func TestScripts_KeepTheirOrderAndRunOnceIfSomeNeedTheCoordinator(t *testing.T) {
 	f := newFakeProxyClient(t)
 	var attempts atomic.Int64
-	f.losesReply = func() bool { return attempts.Add(1)%7 == 0 }
+	f.dropReply = func() bool { return attempts.Add(1)%7 == 0 }
 	c := startRouter(t, f).dial()
 	// The fake executes any script by appending its argument to its key and returning the new
 	// length, so the final value records the execution order.

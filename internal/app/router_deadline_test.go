@@ -19,12 +19,12 @@ import (
 func TestScript_NativeClientDeadlineIsCappedAtRequestTimeout(t *testing.T) {
 	const timeout = time.Minute
 	f := newFakeProxyClient(t)
-	left := make(chan time.Duration, 1)
+	timeLimit := make(chan time.Duration, 1)
 	f.before = func(_ context.Context, _ int, req *wire.Request, reply *wire.Response) (bool, error) {
 		if want := wire.FlagDeadline | wire.FlagTimeLimit; req.Flags&want != want {
 			t.Errorf("request flags = %#x, want FlagDeadline and FlagTimeLimit", req.Flags)
 		}
-		left <- time.Duration(req.DeadlineMs) * time.Millisecond
+		timeLimit <- time.Duration(req.DeadlineMs) * time.Millisecond
 		reply.Body = []byte(":1\r\n")
 		return true, nil
 	}
@@ -41,7 +41,7 @@ func TestScript_NativeClientDeadlineIsCappedAtRequestTimeout(t *testing.T) {
 		new(wire.Response)); err != nil {
 		t.Fatal(err)
 	}
-	if got := <-left; got <= 0 || got > timeout {
+	if got := <-timeLimit; got <= 0 || got > timeout {
 		t.Errorf("script time limit = %v, want a positive duration of at most %v", got, timeout)
 	}
 }

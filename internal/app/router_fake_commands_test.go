@@ -126,7 +126,7 @@ func (f *fakeProxyClient) execute(partition int, args []string, proto int) []byt
 		f.t.Errorf("Resolve(%q) failed: %v", args, err)
 		return nil
 	}
-	if keys := spec.KeysOf(raw); keys.Len() > 0 && f.shown == nil {
+	if keys := spec.KeysOf(raw); keys.Len() > 0 && f.staleSlots == nil {
 		if p := f.slots.Of(keys.At(0)); p != partition {
 			f.t.Errorf("%q was sent to partition %d, want partition %d, which owns its first key", args, partition, p)
 		}

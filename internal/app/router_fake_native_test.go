@@ -149,22 +149,22 @@ func (f *fakeProxyClient) scan(partition int, req *wire.Request, lim *wire.Limit
 		}
 	}
 	sort.Strings(keys)
-	at := int(scan.Cursor & (begun - 1) >> spareBits)
+	pos := int(scan.Cursor & (startedBit - 1) >> spareBits)
 	page := wire.BeginScanPage(nil)
 	n := 0
-	for ; at < len(keys) && n < int(scan.Limit); at++ {
-		if !strings.HasPrefix(keys[at], string(scan.Prefix)) || !wire.ScanWants(req.OpFlags, store.KindString) {
+	for ; pos < len(keys) && n < int(scan.Limit); pos++ {
+		if !strings.HasPrefix(keys[pos], string(scan.Prefix)) || !wire.ScanWants(req.OpFlags, store.KindString) {
 			continue
 		}
 		if req.OpFlags&wire.ScanKeysOnly != 0 {
-			page = wire.AppendSized(page, []byte(keys[at]))
+			page = wire.AppendSized(page, []byte(keys[pos]))
 		} else {
-			page = wire.AppendScanEntry(page, []byte(keys[at]), []byte(f.data[keys[at]]), 1, 0)
+			page = wire.AppendScanEntry(page, []byte(keys[pos]), []byte(f.data[keys[pos]]), 1, 0)
 		}
 		n++
 	}
-	next := startOf(partition) | begun | uint64(at)<<spareBits
-	if at >= len(keys) {
+	next := startOf(partition) | startedBit | uint64(pos)<<spareBits
+	if pos >= len(keys) {
 		if next = startOf(partition + 1); partition+1 >= f.slots.Len() {
 			next = 0
 		}
@@ -176,7 +176,7 @@ func (f *fakeProxyClient) scan(partition int, req *wire.Request, lim *wire.Limit
 // The high bits of a cursor, starting at bit cursorBits, identify the partition to scan next.
 // startedBit is set once the scan of that partition has started, and the position within it is
 // stored above the lowest spareBits bits. See SCAN in docs/protocol.md.
-const cursorBits, begun, spareBits = 48, 1 << 34, 9
+const cursorBits, startedBit, spareBits = 48, 1 << 34, 9
 
 func startOf(partition int) uint64  { return uint64(partition) << cursorBits }
 func partitionOf(cursor uint64) int { return int(cursor >> cursorBits) }

@@ -125,9 +125,9 @@ func launch(t testing.TB, o app.RouterOptions, cluster string, change []func(*co
 }
 
 // eventually waits until cond returns true, and fails the test if it never does.
-func (r *testRouter) eventually(what string, holds func() bool) {
+func (r *testRouter) eventually(what string, cond func() bool) {
 	r.t.Helper()
-	suite.Eventually(r.t, what, holds)
+	suite.Eventually(r.t, what, cond)
 }
 
 // connections returns the number of open client connections.

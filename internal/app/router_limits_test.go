@@ -39,7 +39,7 @@ func TestLimits_ClientThatWaitsForAReplyIsNotIdle(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f := newFakeProxyClient(t)
 		b := newBlocker()
-		b.on(f, func([]string) bool { return true })
+		b.install(f, func([]string) bool { return true })
 		r := startRouter(t, f, func(s *config.Router) { s.Front.IdleTimeout = 3 * time.Second })
 		c := r.dial()
 		c.Send("GET k")
@@ -58,20 +58,20 @@ func TestLimits_ClientThatWaitsForAReplyIsNotIdle(t *testing.T) {
 
 // largeValues stores n keys with 1 MiB values in f, and returns a pipeline that reads them all.
 func largeValues(f *fakeProxyClient, n int) []byte {
-	var sent bytes.Buffer
+	var pipeline bytes.Buffer
 	for i := range n {
 		// Put consecutive keys in different partitions, so that their reads do not wait for each
 		// other.
 		key := f.keyIn(i%f.slots.Len(), i)
 		f.data[key] = strings.Repeat("x", 1<<20)
-		fmt.Fprintf(&sent, "GET %s\r\n", key)
+		fmt.Fprintf(&pipeline, "GET %s\r\n", key)
 	}
-	return sent.Bytes()
+	return pipeline.Bytes()
 }
 
 // withSmallOutputLimit lowers the router's output limit to 16 MiB, which holds only a few large
 // values.
-func narrowOutput(s *config.Router) {
+func withSmallOutputLimit(s *config.Router) {
 	s.Front.MaxValueBytes = 1 << 20
 	s.Front.OutputLimit = 16 << 20
 	s.Front.BufferLimit = 128 << 20
@@ -83,16 +83,16 @@ func TestLimits_ManyConcurrentLargeReadsAreThrottledAndNotDisconnected(t *testin
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		f := newFakeProxyClient(t)
-		sent := largeValues(f, 100)
-		r := startRouter(t, f, narrowOutput)
+		pipeline := largeValues(f, 100)
+		r := startRouter(t, f, withSmallOutputLimit)
 		c := r.dial()
-		go c.Write(sent)
+		go c.Write(pipeline)
 		for i := range 100 {
 			if got := c.Next(); len(got) != 1<<20 {
 				t.Fatalf("reply %d has %d bytes, want 1 MiB", i, len(got))
 			}
-			if held := r.Server().Stats().OutputBytes; held > 16<<20 {
-				t.Fatalf("OutputBytes = %d, want at most 16 MiB", held)
+			if buffered := r.Server().Stats().OutputBytes; buffered > 16<<20 {
+				t.Fatalf("OutputBytes = %d, want at most 16 MiB", buffered)
 			}
 		}
 	})
@@ -104,12 +104,12 @@ func TestLimits_ManyConcurrentLargeReadsAreThrottledAndNotDisconnected(t *testin
 func TestLimits_LargeRepliesBehindASlowRequestFillTheWindow(t *testing.T) {
 	t.Parallel()
 	f := newFakeProxyClient(t)
-	sent := largeValues(f, 40)
+	pipeline := largeValues(f, 40)
 	b := newBlocker()
-	b.on(f, func(args []string) bool { return args[1] == f.keyIn(0, 0) })
-	r := startRouter(t, f, narrowOutput)
+	b.install(f, func(args []string) bool { return args[1] == f.keyIn(0, 0) })
+	r := startRouter(t, f, withSmallOutputLimit)
 	c := r.dial()
-	go c.Write(sent)
+	go c.Write(pipeline)
 	b.wait(t)
 	r.eventually("the first window of replies is buffered", func() bool {
 		return r.Server().Stats().OutputBytes >= 7<<20
@@ -119,8 +119,8 @@ func TestLimits_LargeRepliesBehindASlowRequestFillTheWindow(t *testing.T) {
 	for range 200 {
 		other.Want(nil, "GET small")
 	}
-	if held := r.Server().Stats().OutputBytes; held > 8<<20 {
-		t.Errorf("OutputBytes = %d, want at most 8 MiB", held)
+	if buffered := r.Server().Stats().OutputBytes; buffered > 8<<20 {
+		t.Errorf("OutputBytes = %d, want at most 8 MiB", buffered)
 	}
 	close(b.release)
 	for i := range 40 {
@@ -132,13 +132,13 @@ func TestLimits_LargeRepliesBehindASlowRequestFillTheWindow(t *testing.T) {
 
 func TestLimits_LargeUnreadRepliesAreBounded(t *testing.T) {
 	f := newFakeProxyClient(t)
-	sent := largeValues(f, 100)
-	r := startRouter(t, f, narrowOutput)
+	pipeline := largeValues(f, 100)
+	r := startRouter(t, f, withSmallOutputLimit)
 	c := r.dial()
-	go c.Write(sent)
+	go c.Write(pipeline)
 	r.eventually("the router is waiting for the client to read", func() bool { return r.Server().Stats().InFlight == 0 && r.Server().Stats().OutputBytes > 1<<20 })
-	if held := r.Server().Stats().OutputBytes; held > 16<<20 {
-		t.Errorf("OutputBytes = %d, want at most 16 MiB", held)
+	if buffered := r.Server().Stats().OutputBytes; buffered > 16<<20 {
+		t.Errorf("OutputBytes = %d, want at most 16 MiB", buffered)
 	}
 	r.dial().Want("+PONG", "PING")
 	// Close the client first. Otherwise the router could start more of its requests during
@@ -155,16 +155,16 @@ func TestLimits_LargeUnreadRepliesAreBounded(t *testing.T) {
 func TestLimits_ExceedingOutputLimitClosesConnection(t *testing.T) {
 	t.Parallel()
 	f := newFakeProxyClient(t)
-	sent := largeValues(f, 60)
+	pipeline := largeValues(f, 60)
 	b := newBlocker()
-	b.on(f, func(args []string) bool { return args[1] != "small" })
-	r := startRouter(t, f, narrowOutput)
+	b.install(f, func(args []string) bool { return args[1] != "small" })
+	r := startRouter(t, f, withSmallOutputLimit)
 	c := r.dial()
 	go c.SendAll(slices.Repeat([]string{"GET small"}, 2000)...)
 	for range 2000 {
 		c.Next()
 	}
-	go c.Write(sent)
+	go c.Write(pipeline)
 	for range 60 {
 		b.wait(t)
 	}
@@ -180,7 +180,7 @@ func TestLimits_ExceedingOutputLimitClosesConnection(t *testing.T) {
 func TestLimits_PipelineBehindASlowRequestIsBounded(t *testing.T) {
 	f := newFakeProxyClient(t)
 	b := newBlocker()
-	b.on(f, func([]string) bool { return true })
+	b.install(f, func([]string) bool { return true })
 	r := startRouter(t, f)
 	c := r.dial()
 	const n = 100_000
@@ -230,7 +230,7 @@ func TestLimits_SlowReaderGetsEveryReply(t *testing.T) {
 func TestLimits_RequestsInFlightAreBounded(t *testing.T) {
 	f := newFakeProxyClient(t)
 	b := newBlocker()
-	b.on(f, func(args []string) bool { return args[0] == "SET" })
+	b.install(f, func(args []string) bool { return args[0] == "SET" })
 	r := startRouter(t, f, func(s *config.Router) { s.MaxRequests = 3 })
 	greedy := r.dial()
 	for i := range 10 {
@@ -260,7 +260,7 @@ func TestLimits_RequestsInFlightAreBounded(t *testing.T) {
 func TestLimits_PeerThatHalfClosesGetsEveryReply(t *testing.T) {
 	f := newFakeProxyClient(t)
 	b := newBlocker()
-	b.on(f, func([]string) bool { return true })
+	b.install(f, func([]string) bool { return true })
 	c := startRouter(t, f).dial()
 	c.SendAll("SET k v", "GET k", "PING")
 	c.Conn.(orderedConn).Conn.(*net.TCPConn).CloseWrite()
@@ -279,7 +279,7 @@ func TestLimits_PeerThatHalfClosesGetsEveryReply(t *testing.T) {
 func TestLimits_ResetConnectionFinishesItsCommands(t *testing.T) {
 	f := newFakeProxyClient(t)
 	b := newBlocker()
-	b.on(f, func([]string) bool { return true })
+	b.install(f, func([]string) bool { return true })
 	r := startRouter(t, f)
 	c := r.dial()
 	c.SendAll("SET k v", "PING", "SET k w", "PING", "SET k last")
@@ -295,7 +295,7 @@ func TestClose_DrainsInFlightRequestsAndStopsAccepting(t *testing.T) {
 	t.Parallel()
 	f := newFakeProxyClient(t)
 	b := newBlocker()
-	b.on(f, func(args []string) bool { return args[0] == "SET" })
+	b.install(f, func(args []string) bool { return args[0] == "SET" })
 	r := startRouter(t, f)
 	c := r.dial()
 	idle := r.dial()
@@ -334,7 +334,7 @@ func TestClose_DrainsInFlightRequestsAndStopsAccepting(t *testing.T) {
 func TestClose_DoesNotWaitForever(t *testing.T) {
 	f := newFakeProxyClient(t)
 	b := newBlocker()
-	b.on(f, func([]string) bool { return true })
+	b.install(f, func([]string) bool { return true })
 	r := startRouter(t, f)
 	c := r.dial()
 	c.Send("SET k v")

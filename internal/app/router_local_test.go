@@ -70,7 +70,7 @@ func TestRouter_HandlesKeylessCommandsLocally(t *testing.T) {
 // added commands that the router does not handle.
 func TestRouter_RepliesToEveryCommand(t *testing.T) {
 	r := startRouter(t, newFakeProxyClient(t))
-	args := func(s *command.Spec) string {
+	commandLine := func(s *command.Spec) string {
 		words := strings.ToUpper(strings.ReplaceAll(s.FullName(), "|", " "))
 		n := s.Arity
 		if n < 0 {
@@ -87,9 +87,9 @@ func TestRouter_RepliesToEveryCommand(t *testing.T) {
 			continue
 		}
 		c := r.dial()
-		c.Send(args(spec))
+		c.Send(commandLine(spec))
 		if got := c.Next(); got == "" {
-			t.Errorf("%s returned an empty reply, want a result or an error", args(spec))
+			t.Errorf("%s returned an empty reply, want a result or an error", commandLine(spec))
 		}
 		c.Close()
 	}
@@ -101,8 +101,8 @@ func TestRouter_RepliesToEveryCommand(t *testing.T) {
 func TestRouter_ListingsIncludeAPartitionThatWasJustSplitOff(t *testing.T) {
 	f := newFakeProxyClient(t)
 	var err error
-	f.shown = ring.Even(1)
-	if f.slots, err = f.shown.Split(ring.Slots/2, 1); err != nil {
+	f.staleSlots = ring.Even(1)
+	if f.slots, err = f.staleSlots.Split(ring.Slots/2, 1); err != nil {
 		t.Fatal(err)
 	}
 	f.data["a"] = "x" // in slot 15495
@@ -187,7 +187,7 @@ func TestRouter_WithoutAClusterClientsGetAnError(t *testing.T) {
 func TestRouter_RequestThatTakesTooLongIsAnError(t *testing.T) {
 	f := newFakeProxyClient(t)
 	b := newBlocker()
-	b.on(f, func(args []string) bool { return len(args) > 1 && args[1] == "slow" })
+	b.install(f, func(args []string) bool { return len(args) > 1 && args[1] == "slow" })
 	f.timeout = 300 * time.Millisecond
 	r := startRouter(t, f, func(s *config.Router) { s.RequestTimeout = 300 * time.Millisecond })
 	c := r.dial()
@@ -218,16 +218,16 @@ func TestRouter_RequestThatTakesTooLongIsAnError(t *testing.T) {
 // refer to data that does not exist.
 func TestRouter_SkipsPushesAndPublishesAfterWriteTimeout(t *testing.T) {
 	f := newFakeProxyClient(t)
-	job := f.keyIn(0, 0)
-	newBlocker().on(f, func(args []string) bool { return slices.Contains(args, job) })
+	dataKey := f.keyIn(0, 0)
+	newBlocker().install(f, func(args []string) bool { return slices.Contains(args, dataKey) })
 	f.timeout = 300 * time.Millisecond
 	c := startRouter(t, f).dial()
-	handovers := []string{"LPUSH " + f.keyIn(1, 0) + " 1", "PUBLISH news 1", "ZADD " + f.keyIn(2, 0) + " 1 1"}
-	c.SendAll(append([]string{"SET " + job + " data"}, handovers...)...)
+	notifications := []string{"LPUSH " + f.keyIn(1, 0) + " 1", "PUBLISH news 1", "ZADD " + f.keyIn(2, 0) + " 1 1"}
+	c.SendAll(append([]string{"SET " + dataKey + " data"}, notifications...)...)
 	if got := c.Next(); got != "-ERR "+wire.Timeout.Description() {
 		t.Errorf("SET = %q, want a timeout", got)
 	}
-	for _, line := range handovers {
+	for _, line := range notifications {
 		if got := c.Next(); !strings.HasSuffix(got, "this command was not executed") {
 			t.Errorf("%s = %q, want it to be skipped", line, got)
 		}

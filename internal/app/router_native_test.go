@@ -115,8 +115,8 @@ func TestNative_HandshakeDescribesTheCluster(t *testing.T) {
 	if c := r.native(); c.roundTrip(wire.Request{Op: wire.OpPing, ID: 3, Body: []byte("x")}).ID != 3 {
 		t.Error("the PING reply's ID does not match the request's ID")
 	}
-	without := startRouter(t, nil)
-	if h := without.native().hello; h.Status != wire.Loading || h.Message == "" {
+	noCluster := startRouter(t, nil)
+	if h := noCluster.native().hello; h.Status != wire.Loading || h.Message == "" {
 		t.Errorf("server hello without a cluster = %+v, want LOADING with a message", h)
 	}
 }
@@ -125,10 +125,10 @@ func TestNative_HandshakeDescribesTheCluster(t *testing.T) {
 // fields back to the client.
 func TestNative_RequestIsForwardedUnchanged(t *testing.T) {
 	f := newFakeProxyClient(t)
-	var left atomic.Int64
+	var remaining atomic.Int64
 	f.before = func(ctx context.Context, _ int, _ *wire.Request, reply *wire.Response) (bool, error) {
 		deadline, _ := ctx.Deadline()
-		left.Store(int64(time.Until(deadline)))
+		remaining.Store(int64(time.Until(deadline)))
 		reply.Flags |= wire.ReplyTiming
 		reply.QueueNs = 1
 		reply.ApplyNs = 2
@@ -160,7 +160,7 @@ func TestNative_RequestIsForwardedUnchanged(t *testing.T) {
 	if fmt.Sprint(sent) != fmt.Sprint(want) {
 		t.Errorf("forwarded request = %+v, want %+v", sent, want)
 	}
-	if d := time.Duration(left.Load()); d > 100*time.Second || d < 90*time.Second {
+	if d := time.Duration(remaining.Load()); d > 100*time.Second || d < 90*time.Second {
 		t.Errorf("time until the forwarded deadline = %v, want between 90s and 100s", d)
 	}
 }
@@ -224,10 +224,10 @@ func TestNative_RepliesToEveryOperation(t *testing.T) {
 		}
 	}
 	topology := c.roundTrip(wire.Request{Op: wire.OpTopology})
-	var shown wire.Topology
-	if err := shown.Decode(topology.Body); err != nil || len(shown.Nodes) != 1 || shown.Nodes[0].Address != r.Addr() || len(shown.Partitions) != 16 || shown.ClusterID != "fake" {
+	var decoded wire.Topology
+	if err := decoded.Decode(topology.Body); err != nil || len(decoded.Nodes) != 1 || decoded.Nodes[0].Address != r.Addr() || len(decoded.Partitions) != 16 || decoded.ClusterID != "fake" {
 		t.Errorf(`TOPOLOGY: error %v, topology %+v; want cluster "fake" with 16 partitions and the router `+
-			"as its only node", err, shown)
+			"as its only node", err, decoded)
 	}
 	if stats := c.roundTrip(wire.Request{Op: wire.OpStats}); !strings.Contains(string(stats.Body), `"partitions":16`) {
 		t.Errorf("STATS = %s, want it to report 16 partitions", stats.Body)
@@ -386,7 +386,7 @@ func TestNative_NotLeaderNeverReachesAClient(t *testing.T) {
 func TestNative_SlowRequestDoesNotBlockOthers(t *testing.T) {
 	f := newFakeProxyClient(t)
 	b := newBlocker()
-	b.on(f, func(args []string) bool { return args[0] == "PUT" })
+	b.install(f, func(args []string) bool { return args[0] == "PUT" })
 	c := startRouter(t, f).native()
 	c.send(wire.Request{Op: wire.OpPut, ID: 1, Body: wire.AppendPut(nil, 0, "k", "v", 0, 0)}, wire.Request{Op: wire.OpGet, ID: 2, Body: []byte("k")})
 	b.wait(t)
@@ -402,7 +402,7 @@ func TestNative_SlowRequestDoesNotBlockOthers(t *testing.T) {
 func TestNative_RequestTimesOutAtItsDeadline(t *testing.T) {
 	f := newFakeProxyClient(t)
 	b := newBlocker()
-	b.on(f, func([]string) bool { return true })
+	b.install(f, func([]string) bool { return true })
 	c := startRouter(t, f).native()
 	r := c.roundTrip(wire.Request{Op: wire.OpGet, Flags: wire.FlagDeadline, DeadlineMs: 20, Body: []byte("k")})
 	if r.Status != wire.Timeout {

@@ -29,28 +29,28 @@ import (
 
 // shuffler delays the requests that reach a fake cluster and releases them in random order.
 type shuffler struct {
-	mu     sync.Mutex
-	rand   *rand.Rand      // guarded by mu
-	parked []chan struct{} // guarded by mu
-	some   chan struct{}   // capacity 1; signaled when a request is parked
-	stop   func()
-	done   sync.WaitGroup
+	mu           sync.Mutex
+	rand         *rand.Rand      // guarded by mu
+	parked       []chan struct{} // guarded by mu
+	parkedSignal chan struct{}   // capacity 1; signaled when a request is parked
+	stop         func()
+	done         sync.WaitGroup
 }
 
 func newShuffler(seed uint64) *shuffler {
-	s := &shuffler{rand: rand.New(rand.NewPCG(seed, 1)), some: make(chan struct{}, 1)}
+	s := &shuffler{rand: rand.New(rand.NewPCG(seed, 1)), parkedSignal: make(chan struct{}, 1)}
 	ctx, cancel := context.WithCancel(context.Background())
 	s.stop = func() { cancel(); s.done.Wait() }
 	s.done.Go(func() {
-		quiet := time.NewTicker(time.Millisecond)
-		defer quiet.Stop()
+		ticker := time.NewTicker(time.Millisecond)
+		defer ticker.Stop()
 		for {
 			select {
-			case <-s.some:
+			case <-s.parkedSignal:
 				// Let a few requests accumulate, so that there is an order to randomize.
 				for s.release(4) {
 				}
-			case <-quiet.C:
+			case <-ticker.C:
 				// The router may not send anything more until a parked request completes.
 				s.release(1)
 			case <-ctx.Done():
@@ -63,10 +63,10 @@ func newShuffler(seed uint64) *shuffler {
 
 // release unblocks one randomly chosen request if at least minParked requests are parked. It
 // reports whether it did.
-func (s *shuffler) release(least int) bool {
+func (s *shuffler) release(minParked int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.parked) < least {
+	if len(s.parked) < minParked {
 		return false
 	}
 	i := s.rand.IntN(len(s.parked))
@@ -82,7 +82,7 @@ func (s *shuffler) hold(ctx context.Context, _ int, _ *wire.Request, _ *wire.Res
 	s.parked = append(s.parked, ch)
 	s.mu.Unlock()
 	select {
-	case s.some <- struct{}{}:
+	case s.parkedSignal <- struct{}{}:
 	default:
 	}
 	select {
@@ -196,13 +196,13 @@ func newBlocker() *blocker {
 
 // install sets b as f's before hook. It blocks every request that contains a command for which
 // shouldBlock returns true.
-func (b *blocker) on(f *fakeProxyClient, hold func(args []string) bool) {
+func (b *blocker) install(f *fakeProxyClient, shouldBlock func(args []string) bool) {
 	f.before = func(ctx context.Context, _ int, req *wire.Request, _ *wire.Response) (bool, error) {
 		commands := [][]string{{req.Op.Name()}}
 		if req.Op == wire.OpCommand {
 			commands, _ = commandsOf(f.t, req)
 		}
-		if !slices.ContainsFunc(commands, hold) {
+		if !slices.ContainsFunc(commands, shouldBlock) {
 			return false, nil
 		}
 		for range commands {
@@ -230,7 +230,7 @@ func (b *blocker) wait(t testing.TB) {
 func TestPipeline_SlowPartitionDoesNotBlockOthers(t *testing.T) {
 	f := newFakeProxyClient(t)
 	b := newBlocker()
-	b.on(f, func(args []string) bool { return args[1] == "slow" && args[0] == "SET" })
+	b.install(f, func(args []string) bool { return args[1] == "slow" && args[0] == "SET" })
 	r := startRouter(t, f)
 	c := r.dial()
 	c.SendAll("SET slow 1", "SET quick 2", "GET slow", "INCR quick")
@@ -261,13 +261,13 @@ func TestPipeline_KeepsItsOrderWithinAPartition(t *testing.T) {
 		f := newFakeProxyClient(t)
 		f.before = s.hold
 		var replies atomic.Int64
-		f.losesReply = func() bool { return replies.Add(1)%5 == 0 }
+		f.dropReply = func() bool { return replies.Add(1)%5 == 0 }
 		c := startRouter(t, f).dial()
 		r := rand.New(rand.NewPCG(suite.Seed(t), 2))
 		var sent []string
 		for i := range 300 {
-			form := []string{"SET %s 1", "GET %s", "GETSET %s 1", "LRANGE %s 0 1", "MGET %s", "DEL %s"}[r.IntN(6)]
-			sent = append(sent, fmt.Sprintf(form, f.keyIn(r.IntN(2), i)))
+			format := []string{"SET %s 1", "GET %s", "GETSET %s 1", "LRANGE %s 0 1", "MGET %s", "DEL %s"}[r.IntN(6)]
+			sent = append(sent, fmt.Sprintf(format, f.keyIn(r.IntN(2), i)))
 		}
 		c.SendAll(sent...)
 		for range sent {
@@ -276,18 +276,18 @@ func TestPipeline_KeepsItsOrderWithinAPartition(t *testing.T) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		// A read may be retried, in which case only its last execution counts.
-		last := map[string]int{}
-		for at, line := range f.executed {
-			last[line] = at
+		lastRun := map[string]int{}
+		for pos, line := range f.executed {
+			lastRun[line] = pos
 		}
 		newest := map[int]int{}
 		for _, line := range sent {
 			partition := f.slots.Of([]byte(strings.Fields(line)[1]))
-			at, executed := last[line]
-			if !executed || at < newest[partition] {
+			pos, executed := lastRun[line]
+			if !executed || pos < newest[partition] {
 				t.Fatalf("%s was skipped or ran before an earlier command for the same partition", line)
 			}
-			newest[partition] = at
+			newest[partition] = pos
 		}
 	})
 }
@@ -301,7 +301,7 @@ func TestPipeline_CommandWithUnnamedKeysIsOrderedWithAllPartitions(t *testing.T)
 			bubble.Test(t, func(t *testing.T) {
 				f := newFakeProxyClient(t)
 				b := newBlocker()
-				b.on(f, func([]string) bool { return true })
+				b.install(f, func([]string) bool { return true })
 				c := startRouter(t, f).dial()
 				c.SendAll(pipeline...)
 				b.wait(t)
@@ -320,7 +320,7 @@ func TestPipeline_CommandWithUnnamedKeysIsOrderedWithAllPartitions(t *testing.T)
 func TestPipeline_ReadsThatWaitAreSentAsOneRequest(t *testing.T) {
 	f := newFakeProxyClient(t)
 	b := newBlocker()
-	b.on(f, func(args []string) bool { return args[0] == "SET" })
+	b.install(f, func(args []string) bool { return args[0] == "SET" })
 	r := startRouter(t, f)
 	c := r.dial()
 	c.Send("SET k 1")
@@ -346,7 +346,7 @@ func TestPipeline_CommandOnAllKeysWaitsForEarlierCommands(t *testing.T) {
 	for _, line := range []string{"DBSIZE", "SCAN 0 COUNT 100", "KEYS *"} {
 		f := newFakeProxyClient(t)
 		b := newBlocker()
-		b.on(f, func(args []string) bool { return args[0] == "SET" })
+		b.install(f, func(args []string) bool { return args[0] == "SET" })
 		c := startRouter(t, f).dial()
 		c.SendAll("SET k 1", line, "SET k2 1")
 		b.wait(t)
@@ -376,8 +376,8 @@ func TestPipeline_LongPipelineIsProcessedInParts(t *testing.T) {
 			t.Fatalf("reply %d = %q, want OK", i, got)
 		}
 	}
-	if most := f.maxRunning.Load(); most > 1024 {
-		t.Errorf("one connection had %d requests in flight, want at most %d", most, 1024)
+	if peak := f.maxRunning.Load(); peak > 1024 {
+		t.Errorf("one connection had %d requests in flight, want at most %d", peak, 1024)
 	}
 }
 

@@ -217,25 +217,25 @@ func exerciseGoClient(t *testing.T, c *client.Client) (out []string) {
 // testManyClients runs eight pipelining clients across two routers. Each client must read its own
 // writes and see a shared counter increase, and no increment may be lost.
 func testManyClients(t *testing.T, routers []*testRouter) {
-	each := suite.Size(100, 300)
+	rounds := suite.Size(100, 300)
 	var wg sync.WaitGroup
 	for i := range 8 {
 		c := routers[i%2].dial()
 		wg.Go(func() {
 			var sent bytes.Buffer
-			for j := range each {
+			for j := range rounds {
 				fmt.Fprintf(&sent, "INCR shared\r\nSET own:%d %d\r\nGET own:%d\r\n", i, j, i)
 			}
 			go io.Copy(c, &sent)
 			last := ""
-			for j := range each {
+			for j := range rounds {
 				n := c.Next()
-				ok := c.Next()
-				own := c.Next()
+				setReply := c.Next()
+				getReply := c.Next()
 				// The counter values are decimal strings, so compare their lengths first.
-				if ok != "OK" || own != fmt.Sprint(j) || len(n) < len(last) || (len(n) == len(last) && n <= last) {
+				if setReply != "OK" || getReply != fmt.Sprint(j) || len(n) < len(last) || (len(n) == len(last) && n <= last) {
 					t.Errorf("client %d: INCR = %s after %s, SET = %s, GET = %s; want a larger counter, OK and %d",
-						i, n, last, ok, own, j)
+						i, n, last, setReply, getReply, j)
 					return
 				}
 				last = n
@@ -243,5 +243,5 @@ func testManyClients(t *testing.T, routers []*testRouter) {
 		})
 	}
 	wg.Wait()
-	routers[0].dial().Want(fmt.Sprint(8*each), "GET shared")
+	routers[0].dial().Want(fmt.Sprint(8*rounds), "GET shared")
 }

@@ -38,25 +38,25 @@ func TestFailover_WritesAreExecutedOnceWhileNodesStopAndStart(t *testing.T) {
 			}
 		}
 		const workers = 2
-		var native, redis [workers]int
+		var nativeWrites, respWrites [workers]int
 		var wg sync.WaitGroup
 		for w := range workers {
 			wg.Go(func() {
-				for ; !stopped(); native[w]++ {
+				for ; !stopped(); nativeWrites[w]++ {
 					n, err := db.Increment(t.Context(), fmt.Sprint("native", w), 1)
-					if err != nil || n != int64(native[w]+1) {
-						t.Errorf("Increment() = %d, %v; want %d", n, err, native[w]+1)
+					if err != nil || n != int64(nativeWrites[w]+1) {
+						t.Errorf("Increment() = %d, %v; want %d", n, err, nativeWrites[w]+1)
 						return
 					}
 				}
 			})
-			peer := r.dial()
-			peer.Timeout = 3 * time.Minute
+			conn := r.dial()
+			conn.Timeout = 3 * time.Minute
 			wg.Go(func() {
-				for ; !stopped(); redis[w]++ {
-					peer.Send(fmt.Sprint("INCR resp", w))
-					if got := peer.Next(); got != fmt.Sprint(redis[w]+1) {
-						t.Errorf("INCR = %s, want %d", got, redis[w]+1)
+				for ; !stopped(); respWrites[w]++ {
+					conn.Send(fmt.Sprint("INCR resp", w))
+					if got := conn.Next(); got != fmt.Sprint(respWrites[w]+1) {
+						t.Errorf("INCR = %s, want %d", got, respWrites[w]+1)
 						return
 					}
 				}
@@ -77,8 +77,8 @@ func TestFailover_WritesAreExecutedOnceWhileNodesStopAndStart(t *testing.T) {
 		}
 		close(stop)
 		wg.Wait()
-		t.Logf("increments per worker: native %v, RESP %v", native, redis)
-		if slices.Contains(native[:], 0) || slices.Contains(redis[:], 0) {
+		t.Logf("increments per worker: native %v, RESP %v", nativeWrites, respWrites)
+		if slices.Contains(nativeWrites[:], 0) || slices.Contains(respWrites[:], 0) {
 			t.Error("a worker completed no writes during the restarts, want at least one from each")
 		}
 	})

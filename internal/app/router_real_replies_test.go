@@ -22,7 +22,7 @@ func randomDataCommand(r *rand.Rand) []string {
 		return pick("", "1", "-7", "9223372036854775807", "word", "\x00\r\n\xff", strings.Repeat("x", r.IntN(3000)))
 	}
 	// Expiration times: two in the year 2100, three in the past, and two invalid ones.
-	at := func() string { return pick("4102444800", "4102444801", "1", "0", "-5", "x", "99999999999999999999") }
+	expiry := func() string { return pick("4102444800", "4102444801", "1", "0", "-5", "x", "99999999999999999999") }
 	args := []string{pick("SET", "set", "GET", "GETSET", "GETDEL", "GETEX", "APPEND", "STRLEN", "INCR", "DECR", "INCRBY", "DECRBY",
 		"SETNX", "SETEX", "PSETEX", "MSET", "MGET", "DEL", "UNLINK", "EXISTS", "TOUCH", "TYPE", "EXPIREAT", "PEXPIREAT", "PERSIST",
 		"EXPIRETIME", "PEXPIRETIME", "TTL")}
@@ -30,7 +30,7 @@ func randomDataCommand(r *rand.Rand) []string {
 	case "SET":
 		args = append(args, key(), value())
 		for range r.IntN(3) {
-			args = append(args, pick("NX", "XX", "GET", "KEEPTTL", "EXAT", "PXAT", at(), "junk"))
+			args = append(args, pick("NX", "XX", "GET", "KEEPTTL", "EXAT", "PXAT", expiry(), "junk"))
 		}
 	case "GETSET", "APPEND", "SETNX":
 		args = append(args, key(), value())
@@ -40,12 +40,12 @@ func randomDataCommand(r *rand.Rand) []string {
 	case "GETEX":
 		args = append(args, key())
 		if r.IntN(2) == 0 {
-			args = append(args, pick("EXAT", "PERSIST", "junk"), at())
+			args = append(args, pick("EXAT", "PERSIST", "junk"), expiry())
 		}
 	case "INCRBY", "DECRBY":
 		args = append(args, key(), pick("1", "-3", "x", "9223372036854775807"))
 	case "EXPIREAT", "PEXPIREAT":
-		args = append(args, key(), at())
+		args = append(args, key(), expiry())
 		if r.IntN(3) == 0 {
 			args = append(args, pick("NX", "XX", "GT", "LT", "junk"))
 		}
@@ -74,8 +74,8 @@ func randomDataCommand(r *rand.Rand) []string {
 func testRepliesMatchNode(t *testing.T, r *testRouter, proto string) {
 	node := vegadbtest.Start(t)
 	direct := resptest.Dial(t, node.Addr())
-	through := r.dial()
-	for _, c := range []*resptest.Client{direct, through} {
+	routed := r.dial()
+	for _, c := range []*resptest.Client{direct, routed} {
 		c.Send("HELLO " + proto)
 		c.Next()
 	}
@@ -89,11 +89,11 @@ func testRepliesMatchNode(t *testing.T, r *testRouter, proto string) {
 			pipeline = append(pipeline, resptest.Command(args)...)
 		}
 		go direct.Write(pipeline)
-		go through.Write(pipeline)
+		go routed.Write(pipeline)
 		// Read every reply even after a mismatch, so that no command outlives this test.
 		for _, args := range commands {
 			want := direct.Receive()
-			got := through.Receive()
+			got := routed.Receive()
 			if got != want {
 				t.Errorf("reply to %q:\n got %.200q\nwant %.200q", args, got, want)
 			}
@@ -104,7 +104,7 @@ func testRepliesMatchNode(t *testing.T, r *testRouter, proto string) {
 	direct.Send("DBSIZE")
 	want := direct.Next()
 	r.eventually("DBSIZE matches the standalone node", func() bool {
-		through.Send("DBSIZE")
-		return through.Next() == want
+		routed.Send("DBSIZE")
+		return routed.Next() == want
 	})
 }

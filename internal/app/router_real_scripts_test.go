@@ -18,7 +18,7 @@ import (
 func testPipelinedScripts(t *testing.T, c redis.UniversalClient) {
 	defer c.Close()
 	ctx := t.Context()
-	push := c.ScriptLoad(ctx, "redis.call('RPUSH', KEYS[1], ARGV[1]) if ARGV[1] == 'bad' then return redis.error_reply('BAD luck') end return {ARGV[1], {redis.call('LLEN', KEYS[1])}}").Val()
+	pushSHA := c.ScriptLoad(ctx, "redis.call('RPUSH', KEYS[1], ARGV[1]) if ARGV[1] == 'bad' then return redis.error_reply('BAD luck') end return {ARGV[1], {redis.call('LLEN', KEYS[1])}}").Val()
 	lists := [2]string{"list:1", "other"} // in different partitions, if there are several
 	var want, got []string
 	length := map[string]int{}
@@ -42,7 +42,7 @@ func testPipelinedScripts(t *testing.T, c redis.UniversalClient) {
 		default:
 			want = append(want, fmt.Sprintf("[%s [%d]]", value, length[list]+1))
 		}
-		pipe.EvalSha(ctx, push, []string{list}, value)
+		pipe.EvalSha(ctx, pushSHA, []string{list}, value)
 		length[list]++
 	}
 	replies, _ := pipe.Exec(ctx) // errors are checked per reply below
@@ -75,11 +75,11 @@ func testScriptsUnknownToNodes(t *testing.T, c redis.UniversalClient) {
 	ctx := t.Context()
 	// Use several pairs of keys, so that in some rounds the two keys have different leaders.
 	for i := range 10 {
-		add := c.ScriptLoad(ctx, fmt.Sprintf("return redis.call('INCR', KEYS[1]) + %d", i)).Val()
+		addSHA := c.ScriptLoad(ctx, fmt.Sprintf("return redis.call('INCR', KEYS[1]) + %d", i)).Val()
 		pipe := c.Pipeline()
 		pipe.Eval(ctx, "return 1", []string{fmt.Sprint("first", i)})
 		for range 20 {
-			pipe.EvalSha(ctx, add, []string{fmt.Sprint("second", i)})
+			pipe.EvalSha(ctx, addSHA, []string{fmt.Sprint("second", i)})
 		}
 		replies, err := pipe.Exec(ctx)
 		if err != nil {

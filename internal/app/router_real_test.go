@@ -59,7 +59,7 @@ func TestRouter_ServesARealCluster(t *testing.T) {
 				{"Go client results match a node", testGoClient},
 				{"session reads see earlier writes", testSessionReads},
 				{"concurrent clients on two routers", func(t *testing.T, _ *testRouter) { testManyClients(t, routers) }},
-				{"blocking commands", testWaiting},
+				{"blocking commands", testBlockingCommands},
 				{"pipelined scripts", func(t *testing.T, r *testRouter) {
 					testPipelinedScripts(t, redis.NewClient(&redis.Options{Addr: r.Addr(), MaxRetries: -1, ReadTimeout: waitLimit}))
 				}},

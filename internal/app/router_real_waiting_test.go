@@ -14,8 +14,8 @@ import (
 // testBlockingCommands checks blocking commands through a router. Blocked clients must be woken by
 // other clients' pushes, and each element must be delivered exactly once. It is a subtest of
 // TestRouter_ServesARealCluster.
-func testWaiting(t *testing.T, r *testRouter) {
-	other := r.dial()
+func testBlockingCommands(t *testing.T, r *testRouter) {
+	producer := r.dial()
 	for _, test := range []struct{ request, push, want string }{
 		{"BLPOP {w}a {w}b 0", "RPUSH {w}b 1", "[{w}b 1]"},
 		{"BLMOVE {w}a {w}b LEFT LEFT 0", "RPUSH {w}a 2", "2"},
@@ -29,8 +29,8 @@ func testWaiting(t *testing.T, r *testRouter) {
 		// The command has usually blocked by the end of this sleep. If it has not, the reply is the
 		// same.
 		time.Sleep(20 * time.Millisecond)
-		other.Send(test.push)
-		other.Next()
+		producer.Send(test.push)
+		producer.Next()
 		if got := c.Next(); got != test.want {
 			t.Errorf("%s = %q, want %q", test.request, got, test.want)
 		}
@@ -41,7 +41,7 @@ func testWaiting(t *testing.T, r *testRouter) {
 			t.Errorf("PING after %s = %q, want PONG", test.request, got)
 		}
 	}
-	testWaitingForNewEntries(t, r)
+	testXReadNewEntries(t, r)
 
 	// Several workers block on the same two lists, which share the hash tag {q}. Each job must
 	// reach exactly one worker.
@@ -60,8 +60,8 @@ func testWaiting(t *testing.T, r *testRouter) {
 		}()
 	}
 	for i := range jobs {
-		other.Send(fmt.Sprintf("LPUSH {q}%s %d", [...]string{"uick", "ueue"}[i%2], i))
-		other.Next()
+		producer.Send(fmt.Sprintf("LPUSH {q}%s %d", [...]string{"uick", "ueue"}[i%2], i))
+		producer.Next()
 	}
 	seen := map[string]bool{}
 	for timeout := time.After(time.Minute); len(seen) < jobs; {
@@ -80,9 +80,9 @@ func testWaiting(t *testing.T, r *testRouter) {
 // testXReadNewEntries checks that XREAD with the ID "$" skips existing entries. The stream must
 // already contain the entry [f v]. A client cannot tell when the server resolves "$", so the test
 // keeps adding entries until one arrives after that point.
-func testWaitingForNewEntries(t *testing.T, r *testRouter) {
+func testXReadNewEntries(t *testing.T, r *testRouter) {
 	c := r.dial()
-	other := r.dial()
+	producer := r.dial()
 	c.Send("XREAD COUNT 1 BLOCK 0 STREAMS {w}s $")
 	replies := make(chan string, 1)
 	go func() {
@@ -90,8 +90,8 @@ func testWaitingForNewEntries(t *testing.T, r *testRouter) {
 		replies <- fmt.Sprint(resptest.Format(reply), err)
 	}()
 	r.eventually("XREAD returns", func() bool {
-		other.Send("XADD {w}s * f new")
-		other.Next()
+		producer.Send("XADD {w}s * f new")
+		producer.Next()
 		return len(replies) > 0
 	})
 	if got := <-replies; !strings.HasSuffix(got, " [f new]]]]]<nil>") {

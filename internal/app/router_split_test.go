@@ -24,7 +24,7 @@ func TestMultiKeyCommands_ClusterFailuresMapToRedisErrors(t *testing.T) {
 		return true, failure
 	}
 	c := startRouter(t, f).dial()
-	const unstable = "-CLUSTERDOWN partition 1 has no stable leader; nothing was executed, try again"
+	const noLeaderErr = "-CLUSTERDOWN partition 1 has no stable leader; nothing was executed, try again"
 	// In each case, the fake cluster returns status, body and err, and the client must receive
 	// want.
 	for _, tc := range []struct {
@@ -44,8 +44,8 @@ func TestMultiKeyCommands_ClusterFailuresMapToRedisErrors(t *testing.T) {
 		{wire.Loading, "soon", nil, "-LOADING soon"},
 		{wire.UnknownOutcome, "", nil, "-ERR " + wire.UnknownOutcome.Description()},
 		{wire.SessionExpired, "old", nil, "-ERR old"},
-		{wire.NotLeader, "elsewhere", nil, unstable},
-		{wire.WrongEpoch, "elsewhere", nil, unstable},
+		{wire.NotLeader, "elsewhere", nil, noLeaderErr},
+		{wire.WrongEpoch, "elsewhere", nil, noLeaderErr},
 		{wire.OK, "", context.DeadlineExceeded, "-ERR " + wire.Timeout.Description()},
 		{wire.OK, "", errors.New("odd\r\nend"), "-ERR odd  end"},
 	} {

@@ -32,7 +32,7 @@ func TestStream_WritesAndScriptsAreSentBeforeTheFirstReply(t *testing.T) {
 	for _, line := range []string{"GETSET k v", "EVAL return(1) 1 k"} {
 		f := newFakeProxyClient(t)
 		b := newBlocker()
-		b.on(f, func([]string) bool { return true })
+		b.install(f, func([]string) bool { return true })
 		r := startRouter(t, f)
 		c := r.dial()
 		c.SendAll(slices.Repeat([]string{line}, n)...)
@@ -60,7 +60,7 @@ func TestStream_WritesWhoseRepliesAreLostTakeEffectOnce(t *testing.T) {
 	const n = 300
 	f := newFakeProxyClient(t)
 	var replies atomic.Int64
-	f.losesReply = func() bool { return replies.Add(1)%7 < 3 }
+	f.dropReply = func() bool { return replies.Add(1)%7 < 3 }
 	c := startRouter(t, f).dial()
 	c.SendAll(slices.Repeat([]string{"INCR k"}, n)...)
 	for i := range n {
@@ -96,7 +96,7 @@ func TestBundle_CombinesAlternatingReadsAndWrites(t *testing.T) {
 	f := newFakeProxyClient(t)
 	var replies atomic.Int64
 	// Lose one reply, to check that a retried read does not see later writes.
-	f.losesReply = func() bool { return replies.Add(1) == 3 }
+	f.dropReply = func() bool { return replies.Add(1) == 3 }
 	c := startRouter(t, f).dial()
 	c.SendAll(slices.Repeat([]string{"INCR k", "GET k"}, n)...)
 	for i := range 2 * n {
@@ -112,28 +112,28 @@ func TestBundle_CombinesAlternatingReadsAndWrites(t *testing.T) {
 // The cluster rejects a bundle of two reads for one of several reasons. The router must then send
 // the reads one by one, so that each gets its own reply.
 func TestBundle_RejectedReadsAreResentSeparately(t *testing.T) {
-	for what, refusal := range map[string]wire.Response{
+	for reason, rejection := range map[string]wire.Response{
 		"an invalid read":  {Status: wire.InvalidArgument},
 		"a split":          {Status: request.ErrOnePartition.Status, Body: []byte(request.ErrOnePartition.Text)},
 		"a large reply":    {Status: wire.TooLarge},
 		"the output limit": {Body: []byte("*2\r\n$1\r\nv\r\n-" + command.ErrReplyLimit.Error() + "\r\n")},
 	} {
 		f := newFakeProxyClient(t)
-		var refused atomic.Int64
+		var rejected atomic.Int64
 		f.before = func(_ context.Context, _ int, req *wire.Request, reply *wire.Response) (bool, error) {
 			_, bundled := commandsOf(t, req)
 			if bundled {
-				refused.Add(1)
-				*reply = refusal
+				rejected.Add(1)
+				*reply = rejection
 			}
 			return bundled, nil
 		}
 		c := startRouter(t, f).dial()
 		c.Want("+OK", "SET {t}a v")
 		c.SendAll("GET {t}a", "GET {t}b")
-		if a, b := c.Next(), c.Next(); a != "v" || b != "(nil)" || refused.Load() != 1 {
+		if a, b := c.Next(), c.Next(); a != "v" || b != "(nil)" || rejected.Load() != 1 {
 			t.Errorf(`%s: replies = %q and %q after %d rejected bundles, want "v" and (nil) after 1`,
-				what, a, b, refused.Load())
+				reason, a, b, rejected.Load())
 		}
 	}
 }
@@ -336,7 +336,7 @@ func TestStream_NewConnectionSendsShortWritesWithoutWaiting(t *testing.T) {
 	const n = 300
 	f := newFakeProxyClient(t)
 	b := newBlocker()
-	b.on(f, func([]string) bool { return true })
+	b.install(f, func([]string) bool { return true })
 	r := startRouter(t, f)
 	c := r.dial()
 	c.SendAll(slices.Repeat([]string{"INCR k"}, n)...)

@@ -52,7 +52,7 @@ type usersFollower struct {
 
 	// lastFailure is the last failure message that was logged, which is used to suppress
 	// duplicates. It is empty if the last request succeeded.
-	failure string
+	lastFailure string
 }
 
 const (
@@ -91,7 +91,7 @@ func (f *usersFollower) update(ctx context.Context) {
 	}
 	err := f.fetch(ctx)
 	if err == nil || ctx.Err() != nil {
-		f.failure = ""
+		f.lastFailure = ""
 		return
 	}
 	level := slog.LevelWarn
@@ -101,10 +101,10 @@ func (f *usersFollower) update(ctx context.Context) {
 		level = slog.LevelError
 		failure = "this router is rejecting all clients: cluster-user must be an administrator"
 	}
-	if failure != f.failure {
+	if failure != f.lastFailure {
 		f.logger.Log(ctx, level, failure, "err", err)
 	}
-	f.failure = failure
+	f.lastFailure = failure
 }
 
 // fetch requests the confirmed users from the cluster and applies them. If the cluster's revision
@@ -122,8 +122,8 @@ func (f *usersFollower) fetch(ctx context.Context) error {
 		return err
 	}
 	document := cmp.Or(reply.Document, known.Document)
-	numberReused := reply.Revision == known.Revision && document != known.Document
-	if reply.Revision < known.Revision || numberReused {
+	revisionReused := reply.Revision == known.Revision && document != known.Document
+	if reply.Revision < known.Revision || revisionReused {
 		return f.users.Install(document, reply.Revision)
 	}
 	if err := f.users.Learn(wire.UsersUpdate{Revision: reply.Revision, Document: document}); err != nil {

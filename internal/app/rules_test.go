@@ -22,7 +22,7 @@ import (
 
 // changeUsers runs an ACL command on the leader as user "ops", and waits until every port reports
 // the updated users.
-func (c *guardedCluster) change(args ...string) {
+func (c *securedCluster) changeUsers(args ...string) {
 	c.t.Helper()
 	conn := c.dial(c.leader.Addr(), "ops")
 	defer conn.Close()
@@ -43,42 +43,42 @@ func (c *guardedCluster) change(args ...string) {
 func TestRules_AllowExactlyTheirCommandsOnEveryInterface(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c := startGuarded(t)
+		c := startSecuredCluster(t)
 		bits := 1
 		if suite.Long {
 			bits = 9
 		}
-		needed := []string{"info", "multi", "exec", "eval", "vega|as", "vega|exec", "vega|commit", "auth", "hello", "quit", "reset"}
+		alwaysAllowed := []string{"info", "multi", "exec", "eval", "vega|as", "vega|exec", "vega|commit", "auth", "hello", "quit", "reset"}
 		for n := range 2 * bits {
 			// After the first bit, one user per bit is enough to tell all commands apart.
 			if n > 1 && n%2 == 0 {
 				continue
 			}
 			name := fmt.Sprint("user", n)
-			has := func(spec *command.Spec) bool {
+			allowed := func(spec *command.Spec) bool {
 				spec = spec.CheckedAs()
-				harmless := leastRole(spec) < leastRole(types.Table().Find("flushall"))
-				return slices.Contains(needed, spec.FullName()) || (harmless && int(spec.ID)>>(n/2)&1 == n%2)
+				nonAdmin := requiredRole(spec) < requiredRole(types.Table().Find("flushall"))
+				return slices.Contains(alwaysAllowed, spec.FullName()) || (nonAdmin && int(spec.ID)>>(n/2)&1 == n%2)
 			}
 			rules := []string{"ACL", "SETUSER", name, "on", "nopass", "~mine", "&mine"}
 			for id := range types.Table().MaxID() + 1 {
 				// A container command has a lower ID than its subcommands, so their rules override
 				// its rule.
 				spec := types.Table().ByID(uint16(id))
-				rules = append(rules, map[bool]string{true: "+", false: "-"}[has(spec)]+spec.FullName())
+				rules = append(rules, map[bool]string{true: "+", false: "-"}[allowed(spec)]+spec.FullName())
 			}
-			c.change(rules...)
-			ways := c.interfaces(name)
+			c.changeUsers(rules...)
+			interfaces := c.interfaces(name)
 			eachRequest(t, "mine", func(spec *command.Spec, args []string, _ bool) {
-				for wayName, send := range ways {
-					if !suite.Long && !containsAny(wayName, "router, script", "client port, MULTI", "client port, native") {
+				for iface, send := range interfaces {
+					if !suite.Long && !containsAny(iface, "router, script", "client port, MULTI", "client port, native") {
 						continue
 					}
 					reply := send(args)
-					refusedToAll := unavailable(reply) || strings.Contains(reply, "always use database 0")
-					if has(spec) == denied(reply) && (has(spec) || !refusedToAll) {
+					unsupported := unavailable(reply) || strings.Contains(reply, "always use database 0")
+					if allowed(spec) == denied(reply) && (allowed(spec) || !unsupported) {
 						t.Errorf("user %s: %q via %s = %.150q, want allowed = %v",
-							name, args, wayName, reply, has(spec))
+							name, args, iface, reply, allowed(spec))
 					}
 				}
 			})
@@ -92,22 +92,22 @@ func TestRules_AllowExactlyTheirCommandsOnEveryInterface(t *testing.T) {
 func TestRules_LimitKeysChannelsAndDatabasesOnEveryInterface(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c := startGuarded(t)
+		c := startSecuredCluster(t)
 		ops := c.dial(c.leader.Addr(), "ops")
 		defer ops.Close()
 		exchange(ops, strings.Fields("MSET r1 public w1 secret other-secret secret s1 public"))
-		c.change(strings.Fields("ACL SETUSER mixed on nopass +@all -@admin %R~r* %W~w? &c? db=0 (+get ~s*)")...)
-		for wayName, send := range c.interfaces("mixed") {
+		c.changeUsers(strings.Fields("ACL SETUSER mixed on nopass +@all -@admin %R~r* %W~w? &c? db=0 (+get ~s*)")...)
+		for iface, send := range c.interfaces("mixed") {
 			for line, allowed := range map[string]bool{
 				"GET r1": true, "SET r1 x": false, "SET w2 x": true, "GET w1": false, "SET w1 x GET": false,
 				"GET s1": true, "MGET r1 s1": false, "PUBLISH c1 m": true, "PUBLISH c12 m": false, "SELECT 1": false,
 				"SORT r1 GET other-*": false, "FLUSHALL": false, "KEYS *": true, "SCAN 0 COUNT 1000": true, "RANDOMKEY": true,
 			} {
 				reply := send(strings.Fields(line))
-				refused := denied(reply) || containsAny(reply, "insufficient ACL permissions", "always use database 0")
-				if (refused == allowed && !unavailable(reply)) || strings.Contains(reply, "secret") {
+				gotDenied := denied(reply) || containsAny(reply, "insufficient ACL permissions", "always use database 0")
+				if (gotDenied == allowed && !unavailable(reply)) || strings.Contains(reply, "secret") {
 					t.Errorf("%s via %s = %.150q, want allowed = %v and no secret data",
-						line, wayName, reply, allowed)
+						line, iface, reply, allowed)
 				}
 			}
 		}
@@ -150,14 +150,14 @@ func TestRules_LimitKeysChannelsAndDatabasesOnEveryInterface(t *testing.T) {
 func TestRemovedUser_LosesItsConnectionsAtEveryPort(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c := startGuarded(t)
+		c := startSecuredCluster(t)
 		ping := map[string]func() string{}
 		for port, addr := range c.ports {
 			conn := c.dial(addr, "app")
 			defer conn.Close()
 			ping[port] = func() string { return exchange(conn, []string{"PING"}) }
 		}
-		c.change("ACL", "DELUSER", "app")
+		c.changeUsers("ACL", "DELUSER", "app")
 		for port, send := range ping {
 			suite.Eventually(c.t, "the connection is closed on the "+port, func() bool { return containsAny(send(), "EOF", "reset", "pipe") })
 		}

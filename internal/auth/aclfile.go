@@ -57,7 +57,7 @@ func (d dialect) parseLine(users userSet, line string) error {
 		return errors.New(`each line must begin with the word "user" and a name, as in a Redis ACL file, ` +
 			"for example: user shop on #HASH ~shop:* +@all")
 	case users[words[1]] != nil:
-		return reason(fmt.Sprintf("Duplicate user '%s' found", words[1]))
+		return constError(fmt.Sprintf("Duplicate user '%s' found", words[1]))
 	case len(users) == maxUsers:
 		return fmt.Errorf("too many users (limit %d)", maxUsers)
 	}
@@ -92,8 +92,8 @@ func withoutRule(err error) error {
 
 // newDefault returns the default user of an unconfigured server, with any additional rules applied.
 // The additional rules must be valid.
-func (d dialect) newDefault(more ...string) *User {
-	user, _ := d.edit(DefaultName, nil, append([]string{"on", "nopass", "~*", "&*", "+@all"}, more...))
+func (d dialect) newDefault(extraRules ...string) *User {
+	user, _ := d.edit(DefaultName, nil, append([]string{"on", "nopass", "~*", "&*", "+@all"}, extraRules...))
 	return user
 }
 

@@ -79,8 +79,8 @@ func (u *User) May(a Action) bool {
 // MayOnKey reports whether the user may perform an action on a stored key, that is, a key with its
 // database prefix. The extra argument specifies permissions that are required in addition to the
 // action's own. For example, a Set that returns the old value also requires UseRead.
-func (u *User) MayOnKey(a Action, stored []byte, more KeyUse) bool {
-	use := actionCommands[a].use | more
+func (u *User) MayOnKey(a Action, stored []byte, extra KeyUse) bool {
+	use := actionCommands[a].use | extra
 	return u.allows(func(s *selector) bool {
 		return s.actions.has(a) && s.allowsStored(stored, use) && !s.reserves(stored)
 	})

@@ -86,7 +86,7 @@ func TestAuthorize_MatchesRedis(t *testing.T) {
 // Authorization has a fast path that compares a key with a literal prefix instead of matching glob
 // patterns. This test checks that comparison for every combination of prefix length, key length and
 // position of a mismatched byte.
-func TestQuickRights_CompareEachByteOfAPrefix(t *testing.T) {
+func TestFastPath_ComparesEachByteOfAPrefix(t *testing.T) {
 	const letters = "abcdefghijklmnopqrst"
 	spec, _ := resolve(t, "GET k")
 	for size := range len(letters) {
@@ -130,18 +130,18 @@ func eachCommand(key []byte, f func(spec *command.Spec, args [][]byte)) {
 
 // For randomly generated rules, the fast path must never allow a command that the full check,
 // authorizeBySelectors, would deny.
-func TestQuickRights_AllowOnlyWhatTheSelectorsAllow(t *testing.T) {
+func TestFastPath_AllowsOnlyWhatTheSelectorsAllow(t *testing.T) {
 	random := rand.New(rand.NewPCG(2, 2))
 	for range 40 {
 		rules := append([]string{"+@all", `%W~\x00*`, "%R~b*"}, randomRules(random)...)
-		user, err := fast().edit("u", nil, rules)
+		user, err := fastParser().edit("u", nil, rules)
 		if err != nil {
 			continue
 		}
 		for _, key := range [][]byte{[]byte("a1"), []byte("b1"), []byte("1"), database.AppendKey(nil, 3, []byte("c"))} {
 			eachCommand(key, func(spec *command.Spec, args [][]byte) {
-				quick := user.AllowsOnFastPath(spec, args) || user.allowsOneKey(spec, args)
-				if quick && user.authorizeBySelectors(spec, args, 0) != nil {
+				fastPathAllows := user.AllowsOnFastPath(spec, args) || user.allowsOneKey(spec, args)
+				if fastPathAllows && user.authorizeBySelectors(spec, args, 0) != nil {
 					t.Fatalf("with rules %q, the fast path allows %q but the selectors deny it", rules, args)
 				}
 			})
@@ -158,7 +158,7 @@ func TestCategories_MatchEachCommandsAccessLevel(t *testing.T) {
 		-script|flush -script|kill -function|flush -function|kill -function|restore`
 	const reader = writer + " %R~* -@write -publish -spublish +sort +bitfield +georadius +georadiusbymember " +
 		"(~* +eval +evalsha +fcall)"
-	least := map[command.Access]int{command.AccessRead: 1, command.AccessRun: 1, command.AccessWrite: 2, command.AccessLibrary: 2}
+	minLevel := map[command.Access]int{command.AccessRead: 1, command.AccessRun: 1, command.AccessWrite: 2, command.AccessLibrary: 2}
 	for rules, level := range map[string]int{reader: 1, writer + " ~*": 2, "~* &* +@all": 3} {
 		u := userWith(t, rules)
 		if u.MayWrite() != (level >= 2) || u.MayAdmin() != (level == 3) || u.Unrestricted() != (level == 3) {
@@ -168,18 +168,18 @@ func TestCategories_MatchEachCommandsAccessLevel(t *testing.T) {
 		}
 		eachCommand([]byte("1"), func(spec *command.Spec, args [][]byte) {
 			err := u.Authorize(spec, args, 0)
-			needs := cmp.Or(least[spec.Access], 3)
+			requiredLevel := cmp.Or(minLevel[spec.Access], 3)
 			// These are administrative commands. They are declared as writes only because they
 			// would otherwise flood the audit log.
 			if spec.Name == "replay" || spec.Name == "stage" || spec.Name == "install" {
-				needs = 3
+				requiredLevel = 3
 			}
 			if spec.Name == "ft._list" { // as in Redis
-				needs = 3
+				requiredLevel = 3
 			}
-			if (err == nil) != (level >= needs) {
+			if (err == nil) != (level >= requiredLevel) {
 				t.Errorf("level %d: Authorize(%q) = %v, want it to be allowed from level %d",
-					level, args, err, needs)
+					level, args, err, requiredLevel)
 			}
 		})
 	}
@@ -203,7 +203,7 @@ func TestPatterns_LimitAUserToAPrefix(t *testing.T) {
 func TestActions_RequirePermissionsOfEquivalentCommands(t *testing.T) {
 	u := userWith(t, "+get +set +incrby %R~r* %W~w* ~g? db=0,1 (+del ~d*)")
 	in := func(db int, key string) []byte { return database.AppendKey(nil, db, []byte(key)) }
-	for what, right := range map[string]bool{
+	for name, ok := range map[string]bool{
 		"get":                        u.MayOnKey(Get, in(1, "r1"), 0),
 		"get in another database":    !u.MayOnKey(Get, in(2, "r1"), 0),
 		"get without read access":    !u.MayOnKey(Get, in(0, "w1"), 0),
@@ -218,8 +218,8 @@ func TestActions_RequirePermissionsOfEquivalentCommands(t *testing.T) {
 		"flush needs all databases":  !userWith(t, "+@all db=0").May(Flush),
 		"nil":                        !(*User)(nil).May(Get) && !new(User).SeesKey(nil),
 	} {
-		if !right {
-			t.Errorf("%s: the permission check returned the wrong result", what)
+		if !ok {
+			t.Errorf("%s: the permission check returned the wrong result", name)
 		}
 	}
 }
@@ -227,7 +227,7 @@ func TestActions_RequirePermissionsOfEquivalentCommands(t *testing.T) {
 // When a server forwards a request on behalf of a user, the request may do only what both the
 // sender and the user are allowed to do. The restriction must survive a second hop.
 func TestDelegation_IntersectsPermissionsAtEachHop(t *testing.T) {
-	node := usersWith(t, vfs.NewMem(), nil)
+	node := newTestManager(t, vfs.NewMem(), nil)
 	forward := func(sender, u *User) *User {
 		delegated, err := node.Delegated(u.Name, u.Delegation())
 		if err != nil {

@@ -21,11 +21,11 @@ import (
 // Errors returned when a change is rejected.
 const (
 	// errNoFile is Valkey's error text followed by a hint.
-	errNoFile = reason("This instance is not configured to use an ACL file: see the setting users-file")
+	errNoFile = constError("This instance is not configured to use an ACL file: see the setting users-file")
 
-	errBusy            = reason("timed out waiting for other changes to the users; nothing was changed")
-	errAuthorChanged   = reason("your own user was modified while this command was running; nothing was changed")
-	errNoAdministrator = reason("at least one enabled user must be allowed to run ACL SETUSER, otherwise " +
+	errBusy            = constError("timed out waiting for other changes to the users; nothing was changed")
+	errAuthorChanged   = constError("your own user was modified while this command was running; nothing was changed")
+	errNoAdministrator = constError("at least one enabled user must be allowed to run ACL SETUSER, otherwise " +
 		"nobody could change the users again")
 )
 

@@ -11,11 +11,11 @@ import (
 
 // newTestManager returns a Manager for an in-memory server that uses cheap SHA-256 password hashes.
 // If configure is not nil, it is called first to adjust the settings.
-func usersWith(t testing.TB, fs vfs.FS, change func(*config.Server)) *Manager {
+func newTestManager(t testing.TB, fs vfs.FS, configure func(*config.Server)) *Manager {
 	t.Helper()
 	settings := &config.Server{ACLPasswordHash: config.HashSHA256, InMemory: true}
-	if change != nil {
-		change(settings)
+	if configure != nil {
+		configure(settings)
 	}
 	s, err := NewManager(types.Table(), fs, settings, nil)
 	if err != nil {
@@ -37,7 +37,7 @@ func TestDefault_ClearedPasswordDoesNotAdmitRemoteClients(t *testing.T) {
 	local := netip.MustParseAddr("::ffff:127.0.0.1")
 	remote := netip.MustParseAddr("192.0.2.1")
 	for _, allowed := range []bool{false, true} {
-		s := usersWith(t, nil, func(c *config.Server) { c.RequirePass, c.AllowNoAuth = "a", allowed })
+		s := newTestManager(t, nil, func(c *config.Server) { c.RequirePass, c.AllowNoAuth = "a", allowed })
 		must(t, s.RequirePass(t.Context(), everybody, ""))
 		_, err := s.Login(nil, remote, DefaultName, "any")
 		if s.WithoutPassword(local, DefaultName) == nil || (err == nil) != allowed {
@@ -61,7 +61,7 @@ func TestPasswords_ShareOneDerivationPerUser(t *testing.T) {
 			t.Errorf("password %q matches %d hashes, want %d", password, got, want)
 		}
 	}
-	s := usersWith(t, nil, func(c *config.Server) { *c = config.Default() })
+	s := newTestManager(t, nil, func(c *config.Server) { *c = config.Default() })
 	if s.clientDialect().iterations != iterations {
 		t.Error("the default settings do not hash new passwords with the full number of PBKDF2 iterations")
 	}

@@ -108,9 +108,9 @@ func newCommandTable(table *command.Table) *commandTable {
 // key. It tries the precomputed worst case first, and examines the arguments only if that check
 // fails.
 func (s *selector) allowsKeyOf(spec *command.Spec, args [][]byte, i int, key []byte) bool {
-	enough := s.table.uses[spec.ID][min(i, 1)]
-	if s.allowsKey(key, enough) {
+	worstCase := s.table.uses[spec.ID][min(i, 1)]
+	if s.allowsKey(key, worstCase) {
 		return true
 	}
-	return enough == readWrite && len(spec.KeySpecs) > 0 && s.allowsKey(key, useOf(spec.FlagsOfKey(args, i)))
+	return worstCase == readWrite && len(spec.KeySpecs) > 0 && s.allowsKey(key, useOf(spec.FlagsOfKey(args, i)))
 }

@@ -174,7 +174,7 @@ func (m *Manager) applyFile(ctx context.Context) error {
 		case rotating:
 			m.logger.Warn("the new requirepass was already added to the default user, so its other " +
 				"passwords remain valid; remove them with ACL SETUSER once no client needs them")
-		case pending && m.settingsDecide():
+		case pending && m.settingsOverride():
 			next := m.withEdit(stored, configured)
 			if next.open() && !stored.open() {
 				return nil, errWouldOpen
@@ -222,7 +222,7 @@ func (m *Manager) isRotating(stored, configured userSet) bool {
 
 // errWouldOpen rejects an edit that would let clients connect without a password when they
 // currently need one.
-const errWouldOpen = reason("the default user has a password or is disabled, but the new settings would " +
+const errWouldOpen = constError("the default user has a password or is disabled, but the new settings would " +
 	`allow access without a password; start with --requirepass, and then run CONFIG SET requirepass "" if ` +
 	"you really want no password")
 
@@ -230,7 +230,7 @@ const errWouldOpen = reason("the default user has a password or is disabled, but
 // made. This is true on a standalone node, unless only the users file was edited. Conflicts with
 // the file are left to the operator, who can resolve them with SIGHUP or ACL LOAD. The caller must
 // hold m.changing.
-func (m *Manager) settingsDecide() bool {
+func (m *Manager) settingsOverride() bool {
 	newPassword := m.required.edited && m.file.usesRequirePass()
 	return !m.started.HasPeers() && (m.started.UsersFile == "" || newPassword)
 }
@@ -295,34 +295,34 @@ func overlap(a, b []string) bool {
 // checkEdit returns an error if it is not safe to replace the stored users with the configured
 // users automatically, in which case an operator has to decide.
 func (m *Manager) checkEdit(stored, configured userSet) error {
-	var why string
+	var cause string
 	before := m.record.configured
 	affected := stored.differing(configured)
 	switch {
 	case len(before) == 0 && m.recordIncomplete:
-		why = "the file USERS in the data directory is corrupt"
+		cause = "the file USERS in the data directory is corrupt"
 	case len(before) == 0:
-		why = "a joining node never applies its own users; the cluster currently requires no password"
+		cause = "a joining node never applies its own users; the cluster currently requires no password"
 	case overlap(before.differing(stored), affected):
-		why = fmt.Sprintf("the cluster's users have changed since the previous version of this configuration (%s)",
+		cause = fmt.Sprintf("the cluster's users have changed since the previous version of this configuration (%s)",
 			before.changesTo(stored))
 	case m.recordIncomplete, m.changedUsers.includesAny(affected):
-		why = "the cluster may already have applied this edit and then changed the users again"
+		cause = "the cluster may already have applied this edit and then changed the users again"
 	case configured.open() && !stored.open():
-		why = "clients would no longer need a password"
+		cause = "clients would no longer need a password"
 	case m.checkAdministrator(stored, configured) != nil:
-		why = "no administrator would remain"
+		cause = "no administrator would remain"
 	default:
 		return nil
 	}
 	if m.started.UsersFile == "" && m.started.InlineUsers == "" {
-		return fmt.Errorf("requirepass was not applied because %s. Use CONFIG SET requirepass to apply it", why)
+		return fmt.Errorf("requirepass was not applied because %s. Use CONFIG SET requirepass to apply it", cause)
 	}
 	// The message deliberately does not suggest ACL LOAD, which could bring back a deleted user or
 	// a replaced password.
 	return fmt.Errorf("the users file %s was not applied because %s. Applying it would %s. Correct the "+
 		"file (ACL LIST shows the current users), or make that change with an ACL command",
-		cmp.Or(m.started.UsersFile, "redis.conf"), why, stored.changesTo(configured))
+		cmp.Or(m.started.UsersFile, "redis.conf"), cause, stored.changesTo(configured))
 }
 
 // reviewFile runs after every change to the stored users. If an edit to this node's settings has

@@ -35,8 +35,8 @@ func (m *Manager) complete(file userSet, required requirePass, before, stored us
 		// password. However, removing the line must not grant that access to clients that did not
 		// have it before, so in that case the user is disabled instead.
 		users[DefaultName] = d.newDefault()
-		hadAll := len(before) == 0 || (before.open() && before[DefaultName].Unrestricted())
-		if required.password == "" && !hadAll {
+		wasUnrestricted := len(before) == 0 || (before.open() && before[DefaultName].Unrestricted())
+		if required.password == "" && !wasUnrestricted {
 			users[DefaultName] = d.newDefault("off", "resetpass")
 		}
 	}

@@ -66,7 +66,7 @@ func (s *Users) compile(text []byte) (*User, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.allowSources(user)
+	s.allowEvalForEvalSHA(user)
 
 	// userBytes is an estimate of a User's fixed overhead.
 	const userBytes = 2 << 10
@@ -85,7 +85,7 @@ func (s *Users) compile(text []byte) (*User, error) {
 // allowEvalForEvalSHA allows EVAL in every selector that allows EVALSHA, and likewise for the
 // read-only variants. This is necessary because, if the executing node does not have a script, the
 // sender rewrites EVALSHA as EVAL after it has authorized the client's command.
-func (s *Users) allowSources(u *User) {
+func (s *Users) allowEvalForEvalSHA(u *User) {
 	for _, selector := range u.selectors {
 		for _, suffix := range []string{"", "_ro"} {
 			if selector.mayRunSome(s.commands.Find("evalsha" + suffix)) {
@@ -98,19 +98,19 @@ func (s *Users) allowSources(u *User) {
 // Narrow returns a new user that has u's name and the intersection of u's and other's permissions.
 // u must not itself be a result of Narrow. The returned user is not updated by Users.Current.
 func (u *User) Narrow(other *User) *User {
-	both := &User{Name: u.Name, all: u.all, writes: u.writes, selectors: u.selectors, perms: u.perms}
+	narrowed := &User{Name: u.Name, all: u.all, writes: u.writes, selectors: u.selectors, perms: u.perms}
 	switch {
 	// The fast path data (see quick.go) is valid for the intersection only if one of the two users
 	// is unrestricted.
 	case other.Unrestricted():
-		both.quickCommands = u.quickCommands
-		both.quick = u.quick
+		narrowed.quickCommands = u.quickCommands
+		narrowed.quick = u.quick
 	case u.all:
-		both.quickCommands = other.quickCommands
-		both.quick = other.quick
-		both.also = other
+		narrowed.quickCommands = other.quickCommands
+		narrowed.quick = other.quick
+		narrowed.also = other
 	default:
-		both.also = other
+		narrowed.also = other
 	}
-	return both
+	return narrowed
 }

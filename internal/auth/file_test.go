@@ -32,7 +32,7 @@ func TestUsersFile_ErrorsExplainTheProblemWithoutLeakingSecrets(t *testing.T) {
 		"name with space":   {`user "a b"`, "Usernames"},
 		"huge":              {strings.Repeat("#\n", maxFileBytes), "too large"},
 	} {
-		_, err := fast().parse(tc.text)
+		_, err := fastParser().parse(tc.text)
 		switch {
 		case err == nil:
 			t.Errorf("%s: parse succeeded, want an error", name)
@@ -54,10 +54,10 @@ func FuzzUsersFile(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		doc, err := fast().parse(string(data))
+		doc, err := fastParser().parse(string(data))
 		runtime.ReadMemStats(&after)
-		if spent := after.TotalAlloc - before.TotalAlloc; spent > 64<<20 {
-			t.Errorf("parsing %d bytes allocated %d bytes, want at most 64 MiB", len(data), spent)
+		if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 64<<20 {
+			t.Errorf("parsing %d bytes allocated %d bytes, want at most 64 MiB", len(data), allocated)
 		}
 		if err != nil && strings.ContainsAny(err.Error(), "\r\n") {
 			t.Errorf("parse error = %q, want a single line", err)
@@ -67,8 +67,8 @@ func FuzzUsersFile(f *testing.F) {
 		if err != nil || len(data) > 1000 {
 			return
 		}
-		again, err := fast().parse(doc.String())
-		if err != nil || again.String() != doc.String() {
+		reparsed, err := fastParser().parse(doc.String())
+		if err != nil || reparsed.String() != doc.String() {
 			t.Errorf("parse(%q) failed or returned different users (error: %v), want the same users", doc, err)
 		}
 	})

@@ -49,7 +49,7 @@ type RejectFunc func(addr netip.Addr, report bool)
 // bucket is the token bucket for one address. Each failed login consumes one token.
 type bucket struct {
 	tokens   float64
-	at       time.Time // when tokens was last updated
+	updated  time.Time // when tokens was last updated
 	reported time.Time // when RejectFunc was last called with report set
 }
 
@@ -76,7 +76,7 @@ func (l *Limiter) spend(addr netip.Addr, tokens float64) error {
 	if l == nil {
 		return nil
 	}
-	addr = network(addr)
+	addr = limiterKey(addr)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := l.clock()
@@ -103,7 +103,7 @@ func (l *Limiter) level(addr netip.Addr, now time.Time) float64 {
 	if !ok {
 		return l.perMinute
 	}
-	elapsed := max(0, now.Sub(b.at).Minutes()) // the clock may have moved backward
+	elapsed := max(0, now.Sub(b.updated).Minutes()) // the clock may have moved backward
 	return min(l.perMinute, b.tokens+elapsed*l.perMinute)
 }
 
@@ -115,7 +115,7 @@ func (l *Limiter) store(addr netip.Addr, b bucket) {
 		return
 	}
 	if _, ok := l.buckets[addr]; !ok && len(l.buckets) >= maxTracked {
-		l.evict(b.at)
+		l.evict(b.updated)
 	}
 	l.buckets[addr] = b
 }
@@ -140,7 +140,7 @@ func (l *Limiter) evict(now time.Time) {
 
 // limiterKey returns the key under which an address is tracked: the whole address for IPv4, or the
 // /64 prefix for IPv6.
-func network(addr netip.Addr) netip.Addr {
+func limiterKey(addr netip.Addr) netip.Addr {
 	addr = addr.Unmap()
 	if addr.Is6() {
 		return netip.PrefixFrom(addr, 64).Masked().Addr() // also strips the zone

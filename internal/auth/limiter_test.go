@@ -77,11 +77,11 @@ func TestLimiter_AddressNeverExceedsItsRate(t *testing.T) {
 		l := NewLimiter(perMinute, func() time.Time { return now }, nil)
 		addr := netip.MustParseAddr("192.0.2.1")
 		failures := 0
-		forward := time.Duration(0)
+		elapsed := time.Duration(0)
 		for range rapid.IntRange(1, 200).Draw(t, "steps") {
 			step := time.Duration(rapid.IntRange(-5, 10).Draw(t, "seconds")) * time.Second
 			now = now.Add(step)
-			forward += max(0, step)
+			elapsed += max(0, step)
 			if l.Take(addr) != nil {
 				continue
 			}
@@ -91,8 +91,8 @@ func TestLimiter_AddressNeverExceedsItsRate(t *testing.T) {
 				failures++
 			}
 		}
-		if most := float64(perMinute) * (1 + forward.Minutes()); float64(failures) > most+1e-6 {
-			t.Fatalf("the limiter allowed %d failed logins, want at most %.1f", failures, most)
+		if maxFailures := float64(perMinute) * (1 + elapsed.Minutes()); float64(failures) > maxFailures+1e-6 {
+			t.Fatalf("the limiter allowed %d failed logins, want at most %.1f", failures, maxFailures)
 		}
 	})
 }
@@ -109,15 +109,15 @@ func TestLimiter_ReportsALockoutOnceAMinute(t *testing.T) {
 			reports++
 		}
 	})
-	taken := 0
+	allowed := 0
 	for range 150 {
 		now = now.Add(time.Second)
 		if l.Take(netip.MustParseAddr("192.0.2.1")) == nil {
-			taken++
+			allowed++
 		}
 	}
-	if rejections != 150-taken || reports != 3 {
+	if rejections != 150-allowed || reports != 3 {
 		t.Errorf("150 s of attempts produced %d rejections and %d reports, want %d and 3",
-			rejections, reports, 150-taken)
+			rejections, reports, 150-allowed)
 	}
 }

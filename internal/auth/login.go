@@ -109,8 +109,8 @@ func (s *Users) Login(l *Limiter, addr netip.Addr, name, password string) (*User
 		}
 		// A check can take seconds, including time spent waiting behind other checks. If the
 		// password was changed during that time, the result is stale, so check again.
-		if now := s.Current(u); now != nil && now.sameLogin(u.credentials) {
-			return now, nil
+		if current := s.Current(u); current != nil && current.sameLogin(u.credentials) {
+			return current, nil
 		}
 	}
 }
@@ -128,7 +128,7 @@ func (s *Users) attempt(l *Limiter, addr netip.Addr, name, password string) (*Us
 		return nil, ErrWrong
 	}
 	t := s.table.Load()
-	key := attemptKey{network(addr), s.mac(name, password)}
+	key := attemptKey{limiterKey(addr), s.mac(name, password)}
 	t.mu.Lock()
 	a, repeated := t.attempts[key]
 	if !repeated {
@@ -177,7 +177,7 @@ func (s *Users) check(t *table, mac [sha256.Size]byte, name, password string) (*
 	if s.logins.matches(mac, hashes) {
 		return u, nil
 	}
-	finish := s.logins.awaitEqual(mac)
+	finish := s.logins.beginCheck(mac)
 	defer finish()
 	if s.logins.matches(mac, hashes) {
 		return u, nil
@@ -190,14 +190,14 @@ func (s *Users) check(t *table, mac [sha256.Size]byte, name, password string) (*
 		return u, nil
 	}
 	matching := hashes.matching(password, s.derive)
-	right := len(matching) > 0
+	correct := len(matching) > 0
 	// Pad the check to t.cost iterations, the most that any user requires.
-	if spent := hashes.cost(); spent < t.cost && (!right || spent > 0) {
+	if spent := hashes.cost(); spent < t.cost && (!correct || spent > 0) {
 		if _, err := s.derive(password, make([]byte, saltBytes), t.cost-spent); err != nil {
 			return nil, ErrWrong
 		}
 	}
-	if !right {
+	if !correct {
 		return nil, ErrWrong
 	}
 	s.logins.add(mac, matching[0])

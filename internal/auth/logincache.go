@@ -43,7 +43,7 @@ func (c *loginCache) add(mac [sha256.Size]byte, hash pwHash) {
 // beginCheck waits for it to finish, after which the caller should consult the cache again.
 // Otherwise it registers the caller's check, and identical logins wait until the caller calls
 // finish.
-func (c *loginCache) awaitEqual(mac [sha256.Size]byte) (finish func()) {
+func (c *loginCache) beginCheck(mac [sha256.Size]byte) (finish func()) {
 	c.mu.Lock()
 	if done, running := c.checking[mac]; running {
 		c.mu.Unlock()

@@ -138,8 +138,8 @@ func (m *Manager) Attach(store Store) {
 		m.recordIncomplete = true
 	}
 	m.revisionAtStart = m.record.revision
-	beginsCluster := m.saved == "" && m.started.Join == ""
-	if m.first.unprotected() && (m.record.unprotected || beginsCluster) {
+	createsCluster := m.saved == "" && m.started.Join == ""
+	if m.first.unprotected() && (m.record.unprotected || createsCluster) {
 		m.admitGuests()
 	}
 }
@@ -168,7 +168,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	}
 	var mustApply bool
 	err = m.exclusively(ctx, func(ctx context.Context) error {
-		mustApply = m.settingsDecide()
+		mustApply = m.settingsOverride()
 		return m.applyFile(ctx)
 	})
 	if err != nil && mustApply && ctx.Err() == nil {

@@ -21,19 +21,19 @@ import (
 // it.
 
 func TestFile_EditReachesAllNodesAndStaleFileDoesNotRevertIt(t *testing.T) {
-	bothWays(t, func(t *testing.T, r *fakeMeta, apply func(*testNode)) {
+	withRestartAndReload(t, func(t *testing.T, r *fakeMeta, apply func(*testNode)) {
 		first := r.add(opsWith("a"), "")
 		second := r.add(opsWith("a"), "")
 		second.edit(opsWith("b"))
 		apply(second)
-		r.want("ops", "b")
+		r.wantPasswords("ops", "b")
 		apply(first)
-		r.want("ops", "b")
+		r.wantPasswords("ops", "b")
 		// The first node now receives the edit that was already applied, followed by a new edit.
 		for _, password := range []string{"b", "c"} {
 			first.edit(opsWith(password))
 			apply(first)
-			r.want("ops", password)
+			r.wantPasswords("ops", password)
 			first.wantProblem("")
 		}
 	})
@@ -43,22 +43,22 @@ func TestFile_EditReachesAllNodesAndStaleFileDoesNotRevertIt(t *testing.T) {
 // would revert the password, so the nodes report a conflict until an operator resolves it with ACL
 // LOAD.
 func TestFile_ConflictingEditIsRejectedUntilACLLoad(t *testing.T) {
-	bothWays(t, func(t *testing.T, r *fakeMeta, apply func(*testNode)) {
+	withRestartAndReload(t, func(t *testing.T, r *fakeMeta, apply func(*testNode)) {
 		file := opsWith("a") + "user former on >a\n"
 		first := r.add(file, "")
 		second := r.add(file, "")
-		first.set("ops resetpass >b")
+		first.setUser("ops resetpass >b")
 		for range 2 {
 			for _, n := range r.nodes {
 				n.edit(opsWith("a"))
 				apply(n)
 				n.wantProblem("would remove former, change the credentials of ops")
 			}
-			r.want("ops", "b")
-			r.want("former", "a")
+			r.wantPasswords("ops", "b")
+			r.wantPasswords("former", "a")
 		}
 		must(t, first.Load(t.Context(), everybody))
-		r.want("former", "")
+		r.wantPasswords("former", "")
 		first.wantProblem("")
 		second.wantProblem("")
 		if log := first.log.String(); !strings.Contains(log, `changes="remove former, change the `+
@@ -67,31 +67,31 @@ func TestFile_ConflictingEditIsRejectedUntilACLLoad(t *testing.T) {
 		}
 		second.edit(opsWith("a") + "user app on >c\n")
 		apply(second)
-		r.want("app", "c")
+		r.wantPasswords("app", "c")
 	})
 }
 
 func TestFile_CanBeEditedAfterACLSave(t *testing.T) {
-	bothWays(t, func(t *testing.T, r *fakeMeta, apply func(*testNode)) {
+	withRestartAndReload(t, func(t *testing.T, r *fakeMeta, apply func(*testNode)) {
 		n := r.add(opsWith("a"), "")
-		n.set("app on >b")
+		n.setUser("app on >b")
 		must(t, n.Save(t.Context()))
-		n.set("unsaved on >b")
+		n.setUser("unsaved on >b")
 		must(t, n.Load(t.Context(), everybody))
-		r.want("app", "b")
-		r.want("unsaved", "")
-		n.set("app >c")
+		r.wantPasswords("app", "b")
+		r.wantPasswords("unsaved", "")
+		n.setUser("app >c")
 		must(t, n.Save(t.Context()))
 		n.edit(opsWith("a"))
 		apply(n)
-		r.want("app", "")
+		r.wantPasswords("app", "")
 	})
 }
 
 // An edit is rejected if it would allow logins without a password or leave no administrator.
 // Removing the users-file setting altogether leaves the users unchanged.
 func TestFile_NeverOpensTheClusterOrLocksItsAdministratorsOut(t *testing.T) {
-	bothWays(t, func(t *testing.T, r *fakeMeta, apply func(*testNode)) {
+	withRestartAndReload(t, func(t *testing.T, r *fakeMeta, apply func(*testNode)) {
 		const ops = "user ops on >a ~* &* +@all\n"
 		n := r.add("user default on >a ~* +@all\n"+ops, "")
 		for file, problem := range map[string]string{
@@ -101,17 +101,17 @@ func TestFile_NeverOpensTheClusterOrLocksItsAdministratorsOut(t *testing.T) {
 			n.edit(file)
 			apply(n)
 			n.wantProblem(problem)
-			r.want(DefaultName, "a")
+			r.wantPasswords(DefaultName, "a")
 		}
 		n.edit(ops)
 		apply(n)
 		n.wantProblem("")
-		r.want(DefaultName, "")
+		r.wantPasswords(DefaultName, "")
 
 		n.settings.UsersFile = ""
 		n.restart()
-		r.want(DefaultName, "")
-		r.want("ops", "a")
+		r.wantPasswords(DefaultName, "")
+		r.wantPasswords("ops", "a")
 	})
 }
 
@@ -136,13 +136,13 @@ func TestFile_AnEditThatAClientHasUndoneIsNotAppliedAgain(t *testing.T) {
 			down.restart()
 			down.reconnect()
 			down.wantProblem("may already have applied this edit")
-			r.want("tmp", "")
+			r.wantPasswords("tmp", "")
 		}
 	})
 }
 
 func TestFile_EachEditCanBeAppliedAtAnotherNode(t *testing.T) {
-	bothWays(t, func(t *testing.T, r *fakeMeta, apply func(*testNode)) {
+	withRestartAndReload(t, func(t *testing.T, r *fakeMeta, apply func(*testNode)) {
 		r.add(opsWith("a"), "")
 		r.add(opsWith("a"), "")
 		for i, password := range []string{"b", "a", "c"} {
@@ -151,18 +151,18 @@ func TestFile_EachEditCanBeAppliedAtAnotherNode(t *testing.T) {
 			}
 			apply(r.nodes[i%2])
 			synctest.Wait()
-			r.want("ops", password)
+			r.wantPasswords("ops", password)
 		}
 	})
 }
 
 func TestFile_OmittingDefaultUserDoesNotGrantItPermissions(t *testing.T) {
-	bothWays(t, func(t *testing.T, r *fakeMeta, apply func(*testNode)) {
+	withRestartAndReload(t, func(t *testing.T, r *fakeMeta, apply func(*testNode)) {
 		const ops = "user ops on >a ~* &* +@all\n"
 		n := r.add("user default on nopass +ping\n"+ops, "")
 		n.edit(ops)
 		apply(n)
-		r.want(DefaultName, "")
+		r.wantPasswords(DefaultName, "")
 	})
 }
 
@@ -189,13 +189,13 @@ func TestFile_AnEditIsAppliedAtMostOnce(t *testing.T) {
 		"it restarts with its old file":    (*testNode).restart,
 		"its record is from release 0.1.0": nil,
 	} {
-		bothWays(t, func(t *testing.T, r *fakeMeta, apply func(*testNode)) {
+		withRestartAndReload(t, func(t *testing.T, r *fakeMeta, apply func(*testNode)) {
 			t.Log(name)
 			first := r.add(opsWith("a"), "")
 			late := r.add(opsWith("a"), "")
 			first.edit(edited)
 			apply(first)
-			r.want("visitor", "a")
+			r.wantPasswords("visitor", "a")
 			_, err := first.Delete(t.Context(), everybody, []string{"visitor"})
 			must(t, err)
 			synctest.Wait()
@@ -209,7 +209,7 @@ func TestFile_AnEditIsAppliedAtMostOnce(t *testing.T) {
 			for range 2 {
 				apply(late)
 				late.wantProblem("would add visitor")
-				r.want("visitor", "")
+				r.wantPasswords("visitor", "")
 			}
 
 			late.edit(opsWith("a"))
@@ -217,7 +217,7 @@ func TestFile_AnEditIsAppliedAtMostOnce(t *testing.T) {
 			late.edit(opsWith("b")) // a new edit, to a different user
 			apply(late)
 			late.wantProblem("")
-			r.want("ops", "b")
+			r.wantPasswords("ops", "b")
 		})
 	}
 }
@@ -247,17 +247,17 @@ func TestFile_DeletedUserDoesNotReturnAfterOtherEditsOrALoad(t *testing.T) {
 			late.edit(beforeEdit(t, late) + visitor)
 			late.restart()
 			late.wantProblem("would add visitor")
-			r.want("visitor", "")
+			r.wantPasswords("visitor", "")
 		})
 	}
 }
 
 func TestFile_TemporaryUsersDoNotBlockOtherEdits(t *testing.T) {
-	bothWays(t, func(t *testing.T, r *fakeMeta, apply func(*testNode)) {
+	withRestartAndReload(t, func(t *testing.T, r *fakeMeta, apply func(*testNode)) {
 		n := r.add(opsWith("a"), "")
 		for i := range 200 {
 			name := "temporary-" + strconv.Itoa(i)
-			n.set(name + " on")
+			n.setUser(name + " on")
 			_, err := n.Delete(t.Context(), everybody, []string{name})
 			must(t, err)
 		}
@@ -265,7 +265,7 @@ func TestFile_TemporaryUsersDoNotBlockOtherEdits(t *testing.T) {
 		n.edit(opsWith("a") + "user app on >c\n")
 		apply(n)
 		n.wantProblem("")
-		r.want("app", "c")
+		r.wantPasswords("app", "c")
 	})
 }
 
@@ -276,22 +276,22 @@ func TestFile_EditIsNotAppliedAfterSkippedRevisions(t *testing.T) {
 		first := r.add(opsWith("a"), "")
 		late := r.add(opsWith("a"), "")
 		late.isolated = true
-		first.set("ops resetpass >b")
-		first.set("ops resetpass >a")
+		first.setUser("ops resetpass >b")
+		first.setUser("ops resetpass >a")
 		late.applied = len(r.revisions) // as if by installing a snapshot
 		late.edit(opsWith("b"))
 		late.restart()
 		late.reconnect()
 		late.wantProblem("may already have applied this edit")
-		r.want("ops", "a")
+		r.wantPasswords("ops", "a")
 	})
 }
 
 func TestFile_IsRejectedUntilItIncludesAChangedPassword(t *testing.T) {
-	bothWays(t, func(t *testing.T, r *fakeMeta, apply func(*testNode)) {
+	withRestartAndReload(t, func(t *testing.T, r *fakeMeta, apply func(*testNode)) {
 		const app = "user app on >c\n"
 		n := r.add(opsWith("a"), "")
-		n.set("ops resetpass >b")
+		n.setUser("ops resetpass >b")
 		n.edit(opsWith("a") + app)
 		apply(n)
 		n.wantProblem("Correct the file")
@@ -301,7 +301,7 @@ func TestFile_IsRejectedUntilItIncludesAChangedPassword(t *testing.T) {
 		n.edit(opsWith("b") + app)
 		apply(n)
 		n.wantProblem("")
-		r.want("ops", "b")
-		r.want("app", "c")
+		r.wantPasswords("ops", "b")
+		r.wantPasswords("app", "c")
 	})
 }

@@ -28,7 +28,7 @@ type fakeMeta struct {
 // testNode simulates a node with its own users file and data directory. It implements Store.
 type testNode struct {
 	*Manager
-	r        *fakeMeta
+	meta     *fakeMeta
 	files    vfs.FS
 	settings config.Server
 	log      strings.Builder
@@ -50,7 +50,7 @@ func inBubble(t *testing.T, test func(*testing.T, *fakeMeta)) {
 // add starts a new node with the given users file contents and requirepass, either of which may be
 // empty. The first node bootstraps the cluster, and later nodes join it.
 func (r *fakeMeta) add(file, password string) *testNode {
-	n := &testNode{r: r, files: vfs.NewMem(), stop: func() {}}
+	n := &testNode{meta: r, files: vfs.NewMem(), stop: func() {}}
 	n.settings = config.Server{RequirePass: password, ACLPasswordHash: config.HashSHA256}
 	if len(r.nodes) > 0 {
 		n.settings.Join = "first:1"
@@ -68,7 +68,7 @@ func (r *fakeMeta) add(file, password string) *testNode {
 // or reload.
 func (n *testNode) edit(file string) {
 	n.settings.UsersFile = "users.acl"
-	writeFile(n.r.t, n.files, "users.acl", file)
+	writeFile(n.meta.t, n.files, "users.acl", file)
 }
 
 // restart replaces the node's Manager with a new one that uses the current settings and files, and
@@ -78,28 +78,28 @@ func (n *testNode) restart() {
 	synctest.Wait()
 	n.log.Reset()
 	m, err := NewManager(types.Table(), n.files, new(n.settings), slog.New(slog.NewTextHandler(&n.log, nil)))
-	must(n.r.t, err)
+	must(n.meta.t, err)
 	n.Manager = m
 	m.Attach(n)
-	if len(n.r.revisions) == 0 {
-		n.r.revisions = []string{m.FirstUsers()}
+	if len(n.meta.revisions) == 0 {
+		n.meta.revisions = []string{m.FirstUsers()}
 	}
 	if n.applied > 0 {
-		m.Changed(n.r.revisions[n.applied-1], uint64(n.applied))
+		m.Changed(n.meta.revisions[n.applied-1], uint64(n.applied))
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	n.stop = cancel
 	n.runErr = make(chan error, 1)
-	go func(ended chan<- error) { ended <- m.Run(ctx) }(n.runErr)
+	go func(result chan<- error) { result <- m.Run(ctx) }(n.runErr)
 	synctest.Wait()
 }
 
 // reconnect ends the node's isolation and waits long enough for a node that is starting up to
 // notice.
 func (n *testNode) reconnect() {
-	n.r.mu.Lock()
+	n.meta.mu.Lock()
 	n.isolated = false
-	n.r.mu.Unlock()
+	n.meta.mu.Unlock()
 	<-time.After(time.Second)
 	synctest.Wait()
 }
@@ -115,24 +115,24 @@ func (r *fakeMeta) deliver() {
 }
 
 func (n *testNode) SyncUsers(context.Context) error {
-	n.r.mu.Lock()
-	defer n.r.mu.Unlock()
+	n.meta.mu.Lock()
+	defer n.meta.mu.Unlock()
 	if n.isolated {
 		return errors.New("no majority")
 	}
-	n.r.deliver()
+	n.meta.deliver()
 	return nil
 }
 
 // SwapUsers appends document as a new revision, provided that seen is still the latest revision.
 func (n *testNode) SwapUsers(_ context.Context, seen uint64, document string) (bool, error) {
-	n.r.mu.Lock()
-	defer n.r.mu.Unlock()
-	defer n.r.deliver()
-	if int(seen) != len(n.r.revisions) {
+	n.meta.mu.Lock()
+	defer n.meta.mu.Unlock()
+	defer n.meta.deliver()
+	if int(seen) != len(n.meta.revisions) {
 		return false, nil
 	}
-	n.r.revisions = append(n.r.revisions, document)
+	n.meta.revisions = append(n.meta.revisions, document)
 	return true, nil
 }
 
@@ -145,17 +145,17 @@ func (n *testNode) SaveUsersRecord(_ context.Context, lines string) error {
 }
 
 // setUser runs ACL SETUSER with the space-separated arguments in line.
-func (n *testNode) set(line string) {
-	n.r.t.Helper()
+func (n *testNode) setUser(line string) {
+	n.meta.t.Helper()
 	words := strings.Fields(line)
-	must(n.r.t, n.SetUser(context.Background(), everybody, words[0], words[1:]))
+	must(n.meta.t, n.SetUser(context.Background(), everybody, words[0], words[1:]))
 	synctest.Wait()
 }
 
 // wantPasswords tries the passwords "a", "b" and "c" for a user on every node, and checks that
 // exactly those listed in passwords are accepted. For example, "ab" means that "a" and "b" work but
 // "c" does not.
-func (r *fakeMeta) want(name, passwords string) {
+func (r *fakeMeta) wantPasswords(name, passwords string) {
 	r.t.Helper()
 	for i, n := range r.nodes {
 		accepted := ""
@@ -173,10 +173,10 @@ func (r *fakeMeta) want(name, passwords string) {
 // wantProblem checks that Problem contains text. If text is empty, it checks that there is no
 // problem.
 func (n *testNode) wantProblem(text string) {
-	n.r.t.Helper()
+	n.meta.t.Helper()
 	synctest.Wait()
 	if got := n.Problem(); !strings.Contains(got, text) || (text == "" && got != "") {
-		n.r.t.Errorf("Problem() = %q, want %q", got, text)
+		n.meta.t.Errorf("Problem() = %q, want %q", got, text)
 	}
 }
 
@@ -188,7 +188,7 @@ func opsWith(password string) string {
 
 // withRestartAndReload runs test twice, once for each way of applying a users file: restarting the
 // node, and reloading the file as SIGHUP does.
-func bothWays(t *testing.T, test func(t *testing.T, r *fakeMeta, apply func(*testNode))) {
+func withRestartAndReload(t *testing.T, test func(t *testing.T, r *fakeMeta, apply func(*testNode))) {
 	inBubble(t, func(t *testing.T, r *fakeMeta) { test(t, r, (*testNode).restart) })
 	inBubble(t, func(t *testing.T, r *fakeMeta) {
 		test(t, r, func(n *testNode) {

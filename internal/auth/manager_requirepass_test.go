@@ -23,9 +23,9 @@ func TestRequirePass_IsAppliedOnlyWhenEdited(t *testing.T) {
 		for _, n := range r.nodes {
 			n.settings.RequirePass = "a"
 			n.restart()
-			r.want(DefaultName, "a")
+			r.wantPasswords(DefaultName, "a")
 		}
-		first.set("app on")
+		first.setUser("app on")
 		live := first.settings
 		live.RequirePass = "b"
 		first.Configure(&live)
@@ -35,26 +35,26 @@ func TestRequirePass_IsAppliedOnlyWhenEdited(t *testing.T) {
 		for _, password := range []string{"a", "", "b"} {
 			first.settings.RequirePass = password
 			first.restart()
-			r.want(DefaultName, "b")
+			r.wantPasswords(DefaultName, "b")
 			first.wantProblem("")
 		}
 		second.settings.RequirePass = "c"
 		second.restart()
 		second.wantProblem("CONFIG SET requirepass")
-		r.want(DefaultName, "b")
+		r.wantPasswords(DefaultName, "b")
 	})
 }
 
 func TestRequirePass_IsAppliedAfterAClientHasAddedAUser(t *testing.T) {
 	inBubble(t, func(t *testing.T, r *fakeMeta) {
 		n := r.add("", "")
-		n.set("app on >a")
+		n.setUser("app on >a")
 		for _, password := range []string{"b", "c", "c"} {
 			n.settings.RequirePass = password
 			n.restart()
 			n.wantProblem("")
-			r.want(DefaultName, password)
-			r.want("app", "a")
+			r.wantPasswords(DefaultName, password)
+			r.wantPasswords("app", "a")
 		}
 	})
 }
@@ -73,14 +73,14 @@ func TestRequirePass_KeepsBothPasswordsDuringRotation(t *testing.T) {
 					n.settings.RequirePass = password
 					n.restart()
 					n.wantProblem("")
-					r.want(DefaultName, wantValid)
+					r.wantPasswords(DefaultName, wantValid)
 				}
 			}
-			r.nodes[0].set("default >b")
+			r.nodes[0].setUser("default >b")
 			restartAll("b", "ab")
 			restartAll("b", "ab")
-			r.nodes[1].set("default <a")
-			r.want(DefaultName, "b")
+			r.nodes[1].setUser("default <a")
+			r.wantPasswords(DefaultName, "b")
 			// When there is no rotation in progress, the first node to restart replaces the
 			// password.
 			restartAll("c", "c")
@@ -98,15 +98,15 @@ func TestRequirePass_CanBeReplacedDuringARotation(t *testing.T) {
 				n.settings.RequirePass = password
 				n.restart()
 				n.wantProblem(wantProblem)
-				r.want(DefaultName, wantValid)
+				r.wantPasswords(DefaultName, wantValid)
 			}
-			n.set("default >b")
+			n.setUser("default >b")
 			restart("b", "", "ab")
 			restart("b", "", "ab")
 			// Only on a standalone node does the setting override a client's change.
 			if peerAddr != config.PeerNone {
 				restart("c", "CONFIG SET requirepass", "ab")
-				n.set("default resetpass >c")
+				n.setUser("default resetpass >c")
 			}
 			restart("c", "", "c")
 			restart("a", "", "a")
@@ -117,14 +117,14 @@ func TestRequirePass_CanBeReplacedDuringARotation(t *testing.T) {
 func TestRequirePass_DoesNotRestorePasswordOfCanceledRotation(t *testing.T) {
 	inBubble(t, func(t *testing.T, r *fakeMeta) {
 		n := r.add("", "a")
-		n.set("default >b")
+		n.setUser("default >b")
 		n.settings.PeerAddr = "peers:1"
 		n.settings.RequirePass = "b"
 		n.restart()
-		n.set("default <b")
+		n.setUser("default <b")
 		n.restart()
 		n.wantProblem("CONFIG SET requirepass")
-		r.want(DefaultName, "a")
+		r.wantPasswords(DefaultName, "a")
 	})
 }
 
@@ -171,14 +171,14 @@ func TestRequirePass_AfterConfigSet(t *testing.T) {
 				case "edit":
 					n.edit(file + "user app on >a\n")
 					must(t, n.Reload(t.Context()))
-					r.want("app", "a")
+					r.wantPasswords("app", "a")
 				default:
 					n.settings.RequirePass = step
 					n.restart()
 				}
 				n.wantProblem("")
 			}
-			r.want(DefaultName, want)
+			r.wantPasswords(DefaultName, want)
 		})
 	}
 }

@@ -16,9 +16,9 @@ func TestStart_RejectsLoginsUntilAMajorityConfirmsTheUsers(t *testing.T) {
 	inBubble(t, func(t *testing.T, r *fakeMeta) {
 		first := r.add(opsWith("a"), "")
 		second := r.add(opsWith("a"), "")
-		first.set("ops resetpass >b")
+		first.setUser("ops resetpass >b")
 		second.isolated = true
-		first.set("ops resetpass >c")
+		first.setUser("ops resetpass >c")
 		second.restart()
 		for _, password := range []string{"a", "b", "c"} {
 			if _, err := second.Authenticate("ops", password); err != ErrLoading {
@@ -30,7 +30,7 @@ func TestStart_RejectsLoginsUntilAMajorityConfirmsTheUsers(t *testing.T) {
 		}
 		second.wantProblem("majority")
 		second.reconnect()
-		r.want("ops", "c")
+		r.wantPasswords("ops", "c")
 		second.wantProblem("")
 	})
 }
@@ -39,12 +39,12 @@ func TestStart_RejectsLoginsUntilAMajorityConfirmsTheUsers(t *testing.T) {
 // anonymous clients as guests, with limited permissions, until it can confirm the current users.
 // The guests must lose access if the cluster has started to require a login.
 func TestStart_KeepsAnonymousClientsOnlyIfClusterIsStillOpen(t *testing.T) {
-	for rules, stays := range map[string]bool{"default on": true, "app on >a": false, "default >a": false} {
+	for rules, stillOpen := range map[string]bool{"default on": true, "app on >a": false, "default >a": false} {
 		inBubble(t, func(t *testing.T, r *fakeMeta) {
 			first := r.add("", "")
 			second := r.add("", "")
 			second.isolated = true
-			first.set(rules)
+			first.setUser(rules)
 			second.restart()
 			guest := second.Anonymous(netip.Addr{})
 			if guest == nil || !guest.Guest || guest.MayAdmin() || guest.MayReceive(Subscribe, []byte("news")) {
@@ -54,14 +54,14 @@ func TestStart_KeepsAnonymousClientsOnlyIfClusterIsStillOpen(t *testing.T) {
 				t.Errorf("Authenticate(default) = %v, want ErrLoading", err)
 			}
 			second.reconnect()
-			if now := second.Current(guest); (now != nil) != stays || (stays && now.Guest) {
-				t.Errorf("after %q, Current(guest) = %+v, want a regular user: %t", rules, now, stays)
+			if current := second.Current(guest); (current != nil) != stillOpen || (stillOpen && current.Guest) {
+				t.Errorf("after %q, Current(guest) = %+v, want a regular user: %t", rules, current, stillOpen)
 			}
 			second.isolated = true
 			second.restart()
-			if guest := second.Anonymous(netip.Addr{}); (guest != nil) != stays {
+			if guest := second.Anonymous(netip.Addr{}); (guest != nil) != stillOpen {
 				t.Errorf("after a restart that follows %q, Anonymous() = %+v, want a guest: %t",
-					rules, guest, stays)
+					rules, guest, stillOpen)
 			}
 		})
 	}
@@ -74,21 +74,21 @@ func TestJoin_NeverAppliesTheUsersOfTheNewNode(t *testing.T) {
 			n.restart()
 			n.wantProblem("")
 		}
-		r.want("ops", "a")
-		r.want(DefaultName, "")
+		r.wantPasswords("ops", "a")
+		r.wantPasswords(DefaultName, "")
 	})
 	inBubble(t, func(t *testing.T, r *fakeMeta) {
 		r.add("", "")
 		n := r.add(opsWith("a"), "")
 		n.restart()
 		n.wantProblem("requires no password")
-		r.want("ops", "")
+		r.wantPasswords("ops", "")
 	})
 }
 
 // A node's disk is restored from a backup taken before a password change, with or without the
 // node's record of its users file. The old file must not be mistaken for a new edit.
-func TestSetBack_RolledBackNodeDoesNotRestoreOldPassword(t *testing.T) {
+func TestRollback_RestoredNodeDoesNotRestoreOldPassword(t *testing.T) {
 	inBubble(t, func(t *testing.T, r *fakeMeta) {
 		r.add(opsWith("a"), "")
 		n := r.add(opsWith("a"), "")
@@ -100,7 +100,7 @@ func TestSetBack_RolledBackNodeDoesNotRestoreOldPassword(t *testing.T) {
 			n.applied = applied
 			n.edit(opsWith("a"))
 			n.restart()
-			r.want("ops", "b")
+			r.wantPasswords("ops", "b")
 		}
 	})
 }
@@ -122,7 +122,7 @@ func TestChange_ByDeletedAdminOnLaggingNodeIsRejected(t *testing.T) {
 		if err := second.SetUser(t.Context(), gone, "heir", []string{"on", ">a"}); err != errAuthorChanged {
 			t.Errorf("SetUser by a deleted user = %v, want errAuthorChanged", err)
 		}
-		r.want("heir", "")
+		r.wantPasswords("heir", "")
 	})
 }
 
@@ -133,19 +133,19 @@ func TestOperator_LogsInWithoutAMajorityButOnlyFromTheSameMachine(t *testing.T) 
 		n := r.add(opsWith("a"), "")
 		n.isolated = true
 		n.restart()
-		here := netip.MustParseAddr("127.0.0.1")
-		there := netip.MustParseAddr("203.0.113.77")
-		if u, _ := n.Login(nil, there, OperatorName, "from-the-disk"); u != nil {
+		local := netip.MustParseAddr("127.0.0.1")
+		remote := netip.MustParseAddr("203.0.113.77")
+		if u, _ := n.Login(nil, remote, OperatorName, "from-the-disk"); u != nil {
 			t.Error("the operator logged in from a remote address")
 		}
-		if u, _ := n.Login(nil, here, OperatorName, ""); u != nil {
+		if u, _ := n.Login(nil, local, OperatorName, ""); u != nil {
 			t.Error("the operator logged in with the wrong password")
 		}
-		u, err := n.Login(nil, here, OperatorName, "from-the-disk")
+		u, err := n.Login(nil, local, OperatorName, "from-the-disk")
 		must(t, err)
 		n.reconnect()
 		must(t, n.SetUser(t.Context(), u, "ops", []string{"resetpass", ">b"}))
-		r.want("ops", "b")
+		r.wantPasswords("ops", "b")
 	})
 }
 

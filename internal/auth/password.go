@@ -102,7 +102,7 @@ func parseStored(text string) (pwHash, error) {
 }
 
 // errHash uses Redis's error text.
-const errHash = reason("The password hash must be exactly 64 characters and " +
+const errHash = constError("The password hash must be exactly 64 characters and " +
 	"contain only lowercase hexadecimal characters")
 
 // parseHash decodes the hash in an ACL rule. It accepts both Redis's hex-encoded SHA-256 format and
@@ -111,8 +111,8 @@ func parseHash(text string) (pwHash, error) {
 	// Accept an extra leading "#". The hash-password command prints a complete rule, including the
 	// "#". The prefix is therefore repeated when a script written for release 0.1.0 adds its own
 	// "#", or when "!" is put in front to remove the hash.
-	if slow := strings.TrimPrefix(text, "#"); strings.HasPrefix(slow, scheme) {
-		return parseStored(slow)
+	if trimmed := strings.TrimPrefix(text, "#"); strings.HasPrefix(trimmed, scheme) {
+		return parseStored(trimmed)
 	}
 	hash, err := hex.DecodeString(text)
 	if err != nil || len(hash) != hashBytes || text != strings.ToLower(text) {
@@ -179,7 +179,7 @@ func (all passwords) matching(password string, deriver deriveFunc) (found passwo
 // with a single derivation.
 func (all passwords) hashOf(password string, n int) (pwHash, error) {
 	if len(password) > maxPassword {
-		return pwHash{}, reason(fmt.Sprintf("Passwords can be at most %d bytes long", maxPassword))
+		return pwHash{}, constError(fmt.Sprintf("Passwords can be at most %d bytes long", maxPassword))
 	}
 	p := pwHash{iterations: n}
 	if i := slices.IndexFunc(all, func(p pwHash) bool { return p.iterations == n }); i >= 0 {

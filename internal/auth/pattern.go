@@ -88,10 +88,10 @@ func hasPrefix(name []byte, prefix string) bool {
 // allowsSubscription reports whether the channel pattern p allows a PSUBSCRIBE to the pattern
 // other. As in Redis, the two patterns must be identical unless p is "*". As an extension, a prefix
 // followed by two stars also allows narrower patterns. For example, "shop:**" allows "shop:news:*".
-func (p *pattern) admitsSubscription(other []byte) bool {
+func (p *pattern) allowsSubscription(other []byte) bool {
 	if p.text == "*" || p.text == string(other) {
 		return true
 	}
-	narrower := strings.HasSuffix(p.text, "**") && !strings.HasSuffix(p.text, `\**`)
-	return narrower && p.covers(glob.LiteralPrefix(other))
+	allowsNarrower := strings.HasSuffix(p.text, "**") && !strings.HasSuffix(p.text, `\**`)
+	return allowsNarrower && p.covers(glob.LiteralPrefix(other))
 }

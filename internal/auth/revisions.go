@@ -113,13 +113,13 @@ func (s *Users) Learn(update wire.UsersUpdate) error {
 		next.document = update.Document
 		next.addReplacement(update.Revision-1, now)
 	}
-	earlier := false
+	addedReplacement := false
 	for _, r := range update.Replaced {
 		if next.addReplacement(r.Revision, now.Add(-time.Duration(r.AgoMs)*time.Millisecond)) {
-			earlier = true
+			addedReplacement = true
 		}
 	}
-	if !newer && !earlier {
+	if !newer && !addedReplacement {
 		return nil
 	}
 	defer close(s.publish(next))
@@ -182,9 +182,9 @@ func (s *Users) Epoch() context.Context {
 // deadline.
 func (s *Users) InEpoch(ctx context.Context) (context.Context, context.CancelFunc) {
 	// Derive the context from the epoch, so that it is already canceled by the time Learn returns.
-	work, cancel := context.WithCancel(s.Epoch())
+	epochCtx, cancel := context.WithCancel(s.Epoch())
 	stop := context.AfterFunc(ctx, cancel)
-	return work, func() {
+	return epochCtx, func() {
 		stop()
 		cancel()
 	}
@@ -197,13 +197,13 @@ func (s *Users) InEpoch(ctx context.Context) (context.Context, context.CancelFun
 // the old revision had expired. In that case the server may have accepted a revoked password, or
 // may have authorized requests with outdated permissions that are still waiting for the cluster.
 func (s *Users) Revoked(u *User, loginAt time.Time) bool {
-	now := s.Current(u)
-	if now == nil || now == u {
-		return now == nil
+	current := s.Current(u)
+	if current == nil || current == u {
+		return current == nil
 	}
 	r := s.revisions.Load()
-	lateLogin := !u.Guest && !now.acceptsAll(u.credentials) && r.expiredAt(u.revision, loginAt)
-	change := now.permsChange
+	lateLogin := !u.Guest && !current.acceptsAll(u.credentials) && r.expiredAt(u.revision, loginAt)
+	change := current.permsChange
 	latePerms := change.revision >= max(u.revision, 1) && r.expiredAt(change.revision, change.at)
 	return lateLogin || latePerms
 }
@@ -217,18 +217,18 @@ func (s *Users) Outdated(u *User, loginAt time.Time) bool {
 
 // changedSince reports whether the login has been revoked or the user's permissions have changed.
 func (s *Users) changedSince(u *User, loginAt time.Time) bool {
-	now := s.Current(u)
-	return now == nil || now.perms != u.perms || s.Revoked(u, loginAt)
+	current := s.Current(u)
+	return current == nil || current.perms != u.perms || s.Revoked(u, loginAt)
 }
 
 // While returns a context that is canceled shortly after cond starts to return false. The function
 // cond should test a condition on the users, and is called from another goroutine. While is
 // intended for work that has no natural point at which to recheck its permissions.
-func (s *Users) While(ctx context.Context, holds func() bool) (context.Context, context.CancelFunc) {
+func (s *Users) While(ctx context.Context, cond func() bool) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	go func() {
 		defer cancel()
-		for updated := s.Updated(); ctx.Err() == nil && holds(); updated = s.Updated() {
+		for updated := s.Updated(); ctx.Err() == nil && cond(); updated = s.Updated() {
 			select {
 			case <-updated:
 			case <-time.After(expiryInterval):

@@ -47,8 +47,8 @@ func TestExpired_IsNotPostponedByLaterChanges(t *testing.T) {
 			}
 			time.Sleep(pause)
 		}
-		if got, most := len(s.Newest().Replaced), int(gracePeriod/pause)+1; got > most {
-			t.Errorf("the server tracks %d replaced revisions, want at most %d", got, most)
+		if got, limit := len(s.Newest().Replaced), int(gracePeriod/pause)+1; got > limit {
+			t.Errorf("the server tracks %d replaced revisions, want at most %d", got, limit)
 		}
 	})
 }
@@ -95,9 +95,9 @@ func TestEpoch_IsCanceledOnlyByALateChange(t *testing.T) {
 		work, cancel := s.InEpoch(t.Context())
 		age := wire.ReplacedUsers{Revision: 1, AgoMs: ago.Milliseconds()}
 		must(t, s.Learn(wire.UsersUpdate{Revision: 2, Document: "user ann", Replaced: []wire.ReplacedUsers{age}}))
-		if ended := work.Err() != nil; ended != want || s.Epoch().Err() != nil {
+		if canceled := work.Err() != nil; canceled != want || s.Epoch().Err() != nil {
 			t.Errorf("change made %v ago: work canceled = %v, want %v, and the current epoch must still be active",
-				ago, ended, want)
+				ago, canceled, want)
 		}
 		cancel()
 	}

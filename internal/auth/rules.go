@@ -19,13 +19,13 @@ const (
 )
 
 var (
-	errTooManyRules = reason(fmt.Sprintf("A user can have at most %d rules, using at most %d MiB",
+	errTooManyRules = constError(fmt.Sprintf("A user can have at most %d rules, using at most %d MiB",
 		maxRules, maxRuleBytes>>20))
-	errPasswords  = reason(fmt.Sprintf("A user can have at most %d passwords", maxPasswords))
-	errNoPassword = reason("The password you are trying to remove from the user does not exist")
-	errClearText  = reason("Only hashed passwords are accepted here")
-	errNameSpaces = reason("Usernames can't contain spaces or null characters")
-	errNameSize   = reason(fmt.Sprintf("Usernames must be between 1 and %d bytes long", maxNameBytes))
+	errPasswords  = constError(fmt.Sprintf("A user can have at most %d passwords", maxPasswords))
+	errNoPassword = constError("The password you are trying to remove from the user does not exist")
+	errClearText  = constError("Only hashed passwords are accepted here")
+	errNameSpaces = constError("Usernames can't contain spaces or null characters")
+	errNameSize   = constError(fmt.Sprintf("Usernames must be between 1 and %d bytes long", maxNameBytes))
 )
 
 // RuleError reports an ACL rule that cannot be applied. Its message quotes the rule, which may
@@ -43,7 +43,7 @@ func (e *RuleError) Error() string {
 	return fmt.Sprintf("Error in ACL SETUSER modifier '%s': %s", e.Rule, e.Err)
 }
 
-const errUnmatched = reason("Unmatched parenthesis in acl selector")
+const errUnmatched = constError("Unmatched parenthesis in acl selector")
 
 // dialect holds the options that control how ACL rules are parsed. They vary with the source of the
 // rules: a client command, a file, the cluster's stored users, or another server.
@@ -80,7 +80,7 @@ func (d dialect) edit(name string, old *User, rules []string) (*User, error) {
 	case name == "", len(name) > maxNameBytes:
 		return nil, errNameSize
 	case name == OperatorName:
-		return nil, reason("The name " + OperatorName + " is reserved")
+		return nil, constError("The name " + OperatorName + " is reserved")
 	}
 	e := editor{dialect: d, user: &User{Name: name}}
 	e.user.selectors = []*selector{e.newSelector()}
@@ -114,7 +114,7 @@ func (d dialect) edit(name string, old *User, rules []string) (*User, error) {
 
 // charge adds to the user's rule count and memory usage, and returns an error if either exceeds its
 // limit.
-func (e *editor) spend(rules, bytes int) error {
+func (e *editor) charge(rules, bytes int) error {
 	e.rules += rules
 	e.bytes += bytes
 	if e.rules > maxRules || e.bytes > maxRuleBytes {
@@ -157,7 +157,7 @@ func (e *editor) apply(rule string) error {
 // addSelector adds a selector that is built from rules, the text between a pair of parentheses.
 func (e *editor) addSelector(rules string) error {
 	const selectorBytes = 1 << 10
-	if err := e.spend(1, selectorBytes); err != nil {
+	if err := e.charge(1, selectorBytes); err != nil {
 		return err
 	}
 	s := e.newSelector()

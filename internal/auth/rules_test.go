@@ -13,12 +13,12 @@ import (
 var testTable = newCommandTable(types.Table())
 
 // fastParser returns a rule parser that hashes passwords with SHA-256 instead of the slower PBKDF2.
-func fast() dialect { return dialect{commands: testTable} }
+func fastParser() dialect { return dialect{commands: testTable} }
 
 // userWith returns a user named "u" built from space-separated ACL rules.
 func userWith(t testing.TB, rules string) *User {
 	t.Helper()
-	u, err := fast().edit("u", nil, strings.Fields(rules))
+	u, err := fastParser().edit("u", nil, strings.Fields(rules))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +64,7 @@ func TestRules_AreRejectedWithRedisErrors(t *testing.T) {
 		strings.Repeat("+get ", maxRules+1): errTooManyRules,
 		"~" + strings.Repeat("[a]", 50_000): errTooManyRules,
 	} {
-		_, err := fast().edit("u", nil, strings.Fields(rules))
+		_, err := fastParser().edit("u", nil, strings.Fields(rules))
 		if e, ok := errors.AsType[*RuleError](err); !ok || e.Err != want {
 			t.Errorf("edit(%.40q) = %.200v, want %v", rules, err, want)
 		}
@@ -93,7 +93,7 @@ func randomRules(random *rand.Rand) (rules []string) {
 // permissions after it has been formatted and parsed again.
 func TestStoredUsers_KeepTheirPermissions(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 1))
-	d := fast()
+	d := fastParser()
 	reader := d
 	// The node that loads the users may have a different acl-pubsub-default.
 	reader.allChannels = true
@@ -121,7 +121,7 @@ func TestStoredUsers_KeepTheirPermissions(t *testing.T) {
 }
 
 func TestACLFile_LoadsWhatRedisAndValkeySave(t *testing.T) {
-	doc, err := fast().parse("# a comment\r\n\r\n" +
+	doc, err := fastParser().parse("# a comment\r\n\r\n" +
 		"user ann on sanitize-payload #" + hashOfP + " ~* ~app:* resetchannels alldbs +@all -debug -@search\r\n" +
 		"user bob on >p (+set %W~w*) (+get %R~r*)\n")
 	if err != nil {
@@ -139,7 +139,7 @@ func TestACLFile_LoadsWhatRedisAndValkeySave(t *testing.T) {
 		"user a on\nhunter2 is set": `line 2: each line must begin with the word "user" and a name, as in ` +
 			"a Redis ACL file, for example: user shop on #HASH ~shop:* +@all",
 	} {
-		if _, err := fast().parse(text); err == nil || err.Error() != want {
+		if _, err := fastParser().parse(text); err == nil || err.Error() != want {
 			t.Errorf("parse(%q) = %v, want the error %s", text, err, want)
 		}
 	}

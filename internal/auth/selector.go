@@ -39,12 +39,12 @@ type firstArg struct {
 }
 
 func (s *selector) clone() *selector {
-	own := *s
-	own.commandRules = slices.Clone(s.commandRules)
-	own.firstArgs = slices.Clone(s.firstArgs)
-	own.keys = slices.Clone(s.keys)
-	own.channels = slices.Clone(s.channels)
-	return &own
+	c := *s
+	c.commandRules = slices.Clone(s.commandRules)
+	c.firstArgs = slices.Clone(s.firstArgs)
+	c.keys = slices.Clone(s.keys)
+	c.channels = slices.Clone(s.channels)
+	return &c
 }
 
 // allowsKey reports whether a single pattern grants all the permissions in use for key. The key
@@ -92,7 +92,7 @@ func (s *selector) allowsAllDatabases() bool {
 func (s *selector) allowsChannel(name []byte, isPattern bool) bool {
 	for i := range s.channels {
 		p := &s.channels[i]
-		if (isPattern && p.admitsSubscription(name)) || (!isPattern && p.matches(name)) {
+		if (isPattern && p.allowsSubscription(name)) || (!isPattern && p.matches(name)) {
 			return true
 		}
 	}
@@ -110,9 +110,9 @@ const AllDatabases = "alldbs"
 
 func (s *selector) describe() Permissions {
 	r := Permissions{Commands: s.commandRules, Databases: AllDatabases}
-	marks := [...]string{UseRead: "%R~", UseWrite: "%W~", readWrite: "~"}
+	prefixes := [...]string{UseRead: "%R~", UseWrite: "%W~", readWrite: "~"}
 	for _, p := range s.keys {
-		r.Keys = append(r.Keys, marks[p.use]+p.text)
+		r.Keys = append(r.Keys, prefixes[p.use]+p.text)
 	}
 	for _, p := range s.channels {
 		r.Channels = append(r.Channels, "&"+p.text)

@@ -16,21 +16,21 @@ import (
 
 // Errors reported in a RuleError. Their texts match Redis and Valkey.
 var (
-	errSyntax   = reason("Syntax error")
-	errUnknown  = reason("Unknown command or category name in ACL")
-	errFirstArg = reason("Allowing first-arg of a subcommand is not supported")
-	errDatabase = reason("The provided database ID is out of range")
-	errAfterKey = reason("Adding a pattern after the * pattern (or the 'allkeys' flag) is not valid and " +
+	errSyntax   = constError("Syntax error")
+	errUnknown  = constError("Unknown command or category name in ACL")
+	errFirstArg = constError("Allowing first-arg of a subcommand is not supported")
+	errDatabase = constError("The provided database ID is out of range")
+	errAfterKey = constError("Adding a pattern after the * pattern (or the 'allkeys' flag) is not valid and " +
 		"does not have any effect. Try 'resetkeys' to start with an empty list of patterns")
-	errAfterChannel = reason("Adding a pattern after the * pattern (or the 'allchannels' flag) is not valid and " +
+	errAfterChannel = constError("Adding a pattern after the * pattern (or the 'allchannels' flag) is not valid and " +
 		"does not have any effect. Try 'resetchannels' to start with an empty list of channels")
 )
 
 // constError is an error that consists only of a message. Being a string type, it can be declared
 // as a constant.
-type reason string
+type constError string
 
-func (r reason) Error() string { return string(r) }
+func (r constError) Error() string { return string(r) }
 
 // newSelector returns a selector that allows no commands or keys. It allows all channels if
 // acl-pubsub-default is set that way.
@@ -46,7 +46,7 @@ func (e *editor) newSelector() *selector {
 // applyToSelector applies a command, key, channel or database rule to s.
 func (e *editor) applyToSelector(s *selector, rule string) error {
 	const ruleBytes = 128 // estimated overhead, including the rule's quickPattern
-	if err := e.spend(1, ruleBytes+len(rule)); err != nil {
+	if err := e.charge(1, ruleBytes+len(rule)); err != nil {
 		return err
 	}
 	switch lower := strings.ToLower(rule); {
@@ -148,12 +148,12 @@ func (e *editor) addPattern(list *[]pattern, text string, use KeyUse) error {
 		*list = append(*list, p)
 		return nil
 	}
-	if err := e.spend(0, glob.PatternBytes(decoded)); err != nil {
+	if err := e.charge(0, glob.PatternBytes(decoded)); err != nil {
 		return err
 	}
 	compiled, err := glob.Compile(decoded)
 	if err != nil {
-		return reason(err.Text)
+		return constError(err.Text)
 	}
 	p.glob = compiled
 	*list = append(*list, p)
@@ -208,12 +208,12 @@ func (e *editor) putCommand(s *selector, name string, allow bool) error {
 		s.put(&members, allow)
 		return nil
 	}
-	at := strings.LastIndexByte(name, '|')
-	if at < 0 || !allow {
+	sep := strings.LastIndexByte(name, '|')
+	if sep < 0 || !allow {
 		return errUnknown
 	}
-	spec := e.commands.Find(name[:at])
-	arg := name[at+1:]
+	spec := e.commands.Find(name[:sep])
+	arg := name[sep+1:]
 	switch {
 	case spec == nil:
 		return errUnknown

@@ -85,16 +85,16 @@ func (s userSet) changesTo(next userSet) string {
 	var changes []string
 	for _, name := range s.differing(next) {
 		verb := "change the credentials and permissions of "
-		switch was, now := s[name], next[name]; {
-		case was == nil:
+		switch before, after := s[name], next[name]; {
+		case before == nil:
 			verb = "add "
-		case now == nil:
+		case after == nil:
 			verb = "remove "
-		case was.enabled && !now.enabled:
+		case before.enabled && !after.enabled:
 			verb = "disable "
-		case was.perms == now.perms:
+		case before.perms == after.perms:
 			verb = "change the credentials of "
-		case was.sameLogin(now.credentials):
+		case before.sameLogin(after.credentials):
 			verb = "change the permissions of "
 		}
 		changes = append(changes, verb+name)

@@ -27,15 +27,15 @@ func TestStandalone_NewRequirePassOverridesPasswordSetByClient(t *testing.T) {
 	for _, file := range []string{"", "user ops on >a ~* &* +@all\n"} {
 		inBubble(t, func(t *testing.T, r *fakeMeta) {
 			n := r.standalone(file, "a")
-			n.set("app on >a")
+			n.setUser("app on >a")
 			must(t, n.RequirePass(t.Context(), everybody, "b"))
 			n.restart()
-			r.want(DefaultName, "b")
+			r.wantPasswords(DefaultName, "b")
 			n.settings.RequirePass = "c"
 			n.restart()
 			n.wantProblem("")
-			r.want(DefaultName, "c")
-			r.want("app", "a")
+			r.wantPasswords(DefaultName, "c")
+			r.wantPasswords("app", "a")
 		})
 	}
 }
@@ -44,12 +44,12 @@ func TestStandalone_NewRequirePassIsAppliedDespiteStaleRecord(t *testing.T) {
 	inBubble(t, func(t *testing.T, r *fakeMeta) {
 		n := r.standalone("", "a")
 		record := n.record
-		n.set("app on >a")
+		n.setUser("app on >a")
 		n.record = record
 		n.settings.RequirePass = "b"
 		n.restart()
 		n.wantProblem("")
-		r.want(DefaultName, "b")
+		r.wantPasswords(DefaultName, "b")
 	})
 }
 
@@ -59,13 +59,13 @@ func TestStandalone_RedisConfEditReplacesOnlyEditedUsers(t *testing.T) {
 		n.settings.InlineUsers = "user edited on >a\nuser removed on >a\nuser same on >a\n"
 		n.restart()
 		for _, name := range []string{"edited", "removed", "same", "added"} {
-			n.set(name + " on resetpass >b")
+			n.setUser(name + " on resetpass >b")
 		}
 		n.settings.InlineUsers = "user edited on >c\nuser same on >a\n"
 		n.restart()
 		n.wantProblem("")
 		for name, want := range map[string]string{"edited": "c", "removed": "", "same": "b", "added": "b"} {
-			r.want(name, want)
+			r.wantPasswords(name, want)
 		}
 	})
 }
@@ -81,12 +81,12 @@ func TestStandalone_DoesNotStartWithoutItsPasswordUntilAClientRemovesIt(t *testi
 		}
 		n.settings.RequirePass = "b" // as the error advises
 		n.restart()
-		r.want(DefaultName, "b")
+		r.wantPasswords(DefaultName, "b")
 		must(t, n.RequirePass(t.Context(), everybody, ""))
 		n.settings.RequirePass = ""
 		n.restart()
 		n.wantProblem("")
-		r.want(DefaultName, "abc")
+		r.wantPasswords(DefaultName, "abc")
 	})
 }
 
@@ -97,7 +97,7 @@ func TestRemovedCommands_CannotBeEnabledByRules(t *testing.T) {
 		n := r.add("", "")
 		n.settings.RemovedCommands = "-flushall -get"
 		n.restart()
-		n.set("app on nopass ~* &* +@all (~* +flushall +get)")
+		n.setUser("app on nopass ~* &* +@all (~* +flushall +get)")
 		for _, name := range []string{DefaultName, "app"} {
 			// A script may run on another node, which receives the user's rules with the request.
 			delegated, err := NewUsers(types.Table(), false).Delegated(name, n.Find(name).Delegation())

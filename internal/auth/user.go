@@ -93,7 +93,7 @@ func Everybody() *User { return everybody }
 func (u *User) derive() {
 	for _, s := range u.selectors {
 		s.deriveActions()
-		u.writes = u.writes || s.allowsAWrite()
+		u.writes = u.writes || s.allowsAnyWrite()
 		allData := s.allowsPrefix(nil, readWrite) && s.allChannels && s.allowsAllDatabases()
 		u.all = u.all || (allData && s.commands == *s.table.categories["all"])
 	}
@@ -118,7 +118,7 @@ func (u *User) without(rules []string) *User {
 }
 
 // allowsAnyWrite reports whether the selector allows any command that can modify data.
-func (s *selector) allowsAWrite() bool {
+func (s *selector) allowsAnyWrite() bool {
 	hasKeys := slices.ContainsFunc(s.keys, func(p pattern) bool { return p.use&UseWrite != 0 })
 	writes := s.table.categories["write"]
 	for id := range s.table.MaxID() + 1 {

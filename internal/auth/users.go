@@ -149,7 +149,7 @@ func (s *Users) replace(users userSet, revision uint64) {
 	// the user. If this server has skipped some revisions, a user may have been removed and
 	// recreated in between. In that case, treat it as the same user only if its credentials overlap
 	// with the old ones.
-	missedNone := old.revision != 0 && revision == old.revision+1
+	consecutive := old.revision != 0 && revision == old.revision+1
 	for name, u := range users {
 		if len(s.removed) > 0 {
 			u = u.without(s.removed)
@@ -159,10 +159,10 @@ func (s *Users) replace(users userSet, revision uint64) {
 		u.generation = t.generation
 		u.created = t.generation
 		u.revision = revision
-		if was := old.users[name]; was != nil && (missedNone || u.sharesLogin(was.credentials)) {
-			u.created = was.created
-			u.permsChange = was.permsChange
-			if u.perms != was.perms {
+		if prev := old.users[name]; prev != nil && (consecutive || u.sharesLogin(prev.credentials)) {
+			u.created = prev.created
+			u.permsChange = prev.permsChange
+			if u.perms != prev.perms {
 				u.permsChange = replacement{old.revision, time.Now()}
 			}
 		}
@@ -215,8 +215,8 @@ func (s *Users) Current(u *User) *User {
 	if t.generation == u.generation {
 		return u
 	}
-	if now := t.users[u.Name]; now != nil && now.created == u.created {
-		return now
+	if current := t.users[u.Name]; current != nil && current.created == u.created {
+		return current
 	}
 	return nil
 }

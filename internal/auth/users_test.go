@@ -19,7 +19,7 @@ import (
 // command, and bob (password "build"), who may only read and whose hash uses twice as many
 // iterations. It also returns the file system that holds the users file, and a counter of the
 // PBKDF2 iterations that the Manager performs.
-func someUsers(t *testing.T) (s *Manager, fs vfs.FS, spent *atomic.Int64) {
+func newAliceAndBob(t *testing.T) (s *Manager, fs vfs.FS, spent *atomic.Int64) {
 	t.Helper()
 	fs = vfs.NewMem()
 	slow, err := HashIterations("build", 2*minIterations)
@@ -28,7 +28,7 @@ func someUsers(t *testing.T) (s *Manager, fs vfs.FS, spent *atomic.Int64) {
 	}
 	writeFile(t, fs, "users.acl", fmt.Sprintf("user default off\nuser alice on #%s ~* +@all\nuser bob on #%s ~* +@read\n",
 		hash(t, "wonder"), slow))
-	s = usersWith(t, fs, func(c *config.Server) { c.UsersFile = "users.acl" })
+	s = newTestManager(t, fs, func(c *config.Server) { c.UsersFile = "users.acl" })
 	spent = new(atomic.Int64)
 	s.derive = func(password string, salt []byte, n int) ([]byte, error) {
 		spent.Add(int64(n))
@@ -50,7 +50,7 @@ func writeFile(t *testing.T, fs vfs.FS, name, text string) {
 }
 
 func TestLogin_RequiresKnownUserAndCorrectPassword(t *testing.T) {
-	s, _, _ := someUsers(t)
+	s, _, _ := newAliceAndBob(t)
 	for _, tc := range []struct {
 		name, password string
 		want           bool
@@ -79,7 +79,7 @@ func TestLogin_RequiresKnownUserAndCorrectPassword(t *testing.T) {
 // Login time must not reveal whether a user exists. Timing measurements would be noisy, so the test
 // counts PBKDF2 iterations, which determine the time.
 func TestLogin_UnknownUserCostsAsMuchAsAWrongPassword(t *testing.T) {
-	s, _, spent := someUsers(t)
+	s, _, spent := newAliceAndBob(t)
 	for _, tc := range [][2]string{{"alice", "bad"}, {"bob", "bad"}, {"nobody", "bad"}, {"alice", "wonder"}, {"bob", "build"}} {
 		spent.Store(0)
 		s.Authenticate(tc[0], tc[1])
@@ -90,7 +90,7 @@ func TestLogin_UnknownUserCostsAsMuchAsAWrongPassword(t *testing.T) {
 }
 
 func TestLogin_RepeatedLoginIsCachedButNewGuessIsNot(t *testing.T) {
-	s, _, spent := someUsers(t)
+	s, _, spent := newAliceAndBob(t)
 	for i := range 3 {
 		spent.Store(0)
 		if _, err := s.Authenticate("alice", "wonder"); err != nil {
@@ -123,7 +123,7 @@ func TestLogin_CachesAreBounded(t *testing.T) {
 
 // sharedAddr is the address of a load balancer, from which many different clients appear to
 // connect.
-var balancer = netip.MustParseAddr("192.0.2.1")
+var sharedAddr = netip.MustParseAddr("192.0.2.1")
 
 // frozenLimiter returns a Limiter whose clock never advances, so its tokens never refill.
 func frozenLimiter(perMinute int) *Limiter {
@@ -136,14 +136,14 @@ func frozenLimiter(perMinute int) *Limiter {
 func TestLogin_OneStalePasswordCostsOneTokenAndOneHash(t *testing.T) {
 	// The cost must be the same whether or not the user exists.
 	for _, name := range []string{"alice", "nobody"} {
-		s, _, spent := someUsers(t)
+		s, _, spent := newAliceAndBob(t)
 		l := frozenLimiter(2)
 		// Simulate a connection pool that repeatedly reopens all of its connections.
 		for range 3 {
 			var pool sync.WaitGroup
 			for range 50 {
 				pool.Go(func() {
-					if _, err := s.Login(l, balancer, name, "stale"); err != ErrWrong {
+					if _, err := s.Login(l, sharedAddr, name, "stale"); err != ErrWrong {
 						t.Errorf("Login(%s) with the stale password = %v, want ErrWrong", name, err)
 					}
 				})
@@ -153,7 +153,7 @@ func TestLogin_OneStalePasswordCostsOneTokenAndOneHash(t *testing.T) {
 		if got := spent.Swap(0); got != 2*minIterations {
 			t.Errorf("150 login attempts as %s cost %d iterations, want %d", name, got, 2*minIterations)
 		}
-		if _, err := s.Login(l, balancer, "bob", "build"); err != nil {
+		if _, err := s.Login(l, sharedAddr, "bob", "build"); err != nil {
 			t.Errorf("Login by another client at the same address = %v, want success", err)
 		}
 		spent.Store(0)
@@ -164,40 +164,40 @@ func TestLogin_OneStalePasswordCostsOneTokenAndOneHash(t *testing.T) {
 }
 
 func TestLogin_LockedOutAddressLearnsNothingAboutAnyPassword(t *testing.T) {
-	s, _, _ := someUsers(t)
+	s, _, _ := newAliceAndBob(t)
 	now := time.Unix(1000, 0)
 	l := NewLimiter(2, func() time.Time { return now }, nil)
 	for _, password := range []string{"wonder", "first guess", "second guess"} {
-		s.Login(l, balancer, "alice", password)
+		s.Login(l, sharedAddr, "alice", password)
 	}
 	for _, login := range [][2]string{
 		{"alice", "wonder"}, {"alice", "first guess"}, {"alice", "third guess"}, {"bob", "build"},
 	} {
-		_, err := s.Login(l, balancer, login[0], login[1])
+		_, err := s.Login(l, sharedAddr, login[0], login[1])
 		if _, limited := errors.AsType[*LimitedError](err); !limited {
 			t.Errorf("during the lockout, Login(%q) = %v, want a LimitedError", login, err)
 		}
 	}
 	now = now.Add(30 * time.Second)
-	if _, err := s.Login(l, balancer, "bob", "build"); err != nil {
+	if _, err := s.Login(l, sharedAddr, "bob", "build"); err != nil {
 		t.Errorf("after the lockout, Login with the correct password = %v, want success", err)
 	}
 }
 
 func TestLogin_WrongPasswordWorksAsSoonAsItIsSet(t *testing.T) {
-	s, _, _ := someUsers(t)
+	s, _, _ := newAliceAndBob(t)
 	l := frozenLimiter(5)
-	if _, err := s.Login(l, balancer, "alice", "next"); err != ErrWrong {
+	if _, err := s.Login(l, sharedAddr, "alice", "next"); err != ErrWrong {
 		t.Fatalf("before the password was set, Login = %v, want ErrWrong", err)
 	}
 	must(t, s.SetUser(t.Context(), everybody, "alice", []string{"#" + hash(t, "next")}))
-	if _, err := s.Login(l, balancer, "alice", "next"); err != nil {
+	if _, err := s.Login(l, sharedAddr, "alice", "next"); err != nil {
 		t.Errorf("after the password was set, Login = %v, want success", err)
 	}
 }
 
 func TestHash_RuleAcceptsPrefixPrintedByHashPassword(t *testing.T) {
-	s, _, _ := someUsers(t)
+	s, _, _ := newAliceAndBob(t)
 	rule := "#" + hash(t, "next")
 	for _, step := range []struct {
 		rule   string
@@ -211,7 +211,7 @@ func TestHash_RuleAcceptsPrefixPrintedByHashPassword(t *testing.T) {
 }
 
 func TestReload_ReplacesAllUsersOrNone(t *testing.T) {
-	s, fs, _ := someUsers(t)
+	s, fs, _ := newAliceAndBob(t)
 	if _, err := s.Authenticate("alice", "wonder"); err != nil {
 		t.Fatal(err)
 	}
@@ -251,7 +251,7 @@ func TestReload_ReplacesAllUsersOrNone(t *testing.T) {
 }
 
 func TestLogin_ConcurrentEqualLoginsAreOneAttempt(t *testing.T) {
-	s, _, _ := someUsers(t)
+	s, _, _ := newAliceAndBob(t)
 	entered := make(chan struct{}, 100)
 	release := make(chan struct{})
 	s.derive = func(password string, salt []byte, n int) ([]byte, error) {
@@ -280,7 +280,7 @@ func TestLogin_ConcurrentEqualLoginsAreOneAttempt(t *testing.T) {
 }
 
 func TestLogin_FailuresLockAnAddressOutEvenWithTheRightPassword(t *testing.T) {
-	s, _, spent := someUsers(t)
+	s, _, spent := newAliceAndBob(t)
 	now := time.Unix(1000, 0)
 	l := NewLimiter(3, func() time.Time { return now }, nil)
 	bad := netip.MustParseAddr("192.0.2.1")
@@ -317,7 +317,7 @@ func BenchmarkCachedLogin(b *testing.B) {
 	f, _ := fs.Create("u")
 	fmt.Fprintf(f, "user a on #%s\n", hash(b, "x"))
 	f.Close()
-	s := usersWith(b, fs, func(c *config.Server) { c.UsersFile = "u" })
+	s := newTestManager(b, fs, func(c *config.Server) { c.UsersFile = "u" })
 	b.ReportAllocs()
 	for b.Loop() {
 		if _, err := s.Authenticate("a", "x"); err != nil {
@@ -353,7 +353,7 @@ func TestInstall_RevokesUserPossiblyDeletedInMissedRevision(t *testing.T) {
 }
 
 func TestLogin_FailsIfThePasswordIsReplacedDuringTheCheck(t *testing.T) {
-	s, _, _ := someUsers(t)
+	s, _, _ := newAliceAndBob(t)
 	replace := sync.OnceFunc(func() {
 		must(t, s.SetUser(t.Context(), everybody, "bob", []string{"resetpass", ">new"}))
 	})
@@ -408,7 +408,7 @@ func TestLogin_AddressesShareHashOnlyForCorrectPassword(t *testing.T) {
 }
 
 func TestLogin_StaysCachedWhilePasswordIsValid(t *testing.T) {
-	s, _, spent := someUsers(t)
+	s, _, spent := newAliceAndBob(t)
 	_, err := s.Authenticate("alice", "wonder")
 	must(t, err)
 	for _, step := range []struct {

@@ -18,7 +18,7 @@ import (
 // modelCluster is a Source that serves randomly generated logs to the Merger under test. The Ops of
 // each record hold the sequence number of its write, so that a test can tell which records belong
 // together.
-type logs struct {
+type modelCluster struct {
 	records  [][]Record // indexed by partition
 	last     []uint64
 	passed   []BatchID
@@ -26,7 +26,7 @@ type logs struct {
 	pageSize int
 }
 
-func (l *logs) Read(_ context.Context, partition int, after uint64) (Page, error) {
+func (l *modelCluster) Read(_ context.Context, partition int, after uint64) (Page, error) {
 	page := Page{After: 0, Last: l.last[partition], Records: l.records[partition]}
 	page.Skip(after)
 	if len(page.Records) > l.pageSize {
@@ -39,7 +39,7 @@ func (l *logs) Read(_ context.Context, partition int, after uint64) (Page, error
 // step appends a random event to the logs: a write to one or more partitions, an entry with no
 // effect, or a split. If standalone is set, a batch identifies its records by index, as on a
 // standalone node, rather than by a BatchID.
-func (l *logs) step(t *rapid.T, singlePart bool) {
+func (l *modelCluster) step(t *rapid.T, standalone bool) {
 	chosen := rapid.SliceOfNDistinct(rapid.IntRange(0, len(l.last)-1), 1, 3, rapid.ID).Draw(t, "partitions")
 	slices.Sort(chosen)
 	r := Record{Time: rapid.Int64Range(0, 3).Draw(t, "time"), Ops: []byte{byte(len(l.parts))}}
@@ -58,7 +58,7 @@ func (l *logs) step(t *rapid.T, singlePart bool) {
 		l.last[p]++
 		switch {
 		case len(chosen) == 1:
-		case singlePart:
+		case standalone:
 			r.Batch.Members = append(r.Batch.Members, Member{p, l.last[p]})
 		default:
 			r.Batch = Batch{BatchID{1, uint64(len(l.parts) + 1)}, append(r.Batch.Members, Member{Partition: p})}
@@ -74,17 +74,17 @@ func (l *logs) step(t *rapid.T, singlePart bool) {
 
 // drawLogs generates random logs. It also returns a position whose cursors were captured at
 // different times, like the positions of independent snapshots.
-func drawLogs(t *rapid.T) (l *logs, uneven Position) {
-	const founding = 3
-	l = &logs{
-		records: make([][]Record, founding), last: make([]uint64, founding), passed: make([]BatchID, founding),
+func drawLogs(t *rapid.T) (l *modelCluster, uneven Position) {
+	const initial = 3
+	l = &modelCluster{
+		records: make([][]Record, initial), last: make([]uint64, initial), passed: make([]BatchID, initial),
 		pageSize: rapid.IntRange(1, 5).Draw(t, "page"),
 	}
-	uneven = start()
-	singlePart := rapid.Bool().Draw(t, "solo")
+	uneven = startPosition()
+	standalone := rapid.Bool().Draw(t, "solo")
 	for range rapid.IntRange(0, 40).Draw(t, "steps") {
-		l.step(t, singlePart)
-		if p := rapid.IntRange(0, 9).Draw(t, "snapshot"); p < founding && len(l.last) == founding {
+		l.step(t, standalone)
+		if p := rapid.IntRange(0, 9).Draw(t, "snapshot"); p < initial && len(l.last) == initial {
 			uneven[p] = Cursor{Partition: p, Index: l.last[p], Passed: l.passed[p]}
 		}
 	}
@@ -92,19 +92,19 @@ func drawLogs(t *rapid.T) (l *logs, uneven Position) {
 }
 
 // startPosition returns the position at the beginning of a log with three partitions.
-func start() Position { return Position{{Partition: 0}, {Partition: 1}, {Partition: 2}} }
+func startPosition() Position { return Position{{Partition: 0}, {Partition: 1}, {Partition: 2}} }
 
 // orderChecker verifies that transactions are complete and that each partition's records arrive in
 // log order.
 type orderChecker struct {
 	t    *rapid.T
-	logs *logs
+	logs *modelCluster
 	last map[int]uint64
 	seen []int // sequence numbers of the delivered writes
 }
 
 // check is the callback for Drain. It verifies txn and records that it was delivered.
-func (j *orderChecker) each(txn *Transaction) error {
+func (j *orderChecker) check(txn *Transaction) error {
 	write := txn.Parts[0].Ops[0]
 	if (len(txn.Parts) != j.logs.parts[write]) != txn.Partial {
 		j.t.Fatalf("write %d has %d of %d parts, but Partial = %v",
@@ -128,10 +128,10 @@ func TestMerger_DeliversEachWriteExactlyOnceAcrossResumes(t *testing.T) {
 		l, _ := drawLogs(t)
 		j := orderChecker{t: t, logs: l, last: map[int]uint64{}}
 		errPause := errors.New("pause")
-		for position, err := start(), errPause; err != nil; {
+		for position, err := startPosition(), errPause; err != nil; {
 			m := NewMerger(position)
 			err = Drain(context.Background(), l, m, func(txn *Transaction) error {
-				if j.each(txn); txn.Partial || rapid.Bool().Draw(t, "pause") {
+				if j.check(txn); txn.Partial || rapid.Bool().Draw(t, "pause") {
 					return errPause
 				}
 				return nil
@@ -156,7 +156,7 @@ func TestMerger_BeginsBetweenThePartsOfABatch(t *testing.T) {
 			end = append(end, Cursor{Partition: p, Index: index})
 		}
 		m := NewMerger(uneven)
-		if err := Drain(context.Background(), l, m, j.each); err != nil || !m.Reached(end) {
+		if err := Drain(context.Background(), l, m, j.check); err != nil || !m.Reached(end) {
 			t.Fatalf("Drain from %v stopped at %v, want %v (error: %v)", uneven, m.Position(), end, err)
 		}
 	})
@@ -166,13 +166,13 @@ func TestMerger_StopAtOnePartHoldsBackTheWholeBatch(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		l, _ := drawLogs(t)
 		j := orderChecker{t: t, logs: l, last: map[int]uint64{}}
-		m := NewMerger(start())
+		m := NewMerger(startPosition())
 		m.Stop = func(partition int, r *Record) bool { return partition == 1 && r.Time == 3 }
 		err := Drain(context.Background(), l, m, func(txn *Transaction) error {
 			if txn.Partial || slices.ContainsFunc(txn.Parts, func(p Part) bool { return m.Stop(p.Partition, p.Record) }) {
 				t.Fatalf("Drain delivered %+v, which is partial or includes a record that Stop matches", txn)
 			}
-			return j.each(txn)
+			return j.check(txn)
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -183,7 +183,7 @@ func TestMerger_StopAtOnePartHoldsBackTheWholeBatch(t *testing.T) {
 // Complete is the minimum over all partitions, and a page counts only after all of its records have
 // been delivered.
 func TestMerger_IsCompleteUpToTheTimeOfItsSlowestPartition(t *testing.T) {
-	m := NewMerger(start()[:2])
+	m := NewMerger(startPosition()[:2])
 	steps := []struct {
 		do   func()
 		want int64

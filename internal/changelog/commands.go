@@ -17,8 +17,8 @@ type Command struct {
 // Append appends the encoding of c to dst.
 func (c *Command) Append(dst []byte) []byte {
 	dst = varint.Append(dst, uint64(c.Database+1), uint64(c.Time), uint64(len(c.Keys)))
-	for _, place := range c.Keys {
-		dst = varint.Append(dst, uint64(place))
+	for _, keyIndex := range c.Keys {
+		dst = varint.Append(dst, uint64(keyIndex))
 	}
 	dst = varint.Append(dst, uint64(len(c.Args)))
 	for _, arg := range c.Args {
@@ -30,20 +30,20 @@ func (c *Command) Append(dst []byte) []byte {
 // DecodeCommands decodes the Record.Ops field of a page that was requested in command form. The
 // arguments of the returned commands alias ops. It returns ErrCorrupt if ops is malformed.
 func DecodeCommands(ops []byte) (commands []Command, err error) {
-	d := decoderOf(ops)
+	d := newDecoder(ops)
 	for len(d.Unread) > 0 {
 		c := Command{Database: d.below(database.Count+1) - 1, Time: int64(d.Number())}
-		highest := 0
+		maxKeyIndex := 0
 		c.Keys = make([]int, d.Count(1))
 		for i := range c.Keys {
 			c.Keys[i] = d.below(len(ops))
-			highest = max(highest, c.Keys[i])
+			maxKeyIndex = max(maxKeyIndex, c.Keys[i])
 		}
 		c.Args = make([][]byte, d.Count(1))
 		for i := range c.Args {
 			c.Args[i] = d.Bytes()
 		}
-		if d.Failed || highest >= len(c.Args) {
+		if d.Failed || maxKeyIndex >= len(c.Args) {
 			return nil, ErrCorrupt
 		}
 		commands = append(commands, c)

@@ -15,7 +15,7 @@ func appendBytes(dst, b []byte) []byte {
 // sticky, so callers check Failed once at the end.
 type decoder struct{ varint.Reader }
 
-func decoderOf(b []byte) decoder { return decoder{varint.Reader{Unread: b}} }
+func newDecoder(b []byte) decoder { return decoder{varint.Reader{Unread: b}} }
 
 // below reads a number that must be less than limit. The limit must be positive.
 func (d *decoder) below(limit int) int { return int(d.AtMost(uint64(limit - 1))) }

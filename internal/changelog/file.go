@@ -54,9 +54,9 @@ func AppendBlockHead(dst []byte, head Page, parts ...[]byte) []byte {
 	// The runtime cannot preempt crc32, so checksumming a large part in a single call could stall a
 	// garbage collection, and with it every goroutine.
 	const stepBytes = 1 << 20
-	at := len(dst)
+	start := len(dst)
 	dst = head.Append(append(dst, make([]byte, blockHeaderBytes)...))
-	fields := dst[at+blockHeaderBytes:]
+	fields := dst[start+blockHeaderBytes:]
 	size := len(fields)
 	checksum := crc32.Checksum(fields, castagnoli)
 	for _, part := range parts {
@@ -65,8 +65,8 @@ func AppendBlockHead(dst []byte, head Page, parts ...[]byte) []byte {
 			checksum = crc32.Update(checksum, castagnoli, step)
 		}
 	}
-	le.PutUint32(dst[at:], uint32(size))
-	le.PutUint32(dst[at+4:], checksum)
+	le.PutUint32(dst[start:], uint32(size))
+	le.PutUint32(dst[start+4:], checksum)
 	return dst
 }
 
@@ -88,7 +88,7 @@ func ReadBlockHead(r io.ReaderAt, offset, size int64) (h BlockHead, err error) {
 	if err := readAt(r, b, offset); err != nil {
 		return h, err
 	}
-	d := decoderOf(b[blockHeaderBytes:])
+	d := newDecoder(b[blockHeaderBytes:])
 	length := le.Uint32(b)
 	h = BlockHead{d.Number(), d.Number(), offset + blockHeaderBytes + int64(length), le.Uint32(b[4:])}
 	if d.Failed || h.Next > size || length > math.MaxInt32 {

@@ -53,17 +53,17 @@ type Stall struct {
 
 // AddStall adds a stall to a list of non-overlapping stalls, merging it with any that it overlaps.
 // It returns at most limit stalls, keeping the longest.
-func AddStall(all []Stall, added Stall, limit int) []Stall {
-	all = slices.DeleteFunc(all, func(s Stall) bool {
+func AddStall(stalls []Stall, added Stall, limit int) []Stall {
+	stalls = slices.DeleteFunc(stalls, func(s Stall) bool {
 		overlaps := s.From < added.To && added.From < s.To
 		if overlaps {
 			added = Stall{From: min(s.From, added.From), To: max(s.To, added.To)}
 		}
 		return overlaps
 	})
-	all = append(all, added)
-	slices.SortStableFunc(all, func(a, b Stall) int { return cmp.Compare(b.To-b.From, a.To-a.From) })
-	return all[:min(len(all), limit)]
+	stalls = append(stalls, added)
+	slices.SortStableFunc(stalls, func(a, b Stall) int { return cmp.Compare(b.To-b.From, a.To-a.From) })
+	return stalls[:min(len(stalls), limit)]
 }
 
 // usableSince returns the earliest time that can be restored from the span's base snapshot, in Unix

@@ -43,10 +43,10 @@ type Merger struct {
 	// batches.
 	Stop func(partition int, r *Record) bool
 
-	queues   []*queue // sorted by partition
-	byNumber map[int]*queue
-	recent   *queue // the queue from which the previous transaction was chosen
-	next     Transaction
+	queues      []*queue // sorted by partition
+	byPartition map[int]*queue
+	recent      *queue // the queue from which the previous transaction was chosen
+	next        Transaction
 }
 
 // queue holds the records of one partition that have not been delivered yet.
@@ -63,19 +63,19 @@ type queue struct {
 
 // NewMerger returns a Merger that delivers the transactions after the given position.
 func NewMerger(from Position) *Merger {
-	m := &Merger{byNumber: map[int]*queue{}}
+	m := &Merger{byPartition: map[int]*queue{}}
 	for _, c := range from {
-		m.follow(c)
+		m.track(c)
 	}
 	return m
 }
 
 // track starts tracking the partition of c. It does nothing if the partition is already tracked.
-func (m *Merger) follow(c Cursor) {
+func (m *Merger) track(c Cursor) {
 	at, found := slices.BinarySearchFunc(m.queues, c.Partition, func(q *queue, n int) int { return q.Partition - n })
 	if !found {
-		m.byNumber[c.Partition] = &queue{Cursor: c}
-		m.queues = slices.Insert(m.queues, at, m.byNumber[c.Partition])
+		m.byPartition[c.Partition] = &queue{Cursor: c}
+		m.queues = slices.Insert(m.queues, at, m.byPartition[c.Partition])
 	}
 }
 
@@ -91,7 +91,7 @@ func (m *Merger) Position() Position {
 // Reached reports whether the Merger is at or past p in every partition of p.
 func (m *Merger) Reached(p Position) bool {
 	return !slices.ContainsFunc(p, func(c Cursor) bool {
-		q := m.byNumber[c.Partition]
+		q := m.byPartition[c.Partition]
 		return q == nil || q.Index < c.Index
 	})
 }
@@ -122,7 +122,7 @@ func (m *Merger) Complete() (complete int64) {
 // Add supplies the page that follows one of the cursors returned by Wanted. It returns a
 // *TimelineError if the page comes from a log that has diverged from the cursor.
 func (m *Merger) Add(partition int, page Page) error {
-	q := m.byNumber[partition]
+	q := m.byPartition[partition]
 	if q == nil || len(q.records) > 0 || page.After != q.Index {
 		return fmt.Errorf("partition %d: received the page after index %d out of order", partition, page.After)
 	}
@@ -145,7 +145,7 @@ func (m *Merger) Add(partition int, page Page) error {
 // more informative *TimelineError.
 func (m *Merger) addResult(partition int, page Page, err error) error {
 	if err != nil {
-		return cmp.Or(page.Timelines.Check(m.byNumber[partition].Cursor), err)
+		return cmp.Or(page.Timelines.Check(m.byPartition[partition].Cursor), err)
 	}
 	return m.Add(partition, page)
 }
@@ -181,7 +181,7 @@ func (m *Merger) Next() *Transaction {
 		m.take(q)
 	}
 	for _, member := range batch.Members {
-		if other := m.byNumber[member.Partition]; other.HasPassed(batch, member) {
+		if other := m.byPartition[member.Partition]; other.HasPassed(batch, member) {
 			m.next.Partial = true
 		} else {
 			m.take(other)
@@ -216,7 +216,7 @@ func (m *Merger) choose() (oldest *queue) {
 func (m *Merger) ready(q *queue) bool {
 	batch := &q.records[0].Batch
 	for _, member := range batch.Members {
-		other := m.byNumber[member.Partition]
+		other := m.byPartition[member.Partition]
 		switch {
 		case other == nil:
 			// The split that creates the partition must be delivered first.
@@ -266,8 +266,8 @@ func (m *Merger) take(q *queue) {
 		q.Passed = r.Batch.ID
 	}
 	if r.Split.At != 0 {
-		m.follow(Cursor{Partition: r.Split.Into, Index: r.Index, Timeline: q.Timeline})
-		child := m.byNumber[r.Split.Into]
+		m.track(Cursor{Partition: r.Split.Into, Index: r.Index, Timeline: q.Timeline})
+		child := m.byPartition[r.Split.Into]
 		child.delivered = max(child.delivered, q.delivered)
 	}
 	q.endPage()

@@ -58,14 +58,14 @@ func ParsePosition(text string) (cluster string, p Position, err error) {
 	cluster, cursors, _ := strings.Cut(text, "/")
 	var timeline Timeline
 	for part := range strings.SplitSeq(cursors, ",") {
-		part, badTimeline := timeline.Cut(part)
-		name, place, _ := strings.Cut(part, ":")
-		number, badNumber := strconv.ParseUint(name, 10, 14)
-		index, badIndex := strconv.ParseUint(place, 10, 63)
-		if cmp.Or(badTimeline, badNumber, badIndex) != nil || p.find(int(number)) != nil || len(cluster) != ClusterDigits {
+		part, err1 := timeline.Cut(part)
+		partitionText, indexText, _ := strings.Cut(part, ":")
+		partition, err2 := strconv.ParseUint(partitionText, 10, 14)
+		index, err3 := strconv.ParseUint(indexText, 10, 63)
+		if cmp.Or(err1, err2, err3) != nil || p.find(int(partition)) != nil || len(cluster) != ClusterDigits {
 			return "", nil, fmt.Errorf("%.80q is not a position in the change feed", text)
 		}
-		p = append(p, Cursor{Partition: int(number), Index: index, Timeline: timeline})
+		p = append(p, Cursor{Partition: int(partition), Index: index, Timeline: timeline})
 	}
 	return cluster, p, nil
 }
@@ -124,7 +124,7 @@ func (e *End) Append(dst []byte) []byte {
 
 // DecodeEnd decodes the output of End.Append. It returns ErrCorrupt if b is malformed.
 func DecodeEnd(b []byte) (e End, err error) {
-	d := decoderOf(b)
+	d := newDecoder(b)
 	e.Cursor = Cursor{Partition: d.below(MaxPartitions), Index: d.Number(), Passed: BatchID{d.Number(), d.Number()}}
 	for range d.Count(2) {
 		e.Children = append(e.Children, Cursor{Partition: d.below(MaxPartitions), Index: d.Number()})

@@ -37,8 +37,8 @@ func (s *Search) ReadBlock(r io.ReaderAt, offset, size int64) (p Page, next int6
 		return p, 0, err
 	}
 	// Searching the whole block once is faster than searching every record.
-	hasText := s.isIn(s.block)
-	d := decoderOf(s.block)
+	hasText := s.matchesText(s.block)
+	d := newDecoder(s.block)
 	p = d.pageHead()
 	for len(d.Unread) > 0 {
 		if len(p.Records) > 0 && !hasText {
@@ -46,7 +46,7 @@ func (s *Search) ReadBlock(r io.ReaderAt, offset, size int64) (p Page, next int6
 		}
 		record := d.record()
 		switch {
-		case record.IsEvent() || record.Split.At != 0 || (hasText && s.isIn(record.Ops)):
+		case record.IsEvent() || record.Split.At != 0 || (hasText && s.matchesText(record.Ops)):
 			record.Ops = bytes.Clone(record.Ops)
 			p.Records = append(p.Records, record)
 		case len(p.Records) == 0 || len(d.Unread) == 0:
@@ -79,9 +79,9 @@ func (s *Search) readLargeBlock(r io.ReaderAt, offset, size int64) (p Page, next
 	p, next, err = ReadBlockLazily(r, offset, size)
 	for i := 0; i < len(p.Records) && err == nil; i++ {
 		record := &p.Records[i]
-		matches := record.IsEvent() || s.isIn(record.Ops)
+		matches := record.IsEvent() || s.matchesText(record.Ops)
 		if !matches && record.Unread != nil && len(s.Text) > 0 {
-			matches, err = s.isInStream(record.Unread)
+			matches, err = s.streamMatchesText(record.Unread)
 		}
 		if !matches {
 			record.Ops = nil
@@ -92,17 +92,17 @@ func (s *Search) readLargeBlock(r io.ReaderAt, offset, size int64) (p Page, next
 }
 
 // matchesText reports whether ops contain s.Text. An empty text matches nothing.
-func (s *Search) isIn(ops []byte) bool { return len(s.Text) > 0 && bytes.Contains(ops, s.Text) }
+func (s *Search) matchesText(ops []byte) bool { return len(s.Text) > 0 && bytes.Contains(ops, s.Text) }
 
 // streamMatchesText reports whether large ops contain s.Text. It reads them in chunks that overlap
 // by the length of the text, so that a match across a chunk boundary is not missed.
-func (s *Search) isInStream(ops *io.SectionReader) (bool, error) {
+func (s *Search) streamMatchesText(ops *io.SectionReader) (bool, error) {
 	const chunkBytes = 256 << 10
 	in := bufio.NewReaderSize(io.NewSectionReader(ops, 0, ops.Size()), chunkBytes+len(s.Text))
 	for {
 		chunk, err := in.Peek(in.Size())
 		switch {
-		case s.isIn(chunk):
+		case s.matchesText(chunk):
 			return true, nil
 		case err == io.EOF:
 			return false, nil

@@ -11,17 +11,17 @@ import (
 // that contain the text, flushes and splits are returned with their ops. The first and last records
 // are always returned, but with empty ops unless they match.
 func TestSearch_ReturnsMatchesAndTheFirstAndLastRecords(t *testing.T) {
-	other := Record{Ops: []byte("other")}
+	nonMatch := Record{Ops: []byte("other")}
 	flush := Record{Ops: []byte("f"), AllKeys: true}
 	large := strings.Repeat("x", 5*256<<10-1) // text appended to this straddles a chunk boundary
 	for _, c := range []struct {
 		records []Record
 		want    string // "index:size of ops" for each returned record
 	}{
-		{[]Record{other}, "1:0 "},
-		{[]Record{other, other, other}, "1:0 3:0 "},
-		{[]Record{other, other, {Ops: []byte("a key")}, other, other}, "1:0 3:5 5:0 "},
-		{[]Record{other, other, flush, {Split: Split{1, 9}}, {TimeBefore: 1}, other}, "1:0 3:1 4:0 6:0 "},
+		{[]Record{nonMatch}, "1:0 "},
+		{[]Record{nonMatch, nonMatch, nonMatch}, "1:0 3:0 "},
+		{[]Record{nonMatch, nonMatch, {Ops: []byte("a key")}, nonMatch, nonMatch}, "1:0 3:5 5:0 "},
+		{[]Record{nonMatch, nonMatch, flush, {Split: Split{1, 9}}, {TimeBefore: 1}, nonMatch}, "1:0 3:1 4:0 6:0 "},
 		{[]Record{{Ops: []byte(large)}}, "1:0 "},
 		{[]Record{{Ops: []byte(large + "key")}}, "1:unread "},
 	} {

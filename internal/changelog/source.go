@@ -32,26 +32,26 @@ func (e *GapError) Error() string {
 // Drain reads pages from source into m and calls fn for every transaction. It returns when the
 // source has no more pages that could complete another transaction, or at the first error. Once
 // Merger.Stop has stopped a partition, Drain reads no further pages from it.
-func Drain(ctx context.Context, source Source, m *Merger, each func(*Transaction) error) error {
-	ended := map[int]bool{}
+func Drain(ctx context.Context, source Source, m *Merger, fn func(*Transaction) error) error {
+	exhausted := map[int]bool{}
 	for {
 		// A page may contain no records, so keep reading until every partition either has buffered
 		// records or is exhausted.
 		for read := true; read; {
 			read = false
 			for _, c := range m.Wanted() {
-				if ended[c.Partition] {
+				if exhausted[c.Partition] {
 					continue
 				}
 				page, err := source.Read(ctx, c.Partition, c.Index)
 				if err := m.addResult(c.Partition, page, err); err != nil {
 					return err
 				}
-				ended[c.Partition] = page.Last == c.Index
+				exhausted[c.Partition] = page.Last == c.Index
 				read = true
 			}
 		}
-		delivered, err := deliver(m, each)
+		delivered, err := deliver(m, fn)
 		if err != nil || !delivered {
 			return err
 		}
@@ -63,9 +63,9 @@ func Drain(ctx context.Context, source Source, m *Merger, each func(*Transaction
 
 // deliver calls fn for every transaction that can be completed from the pages already buffered, and
 // reports whether there was any.
-func deliver(m *Merger, each func(*Transaction) error) (delivered bool, err error) {
+func deliver(m *Merger, fn func(*Transaction) error) (delivered bool, err error) {
 	for t := m.Next(); t != nil; t = m.Next() {
-		if err := each(t); err != nil {
+		if err := fn(t); err != nil {
 			return true, err
 		}
 		delivered = true
@@ -74,7 +74,7 @@ func deliver(m *Merger, each func(*Transaction) error) (delivered bool, err erro
 }
 
 // readResult holds the result of one call to Source.Read.
-type fetched struct {
+type readResult struct {
 	partition int
 	page      Page
 	err       error
@@ -86,15 +86,15 @@ type fetched struct {
 //
 // Follow runs until a callback or the source fails or ctx is done, and returns that error. It reads
 // each partition on a separate goroutine, and waits for those goroutines before returning.
-func Follow(ctx context.Context, source Source, m *Merger, each func(*Transaction) error, idle func() error) error {
+func Follow(ctx context.Context, source Source, m *Merger, fn func(*Transaction) error, idle func() error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var readers sync.WaitGroup
 	defer readers.Wait()
 	defer cancel()
-	results := make(chan fetched)
+	results := make(chan readResult)
 	reading := map[int]bool{}
 	for {
-		if _, err := deliver(m, each); err != nil {
+		if _, err := deliver(m, fn); err != nil {
 			return err
 		}
 		for _, c := range m.Wanted() {
@@ -105,7 +105,7 @@ func Follow(ctx context.Context, source Source, m *Merger, each func(*Transactio
 			readers.Go(func() {
 				page, err := source.Read(ctx, c.Partition, c.Index)
 				select {
-				case results <- fetched{c.Partition, page, err}:
+				case results <- readResult{c.Partition, page, err}:
 				case <-ctx.Done():
 				}
 			})
@@ -122,8 +122,8 @@ func Follow(ctx context.Context, source Source, m *Merger, each func(*Transactio
 }
 
 // receive waits for a page and adds it to m, along with any other pages that are already available.
-func receive(ctx context.Context, results <-chan fetched, m *Merger, reading map[int]bool) error {
-	var r fetched
+func receive(ctx context.Context, results <-chan readResult, m *Merger, reading map[int]bool) error {
+	var r readResult
 	select {
 	case r = <-results:
 	case <-ctx.Done():

@@ -112,15 +112,15 @@ func (l TimelineHistory) Contradicts(other TimelineHistory, index uint64) bool {
 		return false
 	}
 	index = min(index, other[len(other)-1].From)
-	mine := l.At(index)
-	theirs := other.At(index)
-	return mine != 0 && theirs != 0 && mine != theirs
+	timeline := l.At(index)
+	otherTimeline := other.At(index)
+	return timeline != 0 && otherTimeline != 0 && timeline != otherTimeline
 }
 
 // DecodeTimelineHistory decodes the output of TimelineHistory.Append. It returns nil if b is empty
 // or malformed.
 func DecodeTimelineHistory(b []byte) TimelineHistory {
-	d := decoderOf(b)
+	d := newDecoder(b)
 	if l := d.timelineHistory(); !d.Failed {
 		return l
 	}

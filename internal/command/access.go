@@ -60,15 +60,15 @@ func (s *Spec) CheckedAs() *Spec { return cmp.Or(s.checkedAs, s) }
 // VEGA AS, or 0 if the arguments are invalid. VEGA AS runs another command with a given user's
 // permissions. Its fourth argument is the number of further arguments that come before that
 // command.
-func Restricted(args [][]byte) int {
+func WrappedCommandIndex(args [][]byte) int {
 	// A request starts with headerArgs fixed arguments, and the wrapped command has at least
 	// minWrapped.
-	const before, least = 4, 3
-	n, ok := resp.ParseInt(args[before-1])
-	if !ok || n < 0 || n > int64(len(args)-before-least) {
+	const headerArgs, minWrapped = 4, 3
+	n, ok := resp.ParseInt(args[headerArgs-1])
+	if !ok || n < 0 || n > int64(len(args)-headerArgs-minWrapped) {
 		return 0
 	}
-	return before + int(n)
+	return headerArgs + int(n)
 }
 
 // redisCategories lists the ACL categories that are built into Redis, in Redis's order.
@@ -77,7 +77,7 @@ const redisCategories = `keyspace read write set sortedset list hash string bitm
 
 // categoriesOf derives a command's ACL categories from its flags, its group and Spec.Categories.
 func (t *Table) categoriesOf(s *Spec, group Group) []string {
-	has := map[string]bool{
+	inCategory := map[string]bool{
 		"read":      s.Flags&FlagReadOnly != 0,
 		"write":     s.Flags&FlagWrite != 0,
 		"fast":      s.Flags&FlagFast != 0,
@@ -87,12 +87,12 @@ func (t *Table) categoriesOf(s *Spec, group Group) []string {
 		"dangerous": s.Flags&FlagAdmin != 0,
 	}
 	// A container, such as CLIENT, does not join its group's category; only its subcommands do.
-	has[group.Category] = len(s.Subs) == 0
+	inCategory[group.Category] = len(s.Subs) == 0
 	for _, name := range strings.Fields(s.Categories) {
 		name, removed := strings.CutPrefix(name, "-")
-		has[name] = !removed
+		inCategory[name] = !removed
 	}
-	return slices.DeleteFunc(slices.Clone(t.categories), func(name string) bool { return !has[name] })
+	return slices.DeleteFunc(slices.Clone(t.categories), func(name string) bool { return !inCategory[name] })
 }
 
 // AllCategories returns the command's ACL categories, without the @ prefix. The caller must not

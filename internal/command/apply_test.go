@@ -18,7 +18,7 @@ import (
 // index of the entry that last wrote it.
 
 // findEntry returns a copy of the table entry for key, even if it has expired.
-func find(t *store.Table, key string) (e store.Entry, ok bool) {
+func findEntry(t *store.Table, key string) (e store.Entry, ok bool) {
 	h := t.Hash([]byte(key))
 	s := t.Stripe(h)
 	s.Lock()
@@ -46,7 +46,7 @@ func mustApply(t testing.TB, table *store.Table, index uint64, timestamp int64, 
 // start from scratch, and ops that require an existing key return NotFound.
 func TestApply_ExpiredEntryIsReplacedNotExtended(t *testing.T) {
 	key := []byte("k")
-	dead := AppendPut(nil, key, []byte("old"), PutOp{ExpireAt: 100})
+	putExpiring := AppendPut(nil, key, []byte("old"), PutOp{ExpireAt: 100})
 	for name, c := range map[string]struct {
 		op   []byte
 		want store.Entry
@@ -59,12 +59,12 @@ func TestApply_ExpiredEntryIsReplacedNotExtended(t *testing.T) {
 		"increment":       {AppendIncr(nil, key, 5, 300), store.Entry{Value: []byte("5"), Version: 2, ExpireAt: 300}},
 	} {
 		x := newMachine(t)
-		mustApply(t, x.table, 1, 50, dead)
+		mustApply(t, x.table, 1, 50, putExpiring)
 		r := mustApply(t, x.table, 2, 100, c.op)[0]
 		if r.status != wire.OK {
 			t.Errorf("%s on an expired key: got status %v, want OK", name, r.status)
 		}
-		if e, ok := find(x.table, "k"); !ok || !bytes.Equal(e.Value, c.want.Value) || e.Version != c.want.Version || e.ExpireAt != c.want.ExpireAt {
+		if e, ok := findEntry(x.table, "k"); !ok || !bytes.Equal(e.Value, c.want.Value) || e.Version != c.want.Version || e.ExpireAt != c.want.ExpireAt {
 			t.Errorf("after %s on an expired key, the entry is %+v, want %+v", name, e, c.want)
 		}
 	}
@@ -75,7 +75,7 @@ func TestApply_ExpiredEntryIsReplacedNotExtended(t *testing.T) {
 		"present": AppendPut(nil, key, []byte("new"), PutOp{Flags: IfPresent}),
 	} {
 		x := newMachine(t)
-		mustApply(t, x.table, 1, 50, dead)
+		mustApply(t, x.table, 1, 50, putExpiring)
 		if r := mustApply(t, x.table, 2, 100, op)[0]; r.status != wire.NotFound || r.n != 0 {
 			t.Errorf("%s on an expired key = %+v, want status NotFound and count 0", name, r)
 		}
@@ -141,7 +141,7 @@ func TestApply_StringOpsRejectOtherTypes(t *testing.T) {
 		if r := mustApply(t, x.table, 2, 50, c.op)[0]; r.status != c.want {
 			t.Errorf("%s: got status %v, want %v", name, r.status, c.want)
 		}
-		if e, ok := find(x.table, "k"); c.left != (ok && e.Kind == otherKind && string(e.Value) == "5") {
+		if e, ok := findEntry(x.table, "k"); c.left != (ok && e.Kind == otherKind && string(e.Value) == "5") {
 			t.Errorf("after %s, the entry is %+v, want value unchanged = %v", name, e, c.left)
 		}
 	}
@@ -260,9 +260,9 @@ func FuzzApply(f *testing.F) {
 	f.Add(AppendPut(Begin(nil), []byte("k"), []byte("1"), PutOp{Flags: ReturnOld, ExpireAt: 5}))
 	f.Add(AppendIncr(BeginSession(nil, Session{Seq: 1}), []byte("k"), -1, 0))
 	f.Add(AppendFlush(Begin(nil), database.All))
-	two := AppendExpire(AppendDelete(Begin(nil), []byte("k"), DeleteOp{Flags: IfVersion}), []byte("k"), 9, ExpireGT)
-	SetCount(two, 2)
-	f.Add(two)
+	twoOps := AppendExpire(AppendDelete(Begin(nil), []byte("k"), DeleteOp{Flags: IfVersion}), []byte("k"), 9, ExpireGT)
+	SetCount(twoOps, 2)
+	f.Add(twoOps)
 	f.Add(append(Begin(nil), opGet, 0, 0xff, 0xff, 0xff, 0xff, 0x0f))
 	f.Fuzz(func(t *testing.T, entry []byte) {
 		table := store.New(store.Options{Stripes: 2})
@@ -274,8 +274,8 @@ func FuzzApply(f *testing.F) {
 		applier := NewApplier(theTable)
 		err := applier.Apply(table, 2, entry, nil)
 		runtime.ReadMemStats(&m1)
-		if taken, ceiling := m1.TotalAlloc-m0.TotalAlloc, uint64(20<<10+4*len(entry)); taken > ceiling {
-			t.Fatalf("applying an entry of %d bytes allocated %d bytes, want at most %d", len(entry), taken, ceiling)
+		if allocated, limit := m1.TotalAlloc-m0.TotalAlloc, uint64(20<<10+4*len(entry)); allocated > limit {
+			t.Fatalf("applying an entry of %d bytes allocated %d bytes, want at most %d", len(entry), allocated, limit)
 		}
 		if (err == nil) != (theTable.Validate(entry) == nil) {
 			t.Fatalf("Apply returned %v and Validate returned %v, want both to succeed or both to fail",

@@ -110,7 +110,7 @@ func ParseLimitError(reply []byte) *resp.Error {
 // The entries of a cross-partition transaction share a single reply limit. *replyBytes holds the
 // total size of the replies of the entries checked so far. CheckLimits adds this entry's replies to
 // it, unless they are known to be far below the limit.
-func (a *Applier) CheckLimits(t *store.Table, index uint64, entry []byte, replied *int64) *resp.Error {
+func (a *Applier) CheckLimits(t *store.Table, index uint64, entry []byte, replyBytes *int64) *resp.Error {
 	if !mayBeAtomic(entry) || a.checked == &entry[0] {
 		return nil
 	}
@@ -119,9 +119,9 @@ func (a *Applier) CheckLimits(t *store.Table, index uint64, entry []byte, replie
 	if a.needsDryRun(t, entry, limits) {
 		var bytes int64
 		bytes, exceeded = a.measure(t, index, entry)
-		*replied += bytes
+		*replyBytes += bytes
 	}
-	if exceeded == nil && *replied > orUnlimited(limits.Reply) {
+	if exceeded == nil && *replyBytes > orUnlimited(limits.Reply) {
 		exceeded = ErrReplyLimit
 	}
 	if exceeded == nil {
@@ -234,12 +234,12 @@ func (b *costBound) selectedBytes(o *op, stored int64) int64 {
 func (b *costBound) add(o *op, maxValue int64) bool {
 	const encodingFactor = 16 // a stored JSON value can be this many times larger than its text
 	spec := o.callSpec()
-	args := int64(1)
+	numArgs := int64(1)
 	movesData := false
 	if spec != nil {
-		args = int64(len(o.args))
+		numArgs = int64(len(o.args))
 		movesData = spec.Kind == KindWrite && !spec.OneKey()
-		b.work += args * openKeySteps
+		b.work += numArgs * openKeySteps
 	}
 	mayExceed := o.mayExceedLimits()
 	if !mayExceed && !movesData {
@@ -251,23 +251,23 @@ func (b *costBound) add(o *op, maxValue int64) bool {
 	if spec != nil && spec.Kind == KindRead {
 		stored = b.selectedBytes(o, stored)
 	}
-	builds := spec != nil && spec.Growth != nil
-	if builds {
+	grows := spec != nil && spec.Growth != nil
+	if grows {
 		b.sizes.spec = spec
-		b.sizes.Pending = b.added * args
-		least, most := spec.Growth(&b.sizes, o.args)
-		b.added += encodingFactor * max(least, most)
+		b.sizes.Pending = b.added * numArgs
+		minGrowth, maxGrowth := spec.Growth(&b.sizes, o.args)
+		b.added += encodingFactor * max(minGrowth, maxGrowth)
 	}
 	size := stored + b.added
 	if movesData {
 		b.added = size
 	}
-	if (builds || o.code == opAppend) && size > maxValue {
+	if (grows || o.code == opAppend) && size > maxValue {
 		return false
 	}
 
 	// Each argument may select the whole value again, as in HMGET h f f f.
-	switch visited := args * size; {
+	switch visited := numArgs * size; {
 	case !mayExceed:
 	case spec == nil, spec.Kind == KindRead, !spec.NeedsLimits(o.args):
 		b.bytes += visited
@@ -276,11 +276,11 @@ func (b *costBound) add(o *op, maxValue int64) bool {
 		return false
 	default:
 		elements := size // every element occupies at least one byte
-		if spec.OneKey() && !builds {
+		if spec.OneKey() && !grows {
 			elements = b.elementsOf(o) + b.added
 		}
-		b.work += args*elements + visited/BytesPerStep
-		if spec.ReturnsData || builds {
+		b.work += numArgs*elements + visited/BytesPerStep
+		if spec.ReturnsData || grows {
 			b.bytes += visited + elements*ElementOverhead
 		}
 	}

@@ -21,15 +21,15 @@ const KeysPerLock = 256
 
 // SetCheckpoint sets the Checkpoint for subsequent commands, or removes it if cp is nil. Steps
 // accumulate across those commands.
-func (c *Call) SetCheckpoint(to Checkpoint) { c.checkpoint, c.unchecked = to, 0 }
+func (c *Call) SetCheckpoint(cp Checkpoint) { c.checkpoint, c.unchecked = cp, 0 }
 
 // SetCheckpoint calls Call.SetCheckpoint for the writes in subsequent entries.
-func (a *Applier) SetCheckpoint(to Checkpoint) { a.call.SetCheckpoint(to) }
+func (a *Applier) SetCheckpoint(cp Checkpoint) { a.call.SetCheckpoint(cp) }
 
 // abortedRead is the panic value that check uses to abort a read; do recovers it. If check returned
 // an error instead, every loop in every data type would have to test for it, and a loop that did
 // not would keep holding its locks.
-type stoppedRead struct{}
+type abortedRead struct{}
 
 // check calls the Checkpoint, if there is one, and rejects the command if it may not continue.
 func (c *Call) check() {
@@ -41,7 +41,7 @@ func (c *Call) check() {
 	c.rejection = ErrWorkLimit
 	// Only a read, which has no log index, can safely be aborted partway through.
 	if c.index == 0 {
-		panic(stoppedRead{})
+		panic(abortedRead{})
 	}
 }
 
@@ -55,7 +55,7 @@ func (c *Call) do() {
 		if c.rejection == nil {
 			return
 		}
-		if cause := recover(); cause != nil && cause != (stoppedRead{}) {
+		if cause := recover(); cause != nil && cause != (abortedRead{}) {
 			panic(cause)
 		}
 		clear(c.Buffers[:]) // the aborted command may have left them in an inconsistent state

@@ -5,9 +5,9 @@ package command
 // EachKey calls fn for every key of every op in an entry, in order. For a shared entry, which
 // combines the entries of several requests, it visits the ops of all of them. The keys alias the
 // entry.
-func (t *Table) EachKey(entry []byte, each func(key []byte)) error {
+func (t *Table) EachKey(entry []byte, fn func(key []byte)) error {
 	for member := range Members(entry) {
-		if err := eachOp(t, member, func(o *op) { o.eachKey(each) }); err != nil {
+		if err := eachOp(t, member, func(o *op) { o.eachKey(fn) }); err != nil {
 			return err
 		}
 	}

@@ -13,42 +13,42 @@ import (
 // tables. It then cycles through the tables, and overwrites eight keys of one table with each
 // entry.
 func BenchmarkPrefetch(b *testing.B) {
-	const tables, batch, value = 64, 8, 100
+	const numTables, opsPerEntry, valueBytes = 64, 8, 100
 	for _, keys := range []int{100_000, 2_000_000} {
-		all := make([]*store.Table, tables)
-		for i := range all {
-			all[i] = store.New(store.Options{})
-			defer all[i].Close()
+		data := make([]*store.Table, numTables)
+		for i := range data {
+			data[i] = store.New(store.Options{})
+			defer data[i].Close()
 		}
 		a := NewApplier(theTable)
 		var entry []byte
 		key := make([]byte, 16)
-		fill := func(i int, dst []byte) []byte {
+		appendPut := func(i int, dst []byte) []byte {
 			binary.BigEndian.PutUint64(key[8:], uint64(i))
-			return AppendPut(dst, key, make([]byte, value), PutOp{})
+			return AppendPut(dst, key, make([]byte, valueBytes), PutOp{})
 		}
-		index := make([]uint64, tables)
+		index := make([]uint64, numTables)
 		for i := range keys {
-			entry = fill(i, Begin(entry[:0]))
-			index[i%tables]++
-			if err := a.Apply(all[i%tables], index[i%tables], entry, nil); err != nil {
+			entry = appendPut(i, Begin(entry[:0]))
+			index[i%numTables]++
+			if err := a.Apply(data[i%numTables], index[i%numTables], entry, nil); err != nil {
 				b.Fatal(err)
 			}
 		}
-		for _, fetch := range []bool{false, true} {
-			b.Run(fmt.Sprintf("keys=%d/fetch=%v", keys, fetch), func(b *testing.B) {
-				for i := 0; i < b.N; i += batch {
-					t := (i / batch) % tables
+		for _, prefetch := range []bool{false, true} {
+			b.Run(fmt.Sprintf("keys=%d/fetch=%v", keys, prefetch), func(b *testing.B) {
+				for i := 0; i < b.N; i += opsPerEntry {
+					t := (i / opsPerEntry) % numTables
 					entry = Begin(entry[:0])
-					SetCount(entry, batch)
-					for j := range batch {
+					SetCount(entry, opsPerEntry)
+					for j := range opsPerEntry {
 						// Multiplicative hashing scatters the accesses over the table's keys.
-						k := int(uint32(i+j)*2654435761) % (keys / tables)
-						entry = fill(k*tables+t, entry)
+						k := int(uint32(i+j)*2654435761) % (keys / numTables)
+						entry = appendPut(k*numTables+t, entry)
 					}
 					index[t]++
-					a.Prefetches = fetch
-					if err := a.Apply(all[t], index[t], entry, nil); err != nil {
+					a.Prefetches = prefetch
+					if err := a.Apply(data[t], index[t], entry, nil); err != nil {
 						b.Fatal(err)
 					}
 				}

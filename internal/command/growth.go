@@ -122,9 +122,9 @@ func (e *Estimator) Estimate(t *store.Table, entry []byte, pending int64) (g Gro
 			g.Least += int64(len(o.value))
 		case o.code == opCall && o.spec.Growth != nil:
 			e.sizes.spec = o.spec
-			least, most := o.spec.Growth(&e.sizes, o.args)
-			g.Least += least
-			g.Computed += most
+			minGrowth, maxGrowth := o.spec.Growth(&e.sizes, o.args)
+			g.Least += minGrowth
+			g.Computed += maxGrowth
 		case o.code == opCall && o.grows():
 			g.Least += o.argumentBytes()
 		}
@@ -183,11 +183,11 @@ type Sizes struct {
 	MaxValue int64 // see Call.MaxValue
 	Pending  int64 // upper bound on the bytes added by earlier entries that are not yet applied
 
-	data   *store.Table
-	locked bool // whether the caller already holds the stripe locks
-	spec   *Spec
-	entry  store.Entry
-	ends   map[string]int64 // new lengths of blobs that the entry's earlier ops greatly extended
+	data       *store.Table
+	locked     bool // whether the caller already holds the stripe locks
+	spec       *Spec
+	entry      store.Entry
+	newLengths map[string]int64 // new lengths of blobs that the entry's earlier ops greatly extended
 
 	compresses bool            // see Estimator.Compresses
 	edits      bool            // whether any op edits a string in place
@@ -202,19 +202,19 @@ func (s *Sizes) recordOp(o *op) {
 	case o.code == opAppend:
 		s.recordEdit(o.key)
 	case o.code == opCall && o.spec.Kind == KindWrite && !o.spec.OneKey():
-		o.eachKey(s.mayExpand) // after RENAME, a later op may edit the string under its new name
+		o.eachKey(s.countExpansion) // after RENAME, a later op may edit the string under its new name
 	}
 }
 
 // recordEdit accounts for an op that edits the string at key, which leaves the string uncompressed.
 func (s *Sizes) recordEdit(key []byte) {
 	s.edits = true
-	s.mayExpand(key)
+	s.countExpansion(key)
 }
 
 // countExpansion adds the memory that decompressing the string at key would take to s.expansion.
 // Each key is counted only once.
-func (s *Sizes) mayExpand(key []byte) {
+func (s *Sizes) countExpansion(key []byte) {
 	s.Visit(key, func(e *store.Entry) {
 		saved := e.Bytes() - e.StoredBytes()
 		if saved == 0 || e.Kind != KindString || s.expanded[string(key)] {
@@ -257,33 +257,33 @@ func (s *Sizes) Visit(key []byte, f func(e *store.Entry)) {
 // Extend computes Spec.Growth for a command that extends the blob at key to the given length. The
 // growth is known exactly, so both results are equal. A length above MaxValue causes no growth,
 // because the command will fail.
-func (s *Sizes) Extend(key []byte, length int64) (least, most int64) {
+func (s *Sizes) Extend(key []byte, length int64) (minGrowth, maxGrowth int64) {
 	if length > s.MaxValue {
 		return 0, 0
 	}
 	if s.compresses {
 		s.recordEdit(key)
 	}
-	grown := max(length-max(s.ValueBytes(key), s.ends[string(key)]), 0)
+	grown := max(length-max(s.ValueBytes(key), s.newLengths[string(key)]), 0)
 	if grown > smallPut {
-		if s.ends == nil {
-			s.ends = map[string]int64{}
+		if s.newLengths == nil {
+			s.newLengths = map[string]int64{}
 		}
-		s.ends[string(key)] = length
+		s.newLengths[string(key)] = length
 	}
 	return grown, grown
 }
 
 // GrowthOfResult implements Spec.Growth for commands that store a result computed from other keys,
 // such as SUNIONSTORE.
-func GrowthOfResult(s *Sizes, args [][]byte) (least, most int64) {
+func GrowthOfResult(s *Sizes, args [][]byte) (minGrowth, maxGrowth int64) {
 	if len(s.spec.PatternsOf(args)) > 0 { // SORT with GET can store any key's value many times over
-		most = s.MaxValue
+		maxGrowth = s.MaxValue
 	}
 	for key := range s.spec.KeysOf(args).All {
-		most += StoreFactor * s.ValueBytes(key)
+		maxGrowth += StoreFactor * s.ValueBytes(key)
 	}
-	return 0, most + s.Pending
+	return 0, maxGrowth + s.Pending
 }
 
 // grows reports whether an op may add data.

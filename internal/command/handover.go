@@ -58,9 +58,9 @@ func KeepsNothing([][]byte) int64 { return 0 }
 // KeepsIfTTL returns a Spec.Keeps function for commands such as EXPIRE. If the requested time to
 // live is at least minTTL, the key will outlive the clients' wait for its elements, so the command
 // is treated as keeping all of them.
-func KeepsIfTTL(least int64) func(args [][]byte) int64 {
+func KeepsIfTTL(minTTL int64) func(args [][]byte) int64 {
 	return func(args [][]byte) int64 {
-		if ttl, _ := resp.ParseInt(args[2]); ttl >= least {
+		if ttl, _ := resp.ParseInt(args[2]); ttl >= minTTL {
 			return math.MaxInt64
 		}
 		return 0

@@ -21,8 +21,8 @@ type KeyList struct {
 // keys of MSET a 1 b 2 are a and b.
 func (s *Spec) KeysOf(args [][]byte) KeyList {
 	if s.FindKeys != nil {
-		places := s.FindKeys(args)
-		return KeyList{args: args, size: len(places), positions: places}
+		positions := s.FindKeys(args)
+		return KeyList{args: args, size: len(positions), positions: positions}
 	}
 	if s.FirstKey == 0 {
 		return KeyList{}
@@ -40,20 +40,20 @@ func KeyPositions(first, n, step int) []int {
 	if end := first + n; step == 1 && end <= len(ascending) {
 		return ascending[first:end:end]
 	}
-	places := make([]int, n)
-	for i := range places {
-		places[i] = first + i*step
+	positions := make([]int, n)
+	for i := range positions {
+		positions[i] = first + i*step
 	}
-	return places
+	return positions
 }
 
 // ascending is a read-only table in which ascending[i] == i. KeyPositions returns slices of it to
 // avoid allocating in most cases.
-var ascending = func() (places [64]int) {
-	for i := range places {
-		places[i] = i
+var ascending = func() (positions [64]int) {
+	for i := range positions {
+		positions[i] = i
 	}
-	return places
+	return positions
 }()
 
 // OneKey reports whether args[1] is always the command's only key. Hot paths use it to avoid
@@ -130,18 +130,18 @@ type KeySpec struct {
 }
 
 // KeyAt returns a KeySpec for a single key at the given argument index.
-func KeyAt(place int, flags string) KeySpec { return KeySpec{Flags: flags, Index: place, Step: 1} }
+func KeyAt(index int, flags string) KeySpec { return KeySpec{Flags: flags, Index: index, Step: 1} }
 
 // KeysFrom returns a KeySpec for keys that run from the given argument index to the end of the
 // request.
-func KeysFrom(place int, flags string) KeySpec {
-	return KeySpec{Flags: flags, Index: place, Last: -1, Step: 1}
+func KeysFrom(index int, flags string) KeySpec {
+	return KeySpec{Flags: flags, Index: index, Last: -1, Step: 1}
 }
 
 // KeysCounted returns a KeySpec for keys that are preceded by their count, which is at the given
 // argument index.
-func KeysCounted(place int, flags string) KeySpec {
-	return KeySpec{Flags: flags, Index: place, Counted: true, Step: 1}
+func KeysCounted(index int, flags string) KeySpec {
+	return KeySpec{Flags: flags, Index: index, Counted: true, Step: 1}
 }
 
 // deriveKeys fills in the defaults for FirstKey, LastKey, KeyStep, FindKeys and KeySpecs, so that
@@ -194,14 +194,14 @@ func (s *Spec) FlagsOfKey(args [][]byte, i int) string {
 // If the count is invalid, the function still returns at least one key, and leaves it to the
 // command to report the error.
 func findCountedKeys(before []KeySpec, counted KeySpec) func(args [][]byte) []int {
-	var places []int
+	var positions []int
 	for _, single := range before {
-		places = append(places, single.Index)
+		positions = append(positions, single.Index)
 	}
 	first := counted.Index + 1
 	return func(args [][]byte) []int {
 		n, _ := resp.ParseInt(args[counted.Index])
 		n = max(1, min(n, int64((len(args)-first)/counted.Step)))
-		return slices.Insert(KeyPositions(first, int(n), counted.Step), 0, places...)
+		return slices.Insert(KeyPositions(first, int(n), counted.Step), 0, positions...)
 	}
 }

@@ -152,9 +152,9 @@ func EachSize(e *store.Entry, f func(bytes int) bool) bool {
 	if store.IsBlob(e.Kind) {
 		return f(int(e.Bytes()))
 	}
-	var all store.Collection
-	all.View(e)
-	for _, part := range [...]*store.Collection{&all, all.Side()} {
+	var collection store.Collection
+	collection.View(e)
+	for _, part := range [...]*store.Collection{&collection, collection.Side()} {
 		if part == nil {
 			continue
 		}
@@ -205,7 +205,7 @@ func (c *Call) run(keepReply bool) {
 	if c.rejection == nil {
 		return
 	}
-	for _, k := range c.open[:c.opens] {
+	for _, k := range c.open[:c.numOpen] {
 		k.deleted = k.deleted || k.replaces // discarded by end
 	}
 	c.used.Reply = before.Reply

@@ -55,18 +55,18 @@ func isASCII(b []byte) bool { return bytes.IndexFunc(b, func(r rune) bool { retu
 
 // Every ID from 0 to MaxID must belong to a command or subcommand, so that IDs can index a slice.
 func TestLookup_IDsAreDense(t *testing.T) {
-	seen := 0
+	topLevel := 0
 	for id := range theTable.MaxID() + 1 {
 		s := theTable.ByID(uint16(id))
 		if int(s.ID) != id {
 			t.Fatalf("ByID(%[3]d) returned %[1]s, whose ID is %[2]d", s.FullName(), s.ID, id)
 		}
 		if s.Parent == nil {
-			seen++
+			topLevel++
 		}
 	}
-	if seen != len(theTable.All()) {
-		t.Fatalf("ByID returned %d top-level commands, want %d, as returned by All", seen, len(theTable.All()))
+	if topLevel != len(theTable.All()) {
+		t.Fatalf("ByID returned %d top-level commands, want %d, as returned by All", topLevel, len(theTable.All()))
 	}
 }
 

@@ -26,7 +26,7 @@ func TestMissing_ErrorExplainsUnsupportedRedisCommands(t *testing.T) {
 }
 
 func TestMissing_ListsNoImplementedCommand(t *testing.T) {
-	for name := range strings.FieldsSeq(missing) {
+	for name := range strings.FieldsSeq(missingCommands) {
 		if theTable.Find(name) != nil {
 			t.Errorf("%s is listed as missing, but the command table contains it", name)
 		}

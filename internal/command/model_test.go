@@ -68,7 +68,7 @@ func (m model) apply(index uint64, timestamp int64, limit int64, o op) (out opOu
 		}
 		m[key] = modelEntry{value, index, expireAt}
 	}
-	changed := func() {
+	reportOneKeyChanged := func() {
 		if !wantsOld {
 			out.kind = ResultInt
 			out.n = 1
@@ -101,7 +101,7 @@ func (m model) apply(index uint64, timestamp int64, limit int64, o op) (out opOu
 			delete(m, key)
 			out.version = index
 			out.expireAt = 0
-			changed()
+			reportOneKeyChanged()
 		}
 	case opIncr:
 		m.incr(&out, o, e, live, set)
@@ -128,10 +128,10 @@ func (m model) apply(index uint64, timestamp int64, limit int64, o op) (out opOu
 			delete(m, key)
 			out.version = index
 			out.expireAt = 0
-			changed()
+			reportOneKeyChanged()
 		default:
 			set(e.value, o.expireAt)
-			changed()
+			reportOneKeyChanged()
 		}
 	case opPersist:
 		switch {
@@ -141,7 +141,7 @@ func (m model) apply(index uint64, timestamp int64, limit int64, o op) (out opOu
 			out.status = wire.ConditionFailed
 		default:
 			set(e.value, 0)
-			changed()
+			reportOneKeyChanged()
 		}
 	case opCheck:
 		if e.version != o.ifVersion {
@@ -155,9 +155,9 @@ func (m model) apply(index uint64, timestamp int64, limit int64, o op) (out opOu
 		return opOutcome{version: index}
 	case opSwap:
 		a, b := o.swapped()
-		was := maps.Clone(m)
+		old := maps.Clone(m)
 		clear(m)
-		for key, e := range was {
+		for key, e := range old {
 			if db, plain := database.Split([]byte(key)); db == a || db == b {
 				key = string(database.AppendKey(nil, a+b-db, plain))
 				e.version = index
@@ -227,12 +227,12 @@ func drawOp(t *rapid.T, dst []byte, now int64, index uint64) []byte {
 		rapid.SampledFrom([]string{"", "0", "1", "-1", "-0", "01", " 1", "9223372036854775807", "-9223372036854775808", "x"}),
 		rapid.StringN(0, 40, 200),
 	).Draw(t, "value"))
-	at := rapid.OneOf(
+	expiry := rapid.OneOf(
 		rapid.Int64Range(now-3, now+10),
 		rapid.SampledFrom([]int64{0, -1, 1, 1<<63 - 1, -1 << 63}),
 	)
 	version := rapid.Uint64Range(0, index)
-	some := func(flags ...OpFlags) (all OpFlags) {
+	drawFlags := func(flags ...OpFlags) (all OpFlags) {
 		for _, f := range flags {
 			if rapid.IntRange(0, 2).Draw(t, "flag") == 0 {
 				all |= f
@@ -243,17 +243,17 @@ func drawOp(t *rapid.T, dst []byte, now int64, index uint64) []byte {
 	delta := rapid.OneOf(rapid.Int64Range(-3, 3), rapid.SampledFrom([]int64{1<<63 - 1, -1 << 63})).Draw(t, "delta")
 	switch rapid.SampledFrom([]int{opPut, opPut, opPut, opDelete, opIncr, opIncr, opAppend, opExpire, opExpire, opPersist, opGet, opClock, opCheck}).Draw(t, "op") {
 	case opPut:
-		return AppendPut(dst, key, value, PutOp{some(IfAbsent, IfPresent, IfVersion, KeepTTL, ReturnOld), at.Draw(t, "at"), version.Draw(t, "version")})
+		return AppendPut(dst, key, value, PutOp{drawFlags(IfAbsent, IfPresent, IfVersion, KeepTTL, ReturnOld), expiry.Draw(t, "at"), version.Draw(t, "version")})
 	case opDelete:
-		return AppendDelete(dst, key, DeleteOp{some(IfVersion, ReturnOld), version.Draw(t, "version")})
+		return AppendDelete(dst, key, DeleteOp{drawFlags(IfVersion, ReturnOld), version.Draw(t, "version")})
 	case opIncr:
-		return AppendIncr(dst, key, delta, at.Draw(t, "at"))
+		return AppendIncr(dst, key, delta, expiry.Draw(t, "at"))
 	case opAppend:
 		return AppendAppend(dst, key, value)
 	case opExpire:
-		return AppendExpire(dst, key, at.Draw(t, "at"), some(ExpireNX, ExpireXX, ExpireGT, ExpireLT, ReturnOld))
+		return AppendExpire(dst, key, expiry.Draw(t, "at"), drawFlags(ExpireNX, ExpireXX, ExpireGT, ExpireLT, ReturnOld))
 	case opPersist:
-		return AppendPersist(dst, key, some(ReturnOld))
+		return AppendPersist(dst, key, drawFlags(ReturnOld))
 	case opGet:
 		return AppendGet(dst, key)
 	case opCheck:
@@ -289,12 +289,12 @@ func drawEntry(t *rapid.T, now int64, index uint64) []byte {
 
 // collectOutcomes returns a Sink that appends each result to *outcomes. It panics if the results
 // arrive out of order.
-func collectOutcomes(into *[]opOutcome) Sink {
+func collectOutcomes(outcomes *[]opOutcome) Sink {
 	return SinkFunc(func(i int, r *Result) {
-		if i != len(*into) {
-			panic(fmt.Sprintf("got result %d, want result %d next", i, len(*into)))
+		if i != len(*outcomes) {
+			panic(fmt.Sprintf("got result %d, want result %d next", i, len(*outcomes)))
 		}
-		*into = append(*into, opOutcome{r.Status, r.Kind, r.Int, string(r.Bytes), r.Version, r.ExpireAt})
+		*outcomes = append(*outcomes, opOutcome{r.Status, r.Kind, r.Int, string(r.Bytes), r.Version, r.ExpireAt})
 	})
 }
 
@@ -371,10 +371,10 @@ func compareWithModel(t *rapid.T, table *store.Table, m model, now int64) {
 			t.Fatalf("key %q = %+v, want %+v", key, got, want)
 		}
 	}
-	img := table.NewView()
-	defer img.Close()
+	view := table.NewView()
+	defer view.Close()
 	inTable := 0
-	for scratch := img.Next(nil); len(scratch) > 0; scratch = img.Next(scratch) {
+	for scratch := view.Next(nil); len(scratch) > 0; scratch = view.Next(scratch) {
 		for i := range scratch {
 			if !Expired(scratch[i].ExpireAt, now) {
 				inTable++

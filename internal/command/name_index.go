@@ -4,7 +4,7 @@ import "math/bits"
 
 // maxPackedName is the length of the longest name that fits in two, possibly overlapping, 8-byte
 // words.
-const maxName = 16
+const maxPackedName = 16
 
 // packedName is a lowercased command name packed into two words. Together with the name's length,
 // the words identify the name.
@@ -61,7 +61,7 @@ func newNameIndex(names int) *nameIndex {
 
 // add inserts a name, which must be lowercase and not yet present.
 func (x *nameIndex) add(name string, value *Spec) {
-	if len(name) > maxName {
+	if len(name) > maxPackedName {
 		x.long = append(x.long, value)
 		return
 	}
@@ -88,7 +88,7 @@ func (x *nameIndex) bucket(name packedName, n int) *nameBucket {
 func (x *nameIndex) find(name []byte) *Spec {
 	n := len(name)
 	// The unsigned comparison also catches the empty name, which packName cannot handle.
-	if uint(n-1) >= maxName {
+	if uint(n-1) >= maxPackedName {
 		return findSpec(x.long, name)
 	}
 	return x.bucket(packName(name), n).value

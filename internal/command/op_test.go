@@ -60,9 +60,9 @@ func TestEntry_EncodingMatchesTheFormat(t *testing.T) {
 func TestEntry_HeaderFieldsRoundTrip(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		session := drawSession(t)
-		with := rapid.Bool().Draw(t, "with session")
+		hasSession := rapid.Bool().Draw(t, "with session")
 		entry := Begin(nil)
-		if with {
+		if hasSession {
 			entry = BeginSession(nil, session)
 		}
 		timestamp := rapid.Int64().Draw(t, "timestamp")
@@ -78,8 +78,8 @@ func TestEntry_HeaderFieldsRoundTrip(t *testing.T) {
 		if Timestamp(entry) != timestamp || Count(entry) != count {
 			t.Fatalf("timestamp, count = %d, %d, want %d, %d", Timestamp(entry), Count(entry), timestamp, count)
 		}
-		if got, ok := EntrySession(entry); ok != with || (ok && got != session) {
-			t.Fatalf("EntrySession() = %v, %v, want %v, %v", got, ok, session, with)
+		if got, ok := EntrySession(entry); ok != hasSession || (ok && got != session) {
+			t.Fatalf("EntrySession() = %v, %v, want %v, %v", got, ok, session, hasSession)
 		}
 	})
 }
@@ -94,18 +94,18 @@ func drawSession(t *rapid.T) (s Session) {
 func TestEntry_SetSessionAddsOrReplacesTheSession(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		session := drawSession(t)
-		plain := Begin(nil)
-		with := BeginSession(nil, drawSession(t))
+		noSession := Begin(nil)
+		otherSession := BeginSession(nil, drawSession(t))
 		want := BeginSession(nil, session)
-		for _, e := range []*[]byte{&plain, &with, &want} {
+		for _, e := range []*[]byte{&noSession, &otherSession, &want} {
 			SetTimestamp(*e, 42)
 			SetCount(*e, 2)
 			*e = AppendPut(AppendGet(*e, []byte("k")), []byte("k"), []byte("v"), PutOp{})
 		}
-		if got := SetSession(plain, session); !bytes.Equal(got, want) {
+		if got := SetSession(noSession, session); !bytes.Equal(got, want) {
 			t.Fatalf("SetSession on an entry without a session = %x, want %x", got, want)
 		}
-		if got := SetSession(with, session); !bytes.Equal(got, want) {
+		if got := SetSession(otherSession, session); !bytes.Equal(got, want) {
 			t.Fatalf("SetSession on an entry with a different session = %x, want %x", got, want)
 		}
 		if err := theTable.Validate(want); err != nil {
@@ -155,12 +155,12 @@ func TestEntry_ErrorNamesTheUnknownFeature(t *testing.T) {
 	valid := AppendPut(Begin(nil), []byte("key"), []byte("value"), PutOp{Flags: IfVersion, ExpireAt: 1})
 	// withByte returns a copy of valid with one byte replaced. Offset 0 holds the cluster version,
 	// and offsets 16 and 17 hold the op's code and flags.
-	changed := func(at int, b byte) []byte {
+	withByte := func(offset int, b byte) []byte {
 		entry := append([]byte(nil), valid...)
-		entry[at] = b
+		entry[offset] = b
 		return entry
 	}
-	two := func(first, second []byte) []byte {
+	twoOps := func(first, second []byte) []byte {
 		entry := append(append(Begin(nil), first...), second...)
 		SetCount(entry, 2)
 		return entry
@@ -170,18 +170,18 @@ func TestEntry_ErrorNamesTheUnknownFeature(t *testing.T) {
 		entry []byte
 		want  string
 	}{
-		{"version", changed(0, 31), "has version 31"},
-		{"code 0", changed(16, 0), "operation 0 is unknown"},
-		{"code 99", changed(16, 99), "operation 99 is unknown"},
+		{"version", withByte(0, 31), "has version 31"},
+		{"code 0", withByte(16, 0), "operation 0 is unknown"},
+		{"code 99", withByte(16, 99), "operation 99 is unknown"},
 		{"call of no command", AppendCall(Begin(nil), [][]byte{[]byte("nosuch")}), "\"nosuch\" is unknown to this version"},
-		{"code 255", changed(16, 255), "operation 255 is unknown"},
-		{"op flag", changed(17, 0x40), "operation 1 has flags 0x40"},
+		{"code 255", withByte(16, 255), "operation 255 is unknown"},
+		{"op flag", withByte(17, 0x40), "operation 1 has flags 0x40"},
 		{"flag of another op", append(Begin(nil), opGet, 1, 0), "operation 7 has flags 0x1"},
-		{"second op", two(AppendClock(nil), []byte{77, 0}), "operation 2 of 2: operation 77 is unknown"},
+		{"second op", twoOps(AppendClock(nil), []byte{77, 0}), "operation 2 of 2: operation 77 is unknown"},
 		{"trailing byte", append(append([]byte(nil), valid...), 0), "bytes follow"},
-		{"flush with another op", two(AppendFlush(nil, database.All), AppendClock(nil)), "must be the only"},
+		{"flush with another op", twoOps(AppendFlush(nil, database.All), AppendClock(nil)), "must be the only"},
 		{"split with another op",
-			two(AppendSplit(nil, Split{At: 7, Into: 12}), AppendClock(nil)), "must be the only"},
+			twoOps(AppendSplit(nil, Split{At: 7, Into: 12}), AppendClock(nil)), "must be the only"},
 		{"truncated session", BeginSession(nil, Session{})[:47], "ends within its session"},
 		{"empty", nil, "shorter than its header"},
 		{"huge key length", append(Begin(nil), opGet, 0, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01), "cut short"},

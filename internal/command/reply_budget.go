@@ -64,14 +64,14 @@ func ReplyBudgetOf(entry []byte) ReplyBudget {
 // bits, shifted left by the upper 5 bits. The encodings 0 and 1 are special, and mean no limit and
 // NoReplyBudget respectively.
 func packBudget(bytes int64) byte {
-	const least, most = 10, 15 << 31
+	const minBudget, maxBudget = 10, 15 << 31
 	switch {
-	case bytes == 0 || bytes > most:
+	case bytes == 0 || bytes > maxBudget:
 		return 0
 	case bytes < 0:
 		return 1
 	}
-	below := uint64(max(bytes, least) - 1)
+	below := uint64(max(bytes, minBudget) - 1)
 	exponent := bits.Len64(below) - 4
 	// Adding 1 to the encoding of below, rounded down, selects the next larger size.
 	return byte(exponent<<3 + int(below>>exponent) - 8 + 1)

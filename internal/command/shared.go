@@ -63,7 +63,7 @@ func (a *Applier) LockMembers(t *store.Table, entry []byte) (mask uint64, err er
 		}
 		mask |= stripes
 	}
-	a.loads.Flush()
+	a.prefetcher.Flush()
 	t.LockMask(mask)
 	a.locked = true
 	return mask, nil

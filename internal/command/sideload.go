@@ -34,19 +34,19 @@ type Sideload struct {
 }
 
 // Sideloads returns the lend and take ops in an entry. It returns nil if the entry is invalid.
-func Sideloads(entry []byte) (all []Sideload) {
+func Sideloads(entry []byte) (sideloads []Sideload) {
 	if !hasFlag(entry, entrySideload) {
 		return nil
 	}
 	err := eachOp(nil, entry, func(o *op) {
 		if o.code == opLend || o.code == opTake {
-			all = append(all, Sideload{uint64(o.delta), o.key, o.code == opLend})
+			sideloads = append(sideloads, Sideload{uint64(o.delta), o.key, o.code == opLend})
 		}
 	})
 	if err != nil {
 		return nil
 	}
-	return all
+	return sideloads
 }
 
 // take executes opTake. The result is InvalidArgument if no value with the op's number has been

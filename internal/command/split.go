@@ -33,19 +33,19 @@ func decodeSplit(entry []byte) (s Split, ok bool) {
 // Uses reports whether an entry uses any key for which match returns true. For a command that
 // accesses keys through a pattern, match is called with the part of the pattern before the first
 // asterisk, which contains the hash tag. SWAPDB counts as using every key. The entry must be valid.
-func (a *Applier) Uses(entry []byte, is func(key []byte) bool) (uses bool) {
+func (a *Applier) Uses(entry []byte, match func(key []byte) bool) (uses bool) {
 	h, ops, _ := decodeHeader(entry) // an invalid header yields no ops
-	try := func(key []byte) { uses = uses || is(key) }
+	visit := func(key []byte) { uses = uses || match(key) }
 	_ = a.op.check(h, ops, func(o *op) {
 		if o.code == opWatch && o.flags&watchPrefix != 0 {
 			return // a prefix belongs to no slot, since any partition can hold matching keys
 		}
 		uses = uses || o.code == opSwap
-		o.eachKey(try)
+		o.eachKey(visit)
 		if o.code == opCall {
 			for _, pattern := range o.spec.PatternsOf(o.args) {
 				before, _, _ := bytes.Cut(pattern, []byte("*"))
-				try(before)
+				visit(before)
 			}
 		}
 	})

@@ -41,8 +41,8 @@ func AppendStaged(dst []byte, e *store.Entry) []byte {
 
 // StagedSum returns the running checksum that results from adding chunk to the previous checksum,
 // prev. Bit 32 of the result is always set, so that it is never 0, which marks the first chunk.
-func StagedSum(before int64, chunk []byte) int64 {
-	return 1<<32 | int64(crc32.Update(uint32(before), crc32.IEEETable, chunk))
+func StagedSum(prev int64, chunk []byte) int64 {
+	return 1<<32 | int64(crc32.Update(uint32(prev), crc32.IEEETable, chunk))
 }
 
 // staging provides access to one key's staged value for the duration of a call. The two staging
@@ -59,7 +59,7 @@ func stagingOf(c *Call, key []byte) staging {
 
 // buffered returns the buffered bytes of the incomplete entry. ok is false unless the checksum of
 // the chunks staged so far equals sum.
-func (s staging) waiting(sum int64) (bytes []byte, ok bool) {
+func (s staging) buffered(sum int64) (bytes []byte, ok bool) {
 	e := s.call.Entry(s.buffer)
 	if e == nil || int64(le.Uint64(e.Value)) != sum {
 		return nil, false
@@ -104,7 +104,7 @@ func Stage(c *Call, key []byte, sum int64, chunk []byte) bool {
 	s := stagingOf(c, key)
 	if sum == 0 {
 		s.discard()
-	} else if _, ok := s.waiting(sum); !ok {
+	} else if _, ok := s.buffered(sum); !ok {
 		return false
 	}
 	head := le.AppendUint64(nil, uint64(StagedSum(sum, chunk)))
@@ -114,13 +114,13 @@ func Stage(c *Call, key []byte, sum int64, chunk []byte) bool {
 	stripe.Append(h, s.buffer, chunk, m)
 
 	// Move the complete entries from the buffer into the staged value.
-	all := c.Entry(s.buffer).Value[sumBytes:]
-	rest, ok := s.load(all, m.ExpireAt)
+	pending := c.Entry(s.buffer).Value[sumBytes:]
+	rest, ok := s.load(pending, m.ExpireAt)
 	if !ok {
 		s.discard()
 		return false
 	}
-	if len(rest) < len(all) {
+	if len(rest) < len(pending) {
 		stripe.Put(h, s.buffer, append(head, rest...), m)
 	}
 	// Renew the staged value's expiry, even if this chunk did not complete an entry.
@@ -137,7 +137,7 @@ func Stage(c *Call, key []byte, sum int64, chunk []byte) bool {
 func Install(c *Call, key []byte, sum, expireAt int64) bool {
 	s := stagingOf(c, key)
 	defer s.discard()
-	if rest, ok := s.waiting(sum); !ok || len(rest) > 0 || c.Entry(s.value) == nil {
+	if rest, ok := s.buffered(sum); !ok || len(rest) > 0 || c.Entry(s.value) == nil {
 		return false
 	}
 	EffectIsValue(c, key)
@@ -147,7 +147,7 @@ func Install(c *Call, key []byte, sum, expireAt int64) bool {
 	}
 	c.Copy(s.value, key, expireAt)
 	if e := c.Entry(key); e.Large() && c.effects != nil { // the change log encodes it later, outside the lock
-		c.effects.at(c.Now)
+		c.effects.setTime(c.Now)
 		c.effects.take(key, e)
 		c.recorded = true
 	}

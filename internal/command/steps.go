@@ -18,7 +18,7 @@ type Steps struct {
 
 // step locates one step in Steps.bytes. Its key is bytes[start:keyEnd], and its log entry is
 // bytes[keyEnd:end].
-type step struct{ from, middle, to int }
+type step struct{ start, keyEnd, end int }
 
 // Len returns the number of steps.
 func (s *Steps) Len() int { return len(s.steps) }
@@ -26,8 +26,8 @@ func (s *Steps) Len() int { return len(s.steps) }
 // All returns an iterator over the key and log entry of each step.
 func (s *Steps) All() iter.Seq2[[]byte, []byte] {
 	return func(yield func(key, entry []byte) bool) {
-		for _, at := range s.steps {
-			if !yield(s.bytes[at.from:at.middle], s.bytes[at.middle:at.to]) {
+		for _, st := range s.steps {
+			if !yield(s.bytes[st.start:st.keyEnd], s.bytes[st.keyEnd:st.end]) {
 				return
 			}
 		}
@@ -36,9 +36,9 @@ func (s *Steps) All() iter.Seq2[[]byte, []byte] {
 
 // Add appends a step that was recorded on another node.
 func (s *Steps) Add(key, entry []byte) {
-	from := len(s.bytes)
+	start := len(s.bytes)
 	s.bytes = append(append(s.bytes, key...), entry...)
-	s.steps = append(s.steps, step{from: from, middle: from + len(key), to: len(s.bytes)})
+	s.steps = append(s.steps, step{start: start, keyEnd: start + len(key), end: len(s.bytes)})
 }
 
 // RecordSteps empties steps, and makes subsequent calls to Apply record their commands' steps in
@@ -79,8 +79,8 @@ func (c *Call) RecordsSteps() bool { return c.steps != nil }
 // may be called only if RecordsSteps returns true.
 func (c *Call) RecordCommand(key []byte, args [][]byte) {
 	s := c.steps
-	at := step{from: len(s.bytes), middle: len(s.bytes) + len(key)}
+	st := step{start: len(s.bytes), keyEnd: len(s.bytes) + len(key)}
 	s.bytes = AppendCall(Begin(append(s.bytes, key...)), args)
-	at.to = len(s.bytes)
-	s.steps = append(s.steps, at)
+	st.end = len(s.bytes)
+	s.steps = append(s.steps, st)
 }

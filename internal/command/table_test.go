@@ -65,9 +65,9 @@ func TestNewTable_LikeInheritsUnsetFields(t *testing.T) {
 	if _, err := NewTable([]*Type{typ}); err != nil {
 		t.Fatal(err)
 	}
-	model := typ.Commands[0]
+	base := typ.Commands[0]
 	s := typ.Commands[1]
-	if s.Name != "t.sizes" || s.Arity != -2 || s.ID == model.ID || s.Flags != FlagReadOnly || s.Do == nil {
+	if s.Name != "t.sizes" || s.Arity != -2 || s.ID == base.ID || s.Flags != FlagReadOnly || s.Do == nil {
 		t.Errorf("t.sizes = %+v, want its own name, arity and ID, with Flags and Do inherited from t.size", s)
 	}
 }
@@ -75,7 +75,7 @@ func TestNewTable_LikeInheritsUnsetFields(t *testing.T) {
 // Each case makes one change that invalidates a complete type. The map key is text that the
 // resulting error must contain.
 func TestNewTable_RejectsAnInvalidType(t *testing.T) {
-	for want, spoil := range map[string]func(*Type){
+	for want, invalidate := range map[string]func(*Type){
 		"lacks Dump":                 func(typ *Type) { typ.Dump = nil },
 		"lacks Encoding":             func(typ *Type) { typ.Encoding = nil },
 		"lacks EventClass":           func(typ *Type) { typ.EventClass = 0 },
@@ -96,7 +96,7 @@ func TestNewTable_RejectsAnInvalidType(t *testing.T) {
 		typ := completeType("t.size")
 		other := completeType("other")
 		other.Kind = store.KindString
-		spoil(typ)
+		invalidate(typ)
 		if _, err := NewTable([]*Type{other, typ}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("NewTable returned %v, want an error containing %q", err, want)
 		}

@@ -78,8 +78,8 @@ func (s *Spec) MayWrite() bool {
 
 // ArgsFrom returns a function for Spec.FindChannels or Spec.FindDatabases that selects all
 // arguments from the given index onward.
-func ArgsFrom(place int) func(args [][]byte) [][]byte {
-	return func(args [][]byte) [][]byte { return args[place:] }
+func ArgsFrom(index int) func(args [][]byte) [][]byte {
+	return func(args [][]byte) [][]byte { return args[index:] }
 }
 
 // deriveTraits fills in the defaults for Role, Scope and Access, and adjusts the flags that depend

@@ -52,7 +52,7 @@ type KeyVersion struct {
 	Version uint64
 }
 
-var errNoCommit = errors.New("the entry is not a commit: expected checks, replies, a time and writes")
+var errNotCommit = errors.New("the entry is not a commit: expected checks, replies, a time and writes")
 
 // SplitCommit splits an entry built by Commit into its parts, which alias the entry. It returns an
 // error for any other entry, and for an entry that this release cannot apply.
@@ -74,7 +74,7 @@ func (t *Table) SplitCommit(entry []byte) (c CommitParts, err error) {
 		case c.writes != nil && o.code != opTransaction && o.code != opSplit && o.code != opCheck:
 			c.addWrite(&o)
 		case c.writes != nil:
-			return c, errNoCommit
+			return c, errNotCommit
 		case o.code == opCheck:
 			c.Checks = append(c.Checks, KeyVersion{o.key, o.ifVersion})
 		case o.code == opOnce:
@@ -84,12 +84,12 @@ func (t *Table) SplitCommit(entry []byte) (c CommitParts, err error) {
 			c.Time = o.expireAt
 			c.writes = rest
 		default:
-			return c, errNoCommit
+			return c, errNotCommit
 		}
 		ops = rest
 	}
 	if c.writes == nil || len(ops) > 0 || entry[offFlags]&(entryHasSession|entryLimits) != 0 {
-		return c, errNoCommit
+		return c, errNotCommit
 	}
 	return c, nil
 }
@@ -134,7 +134,7 @@ func (c *CommitParts) entryOf(ops []byte, count int) []byte {
 
 // CheckPasses evaluates a check at the given log time, in Unix milliseconds. passed reports whether
 // the check is satisfied, and expires reports whether the key or any of its fields has an expiry.
-func (a *Applier) CheckPasses(t *store.Table, check KeyVersion, timestamp int64) (holds, expires bool) {
+func (a *Applier) CheckPasses(t *store.Table, check KeyVersion, timestamp int64) (passed, expires bool) {
 	s, h := t.LockKey(check.Key)
 	defer s.Unlock()
 	e := &a.old
@@ -147,7 +147,7 @@ func (a *Applier) CheckPasses(t *store.Table, check KeyVersion, timestamp int64)
 // Touches reports whether an entry may read or modify any key for which match returns true.
 // Flushes, swaps, splits and commands with key patterns count as touching every key. Touches
 // returns false for an invalid entry.
-func (a *Applier) Touches(entry []byte, is func(key []byte) bool) (touches bool) {
+func (a *Applier) Touches(entry []byte, match func(key []byte) bool) (touches bool) {
 	h, ops, err := decodeHeader(entry)
 	o := &a.op
 	for i := uint32(0); i < h.count && err == nil && !touches; i++ {
@@ -157,7 +157,7 @@ func (a *Applier) Touches(entry []byte, is func(key []byte) bool) (touches bool)
 		case o.changesAllKeys(), o.code == opSplit, o.code == opCall && len(o.spec.PatternsOf(o.args)) > 0:
 			return true
 		default:
-			o.eachKey(func(key []byte) { touches = touches || is(key) })
+			o.eachKey(func(key []byte) { touches = touches || match(key) })
 		}
 	}
 	return touches

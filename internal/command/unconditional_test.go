@@ -7,8 +7,8 @@ import "testing"
 func TestUnconditional_IsTrueOnlyForAPlainPut(t *testing.T) {
 	key := []byte("k")
 	value := []byte("v")
-	two := AppendPut(AppendPut(Begin(nil), key, value, PutOp{}), key, value, PutOp{})
-	SetCount(two, 2)
+	twoPuts := AppendPut(AppendPut(Begin(nil), key, value, PutOp{}), key, value, PutOp{})
+	SetCount(twoPuts, 2)
 	for name, c := range map[string]struct {
 		entry []byte
 		want  bool
@@ -21,7 +21,7 @@ func TestUnconditional_IsTrueOnlyForAPlainPut(t *testing.T) {
 		"of a session":    {AppendPut(BeginSession(nil, Session{Seq: 1}), key, value, PutOp{}), false},
 		"delete":          {AppendDelete(Begin(nil), key, DeleteOp{}), false},
 		"increment":       {AppendIncr(Begin(nil), key, 1, 0), false},
-		"batch":           {two, false},
+		"batch":           {twoPuts, false},
 		"nothing":         {Begin(nil), false},
 		"nil entry":       {nil, false},
 	} {

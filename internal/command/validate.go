@@ -34,9 +34,9 @@ func (s *Spec) Validate(args [][]byte, maxValue int64) error {
 		return nil
 	}
 	// An argument of at most this length is valid as either a key or a value.
-	short := int(min(maxValue, wire.MaxKeyBytes))
+	alwaysAllowed := int(min(maxValue, wire.MaxKeyBytes))
 	for i, arg := range args {
-		if len(arg) <= short {
+		if len(arg) <= alwaysAllowed {
 			continue
 		}
 		if err := s.checkLong(args, i, maxValue); err != nil {
@@ -90,7 +90,7 @@ func CheckValue(v *rdb.Value, maxValue int64) error {
 // minExpansionLimit is the number of bytes by which a payload may always expand when it is
 // decompressed, even if max-value-bytes is lower. That setting limits individual elements, so a
 // collection may legitimately exceed it.
-const leastExpansion = 16 << 20
+const minExpansionLimit = 16 << 20
 
 // CheckPayload is like CheckValue for a DUMP payload. It also rejects a payload that would need too
 // much memory once decompressed. It does not reject a corrupt payload, because RESTORE reports that
@@ -99,11 +99,11 @@ func CheckPayload(payload []byte, maxValue int64) error {
 	switch size := rdb.ExpandedSize(payload); {
 	case size <= maxValue:
 		return nil
-	case size-int64(len(payload)) > max(maxValue, leastExpansion):
+	case size-int64(len(payload)) > max(maxValue, minExpansionLimit):
 		return errExpands
 	}
 	// The value as a whole exceeds maxValue, so decode it and check each element.
-	v, err := new(rdb.Restorer).RestoreAtMost(payload, len(payload)+leastExpansion/partBytes)
+	v, err := new(rdb.Restorer).RestoreAtMost(payload, len(payload)+minExpansionLimit/partBytes)
 	switch {
 	case errors.Is(err, rdb.ErrTooManyParts):
 		return errExpands

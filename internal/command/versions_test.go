@@ -16,12 +16,12 @@ import (
 func TestOps_AddedAfterRelease010HaveAClusterVersion(t *testing.T) {
 	// originalFlags maps each op code to the flags that it supported in release 0.1.0. Never change
 	// this table.
-	first := map[int]OpFlags{
+	originalFlags := map[int]OpFlags{
 		1: 0x3f, 2: 0x54, 3: 0x20, 4: 0, 5: 0x1f, 6: 0x10, 7: 0, 8: 0x1f, 9: 0x20, 10: 0x04, 11: 0,
 		12: 0, 13: 0x20, 14: 0x03, 15: 0x01, 16: 0xff, 17: 0, 18: 0, 19: 0x20, 20: 0, 21: 0, 22: 0,
 	}
 	for code := 1; code < len(formats); code++ {
-		flags, known := first[code]
+		flags, known := originalFlags[code]
 		for _, newer := range newerOps {
 			if int(newer.code) != code || newer.introduced <= clusterversion.V1 {
 				continue
@@ -42,7 +42,7 @@ func TestOps_AddedAfterRelease010HaveAClusterVersion(t *testing.T) {
 
 // newV4Table returns a command table in which a type, a command (T.MOVE) and a command option
 // (LOUD) were all introduced in cluster version 4.
-func laterTable(t *testing.T) *Table {
+func newV4Table(t *testing.T) *Table {
 	// mark implements T.MARK key value [QUIET] [LOUD], where LOUD is the option that version 4
 	// added.
 	mark := func(c *Call) {
@@ -93,7 +93,7 @@ func callAt(v clusterversion.Version, line string) []byte {
 // case, "loud" is a key and a value rather than the option. A nil gate stands for a fully upgraded
 // cluster.
 func TestCheckEntry_RejectsEntriesThatOlderNodesCannotApply(t *testing.T) {
-	table := laterTable(t)
+	table := newV4Table(t)
 	gate := &clusterversion.Gate{Behind: func(clusterversion.Version) []string { return []string{"a", "b"} }}
 	const advice = " needs cluster version 4: upgrade nodes a, b"
 	for _, c := range []struct {
@@ -122,7 +122,7 @@ func TestCheckEntry_RejectsEntriesThatOlderNodesCannotApply(t *testing.T) {
 // feature, its effects must be recorded as basic ops that version 1 understands, rather than as a
 // call.
 func TestApply_RunsAnEntryAtItsOwnVersionAndRecordsEffectsOfVersion1(t *testing.T) {
-	a := NewApplier(laterTable(t))
+	a := NewApplier(newV4Table(t))
 	data := store.New(store.Options{})
 	defer data.Close()
 	var effects Effects

@@ -90,8 +90,8 @@ func (c *conn) checkSession(r *request.Request) error {
 	}
 	// Only a retryable write command may name a predecessor. It must also have a key, unless it
 	// runs as a job.
-	switch own, _ := r.Locate(c.plan.Slots); {
-	case !r.Retryable, own < 0 && !r.AsksForJob, len(r.Ops) > 0, !r.DeclaresWrite:
+	switch firstPartition, _ := r.Locate(c.plan.Slots); {
+	case !r.Retryable, firstPartition < 0 && !r.AsksForJob, len(r.Ops) > 0, !r.DeclaresWrite:
 		return errPredecessor
 	case key.After >= key.Seq, key.Seq-key.Acked > command.MaxUnacked:
 		return errPredecessor

@@ -73,14 +73,14 @@ func TestBLMoveM_WaitingForMoreElementsDoesNotDelayOtherClients(t *testing.T) {
 	onPolicies(t, func(t *testing.T, h *harness.Harness) {
 		batch := h.Dial()
 		single := h.Dial()
-		other := h.Dial()
+		pusher := h.Dial()
 		batch.Send("BLMOVEM a b LEFT RIGHT 0 EXACTLY 2 BULK")
 		h.AwaitBlocked(1)
 		single.Send("BLPOP a 0")
 		h.AwaitBlocked(2)
-		other.Want(1, "RPUSH a 1")
+		pusher.Want(1, "RPUSH a 1")
 		single.WantNext([]any{"a", "1"})
-		other.Pipelined(func(p *resptest.Pipeline) {
+		pusher.Pipelined(func(p *resptest.Pipeline) {
 			p.Want(1, "RPUSH a 2")
 			p.Want(2, "RPUSH a 3")
 		})
@@ -181,25 +181,25 @@ func TestBLPop_ServesClientsInOrderOfArrival(t *testing.T) {
 func TestBLPop_BlockedClientFollowsTheLeader(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.Connect()
-	other := h.Connect()
-	wait := func() {
+	pusher := h.Connect()
+	block := func() {
 		t.Helper()
 		if got := c.Try("BLPOP a 0"); got != "" {
 			t.Fatalf("BLPOP on an empty list returned %q, want it to block", got)
 		}
 	}
 	push := func() {
-		other.Try("RPUSH a 1")
+		pusher.Try("RPUSH a 1")
 		p.Commit(1)
-		other.Ready()
+		pusher.Ready()
 	}
-	wait()
+	block()
 	push()
 	c.Ready() // the client was woken and has proposed its pop
 	p.Commit(1)
 	resptest.Check(t, c.Ready(), []any{"a", "1"})
 
-	wait()
+	block()
 	push()
 	// Pop from a third connection, because the pushing connection would wait for the blocked
 	// client.
@@ -219,13 +219,13 @@ func TestBLPop_BlockedClientFollowsTheLeader(t *testing.T) {
 	p.Node.PartitionSet().Writer.Submit(h.Engine.Partition([]byte("a")), h.Server.NowMs(),
 		command.AppendDelete(command.Begin(nil), []byte("a"), command.DeleteOp{}), nil)
 
-	wait()
+	block()
 	p.SetLeader("10.0.0.2:8342", h.Engine.Partition([]byte("a")).Number)
 	h.Server.CheckLeaders()
 	resptest.Check(t, c.Ready(), "-MOVED ...")
 	p.SetLeader("", h.Engine.Partition([]byte("a")).Number)
 	p.Change(func() { delete(p.LeaderErrors, h.Engine.Partition([]byte("a")).Number) })
-	wait()
+	block()
 	p.RemoveLeader(h.Engine.Partition([]byte("a")).Number)
 	h.Server.CheckLeaders()
 	resptest.Check(t, c.Ready(), "-UNBLOCKED ...")

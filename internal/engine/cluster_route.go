@@ -23,15 +23,15 @@ import (
 // If a request that spans partitions only reads, it can run on any node (optimistic.TwoStep).
 // Otherwise, it must run on the coordinator, which is the leader of partition 0
 // (optimistic.Coordinated).
-func (c *clusterConn) locateAnywhere(r *request.Request) error {
+func (c *clusterConn) route(r *request.Request) error {
 	e := c.engine
-	forCoordinator := r.ForCoordinator && isJob(r)
+	forCoordinator := r.ForCoordinator && canRunAsJob(r)
 	if !forCoordinator {
 		err := c.locate(r)
 		switch {
 		case err != request.ErrOnePartition:
 			return err
-		case isJob(r):
+		case canRunAsJob(r):
 		case !r.Native:
 			return request.ErrCrossSlot
 		default:
@@ -58,7 +58,7 @@ func (c *clusterConn) locateAnywhere(r *request.Request) error {
 }
 
 // canRunAsJob reports whether r can be executed as an optimistic job.
-func isJob(r *request.Request) bool {
+func canRunAsJob(r *request.Request) bool {
 	if r.Form != request.Single {
 		return r.Form == request.Transaction || r.Form == request.AllOrNothing || r.Form == request.Queued
 	}

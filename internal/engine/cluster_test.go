@@ -59,14 +59,14 @@ func TestCluster_WaitingReadsUseBoundedMemory(t *testing.T) {
 				conn.Session.Input(harness.Frame(uint32(i), wire.OpGet, 0, []byte(key[:60<<10])))
 			}
 		}
-		least := maxReadBytes
-		most := maxReadBytes + len(key)
+		wantMin := maxReadBytes
+		wantMax := maxReadBytes + len(key)
 		if name == "resp" { // RESP reads wait in the input buffer, without a copy
-			least = 0
-			most = 0
+			wantMin = 0
+			wantMax = 0
 		}
-		if held := conn.CopiedBytes(); held < least || held > most {
-			t.Errorf("%s: waiting reads hold %d bytes, want between %d and %d", name, held, least, most)
+		if held := conn.CopiedBytes(); held < wantMin || held > wantMax {
+			t.Errorf("%s: waiting reads hold %d bytes, want between %d and %d", name, held, wantMin, wantMax)
 		}
 		for conn.Session.Queue.Open > 0 || conn.Session.Paused {
 			for reads, _ := p.Waiting(); reads > 0; reads, _ = p.Waiting() {
@@ -87,13 +87,13 @@ func TestCluster_FullNodeRedirectsWritesToTheLeader(t *testing.T) {
 	h.Preload("much", 2<<20)
 	c := h.Connect()
 	n := h.ConnectNative()
-	here := h.KeyIn(0)
-	there := h.KeyIn(1)
+	localKey := h.KeyIn(0)
+	remoteKey := h.KeyIn(1)
 	p.SetLeader("10.0.0.2:7000", 1)
-	resptest.Check(t, c.Try("SET "+there+" v"), "-MOVED ...")
-	resptest.Check(t, c.Try("SET "+here+" v"), "-OOM ...")
-	harness.WantReply(t, "there", n.Put(there, "v"), wire.NotLeader, "")
-	harness.WantReply(t, "here", n.Put(here, "v"), wire.MemoryLimit, "")
+	resptest.Check(t, c.Try("SET "+remoteKey+" v"), "-MOVED ...")
+	resptest.Check(t, c.Try("SET "+localKey+" v"), "-OOM ...")
+	harness.WantReply(t, "there", n.Put(remoteKey, "v"), wire.NotLeader, "")
+	harness.WantReply(t, "here", n.Put(localKey, "v"), wire.MemoryLimit, "")
 }
 
 func TestCluster_WriteDuringALeaderTransferWaitsForItsRedirection(t *testing.T) {
@@ -115,15 +115,15 @@ func TestCluster_WriteDuringALeaderTransferWaitsForItsRedirection(t *testing.T) 
 func TestCluster_FailedWritesReportTheirOutcome(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.Connect()
-	elsewhere := &partition.NotLeaderError{Partition: 0, Addr: "10.0.0.2:7000", RedisClusterAddr: "10.0.0.2:7000"}
+	notLeader := &partition.NotLeaderError{Partition: 0, Addr: "10.0.0.2:7000", RedisClusterAddr: "10.0.0.2:7000"}
 	moved := fmt.Sprintf("-MOVED %d 10.0.0.2:7000\r\n", ring.Slot([]byte("a")))
 	for _, step := range []struct {
 		command string
 		fault   error
 		want    string
 	}{
-		{"SET a 1", elsewhere, moved},
-		{"DEL {a}1 {a}2", elsewhere, moved},
+		{"SET a 1", notLeader, moved},
+		{"DEL {a}1 {a}2", notLeader, moved},
 		{"INCR a", partition.ErrNoLeader, "-CLUSTERDOWN " + partition.ErrNoLeader.Error() + "\r\n"},
 		{"MSET {a}1 1 {a}2 2", partition.ErrUnknownOutcome, "-ERR " + partition.ErrUnknownOutcome.Error() + "\r\n"},
 		{"GETEX a EX 5", partition.ErrUnknownOutcome, "-ERR " + partition.ErrUnknownOutcome.Error() + "\r\n"},
@@ -150,7 +150,7 @@ func TestCluster_WaitingReadFailsIfTheReplicaIsReplaced(t *testing.T) {
 	n := h.ConnectNative()
 	h.Preload("k", 3)
 	part := h.Engine.Partition([]byte("k")).Number
-	for what, happens := range map[string]func(){
+	for name, inject := range map[string]func(){
 		"replaced": func() { p.Change(func() { p.EndReadError = partition.ErrNotHere }) },
 		"gone":     func() { p.Change(func() { p.NoReplica[part] = true }) },
 		"elsewhere": func() {
@@ -168,18 +168,18 @@ func TestCluster_WaitingReadFailsIfTheReplicaIsReplaced(t *testing.T) {
 		n.Session.Input(harness.Frame(1, wire.OpGet, 0, []byte("k")))
 		p.Grant(0, nil)
 		p.Grant(0, nil)
-		happens()
+		inject()
 		text := c.Ready()
 		reply := wire.Response{}
 		n.Poll()
-		if reply = n.One(n.Frames()); what == "elsewhere" {
+		if reply = n.One(n.Frames()); name == "elsewhere" {
 			if text != fmt.Sprintf("-MOVED %d 10.0.0.2:7000\r\n", ring.Slot([]byte("k"))) ||
 				reply.Status != wire.NotLeader {
-				t.Errorf("%s: got the replies %q and %+v, want MOVED and NOT_LEADER", what, text, reply)
+				t.Errorf("%s: got the replies %q and %+v, want MOVED and NOT_LEADER", name, text, reply)
 			}
 		} else if text != "-CLUSTERDOWN "+string(reply.Body)+"\r\n" || reply.Status != wire.Unavailable {
 			t.Errorf("%s: got the replies %q and %+v, want CLUSTERDOWN and UNAVAILABLE with "+
-				"the same message", what, text,
+				"the same message", name, text,
 				reply)
 		}
 	}
@@ -233,19 +233,19 @@ func TestSession_ReadsWaitForTheLastSeenIndex(t *testing.T) {
 	}
 	write(3)
 	c.Try("VEGA CONSISTENCY session", "GET "+key)
-	if asked := p.TakeBarriers(); len(asked) != 1 ||
-		asked[0] != (harness.ReadBarrier{Partition: 3, Level: wire.SessionReads, Arg: part.State().Index}) {
+	if barriers := p.TakeBarriers(); len(barriers) != 1 ||
+		barriers[0] != (harness.ReadBarrier{Partition: 3, Level: wire.SessionReads, Arg: part.State().Index}) {
 		t.Errorf("after writes made before selecting the level, the barriers are %v, want one for index %d",
-			asked, part.State().Index)
+			barriers, part.State().Index)
 	}
 	write(2)
 	c.Try("GET " + key)
-	if asked := p.TakeBarriers(); len(asked) != 1 || asked[0].Arg != part.State().Index || asked[0].Arg < 5 {
-		t.Errorf("after further writes, the barriers are %v, want one for index %d", asked, part.State().Index)
+	if barriers := p.TakeBarriers(); len(barriers) != 1 || barriers[0].Arg != part.State().Index || barriers[0].Arg < 5 {
+		t.Errorf("after further writes, the barriers are %v, want one for index %d", barriers, part.State().Index)
 	}
 	c.Try("GET " + h.KeyIn(4))
-	if asked := p.TakeBarriers(); len(asked) != 1 || asked[0].Arg != 0 {
-		t.Errorf("for a partition that the connection has not used, the barriers are %v, want one for index 0", asked)
+	if barriers := p.TakeBarriers(); len(barriers) != 1 || barriers[0].Arg != 0 {
+		t.Errorf("for a partition that the connection has not used, the barriers are %v, want one for index 0", barriers)
 	}
 }
 

@@ -124,7 +124,7 @@ func TestDurability_WritesAreInvisibleUntilDurable(t *testing.T) {
 		"SCAN":                   {Op: wire.OpScan, Body: wire.AppendScan(nil, 0, 1000, "")},
 		"COUNT":                  {Op: wire.OpCount},
 		"COMMAND":                harness.Command(0, 2, "GET", "created"),
-		"GET with the log index": {Op: wire.OpGet, Body: []byte(sibling(h, "set")), Flags: wire.FlagReceipt},
+		"GET with the log index": {Op: wire.OpGet, Body: []byte(siblingKey(h, "set")), Flags: wire.FlagReceipt},
 	} {
 		c := h.ConnectNative()
 		if got := c.BeforeSync(string(req.Append(nil))); got != "" {
@@ -156,15 +156,15 @@ func TestDurability_WritesAreInvisibleUntilDurable(t *testing.T) {
 
 	// The server's hello must be sent first, even if the client has pipelined requests behind its
 	// own hello.
-	hasty := h.Connect()
+	eager := h.Connect()
 	hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1}
-	harness.ParseServerHello(t, hasty.BeforeSync(string(hello.Append(nil))+string(put)+string(get)))
+	harness.ParseServerHello(t, eager.BeforeSync(string(hello.Append(nil))+string(put)+string(get)))
 
 	release()
 	for c, reply := range replies {
 		c.WantNext(reply)
 	}
-	for i, c := range append(waiting, writer, native, hasty) {
+	for i, c := range append(waiting, writer, native, eager) {
 		if c.Exchange("") == "" {
 			t.Errorf("connection %d did not receive a reply after the fsync", i)
 		}
@@ -172,7 +172,7 @@ func TestDurability_WritesAreInvisibleUntilDurable(t *testing.T) {
 }
 
 // siblingKey returns a nonexistent key that is in the same partition as key.
-func sibling(h *harness.Harness, key string) string {
+func siblingKey(h *harness.Harness, key string) string {
 	for i := 0; ; i++ {
 		if other := fmt.Sprint("sibling-", i); h.Engine.Partition([]byte(other)) == h.Engine.Partition([]byte(key)) {
 			return other

@@ -54,7 +54,7 @@ func (f fixture) do(r *request.Request) {
 //     they are unchanged.
 //   - "coordinator": the request must be sent to the two-phase commit coordinator.
 //   - "not yet": the request must wait for an earlier request on the connection.
-func (f fixture) choice(lines string) string {
+func (f fixture) admit(lines string) string {
 	switch err := f.backend.Admit(f.Request(strings.Split(lines, ";")...)); {
 	case err == request.ErrNeedsCoordinator:
 		return "coordinator"
@@ -92,10 +92,10 @@ func TestAdmit_ChoosesTheCheapestStrategyThatIsAtomic(t *testing.T) {
 			{"EVAL return 1 {a}", "script", "script"},
 			{"DBSIZE", "other", "other"},
 		} {
-			if got := single.choice(c.lines); got != c.single {
+			if got := single.admit(c.lines); got != c.single {
 				t.Errorf("strategy for %s on a single node = %q, want %q", c.lines, got, c.single)
 			}
-			if got := cluster.choice(c.lines); got != c.cluster {
+			if got := cluster.admit(c.lines); got != c.cluster {
 				t.Errorf("strategy for %s in a cluster = %q, want %q", c.lines, got, c.cluster)
 			}
 		}
@@ -106,7 +106,7 @@ func TestAdmit_ChoosesTheCheapestStrategyThatIsAtomic(t *testing.T) {
 // overtake the pending one. Writes may follow writes, and scripts may follow scripts in the same
 // partition.
 func TestAdmit_DelaysRequestsThatCouldOvertakePendingOnes(t *testing.T) {
-	for pending, followers := range map[string]map[string]string{
+	for pending, laterRequests := range map[string]map[string]string{
 		"SET {a} 1":         {"SET {b} 2": "direct", "GET {a}": "not yet", "EVAL return 1 {a}": "not yet"},
 		"EVAL return 1 {a}": {"EVAL return 1 {a}2": "script", "EVAL return 1 {b}": "not yet", "SET {a} 1": "not yet"},
 	} {
@@ -120,14 +120,14 @@ func TestAdmit_DelaysRequestsThatCouldOvertakePendingOnes(t *testing.T) {
 			if err := f.backend.Admit(r); err != nil || !f.backend.Execute(r, enginetest.NewReply()) {
 				t.Fatalf("the request was not left pending (Admit returned %v)", err)
 			}
-			for line, want := range followers {
-				if got := f.choice(line); got != want {
+			for line, want := range laterRequests {
+				if got := f.admit(line); got != want {
 					t.Errorf("strategy for %s = %q, want %q", line, got, want)
 				}
 			}
 			f.backend.Flush()
 			f.Next()
-			if got := f.choice("GET {a}"); got != "read" {
+			if got := f.admit("GET {a}"); got != "read" {
 				t.Errorf(`strategy for GET after the reply = %q, want "read"`, got)
 			}
 		})

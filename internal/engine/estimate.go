@@ -53,13 +53,13 @@ func requestedCount(c *request.Command) int {
 	if !c.Spec.NeedsLimits(c.Args) {
 		return 1
 	}
-	text := c.Args[len(c.Args)-1]
+	countArg := c.Args[len(c.Args)-1]
 	for i, arg := range c.Args[:len(c.Args)-1] {
 		if resp.EqualFold(arg, "count") {
-			text = c.Args[i+1]
+			countArg = c.Args[i+1]
 		}
 	}
-	count, _ := strconv.Atoi(string(text))
+	count, _ := strconv.Atoi(string(countArg))
 	return max(count, 1)
 }
 
@@ -82,10 +82,10 @@ func (e *Engine) bytesOfElements(key []byte, count int) int {
 	var elements store.Collection
 	elements.View(&entry)
 	n := max(elements.Len(), 1)
-	each := int(entry.Bytes()) / n
+	elementBytes := int(entry.Bytes()) / n
 	// A pop removes the first or last element, which may be much smaller than the average.
-	if entry.Kind == store.KindList && each > request.PromptReplyBytes {
-		each = min(each, len(elements.At(0).Value), len(elements.At(n-1).Value))
+	if entry.Kind == store.KindList && elementBytes > request.PromptReplyBytes {
+		elementBytes = min(elementBytes, len(elements.At(0).Value), len(elements.At(n-1).Value))
 	}
-	return each * min(count, n)
+	return elementBytes * min(count, n)
 }

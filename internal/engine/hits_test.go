@@ -49,14 +49,14 @@ func TestInfo_HitsAndMissesMatchRedisOnEveryPath(t *testing.T) {
 		"MEMORY USAGE x":           "keyspace_hits:0\r\nkeyspace_misses:0\r\n",
 		"MEMORY USAGE none":        "keyspace_hits:0\r\nkeyspace_misses:0\r\n",
 	} {
-		for _, way := range []string{
+		for _, format := range []string{
 			"%s", "MULTI\r\n%s\r\nEXEC", "MULTI\r\nDEL {x}a\r\n%s\r\nEXEC",
 			`EVAL "return redis.call(unpack(ARGV))" 0 %s`,
 		} {
-			c.DoAll("CONFIG RESETSTAT", fmt.Sprintf(way, request))
+			c.DoAll("CONFIG RESETSTAT", fmt.Sprintf(format, request))
 			if info := c.Do("INFO stats"); !strings.Contains(info, want) {
 				t.Errorf("after %q, run as %q, INFO reports %.45q, want %q",
-					request, way, info[strings.Index(info, "keyspace_hits"):], want)
+					request, format, info[strings.Index(info, "keyspace_hits"):], want)
 			}
 		}
 	}

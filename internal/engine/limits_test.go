@@ -21,7 +21,7 @@ import (
 // earlier commands succeeded.
 
 // logEntryCount returns the total number of log entries across all partitions.
-func entriesOf(h *harness.Harness) (n uint64) {
+func logEntryCount(h *harness.Harness) (n uint64) {
 	for _, p := range h.Engine.Present() {
 		n += p.State().Index
 	}
@@ -32,14 +32,14 @@ func TestExec_WritesNoEntryIfItOnlyReads(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	c := h.Connect()
 	c.DoAll("HSET item name tea", "SET a 1", "SET b 2")
-	before := entriesOf(h)
+	before := logEntryCount(h)
 	resptest.Check(t, exec(c, "HGET item name", "MGET a b c", "EXISTS a b"), []any{"tea", []any{"1", "2", nil}, 2})
 	resptest.Check(t, exec(c, "SORT none", "BITFIELD a GET u8 0"), []any{[]any{}, []any{49}})
 	c.Want("+OK", "WATCH a b")
 	resptest.Check(t, exec(c, "GET a"), []any{"1"})
 	c.Want("+OK", "WATCH a")
 	resptest.Check(t, exec(c), []any{})
-	if added := entriesOf(h) - before; added != 0 {
+	if added := logEntryCount(h) - before; added != 0 {
 		t.Errorf("read-only transactions added %d log entries, want 0", added)
 	}
 
@@ -73,7 +73,7 @@ func TestLimits_ApplyToCommandsTransactionsAndScripts(t *testing.T) {
 	} {
 		// The "job" case adds a script to the transaction, which forces it to run on copies of the
 		// keys before it is logged. Where {k}n is incremented first, that write must be discarded.
-		for way, request := range map[string]string{
+		for mode, request := range map[string]string{
 			"alone":       line,
 			"transaction": "MULTI\r\nINCR {k}n\r\n" + line + "\r\nEXEC",
 			"job":         "MULTI\r\nEVAL return(1) 0\r\n" + line + "\r\nEXEC",
@@ -81,19 +81,19 @@ func TestLimits_ApplyToCommandsTransactionsAndScripts(t *testing.T) {
 		} {
 			want := want
 			// Reads inside a script are bounded by buffer-limit instead of output-limit.
-			if way == "script" && strings.HasPrefix(line, "LRANGE") {
+			if mode == "script" && strings.HasPrefix(line, "LRANGE") {
 				request = strings.Replace(request, "return redis", "return #redis", 1)
 				want = ":200"
 			}
 			c.Do("DEL {k}n")
 			if got := c.DoAll(request); !strings.Contains(got, want) {
-				t.Errorf("%.30s (%s) returned %.200q, want %q", line, way, got, want)
+				t.Errorf("%.30s (%s) returned %.200q, want %q", line, mode, got, want)
 			}
 			if want == ":200" {
 				continue
 			}
 			if got := resptest.Words(c.DoAll("LLEN {k}list", "EXISTS {k}result other {k}n")); got != "200 0" {
-				t.Fatalf("%.30s (%s) modified the data: LLEN and EXISTS returned %s, want 200 0", line, way, got)
+				t.Fatalf("%.30s (%s) modified the data: LLEN and EXISTS returned %s, want 200 0", line, mode, got)
 			}
 		}
 	}
@@ -209,7 +209,7 @@ func TestBackpressure_RejectsWritesWhoseReplyExceedsAFrame(t *testing.T) {
 	n := h.ConnectNative()
 	c.SetLarge("k", size)
 	c.Do(`EVAL "for i = 1, 3 do redis.call('RPUSH', 'l', redis.call('GET', 'k')) end" 0`)
-	long := regexp.MustCompile(`\$409600\r\n[^\r]*`)
+	largeValue := regexp.MustCompile(`\$409600\r\n[^\r]*`)
 	for _, test := range []struct{ request, want string }{
 		{"LPOP l 3", "refused "},
 		{"VEGA EXEC 0 3 LPOP l 3 2 LLEN l", "aborted "},
@@ -220,7 +220,7 @@ func TestBackpressure_RejectsWritesWhoseReplyExceedsAFrame(t *testing.T) {
 	} {
 		r := n.RoundTrip(harness.Command(0, 2, strings.Fields(test.request)...))
 		// Abbreviate the large values and the two expected errors.
-		got := long.ReplaceAllString(string(r.Body), "value")
+		got := largeValue.ReplaceAllString(string(r.Body), "value")
 		got = strings.NewReplacer("-"+command.ErrReplyLimit.Error(), "refused", "\r\n", " ",
 			"-"+request.Aborted(command.ErrReplyLimit).Error(), "aborted").Replace(got)
 		if got != test.want {

@@ -44,9 +44,9 @@ func TestScan_ReturnsLongKeysInShortPages(t *testing.T) {
 			}
 			cursor = resptest.Strings(reply)[0]
 		}
-		if least := keys * length / (2 * request.ScanPageBytes); pages < least {
+		if minPages := keys * length / (2 * request.ScanPageBytes); pages < minPages {
 			t.Errorf("%d partitions: SCAN used %d pages for %d bytes of keys, want at least %d",
-				partitions, pages, keys*length, least)
+				partitions, pages, keys*length, minPages)
 		}
 	}
 }

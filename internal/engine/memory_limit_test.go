@@ -22,15 +22,15 @@ import (
 // still fits within the memory limit after a restart.
 func TestCopy_IsChargedForTheMemoryNeededAfterARestart(t *testing.T) {
 	const limit = 4 << 20
-	var single, apart, chain string
+	var samePartition, crossPartition, chain string
 	for i := 1; i <= 20; i++ {
-		single += fmt.Sprintf("COPY {a}0 {a}%d\r\n", i)
-		apart += fmt.Sprintf("COPY {a}0 {b}%d\r\n", i)
+		samePartition += fmt.Sprintf("COPY {a}0 {a}%d\r\n", i)
+		crossPartition += fmt.Sprintf("COPY {a}0 {b}%d\r\n", i)
 		chain += fmt.Sprintf("COPY {a}%d {a}%d\r\n", i-1, i)
 	}
 	for name, request := range map[string]string{
-		"commands":             single,
-		"to another partition": apart,
+		"commands":             samePartition,
+		"to another partition": crossPartition,
 		"transaction":          "MULTI\r\n" + chain + "EXEC\r\n",
 		"script": resptest.Command("EVAL",
 			"for i = 1, 20 do redis.call('COPY', '{a}0', '{b}' .. i) end", "0"),

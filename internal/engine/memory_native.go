@@ -86,7 +86,7 @@ func (e *Engine) memoryPage(p *partition.Partition, body *keystats.Request, user
 	tally := tallies.Get().(*keystats.Tally)
 	defer tallies.Put(tally)
 	tally.Reset()
-	count := e.OnlyLive(p, e.Node.Now(), func(entry *store.Entry) {
+	addKey := e.OnlyLive(p, e.Node.Now(), func(entry *store.Entry) {
 		if user.Unrestricted() || user.MayOnKey(auth.MemoryUsage, entry.Key, 0) {
 			db, name := database.Split(entry.Key)
 			tally.AddKey(body, keystats.Key{
@@ -95,14 +95,14 @@ func (e *Engine) memoryPage(p *partition.Partition, body *keystats.Request, user
 			})
 		}
 	})
-	began := time.Now()
+	start := time.Now()
 	duty := snapshot.NewDutyCycle(time.Now)
-	for left := int(min(cmp.Or(body.Limit, memoryPageKeys), memoryPageKeys)); left > 0; left -= memoryStepKeys {
+	for remaining := int(min(cmp.Or(body.Limit, memoryPageKeys), memoryPageKeys)); remaining > 0; remaining -= memoryStepKeys {
 		if cmp.Or(e.Ctx.Err(), duty.Throttle(e.Ctx)) != nil {
 			return dataset.ErrShuttingDown
 		}
-		page.Cursor = p.Table.Scan(page.Cursor, memoryStepKeys, count)
-		if page.Cursor == 0 || time.Since(began) > memoryPageTime {
+		page.Cursor = p.Table.Scan(page.Cursor, memoryStepKeys, addKey)
+		if page.Cursor == 0 || time.Since(start) > memoryPageTime {
 			break
 		}
 	}

@@ -30,9 +30,9 @@ func TestMigrate_KeepsUnacknowledgedKeys(t *testing.T) {
 			}()
 		}
 	}()
-	at := strings.Replace(ln.Addr().String(), ":", " ", 1)
+	hostAndPort := strings.Replace(ln.Addr().String(), ":", " ", 1)
 	c := harness.New(t, harness.Options{}).Connect()
 	c.Want("+OK", "MSET a 1 b 2")
-	c.Want("-IOERR error or timeout reading to target instance", "MIGRATE "+at+` "" 0 200 KEYS a b`)
+	c.Want("-IOERR error or timeout reading to target instance", "MIGRATE "+hostAndPort+` "" 0 200 KEYS a b`)
 	c.Want([]any{nil, "2"}, "MGET a b")
 }

@@ -118,27 +118,27 @@ func TestNative_FailedWritesReportTheirOutcome(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.ConnectNative()
 	key := h.KeyIn(0)
-	other := h.KeyIn(1)
+	otherKey := h.KeyIn(1)
 	put := func(key string) harness.WriteItem {
 		return harness.WriteItem{Op: wire.OpPut, Body: wire.AppendPut(nil, 0, key, "v", 0, 0)}
 	}
-	elsewhere := &partition.NotLeaderError{Partition: 0, Addr: "10.0.0.2:7000"}
-	for fault, want := range map[error]wire.Status{elsewhere: wire.NotLeader,
+	notLeader := &partition.NotLeaderError{Partition: 0, Addr: "10.0.0.2:7000"}
+	for failure, want := range map[error]wire.Status{notLeader: wire.NotLeader,
 		partition.ErrNoLeader: wire.Unavailable, partition.ErrUnknownOutcome: wire.UnknownOutcome} {
 		for _, req := range []wire.Request{
 			{Op: wire.OpPut, Body: put(key).Body, Flags: wire.FlagReceipt},
 			harness.Command(0, 2, "DEL", key, "{"+key+"}2"),
 		} {
 			c.TryRequest(req)
-			p.Fail(fault)
+			p.Fail(failure)
 			c.Poll()
 			if r := c.One(c.Frames()); r.Status != want {
 				t.Errorf("%v returned %+v, want status %v", req.Op, r, want)
 			}
 		}
 		c.TryRequest(wire.Request{Op: wire.OpWriteBatch,
-			Body: harness.WriteBatchBody(put(key), put(other), put("{"+key+"}2"))})
-		p.Fail(fault, 0)
+			Body: harness.WriteBatchBody(put(key), put(otherKey), put("{"+key+"}2"))})
+		p.Fail(failure, 0)
 		p.Commit(1) // commit the entry of the other partition
 		c.Poll()
 		items := harness.ItemResults(t, c.One(c.Frames()))
@@ -148,14 +148,14 @@ func TestNative_FailedWritesReportTheirOutcome(t *testing.T) {
 		}
 	}
 	p.SetLeader("10.0.0.2:7000", 1)
-	c.TryRequest(wire.Request{Op: wire.OpWriteBatch, Body: harness.WriteBatchBody(put(key), put(other))})
+	c.TryRequest(wire.Request{Op: wire.OpWriteBatch, Body: harness.WriteBatchBody(put(key), put(otherKey))})
 	p.Commit(1)
 	c.Poll()
 	if items := harness.ItemResults(t, c.One(c.Frames())); items[0].Status != wire.OK ||
 		items[1].Status != wire.NotLeader {
 		t.Errorf("WRITEBATCH with one key on another node returned the items %+v, want OK and NOT_LEADER", items)
 	}
-	r := c.One(c.TryRequest(wire.Request{Op: wire.OpWriteBatch, Body: harness.WriteBatchBody(put(other))}))
+	r := c.One(c.TryRequest(wire.Request{Op: wire.OpWriteBatch, Body: harness.WriteBatchBody(put(otherKey))}))
 	if r.Status != wire.NotLeader || string(r.Leader) != "10.0.0.2:7000" {
 		t.Errorf("WRITEBATCH with all keys on another node returned %+v, want NOT_LEADER with the "+
 			"leader's address", r)
@@ -177,10 +177,10 @@ func TestNative_ScanPagesStayWithinOnePartition(t *testing.T) {
 	pages := map[int]int{}
 	keys := 0
 	for cursor := uint64(0); ; {
-		at := request.CursorPartition(cursor)
-		pages[at]++
+		current := request.CursorPartition(cursor)
+		pages[current]++
 		r := c.Call(wire.OpScan, wire.ScanKeysOnly, wire.AppendScan(nil, cursor, 20, ""))
-		if at == 4 {
+		if current == 4 {
 			if r.Status != wire.NotLeader {
 				t.Errorf("SCAN of a partition led by another node returned %v, want NOT_LEADER", r.Status)
 			}
@@ -200,17 +200,17 @@ func TestNative_ScanPagesStayWithinOnePartition(t *testing.T) {
 			if !ok {
 				break
 			}
-			if got := h.Engine.Partition(e.Key).Number; got != at {
-				t.Fatalf("a page of partition %d contains a key from partition %d", at, got)
+			if got := h.Engine.Partition(e.Key).Number; got != current {
+				t.Fatalf("a page of partition %d contains a key from partition %d", current, got)
 			}
 			keys++
 		}
 		if cursor = page.NextCursor; cursor == 0 {
 			break
 		}
-		if next := request.CursorPartition(cursor); next != at && cursor != uint64(at+1)<<request.CursorBits {
+		if next := request.CursorPartition(cursor); next != current && cursor != uint64(current+1)<<request.CursorBits {
 			t.Fatalf("a page of partition %d returned cursor %x, want the same partition or the "+
-				"start of the next", at, cursor)
+				"start of the next", current, cursor)
 		}
 	}
 	// Partitions 1, 2, 5 and 7 contribute keys. Partition 4 is led by another node.
@@ -229,7 +229,7 @@ func TestNative_ReceiptsReportTheGuaranteesProvided(t *testing.T) {
 	p.Change(func() { p.HasLease = true })
 	c := h.ConnectNative()
 	key := h.KeyIn(0)
-	ask := func(req wire.Request) wire.Response {
+	roundTrip := func(req wire.Request) wire.Response {
 		t.Helper()
 		got := c.TryRequest(req)
 		reads, writes := p.Waiting()
@@ -243,8 +243,8 @@ func TestNative_ReceiptsReportTheGuaranteesProvided(t *testing.T) {
 		return c.One(append(got, c.Frames()...))
 	}
 	put := wire.Request{Op: wire.OpPut, Body: wire.AppendPut(nil, 0, key, "v", 0, 0), Flags: wire.FlagReceipt}
-	first := ask(put)
-	second := ask(put)
+	first := roundTrip(put)
+	second := roundTrip(put)
 	if first.Term != 1 || first.Acks != wire.AcksQuorum || first.Index == 0 || second.Index <= first.Index ||
 		second.Index < second.Version {
 		t.Errorf("two PUTs returned %+v and %+v, want term 1, quorum acks and increasing indexes", first, second)
@@ -255,33 +255,33 @@ func TestNative_ReceiptsReportTheGuaranteesProvided(t *testing.T) {
 		wire.Local: wire.Local} {
 		get := wire.Request{Op: wire.OpGet, Body: []byte(key), Flags: wire.FlagReceipt | wire.FlagConsistency,
 			Consistency: level, ConsistencyArg: second.Index}
-		if r := ask(get); r.Consistency != want || r.Term != 1 || r.Index != second.Index ||
+		if r := roundTrip(get); r.Consistency != want || r.Term != 1 || r.Index != second.Index ||
 			string(r.Body) != "v" || r.Version != second.Version {
 			t.Errorf("GET at level %v returned %+v, want level %v and the index and version of the last PUT",
 				level, r, want)
 		}
-		if asked := p.TakeBarriers(); len(asked) != 1 || asked[0].Level != want ||
-			(level == wire.SessionReads && asked[0].Arg != second.Index) {
-			t.Errorf("GET at level %v requested the barriers %v, want one at level %v", level, asked, want)
+		if barriers := p.TakeBarriers(); len(barriers) != 1 || barriers[0].Level != want ||
+			(level == wire.SessionReads && barriers[0].Arg != second.Index) {
+			t.Errorf("GET at level %v requested the barriers %v, want one at level %v", level, barriers, want)
 		}
 	}
 	session := wire.Request{Op: wire.OpGet, Body: []byte(key), Flags: wire.FlagConsistency,
 		Consistency: wire.SessionReads}
-	if r := ask(session); r.Index != second.Index || r.Flags&wire.ReplyReceipt != 0 {
+	if r := roundTrip(session); r.Index != second.Index || r.Flags&wire.ReplyReceipt != 0 {
 		t.Errorf("GET at the session level returned %+v, want the index of the last PUT but no receipt", r)
 	}
 	absent := wire.Request{Op: wire.OpGet, Body: []byte("{" + key + "}absent"), Flags: wire.FlagReceipt}
-	if r := ask(absent); r.Status != wire.NotFound || r.Index != second.Index {
+	if r := roundTrip(absent); r.Status != wire.NotFound || r.Index != second.Index {
 		t.Errorf("GET of a missing key returned %+v, want NOT_FOUND with the index of the last PUT", r)
 	}
 	both := wire.Request{Op: wire.OpGetBatch, Body: harness.KeysBody(key, h.KeyIn(1)),
 		Flags: wire.FlagReceipt | wire.FlagConsistency, Consistency: wire.Local}
-	if r := ask(both); r.Consistency != wire.Local || r.Index != 0 || r.Term != 0 {
+	if r := roundTrip(both); r.Consistency != wire.Local || r.Index != 0 || r.Term != 0 {
 		t.Errorf("GETBATCH across two partitions returned %+v, want level local without an index or term", r)
 	}
 	incr := harness.Command(0, 3, "INCRBY", "{"+key+"}n", "5")
 	incr.Flags = wire.FlagReceipt
-	if r := ask(incr); r.Index != second.Index+1 || r.Version != r.Index || string(r.Body) != ":5\r\n" {
+	if r := roundTrip(incr); r.Index != second.Index+1 || r.Version != r.Index || string(r.Body) != ":5\r\n" {
 		t.Errorf("INCRBY returned %+v, want 5, with the next log index as its index and version", r)
 	}
 }
@@ -299,7 +299,7 @@ func TestNative_SessionsAreStoredInLogEntries(t *testing.T) {
 		id[i] = byte(now >> (56 - 8*i))
 	}
 	id[15] = 9
-	with := func(req wire.Request, seq, acked uint64) wire.Request {
+	withSession := func(req wire.Request, seq, acked uint64) wire.Request {
 		req.Flags |= wire.FlagSession
 		req.Session = id
 		req.Sequence = seq
@@ -318,7 +318,7 @@ func TestNative_SessionsAreStoredInLogEntries(t *testing.T) {
 	} {
 		seq := uint64(i + 1)
 		p.Entries = nil
-		c.TryRequest(with(req, seq, seq-1))
+		c.TryRequest(withSession(req, seq, seq-1))
 		_, writes := p.Waiting() // a WRITEBATCH has one entry per partition
 		p.Commit(writes)
 		c.Poll()
@@ -337,15 +337,15 @@ func TestNative_SessionsAreStoredInLogEntries(t *testing.T) {
 		}
 	}
 	plain := wire.Request{Op: wire.OpPut, Body: put.Body}
-	for what, req := range map[string]wire.Request{"sequence 0": with(plain, 0, 0),
-		"already acknowledged": with(plain, 5, 5)} {
+	for what, req := range map[string]wire.Request{"sequence 0": withSession(plain, 0, 0),
+		"already acknowledged": withSession(plain, 5, 5)} {
 		if r := c.One(c.TryRequest(req)); r.Status != wire.InvalidArgument {
 			t.Errorf("%s returned %+v, want INVALID_ARGUMENT", what, r)
 		}
 	}
 	id[0] = 0xff
 	// SESSION_EXPIRED makes the client continue with a new session.
-	if r := c.One(c.TryRequest(with(plain, 1, 0))); r.Status != wire.SessionExpired {
+	if r := c.One(c.TryRequest(withSession(plain, 1, 0))); r.Status != wire.SessionExpired {
 		t.Errorf("a session with a start time in the far future returned %+v, want SESSION_EXPIRED", r)
 	}
 }

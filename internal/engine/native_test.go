@@ -24,17 +24,17 @@ func TestNative_PutsHonorTheirConditions(t *testing.T) {
 		harness.WantReply(t, "if version 0, key missing", put(wire.WriteIfVersion, "one", 0, 0), wire.OK, "")
 		harness.WantReply(t, "if absent, key exists", put(wire.WriteIfAbsent, "x", 0, 0), wire.AlreadyExists, "")
 		version := get().Version
-		wrong := put(wire.WriteIfVersion, "x", 0, version+1)
-		harness.WantReply(t, "if version, wrong version", wrong, wire.VersionMismatch, "")
-		if wrong.Version != version {
-			t.Errorf("the VERSION_MISMATCH reply has version %d, want the current version %d", wrong.Version, version)
+		mismatched := put(wire.WriteIfVersion, "x", 0, version+1)
+		harness.WantReply(t, "if version, wrong version", mismatched, wire.VersionMismatch, "")
+		if mismatched.Version != version {
+			t.Errorf("the VERSION_MISMATCH reply has version %d, want the current version %d", mismatched.Version, version)
 		}
-		right := put(wire.WriteIfVersion, "two", 0, version)
-		harness.WantReply(t, "if version, correct version", right, wire.OK, "")
-		if now := get(); string(now.Body) != "two" || now.Version != right.Version || right.Version <= version {
+		matched := put(wire.WriteIfVersion, "two", 0, version)
+		harness.WantReply(t, "if version, correct version", matched, wire.OK, "")
+		if got := get(); string(got.Body) != "two" || got.Version != matched.Version || matched.Version <= version {
 			t.Errorf(`GET after the PUT = %q with version %d, want "two" with version %d, which must exceed %d`,
-				now.Body, now.Version,
-				right.Version, version)
+				got.Body, got.Version,
+				matched.Version, version)
 		}
 		// With WriteReturnOld, the body is the byte 1 followed by the previous value.
 		harness.WantReply(t, "return old", put(wire.WriteReturnOld, "three", 0, 0), wire.OK, "\x01two")
@@ -59,11 +59,11 @@ func TestNative_GetReturnsMetadata(t *testing.T) {
 	harness.OnNativePolicies(t, func(t *testing.T, c *harness.Conn) {
 		c.Call(wire.OpPut, wire.WriteTTL, wire.AppendPut(nil, wire.WriteTTL, "k", "value", 5000, 0))
 		c.Put("for-ever", "")
-		for flags, rest := range map[uint8]string{wire.GetMeta: "value", wire.GetMeta | wire.GetNoValue: ""} {
+		for flags, wantValue := range map[uint8]string{wire.GetMeta: "value", wire.GetMeta | wire.GetNoValue: ""} {
 			r := c.Call(wire.OpGet, flags, []byte("k"))
 			var m wire.EntryMeta
 			value, err := m.Decode(r.Body)
-			if err != nil || string(value) != rest || m.RemainingMs != 5000 || m.ValueLen != 5 ||
+			if err != nil || string(value) != wantValue || m.RemainingMs != 5000 || m.ValueLen != 5 ||
 				m.ExpireAt != uint64(c.Harness.Clock.Now().UnixMilli()+5000) {
 				t.Errorf("GET with flags %d returned metadata %+v, value %q and error %v, want length 5 "+
 					"and a TTL of 5000 ms", flags, m, value, err)

@@ -15,7 +15,7 @@ import (
 
 // putNonString stores a hash with version 7 directly in the table, bypassing the log. The bytes
 // "packed" take the place of its encoded contents.
-func putOther(h *harness.Harness, key string) {
+func putNonString(h *harness.Harness, key string) {
 	p := h.Engine.Partition([]byte(key))
 	hash := p.Table.Hash([]byte(key))
 	stripe := p.Table.Stripe(hash)
@@ -28,7 +28,7 @@ func TestNative_ReadsRejectNonStringValues(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	c := h.ConnectNative()
 	h.Preload("text", 3)
-	putOther(h, "other")
+	putNonString(h, "other")
 	if r := c.Call(wire.OpGet, 0, []byte("other")); r.Status != wire.WrongType ||
 		strings.Contains(string(r.Body), "packed") {
 		t.Errorf("GET of a non-string key returned %+v, want WRONG_TYPE without the value", r)
@@ -72,7 +72,7 @@ func TestNative_TypeErrorRequiresAReadBarrier(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.ConnectNative()
 	key := h.KeyIn(0)
-	putOther(h, key)
+	putNonString(h, key)
 	for name, req := range map[string]wire.Request{"GET": {Op: wire.OpGet, Body: []byte(key)},
 		"SCAN": {Op: wire.OpScan, Body: wire.AppendScan(nil, 0, 100, "")}} {
 		for barrierErr, want := range map[error]wire.Status{nil: wire.WrongType,

@@ -39,12 +39,12 @@ func (c *conn) executeOther(r *request.Request, out *request.Reply) (pending boo
 	isScan := r.IsScan()
 	later.Step = taskStep{c}
 	c.engine.Background.Go(func() {
-		began := time.Now()
+		start := time.Now()
 		if err := background(later); err != nil {
 			later.W.Buf = nil
 			later.Err = dataset.ClientError(err, slot)
 		}
-		later.Runs = request.Runs{Count: 1, Time: time.Since(began)}
+		later.Runs = request.Runs{Count: 1, Time: time.Since(start)}
 		later.ChargeListing(c.client, isScan)
 		later.Done()
 	})
@@ -67,7 +67,7 @@ func (c *conn) executeQuery(r *request.Request, out *request.Reply) (task, error
 	switch r.Query.Code {
 	case wire.OpCount:
 		if e.Clustered && r.Level != wire.Local {
-			return e.listLater(r, nil, c.countBehindBarriers), nil
+			return e.listLater(r, nil, c.countAfterBarriers), nil
 		}
 		return c.afterPrepared(r, out, c.count)
 	case wire.OpMemory:
@@ -126,10 +126,10 @@ func (c *conn) executeCommand(r *request.Request, out *request.Reply) (task, err
 
 // swapDatabases executes SWAPDB.
 func (e *Engine) swapDatabases(r *request.Request, out *request.Reply) (task, error) {
-	a, b, invalid := request.ParseSwap(r.Commands[0].Args)
+	a, b, parseErr := request.ParseSwap(r.Commands[0].Args)
 	switch {
-	case invalid != nil:
-		return nil, invalid
+	case parseErr != nil:
+		return nil, parseErr
 	case a == b:
 		out.W.OK()
 		return nil, nil

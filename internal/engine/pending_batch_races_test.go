@@ -64,13 +64,13 @@ func TestPendingBatch_ReadChecksKeyLocksUnderItsStripes(t *testing.T) {
 }
 
 // discardWorkspace is a remote.Workspace that discards the fetched values.
-type noCopies struct{}
+type discardWorkspace struct{}
 
-func (noCopies) Table() *store.Table { return nil }
+func (discardWorkspace) Table() *store.Table { return nil }
 
-func (noCopies) BeginSlowStep() error { return nil }
+func (discardWorkspace) BeginSlowStep() error { return nil }
 
-func (noCopies) Replace(string, int, func() error) error { return nil }
+func (discardWorkspace) Replace(string, int, func() error) error { return nil }
 
 // A two-step read first copies its keys and then confirms that they are unchanged. The confirmation
 // must detect every kind of intervening change, including a key that was created and deleted again.
@@ -79,11 +79,11 @@ func TestSecondStep_DetectsEveryChangeSinceTheFirst(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		l := newLockedPartition(t)
 		l.send("SET #a old").WantNext("+OK")
-		view := remote.NewClient(l.Engine.Dataset, func() {}).NewView(noCopies{})
+		view := remote.NewClient(l.Engine.Dataset, func() {}).NewView(discardWorkspace{})
 		defer view.End()
 		var last *remote.Confirmation
 		// isCurrent copies a key, calls between, and reports whether the copy is confirmed.
-		isCurrent := func(name string, meanwhile func()) bool {
+		isCurrent := func(name string, between func()) bool {
 			key := l.tag + name
 			var version uint64
 			suite.Eventually(t, "the first step succeeds", func() bool {
@@ -92,7 +92,7 @@ func TestSecondStep_DetectsEveryChangeSinceTheFirst(t *testing.T) {
 				version, _, err = view.Copy(1, key, l.Node.Now())
 				return err == nil // on a slow machine, the view may time out
 			})
-			meanwhile()
+			between()
 			got, err := view.Confirm([]remote.Read{{Key: key, Partition: 1, Version: version}}, false, wire.Linearizable)
 			if err != nil {
 				t.Fatal(err)
@@ -149,7 +149,7 @@ func TestFlush_WaitsForAJobThatListsKeysUntilItsReservationExpires(t *testing.T)
 		flush := func() bool { return n.Keyspace().Flush(t.Context(), 0, nil) == nil }
 		suite.Eventually(t, "a flush succeeds", flush)
 
-		view := remote.NewClient(s.Engine.Dataset, func() {}).NewView(noCopies{})
+		view := remote.NewClient(s.Engine.Dataset, func() {}).NewView(discardWorkspace{})
 		// The reservation is held until the test ends, as it would be by an endless script.
 		defer view.End()
 		view.Begin()
@@ -176,7 +176,7 @@ func TestListing_DoesNotBlockWritesWhileWaitingForAPartition(t *testing.T) {
 		servers := newCluster(t)
 		var views [2]*remote.View
 		for i := range views {
-			views[i] = remote.NewClient(servers[i].Engine.Dataset, func() {}).NewView(noCopies{})
+			views[i] = remote.NewClient(servers[i].Engine.Dataset, func() {}).NewView(discardWorkspace{})
 			views[i].Begin()
 			defer views[i].End()
 		}
@@ -209,21 +209,21 @@ func TestListing_DoesNotBlockWritesWhileWaitingForAPartition(t *testing.T) {
 func TestReservation_EndsWhenAnotherNodeBecomesTheCoordinator(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		var first *harness.Harness // the coordinator
+		var oldCoordinator *harness.Harness // the coordinator
 		var other *node.Node
 		for _, s := range newCluster(t) {
 			n := s.Node
-			if first == nil && n.PartitionSet().Reader.Leads(n.PartitionSet().Partitions()[0]) {
-				first = s
+			if oldCoordinator == nil && n.PartitionSet().Reader.Leads(n.PartitionSet().Partitions()[0]) {
+				oldCoordinator = s
 			} else {
 				other = n
 			}
 		}
 		partition := slices.IndexFunc(other.PartitionSet().Partitions(), other.PartitionSet().Reader.Leads)
-		if first == nil || partition < 1 {
+		if oldCoordinator == nil || partition < 1 {
 			t.Fatal("invalid test setup: want a coordinator, and a different node that leads another partition")
 		}
-		view := remote.NewClient(first.Engine.Dataset, func() {}).NewView(noCopies{})
+		view := remote.NewClient(oldCoordinator.Engine.Dataset, func() {}).NewView(discardWorkspace{})
 		view.Begin()
 		defer view.End()
 		began := time.Now()
@@ -233,7 +233,7 @@ func TestReservation_EndsWhenAnotherNodeBecomesTheCoordinator(t *testing.T) {
 			t.Fatal("WriteLocked() = false after Reserve, want true")
 		}
 
-		first.Node.HandOver(t.Context())
+		oldCoordinator.Node.HandOver(t.Context())
 		// On a slow machine, the reservation may expire before the coordinator has changed.
 		inTime := time.Since(began) < reserve.Longest/4
 		suite.Eventually(t, "the reservation is released",
@@ -252,7 +252,7 @@ func TestListing_IsNotCommittedWithoutItsReservation(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := leaderOf(newCluster(t), 0)
 		n := s.Node
-		view := remote.NewClient(s.Engine.Dataset, func() {}).NewView(noCopies{})
+		view := remote.NewClient(s.Engine.Dataset, func() {}).NewView(discardWorkspace{})
 		defer view.End()
 		suite.Eventually(t, "the partition votes no", func() bool {
 			view.Begin()

@@ -28,25 +28,25 @@ import (
 func TestLane_PiggybackedPopsDoNotConflictWithScripts(t *testing.T) {
 	const (
 		push = "r('RPUSH', '{a}q', 1, 2)"
-		rank = "r('ZADD', '{a}q', 1, 'x', 2, 'y')"
-		add  = "r('XADD', '{a}q', 1, 'f', 'v') r('XGROUP', 'CREATE', '{a}q', 'g', 0)"
+		zadd = "r('ZADD', '{a}q', 1, 'x', 2, 'y')"
+		xadd = "r('XADD', '{a}q', 1, 'f', 'v') r('XGROUP', 'CREATE', '{a}q', 'g', 0)"
 	)
 	for _, c := range []struct{ fill, pop, acknowledge string }{
 		{push, "BLPOP {a}empty {a}q 0", ""},
 		{push, "BLMPOP 0 1 {a}q LEFT", ""},
 		{push, "BLMOVE {a}q {a}active LEFT LEFT 0", "LSET {a}active 0 done"},
-		{rank, "BZPOPMIN {a}q 0", ""},
-		{add, "XREADGROUP GROUP g c BLOCK 0 STREAMS {a}q >", "XACK {a}q g 1"},
+		{zadd, "BZPOPMIN {a}q 0", ""},
+		{xadd, "XREADGROUP GROUP g c BLOCK 0 STREAMS {a}q >", "XACK {a}q g 1"},
 	} {
 		bubble.Run(t, c.pop, func(t *testing.T) {
 			l := newPipedLane(t)
 			l.eval(c.fill + " return 0")
 			l.finish(0)
-			l.other(1, strings.Fields(c.pop)...)
+			l.sendFromOther(1, strings.Fields(c.pop)...)
 			if c.acknowledge != "" {
 				worker := l.Harness.ConnectNative()
 				worker.TryRequest(worker.Numbered(1, strings.Fields(c.acknowledge)...))
-				l.appended(2)
+				l.awaitAppend(2)
 			}
 			before := l.logged.Load()
 			l.evalAndAwaitRun("r('EXISTS', '{a}q', '{a}active') return r('INCR', '{a}n')")
@@ -66,8 +66,8 @@ func TestBLPop_DoesNotOvertakeAPopInTheLane(t *testing.T) {
 		l.eval("return r('RPUSH', '{a}q', 1, 2)")
 		l.finish(2)
 		l.Send("BLPOP", "{a}q", 0)
-		l.appended(1)
-		l.other(2, "PERSIST", "{a}q") // makes later pops direct writes
+		l.awaitAppend(1)
+		l.sendFromOther(2, "PERSIST", "{a}q") // makes later pops direct writes
 		late := l.Harness.ConnectNative()
 		if got := late.One(late.TryRequest(late.Numbered(1, "BLPOP", "{a}q", "0"))); got.Status != wire.Busy {
 			t.Errorf("the second BLPOP returned status %v, want BUSY", got.Status)

@@ -26,8 +26,8 @@ import (
 func wantReadBarriers(p *harness.Peer, t *testing.T, partitions ...int) {
 	t.Helper()
 	var got []int
-	for _, asked := range p.TakeBarriers() {
-		got = append(got, asked.Partition)
+	for _, barrier := range p.TakeBarriers() {
+		got = append(got, barrier.Partition)
 	}
 	if !slices.Equal(got, partitions) {
 		t.Fatalf("read barriers were requested for partitions %v, want %v", got, partitions)
@@ -169,18 +169,18 @@ func TestReadBarrier_ForwardedSessionReadSeesAllCommittedWrites(t *testing.T) {
 	c := h.ConnectNative()
 	c.Session.State.FromNode = true
 	c.Session.Input(harness.Frame(1, wire.OpGet, 0, []byte(h.KeyIn(0))))
-	if asked := p.TakeBarriers(); !slices.Equal(asked, []harness.ReadBarrier{{Partition: 0, Level: wire.Lease}}) {
-		t.Errorf("requested the barriers %v, want one at the lease level", asked)
+	if barriers := p.TakeBarriers(); !slices.Equal(barriers, []harness.ReadBarrier{{Partition: 0, Level: wire.Lease}}) {
+		t.Errorf("requested the barriers %v, want one at the lease level", barriers)
 	}
 }
 
 func TestReadBarrier_FailureReachesEachReadOfItsPartition(t *testing.T) {
-	elsewhere := &partition.NotLeaderError{Addr: "10.0.0.2:7000", RedisClusterAddr: "10.0.0.2:7000"}
+	notLeader := &partition.NotLeaderError{Addr: "10.0.0.2:7000", RedisClusterAddr: "10.0.0.2:7000"}
 	for name, fail := range map[string]func(p *harness.Peer){
-		"refused": func(p *harness.Peer) { p.Grant(0, elsewhere) },
+		"refused": func(p *harness.Peer) { p.Grant(0, notLeader) },
 		"replaced": func(p *harness.Peer) {
 			p.Grant(0, nil)
-			p.Change(func() { p.EndReadError = elsewhere })
+			p.Change(func() { p.EndReadError = notLeader })
 		},
 	} {
 		h, p := harness.NewWithPeer(t, harness.Options{})

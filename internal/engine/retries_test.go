@@ -57,17 +57,17 @@ func TestSessions_ExecuteRetriedWritesOnceInARealCluster(t *testing.T) {
 				c := connect()
 				// Pop large elements without acknowledging the replies, until there is no space
 				// left to store another reply and the write is rejected with BUSY.
-				job := strings.Repeat("j", 900<<10)
+				element := strings.Repeat("j", 900<<10)
 				for sequence := uint64(1); ; sequence++ {
-					plain.Want(resptest.AnyInt, "RPUSH", key, job)
+					plain.Want(resptest.AnyInt, "RPUSH", key, element)
 					first := c.do(sequence, request...)
 					if strings.HasPrefix(first, "BUSY") && sequence > 1 {
 						break
 					}
-					if again := c.do(sequence, request...); !strings.Contains(first, job) || again != first ||
+					if retry := c.do(sequence, request...); !strings.Contains(first, element) || retry != first ||
 						sequence > 30 {
 						t.Fatalf("write %d returned %.80q and its retry %.80q, want the same element "+
-							"twice, and BUSY by write 30", sequence, first, again)
+							"twice, and BUSY by write 30", sequence, first, retry)
 					}
 				}
 				if n := plain.Int("LLEN", key); n != 1 {
@@ -78,7 +78,7 @@ func TestSessions_ExecuteRetriedWritesOnceInARealCluster(t *testing.T) {
 					t.Errorf("popping a small element returned %.80q, want the element", got)
 				}
 				c.acknowledged = 40
-				if got := c.do(41, request...); !strings.Contains(got, job) {
+				if got := c.do(41, request...); !strings.Contains(got, element) {
 					t.Errorf("after earlier replies were acknowledged, the pop returned %.80q, want "+
 						"the large element", got)
 				}
@@ -194,8 +194,8 @@ func TestScript_RetryAfterARestartWithAPeerAddressIsNotExecutedAgain(t *testing.
 func TestNative_RetriedPopReturnsTheSameElement(t *testing.T) {
 	harness.OnNativePolicies(t, func(t *testing.T, c *harness.Conn) {
 		harness.WantReply(t, "push", c.RoundTrip(harness.Command(0, 2, "RPUSH", "jobs", "a")), wire.OK, ":1\r\n")
-		for _, try := range []string{"first", "repeated"} {
-			harness.WantReply(t, try, c.RoundTrip(c.Numbered(1, "BLPOP", "jobs", "0")), wire.OK,
+		for _, attempt := range []string{"first", "repeated"} {
+			harness.WantReply(t, attempt, c.RoundTrip(c.Numbered(1, "BLPOP", "jobs", "0")), wire.OK,
 				resptest.Array(resptest.Bulk("jobs"), resptest.Bulk("a")))
 		}
 		harness.WantReply(t, "another", c.RoundTrip(c.Numbered(2, "BLPOP", "jobs", "0")), wire.OK, "*-1\r\n")

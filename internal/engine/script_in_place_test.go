@@ -33,7 +33,7 @@ import (
 
 // dumpTables returns a map from each key on the node to a description of its type, version, expiry
 // and value.
-func tablesOf(h *harness.Harness) map[string]string {
+func dumpTables(h *harness.Harness) map[string]string {
 	all := map[string]string{}
 	for _, p := range h.Engine.Present() {
 		view := p.Table.NewView()
@@ -60,12 +60,12 @@ func TestInPlaceAttempt_MatchesJobAndLogReplay(t *testing.T) {
 		var before map[string]string
 		t.Run("run", func(t *testing.T) {
 			h := harness.New(t, options)
-			direct := h.Connect()
+			inPlace := h.Connect()
 			job := harness.New(t, harness.Options{}).Connect()
 			datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 				for line := range strings.Lines(d.Input) {
 					line = "MULTI\r\n" + strings.TrimSuffix(line, "\n")
-					got, want := direct.Exchange(resptest.Inline(line, "PING x",
+					got, want := inPlace.Exchange(resptest.Inline(line, "PING x",
 						"EXEC")), job.Exchange(resptest.Inline(line, "ECHO x", "EXEC"))
 					if got != want && !strings.Contains(strings.ToUpper(line), "RAND") {
 						t.Errorf("%q returned %q in place, want %q, as returned by a job", line, got, want)
@@ -74,10 +74,10 @@ func TestInPlaceAttempt_MatchesJobAndLogReplay(t *testing.T) {
 				}
 				return d.Expected
 			})
-			before = tablesOf(h)
+			before = dumpTables(h)
 			undone += h.Engine.UndoneAttempts()
 		})
-		if after := tablesOf(harness.New(t, options)); !maps.Equal(before, after) {
+		if after := dumpTables(harness.New(t, options)); !maps.Equal(before, after) {
 			for key := range maps.Keys(before) {
 				if before[key] != after[key] {
 					t.Errorf("key %q differs after a restart:\nbefore: %.200s\n after: %.200s",
@@ -106,16 +106,16 @@ func TestInPlaceAttempt_LeavesSortedSetsInTheSameFormAfterARestart(t *testing.T)
 			const script = `"redis.call('DEL', 'z') redis.call('ZADD', 'z', ARGV[1], ARGV[2])"`
 			conn.Exchange(resptest.Inline(fmt.Sprintf("EVAL %s 1 z %d %s", script, score, strings.Repeat("m", 2000))))
 		}
-		before = tablesOf(h)
+		before = dumpTables(h)
 	})
-	if after := tablesOf(harness.New(t, options)); len(before) != 1 || !maps.Equal(before, after) {
+	if after := dumpTables(harness.New(t, options)); len(before) != 1 || !maps.Equal(before, after) {
 		t.Errorf("after a restart, the tables contain %.100q, want %.100q", after, before)
 	}
 }
 
 // writeThenCount is a script that writes keys in several partitions, publishes a message, and then
 // counts to ARGV[1] in order to take a controllable amount of time.
-const writeThen = `redis.call('INCR', 'n') redis.call('RPUSH', 'list', 'x') redis.call('DEL', 'old')
+const writeThenCount = `redis.call('INCR', 'n') redis.call('RPUSH', 'list', 'x') redis.call('DEL', 'old')
 redis.call('PUBLISH', 'news', 'x')
 for i = 1, tonumber(ARGV[1]) do end
 return redis.call('GET', 'n')`
@@ -133,11 +133,11 @@ func TestInPlaceAttempt_RollbackIsInvisibleToObservers(t *testing.T) {
 			h := harness.New(t, harness.Options{})
 			c := h.Connect()
 			c.Want("+OK", "SET old 1")
-			c.Want(resptest.Any, "SCRIPT LOAD", writeThen)
+			c.Want(resptest.Any, "SCRIPT LOAD", writeThenCount)
 			c.Want("+OK", "CONFIG SET notify-keyspace-events EA")
 			subscriber := subscribeToAll(h)
 
-			c.Want("1", "EVAL", writeThen, 0, test.count)
+			c.Want("1", "EVAL", writeThenCount, 0, test.count)
 			if undone := h.Engine.UndoneAttempts(); undone < test.undone {
 				t.Errorf("%d attempts were rolled back, want at least %d", undone, test.undone)
 			}
@@ -179,10 +179,10 @@ func TestInPlaceAttempt_IsAtomicAndDoesNotDeadlock(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	const move = "redis.call('DECR', ARGV[1]) redis.call('INCR', ARGV[2]) return 1"
 	h.Connect().Exchange("MSET a 0 b 0\r\n" + resptest.Command("SCRIPT", "LOAD", move))
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	for _, keys := range [][]string{{"a", "b"}, {"b", "a"}, {"a", "b"}, {"b", "a"}} {
 		c := h.Connect()
-		all.Go(func() {
+		wg.Go(func() {
 			for range 300 {
 				reply := resptest.Strings(c.Exchange(resptest.Command("EVAL", move, "0", keys[0], keys[1]) +
 					"MGET b a\r\n"))
@@ -193,7 +193,7 @@ func TestInPlaceAttempt_IsAtomicAndDoesNotDeadlock(t *testing.T) {
 			}
 		})
 	}
-	all.Wait()
+	wg.Wait()
 	h.Connect().Want([]any{"0", "0"}, "MGET a b")
 }
 
@@ -201,12 +201,12 @@ func TestInPlaceAttempt_BacksOffAfterRollbacks(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		h := harness.New(t, harness.Options{})
 		c := h.Connect()
-		c.Do("SCRIPT", "LOAD", writeThen)
+		c.Do("SCRIPT", "LOAD", writeThenCount)
 		countTo := func(n int) {
 			// Wait for other goroutines, because an attempt that finds a key locked does not count
 			// toward the backoff.
 			synctest.Wait()
-			c.Do("EVAL", writeThen, 0, n)
+			c.Do("EVAL", writeThenCount, 0, n)
 		}
 		for range 5 {
 			countTo(150_000)
@@ -239,9 +239,9 @@ func TestInPlaceAttempt_RejectsAnExpiredSession(t *testing.T) {
 		if r := c.RoundTrip(req); r.Status != wire.SessionExpired {
 			t.Errorf("a write in an expired session returned %v %q, want SESSION_EXPIRED", r.Status, r.Body)
 		}
-		before = tablesOf(h)
+		before = dumpTables(h)
 	})
-	if after := tablesOf(harness.New(t, options)); !maps.Equal(before, after) {
+	if after := dumpTables(harness.New(t, options)); !maps.Equal(before, after) {
 		t.Errorf("the data changed across a restart:\nbefore: %v\n after: %v", before, after)
 	}
 }
@@ -250,11 +250,11 @@ func TestInPlaceAttempt_RejectsAnExpiredSession(t *testing.T) {
 // time at which the pipeline arrived.
 func TestInPlaceAttempt_LongPipelineDoesNotShortenExpiryTimes(t *testing.T) {
 	var h *harness.Harness
-	passes := false
+	ticking := false
 	h = harness.New(t, harness.Options{Server: func(o *server.Options) {
 		clock := o.Clock
 		o.Clock = func() time.Time { // each reading advances the clock by 20 ms
-			if passes {
+			if ticking {
 				h.Clock.Advance(20 * time.Millisecond)
 			}
 			return clock()
@@ -266,7 +266,7 @@ redis.call('SET', 'lock', 'x', 'PX', 500)
 return redis.call('PEXPIRETIME', 'lock') - now[1] * 1000 - math.floor(now[2] / 1000) > 300`
 	c := h.Connect()
 	c.Do("SCRIPT", "LOAD", script)
-	passes = true
+	ticking = true
 	const n = 30
 	if got := c.Exchange(strings.Repeat(resptest.Command("EVAL", script, "0"), n)); got != strings.Repeat(":1\r\n", n) {
 		t.Errorf("the scripts returned %q, want 1 from each: a 500 ms lock must have more than 300 ms left", got)

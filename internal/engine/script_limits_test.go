@@ -82,10 +82,10 @@ func TestScript_IsAbortedWhenOthersWaitForIt(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			h := harness.New(t, harness.Options{})
 			h.Engine.SetTimeouts(time.Hour, 0)
-			ended := make(chan string, test.endless)
+			replies := make(chan string, test.endless)
 			for range test.endless {
 				c := h.Dial()
-				go func() { ended <- c.Do("EVAL", "while true do end", len(test.keys), test.keys) }()
+				go func() { replies <- c.Do("EVAL", "while true do end", len(test.keys), test.keys) }()
 			}
 			h.AwaitScripts(test.endless)
 			h.Engine.SetTimeouts(10*time.Millisecond, 0)
@@ -98,10 +98,10 @@ func TestScript_IsAbortedWhenOthersWaitForIt(t *testing.T) {
 			suite.Eventually(t, "an endless script is aborted", func() bool {
 				iterations *= 2
 				c.Do("EVAL", loop, len(test.keys), test.keys, iterations)
-				return len(ended) > 0
+				return len(replies) > 0
 			})
 			c.Want(1, "EVAL", loop, len(test.keys), test.keys, iterations)
-			resptest.Check(t, <-ended, resptest.Contains("the script or transaction was aborted without "+
+			resptest.Check(t, <-replies, resptest.Contains("the script or transaction was aborted without "+
 				"writing anything, because it ran for too long while other requests waited for it"))
 		})
 	}
@@ -129,7 +129,7 @@ func TestScript_IsChargedForMemoryRetainedByItsCommands(t *testing.T) {
 		c.BufferLimit = 32 << 20
 	}})
 	c := h.Connect()
-	idle := h.Server.Buffers.Used()
+	baseline := h.Server.Buffers.Used()
 	for _, call := range []string{
 		"'PUBLISH', 'c', s", "'EXISTS', s .. i", "'SET', 'k', s", "'SETRANGE', 'k' .. i, 1e6, 'x'",
 	} {
@@ -138,10 +138,10 @@ func TestScript_IsChargedForMemoryRetainedByItsCommands(t *testing.T) {
 		c.Want("-ERR the request was not executed because it needs more memory than buffer-limit...", "EVAL", source, 0)
 		c.Want(0, "DBSIZE")
 		c.Want("+OK", "SCRIPT FLUSH")
-		if used := h.Server.Buffers.Used(); used > idle+1<<10 { // allow for an entry in the slow log
-			t.Errorf("%s: %d bytes are still charged after the script, want at most 1 KiB", call, used-idle)
+		if used := h.Server.Buffers.Used(); used > baseline+1<<10 { // allow for an entry in the slow log
+			t.Errorf("%s: %d bytes are still charged after the script, want at most 1 KiB", call, used-baseline)
 		}
-		idle = h.Server.Buffers.Used()
+		baseline = h.Server.Buffers.Used()
 	}
 }
 
@@ -179,9 +179,9 @@ func TestScript_CanDeleteMoreDataThanItsMemoryBudget(t *testing.T) {
 func TestScript_ExtraMemoryIsOnlyForWritersReadingStoredValues(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	h.Preload("k", 1<<20)
-	const hoard = "local t = {} for i = 1, 100 do t[i] = redis.call('GET', 'k') end return #t"
-	connectWithRules(h, authtest.Reader("")).Want("-ERR not enough memory...", "EVAL", hoard, 0)
+	const read100MiB = "local t = {} for i = 1, 100 do t[i] = redis.call('GET', 'k') end return #t"
+	connectWithRules(h, authtest.Reader("")).Want("-ERR not enough memory...", "EVAL", read100MiB, 0)
 	c := h.Connect()
-	c.Want(100, "EVAL", hoard, 0)
+	c.Want(100, "EVAL", read100MiB, 0)
 	c.Want("-ERR not enough memory...", "EVAL", "return #('x'):rep(1e8)", 0)
 }

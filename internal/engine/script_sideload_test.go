@@ -35,9 +35,9 @@ func TestEval_CrossPartitionCommandsDoNotLogLargeCollections(t *testing.T) {
 	const copyElements, resultElements = 2048, 32 << 10
 	disk := vfs.NewMem()
 	h := harness.New(t, harness.Options{Dir: "data", FS: disk, Policy: wal.Always})
-	several := h.Connect()
-	one := harness.New(t, harness.Options{Settings: func(s *config.Server) { s.Partitions = 1 }}).Connect()
-	for _, c := range []*harness.Conn{several, one} {
+	partitioned := h.Connect()
+	reference := harness.New(t, harness.Options{Settings: func(s *config.Server) { s.Partitions = 1 }}).Connect()
+	for _, c := range []*harness.Conn{partitioned, reference} {
 		for _, command := range []string{"RPUSH {a}l %d", "RPUSH {b}l %d", "ZADD {a}z 1 %d", "HSET {a}h %d v",
 			"XADD {a}x * n %d", "XADD {b}x * n %d"} {
 			fillLarge(c, command, copyElements+100)
@@ -47,14 +47,14 @@ func TestEval_CrossPartitionCommandsDoNotLogLargeCollections(t *testing.T) {
 	if h.Engine.Partition([]byte("a")) == h.Engine.Partition([]byte("b")) {
 		t.Fatal("invalid test setup: the tags {a} and {b} map to the same partition")
 	}
-	same := func(request string) {
+	checkSame := func(request string) {
 		t.Helper()
 		request = strings.ReplaceAll(request, "; ", "\r\n") + "\r\n"
-		if got, want := several.Exchange(request), one.Exchange(request); got != want || strings.HasPrefix(got, "-") {
+		if got, want := partitioned.Exchange(request), reference.Exchange(request); got != want || strings.HasPrefix(got, "-") {
 			t.Fatalf("%q returned %.200q, want %.200q and no error", request, got, want)
 		}
 	}
-	logged := func() uint64 { return h.Node.Status().Stats().Log.RecordBytes }
+	logBytes := func() uint64 { return h.Node.Status().Stats().Log.RecordBytes }
 	for _, request := range []string{
 		"LMOVE {a}l {b}l LEFT RIGHT", "RPOPLPUSH {a}l {b}l", "BLMOVE {b}l {a}l RIGHT RIGHT 0",
 		"LMPOP 2 {b}no {a}l RIGHT COUNT 3",
@@ -67,19 +67,19 @@ func TestEval_CrossPartitionCommandsDoNotLogLargeCollections(t *testing.T) {
 		"MULTI; RENAME {a}l {c}l; RENAME {b}l {a}l; RENAME {c}l {b}l; LPOP {b}l; EXEC",
 		"SUNIONSTORE {b}s {a}s {c}no", "SREM {b}s 5; SMOVE {a}s {b}s 5", "MULTI; SADD {a}s new; COPY {a}s {c}s; EXEC",
 	} {
-		before := logged()
-		if same(request); logged()-before > 2000 {
-			t.Errorf("%s wrote %d bytes to the log, want at most 2000", request, logged()-before)
+		before := logBytes()
+		if checkSame(request); logBytes()-before > 2000 {
+			t.Errorf("%s wrote %d bytes to the log, want at most 2000", request, logBytes()-before)
 		}
 	}
 	// Compare all keys, and then compare them again after a simulated power failure.
 	for range 2 {
 		for _, tag := range []string{"{a}", "{b}", "{c}"} {
 			for _, kind := range "lzhxs" {
-				same(fmt.Sprintf("DUMP %s%c; TTL %[1]s%c", tag, kind))
+				checkSame(fmt.Sprintf("DUMP %s%c; TTL %[1]s%c", tag, kind))
 			}
 		}
-		several = harness.New(t, harness.Options{Dir: "data", FS: disk.CrashClone(nil), Policy: wal.Always}).Connect()
+		partitioned = harness.New(t, harness.Options{Dir: "data", FS: disk.CrashClone(nil), Policy: wal.Always}).Connect()
 	}
 }
 

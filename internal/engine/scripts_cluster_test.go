@@ -113,11 +113,11 @@ func TestEval_RetryThatOnlyReadsReturnsTheFirstReply(t *testing.T) {
 		servers := newCluster(t)
 		key, _ := ledKey(t, servers[0])
 		c := newNativeClient(servers[0])
-		for _, try := range []string{"first", "repeated"} {
+		for _, attempt := range []string{"first", "repeated"} {
 			got := c.do(1, "EVAL",
 				"if redis.call('EXISTS', KEYS[1]) == 1 then return 'taken' end redis.call('SET', KEYS[1], 1) return 'mine'", "1", key)
 			if got != resptest.Bulk("mine") {
-				t.Errorf(`%s attempt: EVAL returned %q, want "mine"`, try, got)
+				t.Errorf(`%s attempt: EVAL returned %q, want "mine"`, attempt, got)
 			}
 		}
 	})
@@ -153,13 +153,13 @@ func TestExec_LateFirstAttemptOfARolledBackTransactionWritesNothing(t *testing.T
 		c := newNativeClient(servers[0])
 		c.do(1, "SET", key, "no number")
 		commit := []string{"VEGA", "COMMIT", "1", key, "*", "3", "APPEND", key, "1", "2", "INCR", key}
-		repeated := c.do(2, commit...)
-		if got := c.do(3, "GETDEL", key); got != resptest.Bulk("no number") || repeated[0] != '-' {
+		stored := c.do(2, commit...)
+		if got := c.do(3, "GETDEL", key); got != resptest.Bulk("no number") || stored[0] != '-' {
 			t.Fatalf("VEGA COMMIT returned %q and left the value %q, want an error and an unchanged value",
-				repeated, got)
+				stored, got)
 		}
-		if got := c.do(2, commit...); got != repeated {
-			t.Errorf("the late attempt returned %q, want the stored reply %q", got, repeated)
+		if got := c.do(2, commit...); got != stored {
+			t.Errorf("the late attempt returned %q, want the stored reply %q", got, stored)
 		}
 		resptest.Check(t, c.do(4, "EXISTS", key), 0)
 	})

@@ -25,20 +25,20 @@ func TestEval_PartiallyCopiedStringsMatchASingleNode(t *testing.T) {
 	model := harness.New(t, harness.Options{}).Connect()
 	// offset returns a random offset just past a page boundary. Some calls below add almost a whole
 	// page (506 bytes or 4070 bits), so that the access straddles the next boundary.
-	place := func() int { return rng.IntN(length+2000)/512*512 + rng.IntN(5) }
+	offset := func() int { return rng.IntN(length+2000)/512*512 + rng.IntN(5) }
 	calls := []func() string{
-		func() string { return fmt.Sprintf("'GETBIT', k, %d", 8*place()+rng.IntN(8)) },
-		func() string { return fmt.Sprintf("'SETBIT', k, %d, %d", 8*place()+rng.IntN(8), rng.IntN(2)) },
+		func() string { return fmt.Sprintf("'GETBIT', k, %d", 8*offset()+rng.IntN(8)) },
+		func() string { return fmt.Sprintf("'SETBIT', k, %d, %d", 8*offset()+rng.IntN(8), rng.IntN(2)) },
 		func() string {
-			return fmt.Sprintf("'BITFIELD', k, 'INCRBY', 'u40', %d, 7, 'GET', 'u9', %d", 8*place()+4070, 8*place())
+			return fmt.Sprintf("'BITFIELD', k, 'INCRBY', 'u40', %d, 7, 'GET', 'u9', %d", 8*offset()+4070, 8*offset())
 		},
-		func() string { return fmt.Sprintf("'BITFIELD', k, 'GET', 'u40', %d", 8*place()+4070) },
-		func() string { return fmt.Sprintf("'BITFIELD_RO', k, 'GET', 'u40', %d", 8*place()+4070) },
-		func() string { return fmt.Sprintf("'SETRANGE', k, %d, 'abcdefgh'", place()+506) },
-		func() string { at := place(); return fmt.Sprintf("'GETRANGE', k, %d, %d", at-600, at+3) },
+		func() string { return fmt.Sprintf("'BITFIELD', k, 'GET', 'u40', %d", 8*offset()+4070) },
+		func() string { return fmt.Sprintf("'BITFIELD_RO', k, 'GET', 'u40', %d", 8*offset()+4070) },
+		func() string { return fmt.Sprintf("'SETRANGE', k, %d, 'abcdefgh'", offset()+506) },
+		func() string { at := offset(); return fmt.Sprintf("'GETRANGE', k, %d, %d", at-600, at+3) },
 		func() string { return "'GETRANGE', k, -700, -1" },
-		func() string { return fmt.Sprintf("'BITCOUNT', k, %d, %d, 'BIT'", 8*place()+3, 8*place()+5) },
-		func() string { return fmt.Sprintf("'BITPOS', k, %d, %d, -1, 'BIT'", rng.IntN(2), 8*place()-1) },
+		func() string { return fmt.Sprintf("'BITCOUNT', k, %d, %d, 'BIT'", 8*offset()+3, 8*offset()+5) },
+		func() string { return fmt.Sprintf("'BITPOS', k, %d, %d, -1, 'BIT'", rng.IntN(2), 8*offset()-1) },
 		func() string { return "'APPEND', k, 'tail'" },
 		func() string { return "'STRLEN', k" },
 		func() string { return "'EXPIRE', k, 100" },
@@ -95,12 +95,12 @@ func TestLane_BatchesInFlightShareAPartialCopy(t *testing.T) {
 		l.eval("return r('SETRANGE', '{a}s', 0, string.rep('7', 50000))")
 		l.finish(50000)
 		l.eval("return r('SETRANGE', '{a}s', 1000, '12')")
-		l.appended(1)
+		l.awaitAppend(1)
 		l.eval("r('APPEND', '{a}s', '3') return tonumber(r('GETRANGE', '{a}s', 999, 1002))")
-		l.appended(2)
+		l.awaitAppend(2)
 		l.peer.Commit(1)
 		l.eval("r('INCR', '{a}n') return tonumber(r('GETRANGE', '{a}s', -3, -1))")
-		l.appended(2)
+		l.awaitAppend(2)
 		l.finish(50000, 7127, 773)
 		l.wantEntries(4)
 	})

@@ -65,7 +65,7 @@ func newPipedLane(t *testing.T) *pipedLane {
 
 // awaitAppend waits until n entries are in flight, and then assigns a log index to the last one, as
 // Raft would.
-func (l *pipedLane) appended(n int) {
+func (l *pipedLane) awaitAppend(n int) {
 	l.T.Helper()
 	var writes int
 	suite.Eventually(l.T, "an entry is proposed", func() bool {
@@ -93,7 +93,7 @@ func (l *pipedLane) evalAndAwaitRun(script string) {
 
 // settle runs scripts in another partition to give the lane time to act. Tests call it before they
 // check that the lane has not proposed another entry.
-func (l *pipedLane) idle() {
+func (l *pipedLane) settle() {
 	c := l.Harness.Connect()
 	for range 20 {
 		c.Do("EVAL", "return 1", "1", "{b}")
@@ -101,9 +101,9 @@ func (l *pipedLane) idle() {
 }
 
 // sendFromOther sends a command from another client, and waits until it is the nth entry in flight.
-func (l *pipedLane) other(n int, args ...string) {
+func (l *pipedLane) sendFromOther(n int, args ...string) {
 	l.Harness.Connect().TryRaw(resptest.Command(args))
-	l.appended(n)
+	l.awaitAppend(n)
 }
 
 // finish commits all entries, grants all read barriers, and checks that the connection receives the
@@ -135,12 +135,12 @@ func TestLane_ProposesTheNextBatchBeforeTheLastOneIsCommitted(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		l := newPipedLane(t)
 		l.eval("r('RPUSH', '{a}list', 5, 6) r('SET', '{a}gone', 1) return r('INCR', '{a}n')")
-		l.appended(1)
+		l.awaitAppend(1)
 		l.eval("r('DEL', '{a}gone') r('INCR', '{a}n') return tonumber(r('LPOP', '{a}list'))")
-		l.appended(2)
+		l.awaitAppend(2)
 		// Each digit of the result, 103, shows one uncommitted write of the earlier scripts.
 		l.eval("return r('INCR', '{a}n') + 10 * r('EXISTS', '{a}gone') + 100 * r('LLEN', '{a}list')")
-		l.appended(3)
+		l.awaitAppend(3)
 		if got := l.Ready(); got != "" {
 			t.Errorf("received %q before the commit, want no reply", got)
 		}
@@ -155,11 +155,11 @@ func TestLane_LimitsTheBatchesInFlight(t *testing.T) {
 		l := newPipedLane(t)
 		for i := range 8 {
 			l.eval("return r('INCR', '{a}n')")
-			l.appended(i + 1)
+			l.awaitAppend(i + 1)
 		}
 		for range 3 {
 			l.eval("return r('INCR', '{a}n')")
-			l.idle()
+			l.settle()
 		}
 		l.wantEntries(8)
 		l.finish(1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11)
@@ -172,10 +172,10 @@ func TestLane_LimitsTheBytesInFlight(t *testing.T) {
 		const large = "return r('SETRANGE', '{a}' .. r('INCR', '{a}n'), 1500000, 'x')"
 		for i := range 2 {
 			l.eval(large)
-			l.appended(i + 1)
+			l.awaitAppend(i + 1)
 		}
 		l.eval(large)
-		l.idle()
+		l.settle()
 		l.wantEntries(2)
 		l.finish(1500001, 1500001, 1500001)
 	})
@@ -191,22 +191,22 @@ func TestLane_BatchFailsIfThePreviousBatchFails(t *testing.T) {
 		l := newPipedLane(t)
 		l.eval("return r('SETNX', '{a}lock', 1)")
 		l.finish(1)
-		l.other(1, "DEL", "{a}lock")
+		l.sendFromOther(1, "DEL", "{a}lock")
 		l.eval("r('INCR', '{a}n') return r('DEL', '{a}lock')")
-		l.appended(2)
+		l.awaitAppend(2)
 		l.eval(claim)
-		l.appended(3)
+		l.awaitAppend(3)
 		l.finish(0, 1)
 	})
 	bubble.Run(t, "previous batch only deletes", func(t *testing.T) {
 		l := newPipedLane(t)
 		l.eval("return r('SETNX', '{a}lock', 1)")
 		l.finish(1)
-		l.other(1, "DEL", "{a}lock")
+		l.sendFromOther(1, "DEL", "{a}lock")
 		l.eval("return r('DEL', '{a}lock')")
-		l.appended(2)
+		l.awaitAppend(2)
 		l.eval(claim)
-		l.idle()
+		l.settle()
 		l.finish(0, 1)
 	})
 }
@@ -216,11 +216,11 @@ func TestLane_BatchFailsIfThePreviousBatchFails(t *testing.T) {
 func TestLane_ChecksTheIndexAssignedByRaft(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		l := newPipedLane(t)
-		l.other(1, "SET", "{a}n", "100")
+		l.sendFromOther(1, "SET", "{a}n", "100")
 		l.eval("return r('INCR', '{a}n')")
-		l.appended(2)
+		l.awaitAppend(2)
 		l.eval("return r('INCR', '{a}n')")
-		l.appended(3)
+		l.awaitAppend(3)
 		l.finish(101, 102)
 	})
 }
@@ -228,14 +228,14 @@ func TestLane_ChecksTheIndexAssignedByRaft(t *testing.T) {
 func TestLane_ReadWaitsForObservedWritesAndIsNotLogged(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		l := newPipedLane(t)
-		l.other(1, "SET", "{a}n", "100")
+		l.sendFromOther(1, "SET", "{a}n", "100")
 		l.eval("return r('INCR', '{a}n')")
-		l.appended(2)
+		l.awaitAppend(2)
 		l.evalAndAwaitRun("return tonumber(r('GET', '{a}n'))")
 		l.finish(101, 101)
 
 		l.eval("return r('INCR', '{a}n')")
-		l.appended(1)
+		l.awaitAppend(1)
 		l.evalAndAwaitRun("return tonumber(r('GET', '{a}n'))")
 		if got := l.Ready(); got != "" {
 			t.Errorf("received %q before the commit, want no reply", got)
@@ -250,20 +250,20 @@ func TestLane_ReadWaitsForObservedWritesAndIsNotLogged(t *testing.T) {
 func TestLane_ReplyOnlyBatchDoesNotStallThePipeline(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		l := newPipedLane(t)
-		l.other(1, "SET", "{a}n", "100")
+		l.sendFromOther(1, "SET", "{a}n", "100")
 		l.eval("return r('INCR', '{a}n')")
-		l.appended(2)
+		l.awaitAppend(2)
 
 		poll := harness.Command(0, 2, "EVAL", "return redis.call('GET', KEYS[1])", "1", "{a}queue")
 		poll.Flags = wire.FlagSession
 		poll.Sequence = 1
 		binary.BigEndian.PutUint64(poll.Session[:], uint64(l.Harness.Server.NowMs()))
 		l.Harness.ConnectNative().TryRequest(poll)
-		l.appended(3)
+		l.awaitAppend(3)
 
 		// This script must still fail, and run again, when the first script's entry fails.
 		l.eval("return r('INCR', '{a}other') + r('INCR', '{a}n')")
-		l.appended(4)
+		l.awaitAppend(4)
 		l.finish(101, 103)
 	})
 }

@@ -33,7 +33,7 @@ func TestAgreedVersion_IsRaisedOnlyAfterAllNodesAreUpgraded(t *testing.T) {
 		for range 3 {
 			c.add(wal.Always)
 		}
-		c.settled(3)
+		c.awaitConverged(3)
 		c.put("key", "value")
 		for i := range c.nodes {
 			for _, n := range c.nodes {
@@ -41,7 +41,7 @@ func TestAgreedVersion_IsRaisedOnlyAfterAllNodesAreUpgraded(t *testing.T) {
 					t.Fatalf("after %d of 3 upgrades, AgreedVersion() = %d, want %d", i, v, clusterversion.Oldest)
 				}
 			}
-			c.stop(i)
+			c.powerOff(i)
 			c.opts[i].Cluster.NewestVersion = nextVersion
 			c.start(i)
 			// The controller runs on the meta group's leader, which may be any node. Instead of
@@ -52,7 +52,7 @@ func TestAgreedVersion_IsRaisedOnlyAfterAllNodesAreUpgraded(t *testing.T) {
 				t.Fatalf("after %d of 3 upgrades, AgreedVersion() = %d and RaiseVersion() = %v, want the "+
 					"oldest version and nil", i+1, metagroup.AgreedVersion(view), op)
 			}
-			c.settled(3)
+			c.awaitConverged(3)
 			if got := c.get("key"); got != "value" {
 				t.Fatalf("after %d upgrades, get(key) = %q, want %q", i+1, got, "value")
 			}
@@ -73,11 +73,11 @@ func TestAgreedVersion_BelowOldestIsRaisedWithoutWaitingForAllMembers(t *testing
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
-		c.settled(3)
-		c.stop(2)
+		c.awaitConverged(3)
+		c.powerOff(2)
 		// Restart the other nodes so that they no longer know the version of the stopped node.
 		for i := range 2 {
-			c.stop(i)
+			c.powerOff(i)
 			c.start(i)
 		}
 		n := c.nodes[0]
@@ -114,10 +114,10 @@ func TestAgreedVersion_MixedVersionsBootstrapOneCluster(t *testing.T) {
 	for _, versions := range [][]uint8{{newer, newer, newer}, {newer, newer, older}, {older, newer, newer}} {
 		bubble.Test(t, func(t *testing.T) {
 			addrs := freeAddrs(t, len(versions))
-			var all sync.WaitGroup
+			var wg sync.WaitGroup
 			for i, addr := range addrs {
-				all.Go(func() {
-					o := seeded(t, addr, addrs)
+				wg.Go(func() {
+					o := seedOptions(t, addr, addrs)
 					o.Cluster.NewestVersion = versions[i]
 					n, err := Open(o)
 					if err != nil {
@@ -138,7 +138,7 @@ func TestAgreedVersion_MixedVersionsBootstrapOneCluster(t *testing.T) {
 					}
 				})
 			}
-			all.Wait()
+			wg.Wait()
 		})
 	}
 }
@@ -148,7 +148,7 @@ func TestAgreedVersion_SoleMemberIsUpgradedAtStartup(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := &testCluster{t: t, version: clusterversion.Oldest}
 		c.add(wal.Always)
-		c.stop(0)
+		c.powerOff(0)
 		c.opts[0].Cluster.NewestVersion = 0
 		c.start(0)
 		if got := metagroup.AgreedVersion(c.nodes[0].meta.View()); got != clusterversion.Newest {

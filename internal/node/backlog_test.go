@@ -52,16 +52,16 @@ func (c *testCluster) holdRecords(i int) (release func()) {
 		defer close(done)
 		_, _ = n.meta.Propose(ctx, &meta.UpdateMember{Node: n.network.Describe()})
 	}()
-	end := sync.OnceFunc(func() { cancel(); <-done })
-	c.t.Cleanup(end)
+	stopProposal := sync.OnceFunc(func() { cancel(); <-done })
+	c.t.Cleanup(stopProposal)
 	suite.Eventually(c.t, "records are waiting for log space", func() bool {
-		waits := false
-		n.loop.DoAndWait(func() { waits = n.loop.HasBacklog() })
-		return waits
+		hasBacklog := false
+		n.loop.DoAndWait(func() { hasBacklog = n.loop.HasBacklog() })
+		return hasBacklog
 	})
 	return func() {
 		c.disks[i].SetLimit(math.MaxInt64)
-		end()
+		stopProposal()
 	}
 }
 
@@ -71,7 +71,7 @@ func TestBacklog_NoSnapshotIsPublishedWhileRecordsWaitForSpace(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 2, wal.Always)
-		c.settled(2)
+		c.awaitConverged(2)
 		n, p, _ := c.follower(0)
 		s := newTransfer(t, n, p, 1000)
 		i := 0
@@ -103,19 +103,19 @@ func TestBacklog_NoPeerReliesOnANodeWhoseRecordsWaitForSpace(t *testing.T) {
 		c := startPeers(t, 1, wal.Always)
 		n := c.nodes[0]
 		o := peerOptions(t, vfs.NewMem(), wal.Always)
-		asker := peers.NewNetwork(meta.Describe{ID: ring.NodeID{7}, Boot: 1}, metagroup.New(nil, nil, nil), peers.NewStates(), nil, nil)
-		peers.NewGossip(peers.GossipConfig{Network: asker})
-		if err := asker.Listen(transport.Options{Network: o.Network, Logger: n.logger}); err != nil {
+		caller := peers.NewNetwork(meta.NodeInfo{ID: ring.NodeID{7}, Boot: 1}, metagroup.New(nil, nil, nil), peers.NewStates(), nil, nil)
+		peers.NewGossip(peers.GossipConfig{Network: caller})
+		if err := caller.Listen(transport.Options{Network: o.Network, Logger: n.logger}); err != nil {
 			t.Fatal(err)
 		}
-		defer asker.Close()
+		defer caller.Close()
 		join, _ := json.Marshal(meta.Join{
 			Cluster: n.dir.Cluster, Partitions: n.dir.Partitions,
-			Node: meta.Describe{ID: asker.Self(), Boot: 1, Addr: "asker:1", PeerAddr: "asker:2", Capacity: 1},
+			Node: meta.NodeInfo{ID: caller.Self(), Boot: 1, Addr: "asker:1", PeerAddr: "asker:2", Capacity: 1},
 		})
 		release := c.holdRecords(0)
 		for _, kind := range []uint8{peers.CallInfo, peers.CallJoin} {
-			_, err := asker.Call(t.Context(), n.network.PeerAddr(), kind, join)
+			_, err := caller.Call(t.Context(), n.network.PeerAddr(), kind, join)
 			if err == nil || !strings.Contains(err.Error(), wal.ErrNoSpace.Error()) || n.dir.HadPeers() {
 				t.Errorf("call %d: error = %v, HadPeers() = %v; want ErrNoSpace and false",
 					kind, err, n.dir.HadPeers())
@@ -123,7 +123,7 @@ func TestBacklog_NoPeerReliesOnANodeWhoseRecordsWaitForSpace(t *testing.T) {
 		}
 		release()
 		suite.Eventually(t, "nodes can join once there is space", func() bool {
-			_, err := asker.Call(t.Context(), n.network.PeerAddr(), peers.CallJoin, join)
+			_, err := caller.Call(t.Context(), n.network.PeerAddr(), peers.CallJoin, join)
 			return err == nil
 		})
 		if !n.dir.HadPeers() {

@@ -54,7 +54,7 @@ func TestBackup_ContainsEveryAcknowledgedWriteAfterALeaderChange(t *testing.T) {
 	for _, policy := range policies {
 		bubble.Run(t, policy.String(), func(t *testing.T) {
 			c := startPeers(t, 3, policy)
-			c.settled(3)
+			c.awaitConverged(3)
 			want := map[string]string{}
 			put := func(prefix string) {
 				for i := range 30 {
@@ -82,7 +82,7 @@ func TestBackup_OnlyTheCoordinatorStartsABackup(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
-		c.settled(3)
+		c.awaitConverged(3)
 		leader := c.leader(0)
 		for _, n := range c.nodes {
 			if n == leader {
@@ -90,8 +90,8 @@ func TestBackup_OnlyTheCoordinatorStartsABackup(t *testing.T) {
 			}
 			suite.Eventually(t, "BeginAll on a follower returns NotLeaderError", func() bool {
 				_, _, err := n.backups.BeginAll(t.Context(), 0)
-				var elsewhere *partition.NotLeaderError
-				return errors.As(err, &elsewhere)
+				var notLeader *partition.NotLeaderError
+				return errors.As(err, &notLeader)
 			})
 		}
 	})

@@ -70,9 +70,9 @@ func beginBackupOf(t testing.TB, n *Node, p *partition.Partition) (info nodeapi.
 	if err != nil {
 		return info, err
 	}
-	for other := range partitions {
-		if other != p.Number {
-			n.backups.End(token, other)
+	for number := range partitions {
+		if number != p.Number {
+			n.backups.End(token, number)
 		}
 	}
 	info, _, err = n.backups.Read(t.Context(), token, p.Number, 0, nil)
@@ -154,15 +154,15 @@ func TestBackup_IsConsistentUnderConcurrentWrites(t *testing.T) {
 		}
 	})
 	for range 20 {
-		least := fmt.Sprintf("%09d", <-acknowledged)
+		lastAcked := fmt.Sprintf("%09d", <-acknowledged)
 		info, err := beginBackupOf(t, n, p)
 		if err != nil {
 			t.Fatal(err)
 		}
 		_, entries := entriesOf(t, readAll(t, n, info))
 		n.backups.End(info.Token, info.Partition)
-		if a, b := entries["{t}a"], entries["{t}b"]; a < least || b < least || b > a {
-			t.Errorf("backup has a = %s and b = %s, want a >= b >= %s (the last acknowledged value)", a, b, least)
+		if a, b := entries["{t}a"], entries["{t}b"]; a < lastAcked || b < lastAcked || b > a {
+			t.Errorf("backup has a = %s and b = %s, want a >= b >= %s (the last acknowledged value)", a, b, lastAcked)
 		}
 	}
 	close(stop)

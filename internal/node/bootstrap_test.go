@@ -32,7 +32,7 @@ func freeAddrs(t *testing.T, n int) []string {
 
 // seedOptions returns the options for a node with an empty disk, the peer address addr and the
 // given seed list (the --join addresses).
-func seeded(t *testing.T, addr string, seeds []string) Options {
+func seedOptions(t *testing.T, addr string, seeds []string) Options {
 	o := peerOptions(t, vfs.NewMem(), wal.Always, seeds...)
 	o.Cluster.PeerAddr = addr
 	return o
@@ -45,10 +45,10 @@ func TestBootstrap_NodesWithTheSameSeedsCreateOneCluster(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		addrs := freeAddrs(t, 3)
 		nodes := make([]*Node, len(addrs))
-		var all sync.WaitGroup
+		var wg sync.WaitGroup
 		for i, addr := range addrs {
-			all.Go(func() {
-				o := seeded(t, addr, addrs)
+			wg.Go(func() {
+				o := seedOptions(t, addr, addrs)
 				o.Partitions = 0
 				n, err := Open(o)
 				if err != nil {
@@ -62,7 +62,7 @@ func TestBootstrap_NodesWithTheSameSeedsCreateOneCluster(t *testing.T) {
 				}
 			})
 		}
-		all.Wait()
+		wg.Wait()
 		for i, n := range nodes {
 			if n == nil {
 				continue
@@ -85,9 +85,9 @@ func TestBootstrap_NodeRejectsWritesWhileAnotherClusterClaimsItsAddress(t *testi
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
-		c.settled(3)
+		c.awaitConverged(3)
 		lost := c.ids[0]
-		c.stop(0)
+		c.powerOff(0)
 		c.opts[0].FS = vfs.NewMem()
 		c.start(0)
 		n := c.nodes[0]

@@ -29,8 +29,8 @@ func missWrites(t *testing.T, save func(*snapshots.Scheduler, context.Context) e
 	for range 3 {
 		c.add(wal.Always)
 	}
-	c.settled(3)
-	c.stop(2)
+	c.awaitConverged(3)
+	c.powerOff(2)
 	want := map[string]string{}
 	for _, prefix := range []string{"a", "b", "c", "d"} {
 		c.putMany(want, prefix, 100, strings.Repeat(prefix, 7000))
@@ -66,7 +66,7 @@ func TestCatchUp_NeedsNoSnapshotAfterRestartsASplitAndAHungRead(t *testing.T) {
 		c.split(0, 1)
 		hung := make(chan struct{})
 		for i := range 2 {
-			c.stop(i)
+			c.powerOff(i)
 			c.start(i)
 			c.hooks[i].set(onRead(".wal", func() { <-hung }))
 		}
@@ -76,7 +76,7 @@ func TestCatchUp_NeedsNoSnapshotAfterRestartsASplitAndAHungRead(t *testing.T) {
 		})
 		c.putMany(want, "during", 10, "the hung read")
 		close(hung)
-		c.holdEverywhere(want)
+		c.awaitReplicated(want)
 		if got := c.nodes[2].status.Stats().Cluster.Snapshots.Received; got != 0 {
 			t.Errorf("the node received %d snapshots, want 0", got)
 		}
@@ -99,7 +99,7 @@ func TestCatchUp_NodeIsNotReadyWhileItLoadsASnapshot(t *testing.T) {
 			t.Error("WhyNotReady() is empty while a snapshot is loading, want a reason")
 		}
 		close(loaded)
-		c.holdEverywhere(want)
+		c.awaitReplicated(want)
 		suite.Eventually(t, "the node is ready", func() bool { return c.nodes[2].status.WhyNotReady() == "" })
 	})
 }
@@ -110,7 +110,7 @@ func TestReplaceAfter_DoesNotReplaceANodeThatIsStillLoading(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 4, wal.Always)
-		c.settled(3)
+		c.awaitConverged(3)
 		c.putMany(map[string]string{}, "k", 1000, strings.Repeat("x", 7000))
 		replicas := func() []string {
 			var all []string
@@ -122,7 +122,7 @@ func TestReplaceAfter_DoesNotReplaceANodeThatIsStillLoading(t *testing.T) {
 		}
 		before := replicas()
 		c.administer(wire.AdminRequest{Op: wire.AdminSettings, Key: "replace-after", Value: "4s"})
-		c.stop(3)
+		c.powerOff(3)
 		c.hooks[3].set(onRead(".wal", func() { time.Sleep(300 * time.Millisecond) }))
 		started := make(chan struct{})
 		go func() {

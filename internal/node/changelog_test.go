@@ -56,7 +56,7 @@ func TestChangeLog_NodeThatJoinsListsOnlyItsOwnPartitions(t *testing.T) {
 		c := &testCluster{t: t, history: time.Hour}
 		for range 4 {
 			c.add(wal.Never)
-			c.settled(min(len(c.nodes), 3))
+			c.awaitConverged(min(len(c.nodes), 3))
 		}
 		n := c.add(wal.Never)
 		suite.Eventually(t, "the node has a change log for exactly the partitions that it replicates", func() bool {

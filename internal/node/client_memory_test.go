@@ -37,7 +37,7 @@ func sessionAt(now int64, client int) command.Session {
 
 // getDel deletes key in the client session id and returns the result, which contains the old value.
 // The replicas store that reply in case the client retries.
-func (c *testCluster) take(key string, id command.Session) (r command.Result) {
+func (c *testCluster) getDel(key string, id command.Session) (r command.Result) {
 	suite.Eventually(c.t, "a leader replies", func() bool {
 		n := c.leader(c.partitionOf(key))
 		o := newOutcome()
@@ -58,9 +58,9 @@ func (c *testCluster) take(key string, id command.Session) (r command.Result) {
 func TestStoredReplies_StayWithinEveryReplicasBudget(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		const limit, job = 50_000, 5000
+		const limit, valueSize = 50_000, 5000
 		c := startPeers(t, 3, wal.Always)
-		c.settled(3)
+		c.awaitConverged(3)
 		small := budget.New(func() int64 { return limit })
 		c.nodes[0].set.Limiter.Clients.ChargeTo(small)
 		for _, n := range c.nodes[1:] {
@@ -71,32 +71,32 @@ func TestStoredReplies_StayWithinEveryReplicasBudget(t *testing.T) {
 		// budget.
 		const clients = 3
 		for client := range clients + 1 {
-			c.put(strconv.Itoa(client), strings.Repeat("j", job))
+			c.put(strconv.Itoa(client), strings.Repeat("j", valueSize))
 		}
 		c.put("small", strings.Repeat("j", 1000))
 		for client := range clients {
-			if r := c.take(strconv.Itoa(client), sessionAt(began, client)); len(r.Bytes) != job {
+			if r := c.getDel(strconv.Itoa(client), sessionAt(began, client)); len(r.Bytes) != valueSize {
 				t.Fatalf("client %d: getDel returned %d bytes and status %v, want %d bytes",
-					client, len(r.Bytes), r.Status, job)
+					client, len(r.Bytes), r.Status, valueSize)
 			}
 		}
 		suite.Eventually(t, "the other nodes learn that node 0's reply budget is full", func() bool {
 			return c.nodes[1].peers.AnyHasFlag(peers.RepliesFull) && c.nodes[2].peers.AnyHasFlag(peers.RepliesFull)
 		})
 		used := small.Used()
-		rejected := c.take(strconv.Itoa(clients), sessionAt(began, clients))
+		rejected := c.getDel(strconv.Itoa(clients), sessionAt(began, clients))
 		// Skip the check if so much time has passed that the stored replies may have been
 		// discarded.
-		if inTime := c.nodes[0].Now()-began < 4000; inTime && (used < clients*job || rejected.Status != wire.Busy) {
+		if inTime := c.nodes[0].Now()-began < 4000; inTime && (used < clients*valueSize || rejected.Status != wire.Busy) {
 			t.Errorf("budget use = %d bytes and status = %v, want at least %d bytes and Busy",
-				used, rejected.Status, clients*job)
+				used, rejected.Status, clients*valueSize)
 		}
-		if r := c.take("small", sessionAt(began, 9)); len(r.Bytes) != 1000 {
+		if r := c.getDel("small", sessionAt(began, 9)); len(r.Bytes) != 1000 {
 			t.Errorf("getDel(small) returned %d bytes and status %v, want 1000 bytes", len(r.Bytes), r.Status)
 		}
 		suite.Eventually(t, "the replies of dead clients are discarded", func() bool { return small.Used() < limit/4 })
 		suite.Eventually(t, "a retry of the rejected write succeeds", func() bool {
-			return len(c.take(strconv.Itoa(clients), sessionAt(began, clients)).Bytes) == job
+			return len(c.getDel(strconv.Itoa(clients), sessionAt(began, clients)).Bytes) == valueSize
 		})
 	})
 }

@@ -98,17 +98,17 @@ func TestClock_SmallBackwardStepLosesNoKeys(t *testing.T) {
 		clock := newFakeClock()
 		disk := vfs.NewMem()
 		n := open(t, clockedOptions(clock, disk, policy))
-		expiring := func(key string, d time.Duration) {
+		putWithTTL := func(key string, d time.Duration) {
 			t.Helper()
 			m := put(n, key, "1", command.PutOp{ExpireAt: n.Now() + d.Milliseconds()})
 			if err := write(t, n, m); err != nil {
 				t.Fatal(err)
 			}
 		}
-		expiring("before", time.Minute)
+		putWithTTL("before", time.Minute)
 		timestamp := n.set.Partition([]byte("before")).Group().State().Timestamp
 		clock.step(-5 * time.Second)
-		expiring("after", time.Minute)
+		putWithTTL("after", time.Minute)
 		for _, p := range n.set.Present() {
 			if s := p.Group().State().Timestamp; s != 0 && s < timestamp {
 				t.Errorf("%v: the log timestamp decreased by %d ms", policy, timestamp-s)
@@ -123,7 +123,7 @@ func TestClock_SmallBackwardStepLosesNoKeys(t *testing.T) {
 		clock.advance(59 * time.Second)
 		sweepAll(n)
 		for _, key := range []string{"before", "after"} {
-			if at, there := expiry(n, key); !there || at <= n.Now() {
+			if at, found := expiry(n, key); !found || at <= n.Now() {
 				t.Errorf("%v: key %q expired before its one-minute TTL", policy, key)
 			}
 		}
@@ -132,7 +132,7 @@ func TestClock_SmallBackwardStepLosesNoKeys(t *testing.T) {
 		n.mustSync(t)
 		sweepAll(n)
 		for _, key := range []string{"before", "after"} {
-			if _, there := expiry(n, key); there {
+			if _, found := expiry(n, key); found {
 				t.Errorf("%v: key %q still exists two minutes after it expired", policy, key)
 			}
 		}
@@ -163,8 +163,8 @@ func TestClock_ForwardStepExpiresOnlyKeysThatAreDue(t *testing.T) {
 	// The sweeper uses log time, which has not moved backward.
 	sweepAll(n)
 	for key, want := range map[string]bool{"minute": false, "day": true, "ever": true} {
-		if _, there := expiry(n, key); there != want {
-			t.Errorf("key %q exists = %v, want %v", key, there, want)
+		if _, found := expiry(n, key); found != want {
+			t.Errorf("key %q exists = %v, want %v", key, found, want)
 		}
 	}
 	closeNode(t, n)
@@ -179,24 +179,24 @@ func TestClock_WrongClockHasNoEffectOnceItIsCorrected(t *testing.T) {
 			clock := newFakeClock()
 			disk := vfs.NewMem()
 			n := open(t, clockedOptions(clock, disk, policy))
-			expiring := func(key string, d time.Duration) {
+			putWithTTL := func(key string, d time.Duration) {
 				t.Helper()
 				if err := write(t, n, put(n, key, "1", command.PutOp{ExpireAt: clock.now().Add(d).UnixMilli()})); err != nil {
 					t.Fatal(err)
 				}
 			}
-			is := func(when, key string, want bool) {
+			checkLive := func(when, key string, want bool) {
 				t.Helper()
-				if at, there := expiry(n, key); ((there && at > n.Now()) || (there && at == 0)) != want {
+				if at, found := expiry(n, key); ((found && at > n.Now()) || (found && at == 0)) != want {
 					t.Errorf("%v, restart=%v, %s: key %q is live = %v, want %v",
 						policy, restart, when, key, !want, want)
 				}
 			}
 			mustPut(t, n, "ever", "1")
-			expiring("before", time.Hour)
+			putWithTTL("before", time.Hour)
 			clock.step(year)
-			is("ahead", "before", false)
-			expiring("ahead", time.Hour)
+			checkLive("ahead", "before", false)
+			putWithTTL("ahead", time.Hour)
 			clock.step(-year)
 			// After a restart, only log time is still ahead, as in data directories written by
 			// older versions.
@@ -204,20 +204,20 @@ func TestClock_WrongClockHasNoEffectOnceItIsCorrected(t *testing.T) {
 				closeNode(t, n)
 				n = open(t, clockedOptions(clock, disk, policy))
 			}
-			expiring("after", 10*time.Minute)
+			putWithTTL("after", 10*time.Minute)
 			n.mustSync(t)
-			is("after the correction", "after", true)
-			is("after the correction", "ever", true)
+			checkLive("after the correction", "after", true)
+			checkLive("after the correction", "ever", true)
 			clock.advance(9 * time.Minute)
 			sweepAll(n)
 			n.mustSync(t)
 			sweepAll(n)
-			is("nine minutes later", "after", true)
+			checkLive("nine minutes later", "after", true)
 			closeNode(t, n)
 			n = open(t, clockedOptions(clock, disk, policy))
-			is("after a restart", "after", true)
+			checkLive("after a restart", "after", true)
 			clock.advance(2 * time.Minute)
-			is("eleven minutes later", "after", false)
+			checkLive("eleven minutes later", "after", false)
 			for _, p := range n.set.Present() {
 				if p.Group().LogTime().Ahead(n.Now()) {
 					t.Errorf("%v: log time of partition %d is still ahead", policy, p.Number)
@@ -251,7 +251,7 @@ func TestSweeper_ReleasesMemoryEvenIfNothingExpires(t *testing.T) {
 		t.Fatal(err)
 	}
 	sweepAll(n)
-	if now := n.set.Partitions()[0].Table.Stats().Mapped; now > full/2 {
-		t.Errorf("%d bytes are mapped after FLUSHALL, want at most half of the %d before", now, full)
+	if mapped := n.set.Partitions()[0].Table.Stats().Mapped; mapped > full/2 {
+		t.Errorf("%d bytes are mapped after FLUSHALL, want at most half of the %d before", mapped, full)
 	}
 }

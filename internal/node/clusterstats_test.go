@@ -24,7 +24,7 @@ func TestClusterStats_MatchTheStateOfTheCluster(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
-		c.settled(3)
+		c.awaitConverged(3)
 		partitions := len(c.nodes[0].set.Present())
 		for i := range 30 {
 			c.put(fmt.Sprint("k", i), "v")
@@ -64,10 +64,10 @@ func TestClusterStats_MatchTheStateOfTheCluster(t *testing.T) {
 			}
 			// Each partition and the meta group must have one leader and two followers, and every
 			// snapshot that was sent must have been received and installed.
-			x := &sum.Snapshots
+			snaps := &sum.Snapshots
 			return sum.Raft.Leaders == partitions+1 && sum.Raft.Followers == 2*(partitions+1) && sum.Raft.Applied >= 30 &&
-				sum.Reads.ByLevel["linearizable"] >= 30 && x.Installed >= 2 && x.Installed == x.Received && x.Sent == x.Received &&
-				x.SentBytes == x.ReceivedBytes && x.SentBytes > 0 && x.Sending == 0
+				sum.Reads.ByLevel["linearizable"] >= 30 && snaps.Installed >= 2 && snaps.Installed == snaps.Received && snaps.Sent == snaps.Received &&
+				snaps.SentBytes == snaps.ReceivedBytes && snaps.SentBytes > 0 && snaps.Sending == 0
 		})
 	})
 }
@@ -77,33 +77,33 @@ func TestClusterStats_MatchTheStateOfTheCluster(t *testing.T) {
 func TestClusterStats_IsolatedOrRemovedNodeIsDetached(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
-		c.settled(3)
-		left := c.nodes[0]
-		gone := c.nodes[2]
-		suite.Eventually(t, "the node has reached a leader", func() bool { return left.status.Detached() == "" })
+		c.awaitConverged(3)
+		survivor := c.nodes[0]
+		removed := c.nodes[2]
+		suite.Eventually(t, "the node has reached a leader", func() bool { return survivor.status.Detached() == "" })
 		for i := 1; i < 3; i++ {
 			c.nodes[i].Close()
 		}
 		c.nodes[1] = nil
 		c.nodes[2] = nil
 		time.Sleep(2 * peers.SilentMs * time.Millisecond) // simulated time
-		age, _ := left.gossip.SinceLastProbe()
+		age, _ := survivor.gossip.SinceLastProbe()
 		time.Sleep(time.Minute - age)
-		if why := left.status.Detached(); !strings.Contains(why, "for 1m0s") {
+		if why := survivor.status.Detached(); !strings.Contains(why, "for 1m0s") {
 			t.Errorf(`after a minute of isolation, Detached() = %q, want it to contain "for 1m0s"`, why)
 		}
 		suite.Eventually(t, "all partitions are reported to have lost their majority", func() bool {
-			s := left.status.Stats().Cluster
-			return s.Partitions.WithoutMajority == len(left.set.Present()) && s.Partitions.Degraded == s.Partitions.WithoutMajority
+			s := survivor.status.Stats().Cluster
+			return s.Partitions.WithoutMajority == len(survivor.set.Present()) && s.Partitions.Degraded == s.Partitions.WithoutMajority
 		})
 
 		c.start(1)
-		suite.Eventually(t, "the node is no longer detached", func() bool { return left.status.Detached() == "" })
+		suite.Eventually(t, "the node is no longer detached", func() bool { return survivor.status.Detached() == "" })
 		suite.Eventually(t, "the node is removed", func() bool {
 			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 			defer cancel()
-			_, err := left.Admin(ctx,
-				[]byte(fmt.Sprintf(`{"op":"remove","node":%q,"force":true}`, gone.nodeID.String())))
+			_, err := survivor.Admin(ctx,
+				[]byte(fmt.Sprintf(`{"op":"remove","node":%q,"force":true}`, removed.nodeID.String())))
 			return err == nil
 		})
 		c.start(2)
@@ -119,7 +119,7 @@ func TestClusterStats_NodeWithoutReplicasIsNotStandaloneAfterARestart(t *testing
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
-		c.settled(3)
+		c.awaitConverged(3)
 		n := c.nodes[2]
 		suite.Eventually(t, "the node is drained", func() bool {
 			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)

@@ -25,17 +25,17 @@ func TestConfirm_SyncedWriteSurvivesPowerLossUnderEveryPolicy(t *testing.T) {
 		for _, policy := range []wal.SyncPolicy{wal.Always, wal.EverySec, wal.Never} {
 			c.add(policy)
 		}
-		c.settled(3)
+		c.awaitConverged(3)
 		c.put("key", "precious")
 		for i, n := range c.nodes {
 			if confirmed := n.set.Confirm(t.Context(), ring.AllSlots, true); len(confirmed) != 1 {
 				t.Fatalf("node %d: Confirm() = %+v, want one partition", i, confirmed)
 			}
 			report, err := wal.Check(c.disks[i].CrashClone(nil), "data/log")
-			kept, _ := wal.Check(c.disks[i], "data/log")
-			if err != nil || report.Batches != kept.Batches {
+			intact, _ := wal.Check(c.disks[i], "data/log")
+			if err != nil || report.Batches != intact.Batches {
 				t.Errorf("node %d: after a power failure, wal.Check() = %d log batches, %v; want %d, nil",
-					i, report.Batches, err, kept.Batches)
+					i, report.Batches, err, intact.Batches)
 			}
 		}
 	})
@@ -50,7 +50,7 @@ func TestConfirm_DoesNotCountAReplicaWithAHungDisk(t *testing.T) {
 		for range 3 {
 			c.add(wal.Always)
 		}
-		c.settled(3)
+		c.awaitConverged(3)
 		follower, _, disk := c.follower(0)
 		release := make(chan struct{})
 		defer close(release)

@@ -61,7 +61,7 @@ func (r *recovery) convert(ctx context.Context) error {
 		batches = append(batches, []*wal.Record{&first})
 	}
 	for _, g := range groups {
-		records, err := r.conversionOf(g, toRaft)
+		records, err := r.conversionRecords(g, toRaft)
 		if err != nil {
 			return err
 		}
@@ -91,7 +91,7 @@ func (r *recovery) convert(ctx context.Context) error {
 
 // conversionRecords returns the log records that convert one partition. The partition's only
 // replica must be on this node.
-func (r *recovery) conversionOf(g *datadir.GroupRecovery, toRaft bool) (records []*wal.Record, err error) {
+func (r *recovery) conversionRecords(g *datadir.GroupRecovery, toRaft bool) (records []*wal.Record, err error) {
 	machine := r.partitions[g.Group()-1].Group()
 	if g.NeedsCommits() {
 		// A sole voter is a majority on its own, so its entire log is committed.

@@ -58,11 +58,11 @@ func checkBothModes(t *testing.T, disk *vfs.Mem, want string) {
 func TestConvert_SurvivesACrashAtAnyPointInEitherDirection(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		cuts := mathrand.New(mathrand.NewSource(int64(suite.Seed(t))))
+		crashRand := mathrand.New(mathrand.NewSource(int64(suite.Seed(t))))
 		disk := vfs.NewMem()
 		model := map[string]string{}
 		for start := range 6 {
-			c := &crasher{mem: disk, rng: cuts, every: 1, enabled: start > 0}
+			c := &crasher{mem: disk, rng: crashRand, every: 1, enabled: start > 0}
 			n := open(t, modeOptions(t, vfs.Inject(disk, c.hook), start%2 == 1))
 			c.mu.Lock()
 			c.enabled = false
@@ -112,7 +112,7 @@ func TestConvert_EntryIsOnTheTimelineOfItsProcess(t *testing.T) {
 func TestConvert_PeersReceiveValuesSideloadedInStandaloneMode(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 1, wal.Always)
-		c.stop(0)
+		c.powerOff(0)
 		o := c.opts[0]
 		o.Cluster = &ClusterOptions{}
 		n := open(t, o)
@@ -133,8 +133,8 @@ func TestConvert_PeersReceiveValuesSideloadedInStandaloneMode(t *testing.T) {
 		c.start(0)
 		c.add(wal.Always)
 		c.add(wal.Always)
-		c.settled(3)
-		c.stop(0)
+		c.awaitConverged(3)
+		c.powerOff(0)
 		c.start(0)
 		for i, n := range c.nodes {
 			suite.Eventually(t, fmt.Sprintf("node %d has the list", i), func() bool { return lists(n) == want })
@@ -156,9 +156,9 @@ func loadError(t *testing.T, o Options) error {
 func TestConvert_NodeThatHadPeersDoesNotStartStandalone(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 2, wal.Always)
-		c.settled(2)
+		c.awaitConverged(2)
 		for i := range c.nodes {
-			c.stop(i)
+			c.powerOff(i)
 			if err := loadError(t, modeOptions(t, c.disks[i], false)); err != errHadPeers {
 				t.Errorf("node %d: startup without a peer address returned %v, want %v", i, err, errHadPeers)
 			}
@@ -206,7 +206,7 @@ func TestConvert_PendingTransactionPreventsStandaloneStartup(t *testing.T) {
 // A single node has no peer that could replace its data, so datadir.Repair must also work on its
 // Raft groups.
 func TestRepair_WorksOnASingleNodeWithAPeerAddress(t *testing.T) {
-	for name, harm := range map[string]func(t *testing.T, disk vfs.FS){
+	for name, corrupt := range map[string]func(t *testing.T, disk vfs.FS){
 		"corrupt log": func(t *testing.T, disk vfs.FS) {
 			overwrite(t, disk, files(t, disk, "log", ".wal")[0], 4200, []byte(strings.Repeat("damage", 1000)))
 		},
@@ -226,7 +226,7 @@ func TestRepair_WorksOnASingleNodeWithAPeerAddress(t *testing.T) {
 				mustPut(t, n, "saved", "1")
 			}
 			closeNode(t, n)
-			harm(t, disk)
+			corrupt(t, disk)
 			if err := loadError(t, modeOptions(t, disk, true)); err == nil {
 				t.Fatal("startup succeeded before the repair, want an error")
 			}

@@ -32,7 +32,7 @@ func newRand(t *testing.T) *rand.Rand {
 
 // This test tears the last log write at every byte offset. Recovery must discard the incomplete
 // record and keep everything before it.
-func TestDamage_OnlyTheTornLastRecordIsTruncated(t *testing.T) {
+func TestCorruption_OnlyTheTornLastRecordIsTruncated(t *testing.T) {
 	disk := vfs.NewMem()
 	n := open(t, smallOptions(disk, wal.Always))
 	defer n.Close()
@@ -45,7 +45,7 @@ func TestDamage_OnlyTheTornLastRecordIsTruncated(t *testing.T) {
 	segment := files(t, disk, "log", ".wal")[0]
 	from := readFile(t, without, segment)
 	to := readFile(t, with, segment)
-	begin, end := differ(from, to)
+	begin, end := diffRange(from, to)
 	for k := begin; k <= end; k++ {
 		torn := without.CrashClone(nil)
 		overwrite(t, torn, segment, int64(begin), to[begin:k])
@@ -59,7 +59,7 @@ func TestDamage_OnlyTheTornLastRecordIsTruncated(t *testing.T) {
 
 // diffRange returns the smallest range [begin, end) that contains every byte in which a and b
 // differ.
-func differ(a, b []byte) (begin, end int) {
+func diffRange(a, b []byte) (begin, end int) {
 	for a[begin] == b[begin] {
 		begin++
 	}
@@ -71,7 +71,7 @@ func differ(a, b []byte) (begin, end int) {
 // This test flips a bit in a durable record in the middle of the log. Startup must fail with an
 // error that names the segment, and must leave the log unchanged. datadir.Check must report the
 // same segment.
-func TestDamage_FlippedBitInTheLogFailsStartup(t *testing.T) {
+func TestCorruption_FlippedBitInTheLogFailsStartup(t *testing.T) {
 	t.Parallel()
 	rng := newRand(t)
 	disk := vfs.NewMem()
@@ -105,24 +105,24 @@ func TestDamage_FlippedBitInTheLogFailsStartup(t *testing.T) {
 
 // This test simulates misdirected writes, whose checksums are valid. It overwrites one durable log
 // batch with another of the same length, and one segment with another. Startup must detect both.
-func TestDamage_MisdirectedWriteIsDetected(t *testing.T) {
+func TestCorruption_MisdirectedWriteIsDetected(t *testing.T) {
 	disk := vfs.NewMem()
 	n := open(t, smallOptions(disk, wal.Always))
 	segment := files(t, disk, "log", ".wal")[0]
-	var marks [][]byte
+	var images [][]byte
 	for _, key := range []string{"k1", "k2", "k3", "k4"} {
 		mustPut(t, n, key, "the same length")
-		marks = append(marks, readFile(t, disk, segment))
+		images = append(images, readFile(t, disk, segment))
 	}
 	for i := 0; len(files(t, disk, "log", ".wal")) < 3; i++ {
 		mustPut(t, n, "filler", strings.Repeat("x", 1000))
 	}
 	closeNode(t, n)
-	b1, e1 := differ(marks[0], marks[1])
-	b2, e2 := differ(marks[1], marks[2])
-	twice := disk.CrashClone(nil)
-	overwrite(t, twice, segment, int64(b2), marks[1][b1:min(e1, b1+e2-b2)])
-	if err := startupError(t, twice); !errors.Is(err, wal.ErrCorrupt) {
+	b1, e1 := diffRange(images[0], images[1])
+	b2, e2 := diffRange(images[1], images[2])
+	duplicated := disk.CrashClone(nil)
+	overwrite(t, duplicated, segment, int64(b2), images[1][b1:min(e1, b1+e2-b2)])
+	if err := startupError(t, duplicated); !errors.Is(err, wal.ErrCorrupt) {
 		t.Errorf("startup with a duplicated log batch returned %v, want ErrCorrupt", err)
 	}
 	swapped := disk.CrashClone(nil)
@@ -135,7 +135,7 @@ func TestDamage_MisdirectedWriteIsDetected(t *testing.T) {
 
 // This test corrupts each snapshot file in turn, both after a single round of snapshots and after
 // many. The node must recover from the previous snapshot and the log.
-func TestDamage_NodeSurvivesAnySingleCorruptSnapshot(t *testing.T) {
+func TestCorruption_NodeSurvivesAnySingleCorruptSnapshot(t *testing.T) {
 	rng := newRand(t)
 	disk := vfs.NewMem()
 	n := open(t, smallOptions(disk, wal.Always))
@@ -150,7 +150,7 @@ func TestDamage_NodeSurvivesAnySingleCorruptSnapshot(t *testing.T) {
 			bad := disk.CrashClone(nil)
 			corruptFile(t, bad, path)
 			checkRecovers(t, bad, wal.Always, canonical(model))
-			if aside := files(t, bad, "snapshots", ".bad"); len(aside) == 0 && isNewest(t, disk, path) {
+			if renamed := files(t, bad, "snapshots", ".bad"); len(renamed) == 0 && isNewest(t, disk, path) {
 				t.Errorf("corrupt snapshot %s was not renamed to *.bad", path)
 			}
 		}
@@ -164,7 +164,7 @@ func TestDamage_NodeSurvivesAnySingleCorruptSnapshot(t *testing.T) {
 // If the only snapshot is corrupt, the log is replayed from its beginning. Recovery must first
 // discard the keys that it loaded before it reached the corrupt block, or the counters would be
 // incremented twice.
-func TestDamage_PartiallyLoadedSnapshotIsDiscarded(t *testing.T) {
+func TestCorruption_PartiallyLoadedSnapshotIsDiscarded(t *testing.T) {
 	disk := vfs.NewMem()
 	options := smallOptions(disk, wal.Always)
 	options.Partitions = 1
@@ -219,7 +219,7 @@ func isNewest(t *testing.T, disk vfs.FS, path string) bool {
 
 // This test corrupts every snapshot after the log has been truncated. Each startup attempt must
 // fail and report the missing data. The node must never come up empty.
-func TestDamage_StartupFailsWithoutAValidSnapshot(t *testing.T) {
+func TestCorruption_StartupFailsWithoutAValidSnapshot(t *testing.T) {
 	rng := newRand(t)
 	disk := vfs.NewMem()
 	n := open(t, smallOptions(disk, wal.Always))
@@ -245,13 +245,13 @@ func TestDamage_StartupFailsWithoutAValidSnapshot(t *testing.T) {
 
 // This test simulates a power failure before every file operation of a snapshot round that
 // publishes snapshots and truncates the log. The node must recover all data each time.
-func TestDamage_CrashAtAnyPointOfASnapshotLeavesNoGap(t *testing.T) {
+func TestCorruption_CrashAtAnyPointOfASnapshotLeavesNoGap(t *testing.T) {
 	rng := newRand(t)
-	cuts := mathrand.New(mathrand.NewSource(rng.Int64()))
+	crashRand := mathrand.New(mathrand.NewSource(rng.Int64()))
 	disk := vfs.NewMem()
 	var crashes []*vfs.Mem
-	armed := false
-	c := &crasher{mem: disk, rng: cuts, every: 1}
+	truncated := false
+	c := &crasher{mem: disk, rng: crashRand, every: 1}
 	n := open(t, smallOptions(vfs.Inject(disk, c.hook), wal.Always))
 	model := map[string]string{}
 	for round := range 4 {
@@ -259,7 +259,7 @@ func TestDamage_CrashAtAnyPointOfASnapshotLeavesNoGap(t *testing.T) {
 		c.mu.Lock()
 		c.enabled = round == 3
 		c.mu.Unlock()
-		armed = snapshotTruncates(t, n)
+		truncated = snapshotTruncates(t, n)
 	}
 	c.mu.Lock()
 	c.enabled = false
@@ -267,9 +267,9 @@ func TestDamage_CrashAtAnyPointOfASnapshotLeavesNoGap(t *testing.T) {
 		crashes = append(crashes, crash.disk)
 	}
 	c.mu.Unlock()
-	if !armed || len(crashes) < 20 {
+	if !truncated || len(crashes) < 20 {
 		t.Fatalf("test setup: crash points = %d and log truncated = %v, want at least 20 and true",
-			len(crashes), armed)
+			len(crashes), truncated)
 	}
 	closeNode(t, n)
 	for _, crashed := range crashes {
@@ -286,30 +286,30 @@ func snapshotTruncates(t *testing.T, n *Node) bool {
 
 // This test simulates a power failure before every file operation of a startup that has to clean up
 // a torn log and unfinished files. The next startup must still recover all data.
-func TestDamage_CrashDuringRecoveryChangesNothing(t *testing.T) {
+func TestCorruption_CrashDuringRecoveryChangesNothing(t *testing.T) {
 	rng := newRand(t)
-	cuts := mathrand.New(mathrand.NewSource(rng.Int64()))
+	crashRand := mathrand.New(mathrand.NewSource(rng.Int64()))
 	disk := vfs.NewMem()
 	n := open(t, smallOptions(disk, wal.Always))
 	model := map[string]string{}
 	fill(t, n, rng, 200, model)
 	snapshotNow(t, n)
 	fill(t, n, rng, 200, model)
-	killed := disk.CrashClone(cuts)
+	killed := disk.CrashClone(crashRand)
 	closeNode(t, n)
 	for range 3 {
-		c := &crasher{mem: killed, rng: cuts, every: 1, enabled: true}
+		c := &crasher{mem: killed, rng: crashRand, every: 1, enabled: true}
 		checkRecovers(t, vfs.Inject(killed, c.hook), wal.Always, canonical(model))
 		for _, crash := range c.crashes {
 			checkRecovers(t, crash.disk, wal.Always, canonical(model))
 		}
-		killed = c.crashes[cuts.Intn(len(c.crashes))].disk
+		killed = c.crashes[crashRand.Intn(len(c.crashes))].disk
 	}
 }
 
 // This test simulates a power failure, which preserves only synced data, right after each
 // acknowledged write.
-func TestDamage_AcknowledgedWritesAreOnDisk(t *testing.T) {
+func TestCorruption_AcknowledgedWritesAreOnDisk(t *testing.T) {
 	rng := newRand(t)
 	disk := vfs.NewMem()
 	n := open(t, smallOptions(disk, wal.Always))
@@ -323,7 +323,7 @@ func TestDamage_AcknowledgedWritesAreOnDisk(t *testing.T) {
 
 // A log record that this version cannot apply must make startup fail before the node serves any
 // request.
-func TestDamage_EntryFromANewerVersionFailsStartup(t *testing.T) {
+func TestCorruption_EntryFromANewerVersionFailsStartup(t *testing.T) {
 	disk := vfs.NewMem()
 	n := open(t, smallOptions(disk, wal.Always))
 	mustPut(t, n, "key", "value")

@@ -55,7 +55,7 @@ func (c *crasher) hook(op vfs.Op) error {
 // between file operations, and checks the recovered data. With the fsync policy "always", the data
 // must contain every acknowledged write, and the write in flight must be either complete or absent.
 // With "everysec" and "never", the data may be an earlier state, but no older than the last sync.
-func TestPowerCut_LosesNoAcknowledgedWrite(t *testing.T) {
+func TestPowerLoss_LosesNoAcknowledgedWrite(t *testing.T) {
 	for _, policy := range policies {
 		t.Run(policy.String(), func(t *testing.T) {
 			for round := range suite.Size[uint64](1, 3) {
@@ -77,13 +77,13 @@ func testPowerFailures(t *testing.T, policy wal.SyncPolicy, seed uint64) {
 	// Crashes begin only now that the data directory exists.
 	c.enabled = true
 	states := []string{""}
-	texts := []string{"the beginning"}
+	descriptions := []string{"the beginning"}
 	model := map[string]string{}
 	for step := range 400 {
 		m := randomMutation(rng, n)
 		m.model(model)
 		states = append(states, canonical(model))
-		texts = append(texts, m.text)
+		descriptions = append(descriptions, m.text)
 		c.mu.Lock()
 		c.submitted = len(states) - 1
 		c.mu.Unlock()
@@ -111,14 +111,14 @@ func testPowerFailures(t *testing.T, policy wal.SyncPolicy, seed uint64) {
 		t.Fatalf("seed %d: the workload produced %d crash points, want at least 20", seed, len(c.crashes))
 	}
 	for i, crash := range c.crashes {
-		checkCrash(t, policy, seed, i, crash, states, texts)
+		checkCrash(t, policy, seed, i, crash, states, descriptions)
 	}
 }
 
 // checkCrash recovers a node from the disk image in c and checks that its data is one of the
 // allowed states. It starts the node twice: the first startup repairs the disk, and the second must
 // find the same data.
-func checkCrash(t *testing.T, policy wal.SyncPolicy, seed uint64, i int, c crash, states, texts []string) {
+func checkCrash(t *testing.T, policy wal.SyncPolicy, seed uint64, i int, c crash, states, descriptions []string) {
 	t.Helper()
 	var first string
 	for start := range 2 {
@@ -143,7 +143,7 @@ func checkCrash(t *testing.T, policy wal.SyncPolicy, seed uint64, i int, c crash
 	}
 	t.Fatalf("seed %d, crash %d before %v: recovered\n"+
 		"%s\nwant one of %d allowed states; the last acknowledged state is\n%s\n(last write: %s)",
-		seed, i, c.at, first, c.to-c.from+1, states[c.from], texts[c.to])
+		seed, i, c.at, first, c.to-c.from+1, states[c.from], descriptions[c.to])
 }
 
 // A node that has recovered from a torn log must accept writes and survive further crashes. Records
@@ -151,7 +151,7 @@ func checkCrash(t *testing.T, policy wal.SyncPolicy, seed uint64, i int, c crash
 func TestCrash_WritesContinueAfterACrash(t *testing.T) {
 	seed := suite.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 3))
-	cuts := mathrand.New(mathrand.NewSource(int64(seed)))
+	crashRand := mathrand.New(mathrand.NewSource(int64(seed)))
 	disk := vfs.NewMem()
 	model := map[string]string{}
 	for round := range 12 {
@@ -169,7 +169,7 @@ func TestCrash_WritesContinueAfterACrash(t *testing.T) {
 		if round%3 == 2 {
 			snapshotNow(t, n)
 		}
-		clone := disk.CrashClone(cuts)
+		clone := disk.CrashClone(crashRand)
 		if err := n.Close(); err != nil {
 			t.Fatal(err)
 		}

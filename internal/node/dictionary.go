@@ -58,7 +58,7 @@ func (n *Node) dictionaryCopy() *compression.Dictionary {
 // saveDictionary updates the copy of the dictionary in the data directory. It must be called only
 // after the data has been loaded, because the operator needs the previous dictionary if the data
 // does not fit with the new settings.
-func (n *Node) keepDictionary() {
+func (n *Node) saveDictionary() {
 	if n.dictionaryProblem != "" {
 		// The copy may be the only one left, even if it could not be read this time.
 		return

@@ -41,18 +41,18 @@ func TestDictionary_FallsBackToItsCopy(t *testing.T) {
 			return func() { _ = vfs.ReplaceFile(fs, path, "VegaDict") }
 		}
 		for i, step := range []struct {
-			before     func()
-			file       string
-			uses, kept string // the dictionary in use, and the one in the saved copy
-			problem    string
+			before      func()
+			file        string
+			uses, saved string // the dictionary in use, and the one in the saved copy
+			problem     string
 		}{
 			{file: "missing", problem: "without a dictionary"},
-			{file: "a", uses: "a", kept: "a"},
-			{file: "missing", uses: "a", kept: "a", problem: "uses the copy"},
-			{before: corrupt(o.SettingsFS, "c"), file: "c", uses: "a", kept: "a", problem: "corrupt"},
-			{file: "b", uses: "b", kept: "b"},
+			{file: "a", uses: "a", saved: "a"},
+			{file: "missing", uses: "a", saved: "a", problem: "uses the copy"},
+			{before: corrupt(o.SettingsFS, "c"), file: "c", uses: "a", saved: "a", problem: "corrupt"},
+			{file: "b", uses: "b", saved: "b"},
 			{before: corrupt(disk, dictionaryCopyPath), file: "missing", problem: "without a dictionary"},
-			{file: "b", uses: "b", kept: "b"},
+			{file: "b", uses: "b", saved: "b"},
 			{before: corrupt(disk, dictionaryCopyPath+".tmp")},
 		} {
 			if step.before != nil {
@@ -65,12 +65,12 @@ func TestDictionary_FallsBackToItsCopy(t *testing.T) {
 			if n.dictionary == nil {
 				uses = ""
 			}
-			kept := ""
+			saved := ""
 			if d, err := compression.ReadDictionary(disk, dictionaryCopyPath); err == nil {
-				kept = d.ID()
+				saved = d.ID()
 			}
-			if uses != ids[step.uses] || kept != ids[step.kept] || n.set.Memory.Compresses() != (step.file != "") {
-				t.Errorf("step %d: compression is %s and the copy is %q, want %+v", i, n.Compression(), kept, step)
+			if uses != ids[step.uses] || saved != ids[step.saved] || n.set.Memory.Compresses() != (step.file != "") {
+				t.Errorf("step %d: compression is %s and the copy is %q, want %+v", i, n.Compression(), saved, step)
 			}
 			if got := n.dictionaryProblem; !strings.Contains(got, step.problem) || (got == "") != (step.problem == "") {
 				t.Errorf("step %d: dictionaryProblem = %q, want it to contain %q", i, got, step.problem)

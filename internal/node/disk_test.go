@@ -34,15 +34,15 @@ var policies = []wal.SyncPolicy{wal.Always, wal.EverySec, wal.Never}
 
 // switchableHook is a file system hook that a test can set and clear while a node is running, to
 // make operations fail or stall.
-type switchable struct {
+type switchableHook struct {
 	hook atomic.Pointer[func(vfs.Op) error]
 }
 
-func (s *switchable) set(hook func(vfs.Op) error) { s.hook.Store(&hook) }
-func (s *switchable) clear()                      { s.hook.Store(nil) }
+func (s *switchableHook) set(hook func(vfs.Op) error) { s.hook.Store(&hook) }
+func (s *switchableHook) clear()                      { s.hook.Store(nil) }
 
 // wrap returns a file system that calls the current hook before each operation on fs.
-func (s *switchable) on(fs vfs.FS) vfs.FS {
+func (s *switchableHook) wrap(fs vfs.FS) vfs.FS {
 	return vfs.Inject(fs, func(op vfs.Op) error {
 		if hook := s.hook.Load(); hook != nil {
 			return (*hook)(op)
@@ -67,14 +67,14 @@ func submit(n *Node, key, value string) (pos uint64, err error) {
 // writes.
 func TestDisk_FailedFsyncIsFatal(t *testing.T) {
 	for _, policy := range policies {
-		t.Run(policy.String(), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { failedFsync(t, policy) }) })
+		t.Run(policy.String(), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { testFailedFsync(t, policy) }) })
 	}
 }
 
-func failedFsync(t *testing.T, policy wal.SyncPolicy) {
+func testFailedFsync(t *testing.T, policy wal.SyncPolicy) {
 	disk := vfs.NewMem()
-	var s switchable
-	o := smallOptions(s.on(disk), policy)
+	var s switchableHook
+	o := smallOptions(s.wrap(disk), policy)
 	fatal := make(chan error, 10)
 	o.OnFatal = func(err error) { fatal <- err }
 	n := open(t, o)
@@ -120,8 +120,8 @@ func failedFsync(t *testing.T, policy wal.SyncPolicy) {
 // With a policy that does not wait for fsync, a reply still depends on write(2), so a failed write
 // must not be acknowledged.
 func TestDisk_FailedWriteIsNotAcknowledged(t *testing.T) {
-	var s switchable
-	o := smallOptions(s.on(vfs.NewMem()), wal.EverySec)
+	var s switchableHook
+	o := smallOptions(s.wrap(vfs.NewMem()), wal.EverySec)
 	var reports atomic.Int32
 	o.OnFatal = func(error) { reports.Add(1) }
 	n := open(t, o)
@@ -143,11 +143,11 @@ func TestDisk_FailedWriteIsNotAcknowledged(t *testing.T) {
 // Writes must succeed again once space is available.
 func TestDisk_FullDiskRejectsWritesAndRecovers(t *testing.T) {
 	for _, policy := range policies {
-		t.Run(policy.String(), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { fullDisk(t, policy) }) })
+		t.Run(policy.String(), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { testFullDisk(t, policy) }) })
 	}
 }
 
-func fullDisk(t *testing.T, policy wal.SyncPolicy) {
+func testFullDisk(t *testing.T, policy wal.SyncPolicy) {
 	disk := vfs.NewMem()
 	o := smallOptions(disk, policy)
 	o.OnFatal = func(err error) { t.Errorf("OnFatal called with %v", err) }
@@ -220,16 +220,16 @@ func TestDisk_FailedSnapshotKeepsTheLog(t *testing.T) {
 	t.Parallel()
 	rng := newRand(t)
 	for _, kind := range []vfs.Kind{vfs.OpCreate, vfs.OpWrite, vfs.OpSync, vfs.OpRename, vfs.OpSyncDir, vfs.OpRemove} {
-		for _, in := range []string{"data/snapshots", "data/FLOORS"} {
+		for _, prefix := range []string{"data/snapshots", "data/FLOORS"} {
 			for _, fault := range []error{syscall.ENOSPC, syscall.EIO} {
-				if in == "data/FLOORS" && (kind == vfs.OpSyncDir || kind == vfs.OpRemove) {
+				if prefix == "data/FLOORS" && (kind == vfs.OpSyncDir || kind == vfs.OpRemove) {
 					// These operations are never called with this path.
 					continue
 				}
-				bubble.Run(t, fmt.Sprintf("%v %s %v", kind, in, fault), func(t *testing.T) {
+				bubble.Run(t, fmt.Sprintf("%v %s %v", kind, prefix, fault), func(t *testing.T) {
 					disk := vfs.NewMem()
-					var s switchable
-					n := open(t, smallOptions(s.on(disk), wal.Always))
+					var s switchableHook
+					n := open(t, smallOptions(s.wrap(disk), wal.Always))
 					model := map[string]string{}
 					// Create old snapshots to prune and log segments to truncate.
 					for range 3 {
@@ -238,7 +238,7 @@ func TestDisk_FailedSnapshotKeepsTheLog(t *testing.T) {
 					}
 					fill(t, n, rng, 40, model)
 					s.set(func(op vfs.Op) error {
-						if op.Kind == kind && strings.HasPrefix(op.Name, in) {
+						if op.Kind == kind && strings.HasPrefix(op.Name, prefix) {
 							return fault
 						}
 						return nil
@@ -256,9 +256,9 @@ func TestDisk_FailedSnapshotKeepsTheLog(t *testing.T) {
 					checkRecovers(t, disk.CrashClone(nil), wal.Always, canonical(model))
 					s.clear()
 					snapshotNow(t, n)
-					if left := files(t, disk, "snapshots", ".tmp"); len(left) > 1 ||
-						(len(left) == 1 && kind != vfs.OpRemove) {
-						t.Errorf("temporary files remain after a successful round: %v", left)
+					if leftover := files(t, disk, "snapshots", ".tmp"); len(leftover) > 1 ||
+						(len(leftover) == 1 && kind != vfs.OpRemove) {
+						t.Errorf("temporary files remain after a successful round: %v", leftover)
 					}
 					closeNode(t, n)
 					checkRecovers(t, disk, wal.Always, canonical(model))
@@ -273,8 +273,8 @@ func TestDisk_FailedSnapshotKeepsTheLog(t *testing.T) {
 // acknowledged when the disk resumes.
 func TestDisk_StalledDiskAcknowledgesNothing(t *testing.T) {
 	disk := vfs.NewMem()
-	var s switchable
-	n := open(t, smallOptions(s.on(disk), wal.Always))
+	var s switchableHook
+	n := open(t, smallOptions(s.wrap(disk), wal.Always))
 	mustPut(t, n, "key", "old")
 	mustPut(t, n, "other", "old")
 	before := contents(n)
@@ -313,8 +313,8 @@ func TestDisk_StalledDiskAcknowledgesNothing(t *testing.T) {
 			t.Errorf("write was rejected with %v (%s), want Busy and the name of a log setting", status, text)
 		}
 	}
-	if waits := n.log.Stats().QueueBytes; waits > n.opts.LogQueueBytes {
-		t.Errorf("QueueBytes = %d, want at most %d", waits, n.opts.LogQueueBytes)
+	if queued := n.log.Stats().QueueBytes; queued > n.opts.LogQueueBytes {
+		t.Errorf("QueueBytes = %d, want at most %d", queued, n.opts.LogQueueBytes)
 	}
 	if n.set.Log.Safe(first) || n.set.Log.Safe(dependsOn(n, "key")) || !n.set.Log.Safe(dependsOn(n, "other")) {
 		t.Error("while the fsync hangs, want the write and reads of its key to be unsafe, and reads of " +
@@ -347,8 +347,8 @@ func dependsOn(n *Node, key string) uint64 {
 // one.
 func TestDisk_WritesQueuedBehindAnFsyncAreNotAcknowledgedWithIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var s switchable
-		n := open(t, smallOptions(s.on(vfs.NewMem()), wal.Always))
+		var s switchableHook
+		n := open(t, smallOptions(s.wrap(vfs.NewMem()), wal.Always))
 		// Wait until the spare segments are prepared, so that all further syncs are caused by
 		// writes.
 		synctest.Wait()
@@ -391,8 +391,8 @@ func TestDisk_WritesQueuedBehindAnFsyncAreNotAcknowledgedWithIt(t *testing.T) {
 // busy, keep its log queue within the limit, and work normally afterward.
 func TestDisk_OverloadIsRejectedAndTheNodeRecovers(t *testing.T) {
 	disk := vfs.NewMem()
-	var s switchable
-	n := open(t, smallOptions(s.on(disk), wal.Always))
+	var s switchableHook
+	n := open(t, smallOptions(s.wrap(disk), wal.Always))
 	s.set(func(op vfs.Op) error {
 		if op.Kind == vfs.OpSync {
 			for range 200 {
@@ -414,8 +414,8 @@ func TestDisk_OverloadIsRejectedAndTheNodeRecovers(t *testing.T) {
 				default:
 					t.Errorf("submit() = %v, want nil or ErrBusy", err)
 				}
-				if waits := n.log.Stats().QueueBytes; waits > n.opts.LogQueueBytes {
-					t.Errorf("QueueBytes = %d, want at most %d", waits, n.opts.LogQueueBytes)
+				if queued := n.log.Stats().QueueBytes; queued > n.opts.LogQueueBytes {
+					t.Errorf("QueueBytes = %d, want at most %d", queued, n.opts.LogQueueBytes)
 				}
 			}
 		})

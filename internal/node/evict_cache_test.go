@@ -41,7 +41,7 @@ func singleCache(t *testing.T, policy string, partitions int) *cacheNodes {
 // clusterCache starts a cluster with one node for each memory limit. A limit of 0 means no limit.
 func clusterCache(t *testing.T, policy string, limits ...int64) (*cacheNodes, *testCluster) {
 	c := startPeers(t, len(limits), wal.Never)
-	c.settled(3)
+	c.awaitConverged(3)
 	for i, n := range c.nodes {
 		n.set.Limiter.Usage.SetLimit(limits[i])
 		n.set.Limiter.Evictor.SetEviction(policy)
@@ -104,11 +104,11 @@ func (c *cacheNodes) fill(kind, key string) {
 	var text strings.Builder
 	fmt.Fprint(&text, kind, " ", key, map[string]string{"xadd": " *", "set": " "}[kind])
 	for i := range 6 {
-		before := map[string]string{"hset": " f%d ", "xadd": " f%d ", "zadd": " %d ", "set": "%d"}[kind]
-		if before == "" {
-			before = " %d"
+		prefix := map[string]string{"hset": " f%d ", "xadd": " f%d ", "zadd": " %d ", "set": "%d"}[kind]
+		if prefix == "" {
+			prefix = " %d"
 		}
-		fmt.Fprintf(&text, before+"%01000d", i, i)
+		fmt.Fprintf(&text, prefix+"%01000d", i, i)
 	}
 	c.write(key, text.String(), "pexpireat "+key+" 7258118400000")
 }
@@ -124,8 +124,8 @@ func (c *cacheNodes) churn(n *Node, kind, prefix string, keys int) {
 	for i := range keys {
 		c.fill(kind, fmt.Sprint(prefix, i))
 		evicted := uint64(0)
-		for _, other := range c.all {
-			evicted += other.set.Limiter.Evictor.Evicted.Load()
+		for _, peer := range c.all {
+			evicted += peer.set.Limiter.Evictor.Evicted.Load()
 		}
 		if data := n.set.Limiter.Usage.Data(); (evicted > 0 && data < cacheLimit/10*9) ||
 			data > cacheLimit*5/4 {
@@ -158,8 +158,8 @@ func TestEviction_KeepsTheCacheFullDuringASnapshot(t *testing.T) {
 	c := singleCache(t, "allkeys-lru", 1)
 	n := c.all[0]
 	c.churn(n, "hset", "old", 800)
-	image := n.set.Partitions()[0].Table.NewView()
-	defer image.Close()
+	view := n.set.Partitions()[0].Table.NewView()
+	defer view.Close()
 	c.churn(n, "hset", "new", 100)
 	if keys := n.Keys(); keys < cacheLimit/7000 {
 		t.Errorf("Keys() = %d, want at least %d", keys, cacheLimit/7000)
@@ -181,7 +181,7 @@ func TestEviction_KeepsTheCacheFullDuringASnapshot(t *testing.T) {
 			t.Fatalf("Used() = %d, want at most 7 MiB above the limit", used)
 		}
 	}
-	for some := image.Next(nil); len(some) > 0; some = image.Next(some) {
+	for entries := view.Next(nil); len(entries) > 0; entries = view.Next(entries) {
 	}
 	c.churn(n, "hset", "last", 10)
 }

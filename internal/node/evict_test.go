@@ -102,11 +102,11 @@ func TestEviction_IsNotTriggeredByADeadNode(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.EverySec)
-		c.settled(3)
+		c.awaitConverged(3)
 		for i := range 100 {
 			c.put(fmt.Sprint(i), "x")
 		}
-		c.stop(2)
+		c.powerOff(2)
 		for _, n := range c.nodes[:2] {
 			suite.Eventually(t, "the others notice that a node is dead", func() bool { return n.peers.Silent(c.ids[2]) })
 			n.peers.SetNewerFlags(c.ids[2], math.MaxUint64, peers.OverMemory)
@@ -125,15 +125,15 @@ func TestEviction_IsNotTriggeredByADeadNode(t *testing.T) {
 // eventCounter is a key observer that counts keyspace events. The map key is the event's class
 // character, as in Redis's notify-keyspace-events, followed by its name, for example "$set" or
 // "eevicted".
-type evictions struct {
+type eventCounter struct {
 	mu     sync.Mutex
 	events map[string]int // guarded by mu
 }
 
-func (e *evictions) Cleared() {}
-func (e *evictions) Swapped() {}
+func (e *eventCounter) Cleared() {}
+func (e *eventCounter) Swapped() {}
 
-func (e *evictions) KeyChanged(c *store.Change) {
+func (e *eventCounter) KeyChanged(c *store.Change) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.events[string(c.Class)+c.Event]++
@@ -141,7 +141,7 @@ func (e *evictions) KeyChanged(c *store.Change) {
 
 func TestEviction_EvictedKeysHaveTheirOwnEvent(t *testing.T) {
 	n := open(t, Options{Commands: types.Table(), Partitions: 1, MemoryLimit: 1 << 20})
-	seen := &evictions{events: map[string]int{}}
+	seen := &eventCounter{events: map[string]int{}}
 	n.set.Observation().Begin(seen)
 	n.set.Observation().Interest(1)
 	n.set.Limiter.Evictor.SetEviction("allkeys-random")

@@ -31,7 +31,7 @@ import (
 func clusterWithData(t *testing.T) (c *testCluster, want map[string]string) {
 	c = startPeers(t, 3, wal.Always)
 	want = map[string]string{}
-	c.settled(3)
+	c.awaitConverged(3)
 	for round := 0; !c.allTruncated(); round++ {
 		for i := range 30 {
 			key := fmt.Sprint("key-", i)
@@ -102,30 +102,30 @@ func TestHeal_CorruptPartitionIsRestoredFromPeers(t *testing.T) {
 		for _, i := range []int{0, 2} { // the founder and a node that joined later
 			group := uint64(1 + i)
 			before, _ := c.replicaOn(i, group)
-			c.stop(i)
-			bad := corruptGroup(t, c.disks[i], uint32(group))
+			c.powerOff(i)
+			corrupted := corruptGroup(t, c.disks[i], uint32(group))
 			c.put("meanwhile", fmt.Sprint(i))
 			want["meanwhile"] = fmt.Sprint(i)
 			c.start(i)
 			c.awaitHealed(i, group, before.ID)
-			c.settled(3)
-			c.holdEverywhere(want)
+			c.awaitConverged(3)
+			c.awaitReplicated(want)
 			for key, value := range want {
 				if got := c.get(key); got != value {
 					t.Errorf("get(%q) = %q, want %q", key, got, value)
 				}
 			}
-			if kept := files(t, c.disks[i], "damaged", ""); len(kept) != bad {
-				t.Errorf("damaged/ contains %q, want %d files", kept, bad)
+			if kept := files(t, c.disks[i], "damaged", ""); len(kept) != corrupted {
+				t.Errorf("damaged/ contains %q, want %d files", kept, corrupted)
 			}
-			if left := files(t, c.disks[i], "snapshots", ".bad"); len(left) != 0 {
-				t.Errorf("snapshots/ still contains %q, want no *.bad files", left)
+			if leftover := files(t, c.disks[i], "snapshots", ".bad"); len(leftover) != 0 {
+				t.Errorf("snapshots/ still contains %q, want no *.bad files", leftover)
 			}
 			// The next startup must be a normal one.
-			c.stop(i)
+			c.powerOff(i)
 			c.start(i)
-			c.settled(3)
-			c.holdEverywhere(want)
+			c.awaitConverged(3)
+			c.awaitReplicated(want)
 		}
 	})
 }
@@ -148,17 +148,17 @@ func TestHeal_PowerLossAtAnyPointKeepsTheCorruptFiles(t *testing.T) {
 		c, want := clusterWithData(t)
 		const i, group = 2, 1
 		before, _ := c.replicaOn(i, group)
-		c.stop(i)
+		c.powerOff(i)
 		corruptGroup(t, c.disks[i], group)
 		var bad [][]byte
 		for _, path := range snapshotsOf(t, c.disks[i], group) {
 			bad = append(bad, readFile(t, c.disks[i], path))
 		}
-		cuts := &crasher{mem: c.disks[i], rng: mathrand.New(mathrand.NewSource(newRand(t).Int64())), every: 1, enabled: true}
-		c.hooks[i].set(cuts.hook)
+		recorder := &crasher{mem: c.disks[i], rng: mathrand.New(mathrand.NewSource(newRand(t).Int64())), every: 1, enabled: true}
+		c.hooks[i].set(recorder.hook)
 		c.start(i)
 		c.awaitHealed(i, group, before.ID)
-		c.holdEverywhere(want)
+		c.awaitReplicated(want)
 		for j := range c.nodes {
 			if c.nodes[j] != nil {
 				c.nodes[j].Close()
@@ -167,15 +167,15 @@ func TestHeal_PowerLossAtAnyPointKeepsTheCorruptFiles(t *testing.T) {
 		}
 		c.hooks[i].clear()
 		quarantined := 0
-		gone := 0
-		last := len(cuts.crashes)
-		for at, crash := range cuts.crashes {
-			if at%(1+last/suite.Size(25, 100)) != 0 && crash.at.Kind != vfs.OpRename && crash.at.Kind != vfs.OpSyncDir {
+		removed := 0
+		total := len(recorder.crashes)
+		for at, crash := range recorder.crashes {
+			if at%(1+total/suite.Size(25, 100)) != 0 && crash.at.Kind != vfs.OpRename && crash.at.Kind != vfs.OpSyncDir {
 				// Test every rename and directory sync, but only a sample of the other operations.
 				continue
 			}
 			for _, b := range bad {
-				if !holdsFile(t, crash.disk, b) {
+				if !containsFile(t, crash.disk, b) {
 					t.Fatalf("crash %d before %+v: a corrupt snapshot file was lost", at, crash.at)
 				}
 			}
@@ -184,33 +184,33 @@ func TestHeal_PowerLossAtAnyPointKeepsTheCorruptFiles(t *testing.T) {
 			n := c.nodes[i]
 			c.nodes[i] = nil
 			var st raftgroup.Status
-			here := false
-			n.loop.DoAndWait(func() { st, here = n.loop.Host().Status(group) })
-			damaged := n.lost.Corrupt(group).Replica
+			running := false
+			n.loop.DoAndWait(func() { st, running = n.loop.Host().Status(group) })
+			corruptID := n.lost.Corrupt(group).Replica
 			switch {
-			case here && st.Replica <= before.ID:
+			case running && st.Replica <= before.ID:
 				t.Fatalf("crash %d before %+v: corrupt replica %d is running again", at, crash.at, st.Replica)
-			case damaged != 0 && (here || gone > 0 || damaged != before.ID):
+			case corruptID != 0 && (running || removed > 0 || corruptID != before.ID):
 				t.Fatalf("crash %d before %+v: replica %d is unexpectedly quarantined (it was already "+
-					"removed at %d earlier crash points)", at, crash.at, damaged, gone)
-			case damaged != 0:
+					"removed at %d earlier crash points)", at, crash.at, corruptID, removed)
+			case corruptID != 0:
 				quarantined++
-			case n.lost.GoneUpTo(group) < before.ID && !here:
+			case n.lost.GoneUpTo(group) < before.ID && !running:
 				t.Fatalf("crash %d before %+v: the replica is gone, but its removal was not recorded", at, crash.at)
 			default:
-				gone++
+				removed++
 			}
 			n.Close()
 		}
-		if quarantined < 3 || gone < 3 {
+		if quarantined < 3 || removed < 3 {
 			t.Errorf("test setup: the replica was quarantined at %d crash points and removed at %d, want "+
-				"at least 3 each", quarantined, gone)
+				"at least 3 each", quarantined, removed)
 		}
 	})
 }
 
 // containsFile reports whether snapshots/ or damaged/ contains a file with the given contents.
-func holdsFile(t *testing.T, disk vfs.FS, contents []byte) bool {
+func containsFile(t *testing.T, disk vfs.FS, contents []byte) bool {
 	for _, dir := range []string{"snapshots", "damaged"} {
 		if _, err := disk.List("data/" + dir); err != nil {
 			continue
@@ -228,21 +228,21 @@ func holdsFile(t *testing.T, disk vfs.FS, contents []byte) bool {
 // healing.
 func TestHeal_InterruptedHealingResumes(t *testing.T) {
 	t.Parallel()
-	for what, at := range map[string]func(vfs.Op) bool{
+	for name, at := range map[string]func(vfs.Op) bool{
 		"syncing the damaged directory": func(op vfs.Op) bool { return op.Kind == vfs.OpSyncDir && strings.HasSuffix(op.Name, "damaged") },
 		"removing the low watermark":    func(op vfs.Op) bool { return op.Kind == vfs.OpRename && strings.HasSuffix(op.To, "FLOORS") },
 	} {
-		bubble.Run(t, what, func(t *testing.T) {
+		bubble.Run(t, name, func(t *testing.T) {
 			c, want := clusterWithData(t)
 			const i, group = 1, 2
 			before, _ := c.replicaOn(i, group)
-			c.stop(i)
+			c.powerOff(i)
 			bad := corruptGroup(t, c.disks[i], group)
-			left := make(chan *vfs.Mem, 1)
+			crashed := make(chan *vfs.Mem, 1)
 			var started, off atomic.Bool
 			c.hooks[i].set(func(op vfs.Op) error {
 				if op.Kind.Changes() && at(op) && started.Load() && !off.Swap(true) {
-					left <- c.disks[i].CutPower(nil)
+					crashed <- c.disks[i].CutPower(nil)
 				}
 				return nil
 			})
@@ -250,18 +250,18 @@ func TestHeal_InterruptedHealingResumes(t *testing.T) {
 			// The group needs longer than this to agree on removing the replica, so the hook cannot
 			// have missed it.
 			started.Store(true)
-			disk := <-left
+			disk := <-crashed
 			n := c.nodes[i]
 			c.nodes[i] = nil
 			n.Close()
 			c.hooks[i].clear()
-			c.disks[i], c.opts[i].FS = disk, c.hooks[i].on(disk)
-			c.put("meanwhile", what)
-			want["meanwhile"] = what
+			c.disks[i], c.opts[i].FS = disk, c.hooks[i].wrap(disk)
+			c.put("meanwhile", name)
+			want["meanwhile"] = name
 			c.start(i)
 			c.awaitHealed(i, group, before.ID)
-			c.settled(3)
-			c.holdEverywhere(want)
+			c.awaitConverged(3)
+			c.awaitReplicated(want)
 			if kept := files(t, disk, "damaged", ""); len(kept) != bad {
 				t.Errorf("damaged/ contains %q, want %d files", kept, bad)
 			}
@@ -305,7 +305,7 @@ func TestHeal_NoReplicaIsDroppedIfAMajorityIsCorrupt(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c, want := clusterWithData(t)
 		const group = 1
-		other := c.keyOf(1)
+		healthyKey := c.keyOf(1)
 		// roll writes until each of the given nodes has truncated the oldest segments of its log.
 		roll := func(nodes ...int) {
 			t.Helper()
@@ -313,8 +313,8 @@ func TestHeal_NoReplicaIsDroppedIfAMajorityIsCorrupt(t *testing.T) {
 				from := c.nodes[i].log.Stats().TruncatedSegments
 				for round := 0; c.nodes[i].log.Stats().TruncatedSegments < from+2; round++ {
 					for j := range 30 {
-						want[other] = strings.Repeat("w", 4000+round+j)
-						c.put(other, want[other])
+						want[healthyKey] = strings.Repeat("w", 4000+round+j)
+						c.put(healthyKey, want[healthyKey])
 					}
 					for _, n := range c.nodes {
 						if n != nil {
@@ -332,14 +332,14 @@ func TestHeal_NoReplicaIsDroppedIfAMajorityIsCorrupt(t *testing.T) {
 		logDir := c.nodes[1].dir.LogDir()
 		suite.Eventually(t, "node 1 stops with no entry of the group in its log", func() bool {
 			roll(1, 2)
-			c.stop(1)
+			c.powerOff(1)
 			if lastInLog(t, c.disks[1], logDir, group) == 0 {
 				return true
 			}
 			c.start(1)
 			return false
 		})
-		c.stop(2)
+		c.powerOff(2)
 		good := map[string][]byte{}
 		for _, path := range snapshotsOf(t, c.disks[1], group) {
 			good[path] = readFile(t, c.disks[1], path)
@@ -356,7 +356,7 @@ func TestHeal_NoReplicaIsDroppedIfAMajorityIsCorrupt(t *testing.T) {
 				if !c.nodes[i].lost.IsCorrupt(group) {
 					t.Fatalf("node %d removed its corrupt replica, want it to stay quarantined", i)
 				}
-				c.stop(i)
+				c.powerOff(i)
 				c.start(i)
 			}
 		}
@@ -364,7 +364,7 @@ func TestHeal_NoReplicaIsDroppedIfAMajorityIsCorrupt(t *testing.T) {
 			t.Errorf("hard state changed from %+v to %+v, want the same replica and vote, "+
 				"and no lower term", hard, now)
 		}
-		c.stop(1)
+		c.powerOff(1)
 		for _, path := range files(t, c.disks[1], "snapshots", ".bad") {
 			if err := c.disks[1].Remove(path); err != nil {
 				t.Fatal(err)
@@ -388,9 +388,9 @@ func TestHeal_NoReplicaIsDroppedIfAMajorityIsCorrupt(t *testing.T) {
 		before, _ := c.replicaOn(2, group)
 		c.start(1)
 		c.awaitHealed(2, group, before.ID)
-		c.settled(3)
+		c.awaitConverged(3)
 		want["another"] = "partition"
-		c.holdEverywhere(want)
+		c.awaitReplicated(want)
 	})
 }
 
@@ -399,14 +399,14 @@ func TestHeal_StartupFailsWithoutAHealthyMajority(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 2, wal.Always)
-		c.settled(2)
+		c.awaitConverged(2)
 		for i := range 40 {
 			c.put(fmt.Sprint("key-", i), "v")
 		}
 		for range 2 {
 			snapshotNow(t, c.nodes[1])
 		}
-		c.stop(1)
+		c.powerOff(1)
 		corruptGroup(t, c.disks[1], 1)
 		for range 2 {
 			n, err := Open(c.opts[1])
@@ -432,7 +432,7 @@ func TestHeal_UnreadableSnapshotIsReplaced(t *testing.T) {
 		c, want := clusterWithData(t)
 		const i, group = 2, 3
 		before, _ := c.replicaOn(i, group)
-		c.stop(i)
+		c.powerOff(i)
 		unreadable := snapshotsOf(t, c.disks[i], group)
 		eio := func(op vfs.Op) error {
 			if op.Kind == vfs.OpRead && slices.Contains(unreadable, op.Name) {
@@ -443,8 +443,8 @@ func TestHeal_UnreadableSnapshotIsReplaced(t *testing.T) {
 		c.hooks[i].set(eio)
 		c.start(i)
 		c.awaitHealed(i, group, before.ID)
-		c.settled(3)
-		c.holdEverywhere(want)
+		c.awaitConverged(3)
+		c.awaitReplicated(want)
 		if kept := files(t, c.disks[i], "damaged", ".bad"); len(kept) != len(unreadable) {
 			t.Errorf("damaged/ contains %q, want one file for each of %q", kept, unreadable)
 		}

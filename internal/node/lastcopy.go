@@ -121,16 +121,16 @@ func RecoverLastCopy(ctx context.Context, o Options, paths LastCopyPaths) (*Last
 	if paths.To == "" {
 		return report, w.copyAll(ctx)
 	}
-	if err := w.create(ctx, paths.unfinished()); err != nil {
+	if err := w.create(ctx, paths.tempPath()); err != nil {
 		return nil, err
 	}
 	to := filepath.Clean(paths.To)
-	return report, errors.Join(o.FS.Rename(paths.unfinished(), to), o.FS.SyncDir(filepath.Dir(to)))
+	return report, errors.Join(o.FS.Rename(paths.tempPath(), to), o.FS.SyncDir(filepath.Dir(to)))
 }
 
 // tempPath returns the temporary name that the new directory has until it is complete. This
 // prevents a node from starting with partial data.
-func (p LastCopyPaths) unfinished() string { return filepath.Clean(p.To) + ".unfinished" }
+func (p LastCopyPaths) tempPath() string { return filepath.Clean(p.To) + ".unfinished" }
 
 // check verifies that the sources are distinct, that every preferred path is a source, and that the
 // destination neither exists nor is inside a source.
@@ -151,7 +151,7 @@ func (p LastCopyPaths) check(fs vfs.FS) error {
 	if p.To == "" {
 		return nil
 	}
-	for _, path := range []string{p.To, p.unfinished()} {
+	for _, path := range []string{p.To, p.tempPath()} {
 		if _, err := fs.Stat(path); !errors.Is(err, os.ErrNotExist) {
 			return errors.Join(err, fmt.Errorf("%s exists: choose a new directory, or remove it", path))
 		}

@@ -38,7 +38,7 @@ func (s *LastCopySource) load(ctx context.Context, o Options, use func(*recovery
 	defer n.set.CloseTables()
 	defer n.sideloaded.Close()
 	r := n.newRecovery()
-	r.salvages = true
+	r.salvaging = true
 	found, err := s.read(ctx, r)
 	if err != nil {
 		return fmt.Errorf("%s cannot be read; leave it out, or examine it with 'vega-server check': %w", s.Path, err)
@@ -150,9 +150,9 @@ func (r *recovery) describePartition(p *partition.Partition, c *salvage.Copy) {
 	c.Voters = votersOf(g.Configuration())
 	c.Splits = g.Splits()
 	c.Shared = g.Shared()
-	if batch := g.Locks(); batch != nil {
-		c.Pending = batch.ID
-		c.Participants = batch.Participants
+	if tx := g.Locks(); tx != nil {
+		c.Pending = tx.ID
+		c.Participants = tx.Participants
 	}
 }
 

@@ -30,7 +30,7 @@ type rescueDisk struct {
 }
 
 // newRescueDisk copies the data directory of each disk to a new rescueDisk.
-func gather(t *testing.T, disks ...*vfs.Mem) *rescueDisk {
+func newRescueDisk(t *testing.T, disks ...*vfs.Mem) *rescueDisk {
 	d := &rescueDisk{t: t, fs: vfs.NewMem(), paths: LastCopyPaths{To: "data"}}
 	for i, disk := range disks {
 		d.paths.From = append(d.paths.From, string(rune('a'+i)))
@@ -109,12 +109,12 @@ func TestLastCopy_ThreeOfFiveNodesHaveAllKeys(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 5, wal.Always)
-		c.settled(3)
+		c.awaitConverged(3)
 		want := map[string]string{}
 		c.putMany(want, "key-", 40, "old")
 		stale := c.volumeSnapshot(0)
 		c.putMany(want, "key-", 40, "new")
-		gather(t, stale, c.volumeSnapshot(2), c.volumeSnapshot(3), c.volumeSnapshot(4)).wantData(want)
+		newRescueDisk(t, stale, c.volumeSnapshot(2), c.volumeSnapshot(3), c.volumeSnapshot(4)).wantData(want)
 	})
 }
 
@@ -127,7 +127,7 @@ func TestLastCopy_TakesEachSlotFromEitherSideOfASplit(t *testing.T) {
 		before := c.volumeSnapshot(0)
 		child := c.reserveSplit(0)
 		c.awaitSplit(0, child)
-		c.settled(3)
+		c.awaitConverged(3)
 		grandchild := c.reserveSplit(child)
 		c.awaitSplit(child, grandchild)
 		newer := map[string]string{}
@@ -137,13 +137,13 @@ func TestLastCopy_TakesEachSlotFromEitherSideOfASplit(t *testing.T) {
 			snapshotNow(t, c.nodes[1])
 		}
 		after := c.volumeSnapshot(1)
-		gather(t, before, after).wantData(newer)
+		newRescueDisk(t, before, after).wantData(newer)
 
 		for _, lost := range []int{0, child, grandchild} {
 			want := maps.Clone(newer)
 			maps.DeleteFunc(want, func(key, _ string) bool { return c.partitionOf(key) == lost })
 			corrupt := loseGroup(t, after, lost)
-			report := gather(t, corrupt).wantData(want)
+			report := newRescueDisk(t, corrupt).wantData(want)
 			if !slices.Equal(report.Missing, []int{lost}) || len(report.Sources[0].Corruption) != 1 {
 				t.Errorf("report = %+v, want partition %d corrupt and missing", report, lost)
 			}
@@ -152,7 +152,7 @@ func TestLastCopy_TakesEachSlotFromEitherSideOfASplit(t *testing.T) {
 					want[key] = value
 				}
 			}
-			report = gather(t, corrupt, before).wantData(want)
+			report = newRescueDisk(t, corrupt, before).wantData(want)
 			if !slices.Equal(report.Sources[1].Supplies, []int{lost}) || !slices.Contains(report.Behind, lost) {
 				t.Errorf("report = %+v, want partition %d to come from the older copy", report, lost)
 			}
@@ -167,7 +167,7 @@ func TestLastCopy_OperatorResolvesConflictingCopies(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 1, wal.Always)
 		c.put("key", "common")
-		c.stop(0)
+		c.powerOff(0)
 		common := c.disks[0]
 		var forks []*vfs.Mem
 		// Both forks use the same terms and indexes.
@@ -179,11 +179,11 @@ func TestLastCopy_OperatorResolvesConflictingCopies(t *testing.T) {
 				t.Fatal(err)
 			}
 			snapshotNow(t, c.nodes[0])
-			c.stop(0)
+			c.powerOff(0)
 			forks = append(forks, c.disks[0])
 		}
 		for _, side := range []string{"a", "b"} {
-			d := gather(t, forks[0], forks[1], common)
+			d := newRescueDisk(t, forks[0], forks[1], common)
 			d.wantError("users and settings: a and b; partition ")
 			// Copy c is consistent with both forks, so preferring it resolves nothing.
 			d.paths.Prefer = []string{"c"}
@@ -208,7 +208,7 @@ func TestLastCopy_CommitsATransactionSpreadOverDirectories(t *testing.T) {
 			want[key] = "new"
 		}
 		disk := c.volumeSnapshot(1)
-		report := gather(t, loseGroup(t, disk, 1), loseGroup(t, disk, 2)).wantData(want)
+		report := newRescueDisk(t, loseGroup(t, disk, 1), loseGroup(t, disk, 2)).wantData(want)
 		if report.CommittedBatches != 1 || len(report.Torn) > 0 {
 			t.Errorf("report = %+v, want one committed transaction and none torn", report)
 		}
@@ -220,26 +220,26 @@ func TestLastCopy_ChecksItsDirectories(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c, want := clusterWithData(t)
 		disk := c.volumeSnapshot(1)
-		gather(t, disk, startPeers(t, 1, wal.Always).volumeSnapshot(0)).wantError("different clusters")
+		newRescueDisk(t, disk, startPeers(t, 1, wal.Always).volumeSnapshot(0)).wantError("different clusters")
 
 		badLog := disk.CrashClone(nil)
 		segments, _ := badLog.List("data/log")
 		overwrite(t, badLog, "data/log/"+segments[0], 20, []byte("bad header"))
-		if report := gather(t, badLog, disk).wantData(want); len(report.Sources[0].Corruption) != 1 {
+		if report := newRescueDisk(t, badLog, disk).wantData(want); len(report.Sources[0].Corruption) != 1 {
 			t.Errorf("reported corruption = %v, want one item for the log", report.Sources[0].Corruption)
 		}
 
 		withoutUsers := disk.CrashClone(nil)
 		corruptGroup(t, withoutUsers, 0)
-		gather(t, withoutUsers).wantError("users and settings in a cannot be read")
-		d := gather(t, withoutUsers, disk)
+		newRescueDisk(t, withoutUsers).wantError("users and settings in a cannot be read")
+		d := newRescueDisk(t, withoutUsers, disk)
 		d.must(vfs.ReplaceFile(d.fs, "a/snapshots/"+snapshot.FileName(1, 9999)+".tmp", "left by a crash"))
 		d.wantData(want)
 
 		for text, paths := range map[string]LastCopyPaths{
 			"listed twice":         {From: []string{"a", "a"}, To: "new"},
 			"must not be modified": {From: []string{"a"}, To: "a/new"},
-			"must be one of a":        {From: []string{"a"}, Prefer: []string{"b"}, To: "new"},
+			"must be one of a":     {From: []string{"a"}, Prefer: []string{"b"}, To: "new"},
 		} {
 			d.paths = paths
 			d.wantError(text)

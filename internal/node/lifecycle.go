@@ -131,9 +131,9 @@ func (n *Node) spawn(task func(context.Context)) { n.wg.Go(func() { task(n.ctx) 
 
 // fatal reports an error after which the node cannot safely continue. op names the operation that
 // failed. Only the first such error is reported, because later errors are usually caused by it.
-func (n *Node) fatal(doing string, err error) {
+func (n *Node) fatal(op string, err error) {
 	n.fatalOnce.Do(func() {
-		err = fmt.Errorf("node cannot continue: %s: %w", doing, err)
+		err = fmt.Errorf("node cannot continue: %s: %w", op, err)
 		n.logger.Error("fatal", "err", err)
 		if n.opts.OnFatal != nil {
 			n.opts.OnFatal(err)

@@ -29,8 +29,8 @@ func TestClose_InterruptsALoad(t *testing.T) {
 	fill(t, n, rng, 100, model)
 	closeNode(t, n)
 	for _, at := range []vfs.Op{{Kind: vfs.OpRead, Name: ".snap"}, {Kind: vfs.OpRead, Name: ".wal"}, {Kind: vfs.OpSync, Name: ".wal"}} {
-		var s switchable
-		n, err := Open(smallOptions(s.on(disk), wal.Always))
+		var s switchableHook
+		n, err := Open(smallOptions(s.wrap(disk), wal.Always))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -137,8 +137,8 @@ func TestLifecycle_NothingIsAcceptedBeforeLoad(t *testing.T) {
 func TestClose_InterruptsASnapshot(t *testing.T) {
 	rng := newRand(t)
 	disk := vfs.NewMem()
-	var s switchable
-	n := open(t, smallOptions(s.on(disk), wal.Always))
+	var s switchableHook
+	n := open(t, smallOptions(s.wrap(disk), wal.Always))
 	model := fill(t, n, rng, 100, map[string]string{})
 	writing := make(chan struct{})
 	release := make(chan struct{})

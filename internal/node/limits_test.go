@@ -18,11 +18,11 @@ func TestLimits_NodesFollowALeaderThatAllowsLargerWrites(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
-		c.settled(3)
-		c.stop(0)
+		c.awaitConverged(3)
+		c.powerOff(0)
 		c.opts[0].MaxRecordBytes = 32 << 20
 		c.start(0)
-		c.settled(3)
+		c.awaitConverged(3)
 		n := c.nodes[0]
 		var p *partition.Partition
 		suite.Eventually(t, "the restarted node is the stable leader of a partition", func() bool {
@@ -42,14 +42,14 @@ func TestLimits_NodesFollowALeaderThatAllowsLargerWrites(t *testing.T) {
 		value := strings.Repeat("x", 24<<20)
 		want := map[string]string{key: value}
 		c.put(key, value)
-		c.holdEverywhere(want)
+		c.awaitReplicated(want)
 		for i := range c.nodes {
-			c.stop(i)
+			c.powerOff(i)
 			c.start(i)
 		}
-		c.settled(3)
-		c.holdEverywhere(want)
+		c.awaitConverged(3)
+		c.awaitReplicated(want)
 		c.put("small", "value")
-		c.holdEverywhere(map[string]string{key: value, "small": "value"})
+		c.awaitReplicated(map[string]string{key: value, "small": "value"})
 	})
 }

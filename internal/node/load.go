@@ -15,14 +15,14 @@ import (
 // loadProgress tracks the current phase of Load and how much of that phase is done. It is safe for
 // concurrent use.
 type loadProgress struct {
-	what        atomic.Pointer[string]
+	phase       atomic.Pointer[string]
 	done, total atomic.Int64
 }
 
 // begin starts a new phase and resets the counters.
-func (l *loadProgress) begin(what string) {
+func (l *loadProgress) begin(phase string) {
 	l.set(0, 0)
-	l.what.Store(&what)
+	l.phase.Store(&phase)
 }
 
 func (l *loadProgress) set(done, total int64) {
@@ -34,7 +34,7 @@ func (l *loadProgress) set(done, total int64) {
 // result are set.
 func (n *Node) Progress() stats.State {
 	p := &n.progress
-	return stats.State{What: *p.what.Load(), Joining: n.joining.Load(), Done: p.done.Load(), Total: p.total.Load()}
+	return stats.State{What: *p.phase.Load(), Joining: n.joining.Load(), Done: p.done.Load(), Total: p.total.Load()}
 }
 
 // load restores the node's data and starts the Raft groups. A node without a data directory starts
@@ -57,7 +57,7 @@ func (n *Node) load(ctx context.Context) error {
 	if err := n.recoverLog(ctx, r); err != nil {
 		return err
 	}
-	n.keepDictionary()
+	n.saveDictionary()
 	// Tell the node's clock about the timestamps in the log, so that time does not move backward
 	// across the restart.
 	var newest int64

@@ -63,7 +63,7 @@ func TestLongEntry_DelaysOnlyItsOwnPartition(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Never)
-		c.settled(3)
+		c.awaitConverged(3)
 		key := c.keyOf(0)
 		n, long, release := c.beginLongEntry(key)
 		p := n.set.Partitions()[0]
@@ -76,10 +76,10 @@ func TestLongEntry_DelaysOnlyItsOwnPartition(t *testing.T) {
 			t.Fatal("the Raft loop is blocked by the long entry")
 		}
 		for partition := 1; partition < len(n.set.Present()); partition++ {
-			other := c.keyOf(partition)
-			c.put(other, "short")
+			otherKey := c.keyOf(partition)
+			c.put(otherKey, "short")
 			suite.Eventually(t, "the busy node applies a write to another partition", func() bool {
-				return lookUp(n.set.Partitions()[partition], other) == "short"
+				return lookUp(n.set.Partitions()[partition], otherKey) == "short"
 			})
 		}
 
@@ -112,7 +112,7 @@ func TestClose_WaitsForALongEntry(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Never)
-		c.settled(3)
+		c.awaitConverged(3)
 		n, long, release := c.beginLongEntry(c.keyOf(0))
 		// This returns once another goroutine has taken over the Raft loop.
 		n.loop.DoAndWait(func() {})

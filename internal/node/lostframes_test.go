@@ -19,7 +19,7 @@ func TestLostFrames_LeaderProbesAStoppedFollower(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
-		c.settled(3)
+		c.awaitConverged(3)
 		follower := (slices.Index(c.nodes, c.leader(0)) + 1) % len(c.nodes)
 		stopped := c.nodes[follower]
 		c.nodes[follower] = nil

@@ -19,7 +19,7 @@ func TestLearner_IsReplacedIfItsNodeHasDroppedItsID(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
-		c.settled(3)
+		c.awaitConverged(3)
 		for _, n := range c.nodes {
 			n.loop.DoAndWait(func() { n.mover.Steps.LearnerTimeout = time.Second })
 		}
@@ -53,6 +53,6 @@ func TestLearner_IsReplacedIfItsNodeHasDroppedItsID(t *testing.T) {
 			}
 			return false
 		})
-		c.settled(3)
+		c.awaitConverged(3)
 	})
 }

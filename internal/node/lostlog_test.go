@@ -74,7 +74,7 @@ func TestLostLog_StandaloneNodeStartsOnAFullDisk(t *testing.T) {
 func memberDisk(t *testing.T, node, rounds int) (disk *vfs.Mem, o Options) {
 	t.Helper()
 	c := startPeers(t, 3, wal.Always)
-	c.settled(3)
+	c.awaitConverged(3)
 	for round := range rounds {
 		for i := range 40 {
 			c.put(fmt.Sprint("key-", i), strings.Repeat("v", 2000+round))
@@ -112,9 +112,9 @@ func startFounder(t *testing.T, o Options, disk vfs.FS) (alone []int, err error)
 	}
 	for group := range len(n.set.Present()) + 1 {
 		var st raftgroup.Status
-		here := false
-		n.loop.DoAndWait(func() { st, here = n.loop.Host().Status(uint32(group)) })
-		if here && len(st.Conf.Voters) == 1 {
+		running := false
+		n.loop.DoAndWait(func() { st, running = n.loop.Host().Status(uint32(group)) })
+		if running && len(st.Conf.Voters) == 1 {
 			alone = append(alone, group)
 		}
 	}
@@ -127,17 +127,17 @@ func startFounder(t *testing.T, o Options, disk vfs.FS) (alone []int, err error)
 func TestLostLog_FounderThatHasLostRecordsDoesNotServeAlone(t *testing.T) {
 	t.Parallel()
 	for _, rounds := range []int{0, 3} {
-		bubble.Run(t, fmt.Sprint(rounds, " rounds of snapshots"), func(t *testing.T) { loseRecords(t, rounds) })
+		bubble.Run(t, fmt.Sprint(rounds, " rounds of snapshots"), func(t *testing.T) { testLostRecords(t, rounds) })
 	}
 }
 
 // testLostRecords deletes each contiguous range of log segments, together with each set of other
 // files, and starts the founder on the result. If newLog is true, it also creates an empty log in
 // place of the deleted one.
-func loseRecords(t *testing.T, rounds int) {
-	whole, o := memberDisk(t, 0, rounds)
-	segments := files(t, whole, "log", ".wal")
-	if alone, err := startFounder(t, o, whole.CrashClone(nil)); err != nil || len(alone) > 0 {
+func testLostRecords(t *testing.T, rounds int) {
+	intact, o := memberDisk(t, 0, rounds)
+	segments := files(t, intact, "log", ".wal")
+	if alone, err := startFounder(t, o, intact.CrashClone(nil)); err != nil || len(alone) > 0 {
 		t.Fatalf("with no files deleted: error = %v, groups served alone = %v; want nil and none", err, alone)
 	}
 	remove := func(disk vfs.FS, paths ...string) {
@@ -149,7 +149,7 @@ func loseRecords(t *testing.T, rounds int) {
 	}
 	snapshots := func(disk vfs.FS, meta, others bool) (paths []string) {
 		for _, path := range files(t, disk, "snapshots", ".snap") {
-			if of := strings.Contains(path, "p00000"); (of && meta) || (!of && others) {
+			if isMeta := strings.Contains(path, "p00000"); (isMeta && meta) || (!isMeta && others) {
 				paths = append(paths, path)
 			}
 		}
@@ -163,21 +163,21 @@ func loseRecords(t *testing.T, rounds int) {
 		"partitions":   func(d vfs.FS) { remove(d, snapshots(d, false, true)...) },
 		"all but VEGA": func(d vfs.FS) { remove(d, append(snapshots(d, true, true), "data/FLOORS")...) },
 	}
-	for what, gone := range others {
+	for what, removeOthers := range others {
 		for from := range segments {
 			for to := from + 1; to <= len(segments); to++ {
-				for _, anew := range []bool{false, true} {
+				for _, newLog := range []bool{false, true} {
 					all := to-from == len(segments)
-					if (anew && !all) || (all && what == "all but VEGA") ||
+					if (newLog && !all) || (all && what == "all but VEGA") ||
 						(rounds == 0 && all && what != "nothing else" && what != "partitions" && what != "meta") {
 						// These cases are indistinguishable from a new directory, or from one that
 						// never had peers.
 						continue
 					}
-					disk := whole.CrashClone(nil)
-					gone(disk)
+					disk := intact.CrashClone(nil)
+					removeOthers(disk)
 					remove(disk, segments[from:to]...)
-					if anew {
+					if newLog {
 						if err := wal.Begin(disk, "data/log", time.Now()); err != nil {
 							t.Fatal(err)
 						}
@@ -185,11 +185,11 @@ func loseRecords(t *testing.T, rounds int) {
 					alone, err := startFounder(t, o, disk)
 					if len(alone) > 0 {
 						t.Errorf("deleted segments %d to %d of %d and %s, new log=%v: groups %v are served "+
-							"alone, want none", from, to, len(segments), what, anew, alone)
+							"alone, want none", from, to, len(segments), what, newLog, alone)
 					}
 					if all && err == nil {
 						t.Errorf("deleted the whole log and %s, new log=%v: startup "+
-							"succeeded, want an error", what, anew)
+							"succeeded, want an error", what, newLog)
 					}
 				}
 			}
@@ -203,7 +203,7 @@ func TestLostLog_MemberThatHasLostEverythingIsRejected(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
-		c.settled(3)
+		c.awaitConverged(3)
 		o := c.opts[2]
 		c.nodes[2].Close()
 		c.nodes[2] = nil
@@ -235,7 +235,7 @@ func TestLostLog_JoinSucceedsIfTheNodeIsAlreadyAVoter(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
-		c.settled(3)
+		c.awaitConverged(3)
 		n := c.nodes[2]
 		suite.Eventually(t, "all seeds list the node as a voter", func() bool {
 			return !slices.ContainsFunc(c.nodes, func(seed *Node) bool {

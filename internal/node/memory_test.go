@@ -22,7 +22,7 @@ func TestMemoryLimit_LeaderRespectsTheLimitsOfItsFollowers(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const limit = 16 << 20
 		c := startPeers(t, 3, wal.EverySec)
-		c.settled(3)
+		c.awaitConverged(3)
 		c.nodes[1].set.Limiter.Usage.SetLimit(limit)
 		value := strings.Repeat("x", 4000)
 		var rejected, accepted []string

@@ -155,7 +155,7 @@ func (n *Node) createComponents(boot uint64) {
 	}
 	if c := o.Cluster; boot != 0 {
 		n.set.SetLoop(n.loop)
-		n.network = peers.NewNetwork(meta.Describe{
+		n.network = peers.NewNetwork(meta.NodeInfo{
 			ID: n.nodeID, Boot: boot, PeerAddr: c.AdvertisePeer, Zone: c.Zone, Capacity: max(c.Capacity, 1),
 			Name: c.Name, Version: c.Version,
 		}, n.meta, n.peers, n.Ready, n.joining.Load)
@@ -192,12 +192,12 @@ func (n *Node) createStorageComponents() {
 		FS: o.FS, Dir: n.dir, Partitions: n.set, Meta: n.meta, Memory: n.set.Limiter.Usage, Sideloaded: n.sideloaded,
 		Keep: o.SnapshotKeep, Pacer: pacer, Clock: o.Clock, Logger: n.logger,
 	})
-	rounds := snapshots.SchedulerOptions{LogBytes: o.SnapshotLogBytes, History: o.History}
+	schedule := snapshots.SchedulerOptions{LogBytes: o.SnapshotLogBytes, History: o.History}
 	if n.network != nil {
-		rounds.Cluster = &snapshots.ClusterParts{Loop: n.loop, Network: n.network, Lost: n.lost}
-		rounds.RetainBytes = o.Cluster.RetainBytes
+		schedule.Cluster = &snapshots.ClusterParts{Loop: n.loop, Network: n.network, Lost: n.lost}
+		schedule.RetainBytes = o.Cluster.RetainBytes
 	}
-	n.snapshots = snapshots.NewScheduler(n.files, rounds)
+	n.snapshots = snapshots.NewScheduler(n.files, schedule)
 	var disk backups.Disk
 	if n.dir != nil {
 		disk = n.files

@@ -46,7 +46,7 @@ type unequalCluster struct {
 
 func startUnequal(t *testing.T) unequalCluster {
 	c := startPeers(t, 3, wal.Always)
-	c.settled(3)
+	c.awaitConverged(3)
 	c.opts[smallNode].MemoryLimit = smallLimit
 	c.nodes[smallNode].set.Limiter.SetMemoryLimit(smallLimit)
 	return unequalCluster{c, &cacheNodes{t, c.nodes, func(key string) *Node { return c.leader(c.partitionOf(key)) }}}
@@ -56,7 +56,7 @@ func fillerKey(i int) string { return fmt.Sprint("filler-", i) }
 
 // forEachFiller runs a command on each of the first count filler keys. The %s in format is replaced
 // by the key.
-func (c unequalCluster) onFillers(count int, format string) {
+func (c unequalCluster) forEachFiller(count int, format string) {
 	c.t.Helper()
 	for i := range count {
 		c.cache.write(fillerKey(i), fmt.Sprintf(format, fillerKey(i)))
@@ -101,7 +101,7 @@ func (c unequalCluster) wantWritesInAllPartitions() {
 
 // smallNodeFaults are the ways to stop the small node from applying entries for the rest of a test.
 var smallNodeFaults = map[string]func(unequalCluster){
-	"dead node": func(c unequalCluster) { c.stop(smallNode) },
+	"dead node": func(c unequalCluster) { c.powerOff(smallNode) },
 	"hung disk": func(c unequalCluster) { c.t.Cleanup(c.hooks[smallNode].hangLog()) },
 	"halted replicas": func(c unequalCluster) {
 		n := c.nodes[smallNode]
@@ -150,7 +150,7 @@ func TestOutdatedReport_DoesNotDrainTheCache(t *testing.T) {
 			c := startUnequal(t)
 			small := c.nodes[smallNode].set.Limiter
 			small.SetMemoryLimit(0)
-			c.onFillers(tooManyFillers/2, setFiller)
+			c.forEachFiller(tooManyFillers/2, setFiller)
 			small.SetMemoryLimit(small.Usage.Data() / 10 * 9)
 			time.Sleep(time.Second)
 			before := c.nodes[0].Keys()
@@ -186,8 +186,8 @@ func TestReturningReplica_PausesUntilTheDataFits(t *testing.T) {
 		for name, remedy := range remedies {
 			bubble.Run(t, missed+", "+name, func(t *testing.T) {
 				c := startUnequal(t)
-				c.stop(smallNode)
-				c.onFillers(tooManyFillers, write)
+				c.powerOff(smallNode)
+				c.forEachFiller(tooManyFillers, write)
 				c.start(smallNode)
 				time.Sleep(10 * time.Second)
 				c.wantPaused()
@@ -246,7 +246,7 @@ func TestReturningReplica_AdmitsNoEntryOfUnknownSizeDuringALongEntry(t *testing.
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Never)
-		c.settled(3)
+		c.awaitConverged(3)
 		key := c.keyOf(0)
 		n, _, release := c.beginLongEntry(key)
 		defer release()

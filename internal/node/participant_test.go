@@ -27,7 +27,7 @@ import (
 
 func startParticipants(t *testing.T) *testCluster {
 	c := startPeers(t, 3, wal.Always)
-	c.settled(3)
+	c.awaitConverged(3)
 	return c
 }
 
@@ -86,7 +86,7 @@ func TestParticipant_PreparedTransactionSurvivesSnapshotsAndPowerLoss(t *testing
 		}
 		c.mustParticipate(2, prepareSet(1, inLog, 0, 1, 2))
 		for i := range c.nodes {
-			c.stop(i)
+			c.powerOff(i)
 		}
 		for i := range c.nodes {
 			c.start(i)
@@ -99,7 +99,7 @@ func TestParticipant_PreparedTransactionSurvivesSnapshotsAndPowerLoss(t *testing
 			})
 			c.mustParticipate(p, commitMessage(1))
 		}
-		c.holdEverywhere(map[string]string{inSnapshot: "new", inLog: "new"})
+		c.awaitReplicated(map[string]string{inSnapshot: "new", inLog: "new"})
 	})
 }
 
@@ -186,7 +186,7 @@ func TestParticipant_LastCopyResolvesPreparedTransactions(t *testing.T) {
 			return n.set.Partitions()[1].High().Counter == 2 && n.set.Partitions()[2].Locks() != nil && n.set.Partitions()[3].Locks() != nil
 		})
 		snapshotNow(t, n) // make everything durable
-		c.stop(1)
+		c.powerOff(1)
 		report, err := RecoverLastCopy(t.Context(), c.opts[1], LastCopyPaths{From: []string{"data"}, To: "data-new"})
 		if err != nil || report.CommittedBatches != 2 || report.DroppedBatches != 1 {
 			t.Fatalf("RecoverLastCopy() = %+v, %v; want 2 committed transactions and 1 dropped", report, err)
@@ -216,11 +216,11 @@ func TestSwapDatabases_TakesEffectOnceWhenRetriedOnOtherNodes(t *testing.T) {
 		for _, key := range keys {
 			c.put(key, "value")
 		}
-		by := command.Session{Seq: 1}
-		binary.BigEndian.PutUint64(by.ID[:], uint64(c.nodes[0].Now()))
+		session := command.Session{Seq: 1}
+		binary.BigEndian.PutUint64(session.ID[:], uint64(c.nodes[0].Now()))
 		// Send the request an even number of times, so that repeated swaps would cancel out.
 		for _, n := range append(c.nodes, c.nodes[0]) {
-			if err := n.Keyspace().SwapDatabases(t.Context(), 0, 1, &by); err != nil {
+			if err := n.Keyspace().SwapDatabases(t.Context(), 0, 1, &session); err != nil {
 				t.Fatal(err)
 			}
 		}

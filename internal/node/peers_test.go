@@ -38,7 +38,7 @@ type testCluster struct {
 	t     *testing.T
 	nodes []*Node
 	disks []*vfs.Mem
-	hooks []*switchable // called before each file operation
+	hooks []*switchableHook // called before each file operation
 	opts  []Options
 	ids   []ring.NodeID
 	// fatal reports whether a node's fatal error is expected. If fatal is nil, any fatal error
@@ -78,8 +78,8 @@ func startPeers(t *testing.T, n int, policy wal.SyncPolicy) *testCluster {
 // add starts a new node. The first node founds the cluster, and later nodes join it.
 func (c *testCluster) add(policy wal.SyncPolicy) *Node {
 	disk := vfs.NewMem()
-	hook := new(switchable)
-	o := peerOptions(c.t, hook.on(disk), policy)
+	hook := new(switchableHook)
+	o := peerOptions(c.t, hook.wrap(disk), policy)
 	o.Partitions = cmp.Or(c.partitions, o.Partitions)
 	if len(c.nodes) > 0 {
 		o.Cluster.Join = []string{c.nodes[0].network.PeerAddr()}
@@ -136,18 +136,18 @@ func (c *testCluster) start(i int) {
 // powerOff simulates a power failure on node i, which keeps its address for the next startup. The
 // disk loses power before the node is closed, so the node cannot acknowledge records that would be
 // missing after the restart.
-func (c *testCluster) stop(i int) {
+func (c *testCluster) powerOff(i int) {
 	n := c.nodes[i]
 	c.nodes[i] = nil
 	disk := c.disks[i].CutPower(nil)
 	c.opts[i].Cluster.PeerAddr = n.network.PeerAddr()
 	n.Close()
-	c.disks[i], c.opts[i].FS = disk, c.hooks[i].on(disk)
+	c.disks[i], c.opts[i].FS = disk, c.hooks[i].wrap(disk)
 }
 
 // awaitConverged waits until every running node reports that the cluster has converged with the
 // given number of replicas.
-func (c *testCluster) settled(replicas int) {
+func (c *testCluster) awaitConverged(replicas int) {
 	c.t.Helper()
 	suite.EventuallySucceeds(c.t, func() error {
 		for _, n := range c.nodes {
@@ -287,7 +287,7 @@ func lookUp(p *partition.Partition, key string) string {
 
 // awaitReplicated waits until every key in want has the expected value on all running replicas of
 // its partition.
-func (c *testCluster) holdEverywhere(want map[string]string) {
+func (c *testCluster) awaitReplicated(want map[string]string) {
 	c.t.Helper()
 	var why string
 	suite.Eventually(c.t, "all replicas have the expected values", func() bool {
@@ -321,13 +321,13 @@ func TestPeers_NodesJoinAndEveryWriteIsOnAllReplicas(t *testing.T) {
 			}
 			c.add(policy)
 			c.add(policy)
-			c.settled(3)
+			c.awaitConverged(3)
 			for i := range 50 {
 				key := fmt.Sprint("after-", i)
 				want[key] = strings.Repeat("y", i)
 				c.put(key, want[key])
 			}
-			c.holdEverywhere(want)
+			c.awaitReplicated(want)
 			for key, value := range want {
 				if got := c.get(key); got != value {
 					t.Errorf("get(%q) = %q, want %q", key, got, value)
@@ -341,7 +341,7 @@ func TestPeers_KilledLeaderIsReplacedAndRejoins(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
-		c.settled(3)
+		c.awaitConverged(3)
 		want := map[string]string{}
 		put := func(prefix string) {
 			for i := range 20 {
@@ -359,7 +359,7 @@ func TestPeers_KilledLeaderIsReplacedAndRejoins(t *testing.T) {
 		c.opts[1].FS = disk
 		c.start(1)
 		put("three-")
-		c.holdEverywhere(want)
+		c.awaitReplicated(want)
 	})
 }
 
@@ -367,7 +367,7 @@ func TestPeers_FollowerRedirectsToTheLeader(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
-		c.settled(3)
+		c.awaitConverged(3)
 		p := c.partitionOf("k")
 		leader := c.leader(p)
 		for i, n := range c.nodes {
@@ -375,9 +375,9 @@ func TestPeers_FollowerRedirectsToTheLeader(t *testing.T) {
 				continue
 			}
 			suite.Eventually(t, fmt.Sprintf("node %d redirects to the leader", i), func() bool {
-				var to *partition.NotLeaderError
+				var notLeader *partition.NotLeaderError
 				_, err := n.set.Writer.Submit(n.set.Partitions()[p], n.Now(), command.AppendPut(command.Begin(nil), []byte("k"), nil, command.PutOp{}), newOutcome())
-				return errors.As(err, &to) && to.Leader == leader.dir.Node && strings.HasPrefix(to.Addr, "client-")
+				return errors.As(err, &notLeader) && notLeader.Leader == leader.dir.Node && strings.HasPrefix(notLeader.Addr, "client-")
 			})
 		}
 	})
@@ -387,18 +387,18 @@ func TestFlushAll_RemovesTheKeysOfAllNodes(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
-		c.settled(3)
+		c.awaitConverged(3)
 		for round := range c.nodes {
-			gone := map[string]string{}
+			flushed := map[string]string{}
 			for i := range 30 {
 				key := fmt.Sprint(round, "-", i)
 				c.put(key, "value")
-				gone[key] = ""
+				flushed[key] = ""
 			}
 			if err := c.nodes[round].Keyspace().Flush(t.Context(), database.All, nil); err != nil {
 				t.Fatalf("node %d: Flush failed: %v", round, err)
 			}
-			for key := range gone {
+			for key := range flushed {
 				if got := c.get(key); got != "" {
 					t.Errorf("after Flush on node %d, get(%s) = %q, want no value", round, key, got)
 				}
@@ -415,7 +415,7 @@ func TestPeers_MetaGroupWritesSurvivePowerLossUnderEveryPolicy(t *testing.T) {
 			r, err := c.nodes[0].meta.Propose(t.Context(), &meta.SetSetting{Key: metagroup.SettingMoveRate, Value: "7"})
 			return err == nil && r.Code == meta.OK
 		})
-		c.stop(0)
+		c.powerOff(0)
 		c.start(0)
 		suite.Eventually(t, "the meta group has applied its log", func() bool {
 			_, err := c.nodes[0].meta.Propose(t.Context(), &meta.UpdateMember{Node: c.nodes[0].network.Describe()})

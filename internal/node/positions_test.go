@@ -16,7 +16,7 @@ import (
 // tests that snapshots and the expiry sweeper do not act on such a write too early.
 
 // hangLog blocks all syncs of the log until release is called.
-func (s *switchable) hangLog() (release func()) {
+func (s *switchableHook) hangLog() (release func()) {
 	released := make(chan struct{})
 	s.set(func(op vfs.Op) error {
 		if op.Kind == vfs.OpSync && strings.HasSuffix(op.Name, ".wal") {
@@ -33,8 +33,8 @@ func (s *switchable) hangLog() (release func()) {
 func TestPositions_SnapshotWaitsForItsEntries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := vfs.NewMem()
-		var s switchable
-		n := open(t, smallOptions(s.on(disk), wal.Always))
+		var s switchableHook
+		n := open(t, smallOptions(s.wrap(disk), wal.Always))
 		mustPut(t, n, "key", "old")
 		synctest.Wait()
 		release := s.hangLog()
@@ -64,8 +64,8 @@ func TestPositions_SnapshotWaitsForItsEntries(t *testing.T) {
 func TestPositions_SweeperSkipsEntriesThatAreNotDurable(t *testing.T) {
 	clock := newFakeClock()
 	disk := vfs.NewMem()
-	var s switchable
-	n := open(t, clockedOptions(clock, s.on(disk), wal.Always))
+	var s switchableHook
+	n := open(t, clockedOptions(clock, s.wrap(disk), wal.Always))
 	mustPut(t, n, "key", "old")
 	release := s.hangLog()
 	m := put(n, "key", "short", command.PutOp{ExpireAt: n.Now() + 10})

@@ -42,12 +42,12 @@ func (c *testCluster) withoutPowerFile(i int, do func(int)) {
 // Under the fsync policy "never", nodes 0 and 1 acknowledge a write while node 2 is down. Then node
 // 0 stops, and node 1 restarts together with node 2. If node 1 may have lost the write in a power
 // failure, the two must wait for node 0. Otherwise they must serve the write without it.
-func TestPowerCut_NodeWaitsOnlyIfItMayHaveLostEntries(t *testing.T) {
+func TestPowerLoss_NodeWaitsOnlyIfItMayHaveLostEntries(t *testing.T) {
 	t.Parallel()
 	// These steps act on node 1. A process crash is simulated by a shutdown that cannot be
 	// recorded.
 	crash := func(c *testCluster) { c.withoutPowerFile(1, c.shutDown) }
-	cut := func(c *testCluster) { c.stop(1) }
+	losePower := func(c *testCluster) { c.powerOff(1) }
 	start := func(c *testCluster) { c.start(1) }
 	shutDown := func(c *testCluster) { c.shutDown(1) }
 	reboot := func(c *testCluster) { c.setDisk(1, c.disks[1].CrashClone(nil)) }
@@ -62,23 +62,23 @@ func TestPowerCut_NodeWaitsOnlyIfItMayHaveLostEntries(t *testing.T) {
 	}{
 		{"crash", nil, steps{crash}, false},
 		{"clean stop and reboot", nil, steps{shutDown, reboot}, false},
-		{"crash after an earlier power loss", steps{cut, start}, steps{crash}, false},
-		{"power loss after a change to always", steps{crash, useAlways, start}, steps{cut}, false},
-		{"power loss after startup on a full disk", steps{shutDown, startFull}, steps{cut}, false},
-		{"cut", nil, steps{cut}, true},
-		{"power loss and crash", nil, steps{cut, start, crash}, true},
-		{"power loss and clean stop", nil, steps{cut, start, shutDown}, true},
-		{"power loss and change to always", nil, steps{cut, useAlways, start, cut}, true},
-		{"power loss and corrupt file", nil, steps{cut, corruptPowerFile}, true},
+		{"crash after an earlier power loss", steps{losePower, start}, steps{crash}, false},
+		{"power loss after a change to always", steps{crash, useAlways, start}, steps{losePower}, false},
+		{"power loss after startup on a full disk", steps{shutDown, startFull}, steps{losePower}, false},
+		{"cut", nil, steps{losePower}, true},
+		{"power loss and crash", nil, steps{losePower, start, crash}, true},
+		{"power loss and clean stop", nil, steps{losePower, start, shutDown}, true},
+		{"power loss and change to always", nil, steps{losePower, useAlways, start, losePower}, true},
+		{"power loss and corrupt file", nil, steps{losePower, corruptPowerFile}, true},
 	} {
 		bubble.Run(t, test.name, func(t *testing.T) {
 			c := startPeers(t, 3, wal.Never)
-			c.settled(3)
+			c.awaitConverged(3)
 			key := c.keyOf(0)
 			for _, step := range test.before {
 				step(c)
 			}
-			c.settled(3)
+			c.awaitConverged(3)
 			c.shutDown(2)
 			// Wait for elections and meta group activity to finish, because they would sync the
 			// write.
@@ -103,15 +103,15 @@ func TestPowerCut_NodeWaitsOnlyIfItMayHaveLostEntries(t *testing.T) {
 
 // After all three nodes lose power, the two that return must wait for the third. Forcibly removing
 // the third must let them continue.
-func TestPowerCut_RemovingTheMissingNodeEndsTheWait(t *testing.T) {
+func TestPowerLoss_RemovingTheMissingNodeEndsTheWait(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.EverySec)
-		c.settled(3)
+		c.awaitConverged(3)
 		c.put("old", "kept")
 		time.Sleep(1100 * time.Millisecond)
 		for i := range c.nodes {
-			c.stop(i)
+			c.powerOff(i)
 		}
 		c.start(0)
 		c.start(1)
@@ -123,34 +123,34 @@ func TestPowerCut_RemovingTheMissingNodeEndsTheWait(t *testing.T) {
 			return err
 		})
 		c.add(wal.EverySec)
-		c.settled(3)
-		c.holdEverywhere(map[string]string{"old": "kept"})
+		c.awaitConverged(3)
+		c.awaitReplicated(map[string]string{"old": "kept"})
 	})
 }
 
 // Release 0.2.0 does not write datadir.PowerFile, and cannot start after this kind of power
 // failure. A node that is upgraded at that point does not know that it has lost entries, so the
 // leader must detect the loss.
-func TestPowerCut_BeforeAnUpgradeIsDetectedByTheLeader(t *testing.T) {
+func TestPowerLoss_BeforeAnUpgradeIsDetectedByTheLeader(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Never)
-		c.settled(3)
+		c.awaitConverged(3)
 		// Wait for elections and meta group activity to finish, because they would sync the write.
 		time.Sleep(10 * time.Second)
 		leader, _ := c.nodes[0].leaders.Get(1)
 		follower := (slices.Index(c.ids, leader) + 1) % 3
 		key := c.keyOf(0)
 		c.put(key, "acknowledged")
-		c.holdEverywhere(map[string]string{key: "acknowledged"})
+		c.awaitReplicated(map[string]string{key: "acknowledged"})
 		disk := c.disks[follower].CrashClone(nil)
-		c.stop(follower)
+		c.powerOff(follower)
 		if err := disk.Remove("data/" + datadir.PowerFile); err != nil {
 			t.Fatal(err)
 		}
 		c.setDisk(follower, disk)
 		c.start(follower)
-		c.settled(3)
-		c.holdEverywhere(map[string]string{key: "acknowledged"})
+		c.awaitConverged(3)
+		c.awaitReplicated(map[string]string{key: "acknowledged"})
 	})
 }

@@ -83,7 +83,7 @@ func (s snapshotTransfer) sendTo(ctx context.Context, n *Node) error {
 
 // follower returns a node that replicates the given partition without leading it, along with its
 // partition and its file system hook.
-func (c *testCluster) follower(number int) (*Node, *partition.Partition, *switchable) {
+func (c *testCluster) follower(number int) (*Node, *partition.Partition, *switchableHook) {
 	c.t.Helper()
 	leader := c.leader(number)
 	for i, n := range c.nodes {
@@ -101,7 +101,7 @@ func TestReceivedSnapshot_OneOfTwoConcurrentSnapshotsIsInstalled(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 2, wal.Always)
-		c.settled(2)
+		c.awaitConverged(2)
 		for partition := range c.nodes[0].set.Present() {
 			n, p, hook := c.follower(partition)
 			all := []snapshotTransfer{newTransfer(t, n, p, 100), newTransfer(t, n, p, 200)}
@@ -127,16 +127,16 @@ func TestReceivedSnapshot_OneOfTwoConcurrentSnapshotsIsInstalled(t *testing.T) {
 			}
 			arrivals.Wait()
 			hook.clear()
-			taken := uint64(0)
+			acceptedIndex := uint64(0)
 			for i, err := range errs {
 				if err == nil {
-					taken = max(taken, all[i].index)
+					acceptedIndex = max(acceptedIndex, all[i].index)
 				}
 			}
-			if taken == 0 {
+			if acceptedIndex == 0 {
 				t.Fatalf("partition %d: neither snapshot was accepted: %v", partition, errs)
 			}
-			suite.Eventually(t, "the accepted snapshot is installed", func() bool { return p.State().Index >= taken })
+			suite.Eventually(t, "the accepted snapshot is installed", func() bool { return p.State().Index >= acceptedIndex })
 		}
 	})
 }
@@ -147,7 +147,7 @@ func TestReceivedSnapshot_IsInstalledDespiteATemporaryEMFILE(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 2, wal.Always)
-		c.settled(2)
+		c.awaitConverged(2)
 		n, p, hook := c.follower(0)
 		s := newTransfer(t, n, p, 100)
 		var opens atomic.Int32
@@ -177,23 +177,23 @@ func TestReceivedSnapshot_RejectedSnapshotLeavesNoFile(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 2, wal.Always)
-		c.settled(2)
+		c.awaitConverged(2)
 		n, p, hook := c.follower(0)
 		s := newTransfer(t, n, p, 50)
 		newer := newTransfer(t, n, p, 500)
 		var once sync.Once
-		var between error
+		var newerErr error
 		hook.set(func(op vfs.Op) error {
 			if op.Kind == vfs.OpSync && strings.Contains(op.Name, snapshot.FileName(partition.GroupID(0), s.index)) {
-				once.Do(func() { between = newer.sendTo(t.Context(), n) })
+				once.Do(func() { newerErr = newer.sendTo(t.Context(), n) })
 			}
 			return nil
 		})
 		err := s.sendTo(t.Context(), n)
 		hook.clear()
-		if between != nil || (err != nil && !strings.Contains(err.Error(), "does not need the snapshot")) {
+		if newerErr != nil || (err != nil && !strings.Contains(err.Error(), "does not need the snapshot")) {
 			t.Fatalf("receiving the newer snapshot returned %v and the older %v; want nil, and nil or a "+
-				"rejection as obsolete", between, err)
+				"rejection as obsolete", newerErr, err)
 		}
 		suite.Eventually(t, "the newer snapshot is installed", func() bool { return p.State().Index >= newer.index })
 		for _, path := range files(t, n.opts.FS, "snapshots", "") {
@@ -210,7 +210,7 @@ func TestReceivedSnapshot_RedundantSnapshotIsNotAnError(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 2, wal.Always)
-		c.settled(2)
+		c.awaitConverged(2)
 		n, p, _ := c.follower(0)
 		s := newTransfer(t, n, p, 0)
 		if err := s.sendTo(t.Context(), n); err != nil {
@@ -230,10 +230,10 @@ func TestReceivedSnapshot_SnapshotDoesNotOutliveItsReplica(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 2, wal.Always)
-		c.settled(2)
-		for _, own := range []bool{false, true} {
+		c.awaitConverged(2)
+		for _, local := range []bool{false, true} {
 			number := 0
-			if own {
+			if local {
 				number = 1
 			}
 			n, p, hook := c.follower(number)
@@ -256,7 +256,7 @@ func TestReceivedSnapshot_SnapshotDoesNotOutliveItsReplica(t *testing.T) {
 				})
 				return nil
 			})
-			if own {
+			if local {
 				if _, err := n.files.Write(t.Context(), p); err != nil {
 					t.Fatal(err)
 				}
@@ -271,7 +271,7 @@ func TestReceivedSnapshot_SnapshotDoesNotOutliveItsReplica(t *testing.T) {
 				}
 				for _, path := range files(t, c.disks[i], "snapshots", "") {
 					if strings.Contains(path, "p0000"+string(rune('0'+group))) {
-						t.Errorf("local=%v: snapshot %s remains after its replica was removed", own, path)
+						t.Errorf("local=%v: snapshot %s remains after its replica was removed", local, path)
 					}
 				}
 			}
@@ -285,7 +285,7 @@ func TestReceivedSnapshot_DropIsRetriedAfterADiskError(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 2, wal.Always)
-		c.settled(2)
+		c.awaitConverged(2)
 		n, p, hook := c.follower(0)
 		if _, err := n.files.Write(t.Context(), p); err != nil { // create a file to remove
 			t.Fatal(err)

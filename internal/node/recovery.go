@@ -28,8 +28,8 @@ type recovery struct {
 	libraries  [][]byte               // source code of the imported function libraries
 	// salvaging is true for "vega-server recover", which also needs the replicas that a normal
 	// startup would discard.
-	salvages bool
-	memory   recoveryMemory
+	salvaging bool
+	memory    recoveryMemory
 
 	// These fields hold the results of the steps. Both slices are indexed by group number.
 	loaded   []snapshot.Loaded
@@ -63,7 +63,7 @@ func (r *recovery) loadSnapshots(ctx context.Context) (err error) {
 	}
 	r.memory.set = r.set
 	r.memory.tables = make([]tableState, len(r.partitions))
-	if !r.salvages {
+	if !r.salvaging {
 		r.memory.budget = r.set.Memory.Budget()
 	}
 	r.loaded, err = snapshot.LoadAll(ctx, r.opts.FS, r.dir.SnapshotDir(), groups, snapshot.LoadOptions{
@@ -208,7 +208,7 @@ func (r *recovery) replayLog(ctx context.Context, o wal.Options, check func() er
 		}
 	}
 	replayer.sideloads.Reserve = r.memory.reserve
-	replayer.salvages = r.salvages
+	replayer.salvaging = r.salvaging
 	o.FS = r.opts.FS
 	o.Dir = r.dir.LogDir()
 	o.ReserveMemory = r.memory.reserve

@@ -82,18 +82,18 @@ func (r *recovery) setUpPartition(g *datadir.GroupRecovery, status replicaStatus
 // quarantine handles a replica whose recovery failed with the error cause. If other nodes can
 // replace the replica, quarantine sets it aside, so that the node can start without it, and returns
 // nil. Otherwise it returns cause, with any further explanation.
-func (r *recovery) quarantine(group int, why error) error {
+func (r *recovery) quarantine(group int, cause error) error {
 	g := r.groups[group]
 	if r.remover == nil || !r.dir.HadPeers() || g.Corruption == nil {
-		return why
+		return cause
 	}
-	hard, only := g.Corruption.OnlySnapshotLost()
-	if !only {
+	hard, onlySnapshotLost := g.Corruption.OnlySnapshotLost()
+	if !onlySnapshotLost {
 		// Records are missing from the log, and they may include votes in other groups.
-		return why
+		return cause
 	}
-	if obstacle := r.remover.Quarantine(g.Group(), hard, why, r.loaded[group].Problems); obstacle != "" {
-		return fmt.Errorf("%w; %s", why, obstacle)
+	if obstacle := r.remover.Quarantine(g.Group(), hard, cause, r.loaded[group].Problems); obstacle != "" {
+		return fmt.Errorf("%w; %s", cause, obstacle)
 	}
 	g.Reset()
 	return nil
@@ -101,7 +101,7 @@ func (r *recovery) quarantine(group int, why error) error {
 
 // firstMetaState returns the initial meta state for a new cluster whose only member is this node.
 func (r *recovery) firstMetaState() *meta.State {
-	self := meta.Member{Describe: r.network.Describe(), JoinedMs: r.set.Now()}
+	self := meta.Member{NodeInfo: r.network.Describe(), JoinedMs: r.set.Now()}
 	state := meta.Bootstrap(r.dir.Cluster, self, r.dir.Partitions, r.opts.Cluster.Replicas)
 	state.UsersDoc = r.opts.Cluster.FirstUsers
 	state.UsersRevision = 1

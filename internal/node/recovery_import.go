@@ -25,11 +25,11 @@ import (
 func (r *recovery) importData(ctx context.Context) error {
 	r.progress.begin("import")
 	now := r.set.Now()
-	from, err := r.opts.OpenImport(ctx)
+	source, err := r.opts.OpenImport(ctx)
 	if err != nil {
 		return fmt.Errorf("import: %w", err)
 	}
-	r.libraries, err = importer.Run(ctx, &from, importer.Options{
+	r.libraries, err = importer.Run(ctx, &source, importer.Options{
 		Name:          r.opts.Import,
 		Commands:      r.opts.Commands,
 		Slots:         r.set.Slots().Load(),
@@ -49,7 +49,7 @@ func (r *recovery) importData(ctx context.Context) error {
 		p.SetGroup(statemachine.NewGroup(r.opts.Commands, partition.GroupID(p.Number), first))
 		p.Table.SetTime(now)
 	}
-	r.catalog.Versions.Observe(uint64(from.VersionOffset))
+	r.catalog.Versions.Observe(uint64(source.VersionOffset))
 	if r.dir == nil {
 		return nil
 	}

@@ -139,12 +139,12 @@ func TestImport_NeedsANewDirectoryAndACompleteFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cut := filepath.Join(t.TempDir(), "cut.rdb")
+	truncated := filepath.Join(t.TempDir(), "cut.rdb")
 	for n := 0; n < len(complete); n += 97 {
-		if err := os.WriteFile(cut, complete[:n], 0o600); err != nil {
+		if err := os.WriteFile(truncated, complete[:n], 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := load(t, importOptions(disk, cut)); err == nil || !strings.Contains(err.Error(), "cut.rdb") {
+		if _, err := load(t, importOptions(disk, truncated)); err == nil || !strings.Contains(err.Error(), "cut.rdb") {
 			t.Errorf("importing %d of %d bytes returned %v, want an error that names the file", n, len(complete), err)
 		}
 	}
@@ -168,13 +168,13 @@ func TestImport_NeedsANewDirectoryAndACompleteFile(t *testing.T) {
 	if _, err := load(t, small); err == nil || !strings.Contains(err.Error(), "memory-limit") {
 		t.Errorf("import above the memory limit returned %v, want an error that mentions memory-limit", err)
 	}
-	ended, cancel := context.WithCancel(t.Context())
+	canceled, cancel := context.WithCancel(t.Context())
 	cancel()
 	n, err := Open(importOptions(vfs.NewMem(), file))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := n.Load(ended); !errors.Is(err, context.Canceled) {
+	if err := n.Load(canceled); !errors.Is(err, context.Canceled) {
 		t.Errorf("Load with a canceled context = %v, want context.Canceled", err)
 	}
 	closeNode(t, n)

@@ -127,12 +127,12 @@ func (m *recoveryMemory) reserve(bytes int64) error {
 	}
 	m.freeing.Lock()
 	defer m.freeing.Unlock()
-	wanted := bytes + m.budget.Headroom()/16 // a little extra, so that the next call can succeed immediately
-	if m.free(wanted) {
+	target := bytes + m.budget.Headroom()/16 // a little extra, so that the next call can succeed immediately
+	if m.free(target) {
 		return nil
 	}
 	m.discard(bytes)
-	if m.free(wanted) {
+	if m.free(target) {
 		return nil
 	}
 	return m.shortage("at least")
@@ -192,7 +192,7 @@ func (m *recoveryMemory) err() error { return m.shortage("about") }
 // shortage is like err, but takes the words that qualify the estimate in the message ("about" or
 // "at least"). The estimate is a container size at which the data stays below the default
 // memory-limit, even in a cluster.
-func (m *recoveryMemory) shortage(precision string) error {
+func (m *recoveryMemory) shortage(qualifier string) error {
 	const mib, fixedBytes = 1 << 20, 96 << 20
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -202,5 +202,5 @@ func (m *recoveryMemory) shortage(precision string) error {
 	data := m.discarded + m.set.Memory.Data()
 	needed := data + data/2 + m.largest + fixedBytes
 	return fmt.Errorf("%w: this node needs %s %d MiB; give it more memory and start it again (no data is lost)",
-		ErrDataDoesNotFit, precision, needed/mib)
+		ErrDataDoesNotFit, qualifier, needed/mib)
 }

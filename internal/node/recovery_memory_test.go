@@ -82,12 +82,12 @@ func TestRecovery_NeedsNoMoreMemoryThanTheRunningNode(t *testing.T) {
 			}
 		},
 		"in a received snapshot": func(c *testCluster, node int, pushSecond func()) {
-			c.stop(node)
+			c.powerOff(node)
 			pushSecond()
 			for i, n := range c.nodes {
 				if n != nil {
 					snapshotNow(c.t, n)
-					c.stop(i)
+					c.powerOff(i)
 					c.start(i)
 					// Mark the log as truncated, so that the entries can be sent only as a
 					// snapshot.
@@ -112,7 +112,7 @@ func TestRecovery_NeedsNoMoreMemoryThanTheRunningNode(t *testing.T) {
 				for range 3 {
 					c.add(wal.Always)
 				}
-				c.settled(3)
+				c.awaitConverged(3)
 				// Test the leader because, unlike a lagging follower, it logs the deletion before
 				// the deletion is committed.
 				node := slices.Index(c.nodes, c.leader(0))
@@ -126,7 +126,7 @@ func TestRecovery_NeedsNoMoreMemoryThanTheRunningNode(t *testing.T) {
 				history(c, node, func() { pushBacklog(secondBacklog, c.submit) })
 				c.awaitData(node, 1, backlogBytes)
 
-				c.stop(node)
+				c.powerOff(node)
 				c.opts[node].Budget = budgetWith(backlogBytes * 7 / 4)
 				c.start(node)
 				c.awaitData(node, 0, 0)
@@ -223,12 +223,12 @@ func TestRecovery_ReportsHowMuchMemoryItNeeds(t *testing.T) {
 				t.Errorf("Load() = %v, want advice about compression", err)
 			}
 			// The estimate must be 1.5 times the data size plus a fixed 96 MiB.
-			named, _ := strconv.ParseInt(regexp.MustCompile(`\d+`).FindString(err.Error()), 10, 64)
-			if exact := data*3/2>>20 + 96; named < exact-1 || named > exact+2 {
-				t.Errorf("Load() = %v, want about %d MiB", err, exact)
+			reportedMiB, _ := strconv.ParseInt(regexp.MustCompile(`\d+`).FindString(err.Error()), 10, 64)
+			if wantMiB := data*3/2>>20 + 96; reportedMiB < wantMiB-1 || reportedMiB > wantMiB+2 {
+				t.Errorf("Load() = %v, want about %d MiB", err, wantMiB)
 			}
 
-			o.Budget = footprint.NewBudget(named<<20, footprint.HostProcess{})
+			o.Budget = footprint.NewBudget(reportedMiB<<20, footprint.HostProcess{})
 			n = open(t, o)
 			defer closeNode(t, n)
 			if got := lengths(n); !maps.Equal(got, want) {

@@ -30,7 +30,7 @@ func TestSplit_StartupInAContainerNeverHoldsTheMovedKeysTwice(t *testing.T) {
 		"the child is not saved": func(c *testCluster, i int, _ map[string]string) {
 			c.failSnapshotsOf(1)
 			c.awaitSplit(0, c.reserveSplit(0))
-			c.stop(i)
+			c.powerOff(i)
 		},
 		"only the child is saved": func(c *testCluster, i int, want map[string]string) {
 			c.failSnapshotsOf(0)
@@ -38,21 +38,21 @@ func TestSplit_StartupInAContainerNeverHoldsTheMovedKeysTwice(t *testing.T) {
 			parent := c.nodes[i].set.Partitions()[0]
 			suite.Eventually(c.t, "the child is saved", func() bool { return !parent.Splits.LogNeeded() })
 			c.putMany(want, "key-", 10, "new")
-			c.stop(i)
+			c.powerOff(i)
 		},
 		"a late child is saved, but not in the log": func(c *testCluster, i int, _ map[string]string) {
 			n, disk := c.nodes[i], c.disks[i]
-			left := make(chan *vfs.Mem, 1)
-			cut := sync.OnceFunc(func() { left <- disk.CutPower(nil) })
+			crashed := make(chan *vfs.Mem, 1)
+			cutPower := sync.OnceFunc(func() { crashed <- disk.CutPower(nil) })
 			c.hooks[i].set(func(op vfs.Op) error {
 				if strings.HasPrefix(op.Name, n.dir.LogDir()) && n.set.Partitions()[1].Mode() == partition.ModeRaft {
-					cut()
+					cutPower()
 				}
 				return nil
 			})
 			c.split(0, 1)
-			c.disks[i] = <-left
-			c.stop(i)
+			c.disks[i] = <-crashed
+			c.powerOff(i)
 		},
 		"a late child has started, but has no entries": func(c *testCluster, i int, want map[string]string) {
 			// This keeps the child from reaching a majority.
@@ -62,7 +62,7 @@ func TestSplit_StartupInAContainerNeverHoldsTheMovedKeysTwice(t *testing.T) {
 			child := c.nodes[i].set.Partitions()[1]
 			suite.Eventually(c.t, "the child starts", func() bool { return child.Mode() == partition.ModeRaft })
 			c.putMany(want, "{b}", 10, "new")
-			c.stop(i)
+			c.powerOff(i)
 			for _, hook := range c.hooks {
 				hook.clear()
 			}
@@ -81,7 +81,7 @@ func TestSplit_StartupInAContainerNeverHoldsTheMovedKeysTwice(t *testing.T) {
 				}
 			}
 			c.putMany(want, "{b}", keys/2, value)
-			c.stop(i)
+			c.powerOff(i)
 		},
 	}
 	for name, crash := range crashes {
@@ -90,18 +90,18 @@ func TestSplit_StartupInAContainerNeverHoldsTheMovedKeysTwice(t *testing.T) {
 			for range 3 {
 				c.add(wal.Always)
 			}
-			c.settled(3)
+			c.awaitConverged(3)
 			want := map[string]string{}
 			c.putMany(want, "key-", keys, value)
-			c.holdEverywhere(want)
+			c.awaitReplicated(want)
 			follower := (slices.Index(c.nodes, c.leader(0)) + 1) % 3
 			before := c.nodes[follower].set.Memory.Resident()
 			crash(c, follower, want)
 
 			// Allow the tables 25% more memory than they used before the crash.
 			budget := footprint.NewBudget(128<<20, footprint.HostProcess{})
-			others := budget.Size() - before*5/4
-			budget.AddTables(others)
+			reserved := budget.Size() - before*5/4
+			budget.AddTables(reserved)
 			c.opts[follower].Budget = budget
 			var excess atomic.Int64
 			c.hooks[follower].set(func(vfs.Op) error {
@@ -111,12 +111,12 @@ func TestSplit_StartupInAContainerNeverHoldsTheMovedKeysTwice(t *testing.T) {
 				return nil
 			})
 			c.start(follower)
-			budget.AddTables(-others)
+			budget.AddTables(-reserved)
 			if excess.Load() > 0 {
 				t.Errorf("startup exceeded its budget by %d bytes; the tables used %d bytes before the crash",
 					excess.Load(), before)
 			}
-			c.holdEverywhere(want)
+			c.awaitReplicated(want)
 		})
 	}
 }

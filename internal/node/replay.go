@@ -17,7 +17,7 @@ import (
 // finishRecovery finishes the recovery of each group, and returns an error that lists all the
 // groups with missing entries. If the meta group is complete, the error for each incomplete
 // partition is passed to quarantine and replaced by its result.
-func finishRecovery(groups []*datadir.GroupRecovery, quarantine func(group int, why error) error) error {
+func finishRecovery(groups []*datadir.GroupRecovery, quarantine func(group int, cause error) error) error {
 	errs := make([]error, len(groups))
 	for i, g := range groups {
 		errs[i] = g.Finish()

@@ -43,7 +43,7 @@ func stateRecord(number uint32, id uint64) wal.Record {
 
 // reportedView returns a meta state in which partition 0 has reported its configuration.
 func reportedView() *meta.State {
-	st := meta.Bootstrap(ring.NodeID{9}, meta.Member{Describe: meta.Describe{ID: recoveredID}}, 1, 3)
+	st := meta.Bootstrap(ring.NodeID{9}, meta.Member{NodeInfo: meta.NodeInfo{ID: recoveredID}}, 1, 3)
 	st.Placements[0].ActualIndex = 4
 	return st
 }
@@ -53,13 +53,13 @@ func reportedView() *meta.State {
 func TestReplay_DetectsMissingReplicaState(t *testing.T) {
 	const lost = "the log has no record of its replica of the meta group"
 	for _, c := range []struct {
-		name    string
-		node    recoveredNode
-		meta    []wal.Record
-		records []wal.Record        // records of partition 0
-		has     []raftgroup.Replica // replicas listed in its snapshot
-		finds   string              // expected error text, or "" for none
-		fate    replicaStatus
+		name       string
+		node       recoveredNode
+		meta       []wal.Record
+		records    []wal.Record        // records of partition 0
+		replicas   []raftgroup.Replica // replicas listed in its snapshot
+		wantErr    string              // expected error text, or "" for none
+		wantStatus replicaStatus
 	}{
 		{"a new node", recoveredNode{}, nil, nil, nil, "", statusStandalone},
 		{"a node that has joined but received nothing yet",
@@ -92,14 +92,14 @@ func TestReplay_DetectsMissingReplicaState(t *testing.T) {
 			[]raftgroup.Replica{{ID: 3, Node: recoveredID, Role: raftgroup.Voter}}, "", statusAbsent},
 	} {
 		c.node.ID = recoveredID
-		c.node.Configuration = func(uint32) *raftgroup.Configuration { return raftgroup.Among(c.has...) }
+		c.node.Configuration = func(uint32) *raftgroup.Configuration { return raftgroup.Among(c.replicas...) }
 		groups := []*datadir.GroupRecovery{recoveredFrom(t, 0, c.meta...), recoveredFrom(t, 1, c.records...)}
 		err := c.node.CheckGroups(groups)
-		if err == nil != (c.finds == "") || (err != nil && !strings.Contains(err.Error(), c.finds)) {
-			t.Errorf("%s: CheckGroups() = %v, want %q", c.name, err, c.finds)
+		if err == nil != (c.wantErr == "") || (err != nil && !strings.Contains(err.Error(), c.wantErr)) {
+			t.Errorf("%s: CheckGroups() = %v, want %q", c.name, err, c.wantErr)
 		}
-		if got := c.node.StatusOf(groups[1]); got != c.fate {
-			t.Errorf("%s: StatusOf() = %d, want %d", c.name, got, c.fate)
+		if got := c.node.StatusOf(groups[1]); got != c.wantStatus {
+			t.Errorf("%s: StatusOf() = %d, want %d", c.name, got, c.wantStatus)
 		}
 	}
 }
@@ -140,15 +140,15 @@ func TestReplay_MustReachTheHighestKnownIndex(t *testing.T) {
 				c.loaded, c.mark, err, c.complete)
 		}
 	}
-	bad := datadir.RecoverGroup(&snapshot.Loaded{Group: 1, MustReach: 1}, 0, false)
-	worse := datadir.RecoverGroup(&snapshot.Loaded{Group: 2, MustReach: 1}, 0, false)
-	err := finishRecovery([]*datadir.GroupRecovery{bad, worse}, noQuarantine)
-	if one, ok := err.(interface{ Unwrap() []error }); !ok || len(one.Unwrap()) != 2 {
+	first := datadir.RecoverGroup(&snapshot.Loaded{Group: 1, MustReach: 1}, 0, false)
+	second := datadir.RecoverGroup(&snapshot.Loaded{Group: 2, MustReach: 1}, 0, false)
+	err := finishRecovery([]*datadir.GroupRecovery{first, second}, noQuarantine)
+	if joined, ok := err.(interface{ Unwrap() []error }); !ok || len(joined.Unwrap()) != 2 {
 		t.Errorf("finishRecovery() = %v, want one error for each of the two incomplete groups", err)
 	}
 }
 
-func noQuarantine(_ int, why error) error { return why }
+func noQuarantine(_ int, cause error) error { return cause }
 
 func TestReplay_PartitionIsQuarantinedOnlyIfTheMetaGroupIsComplete(t *testing.T) {
 	incomplete := func(number uint32) *datadir.GroupRecovery {

@@ -33,15 +33,15 @@ type replayer struct {
 	wg         sync.WaitGroup
 	failed     atomic.Pointer[error]
 
-	memory   *store.Memory
-	numbered int64        // sequence number for the next record added to a batch
-	waiting  atomic.Int32 // number of workers in awaitTurn
-	advanced *sync.Cond   // signals waiting workers when a replayWorker.next changes
+	memory     *store.Memory
+	nextNumber int64        // sequence number for the next record added to a batch
+	waiting    atomic.Int32 // number of workers in awaitTurn
+	advanced   *sync.Cond   // signals waiting workers when a replayWorker.next changes
 
 	partitions []*partition.Partition
 	sideloads  *sideload.Replay
 	joined     []wal.Record // buffered leading parts of a multi-partition write
-	salvages   bool         // see recovery.salvaging
+	salvaging  bool         // see recovery.salvaging
 
 	// unusedSnapshots holds the index of each group's snapshot until the replay reaches an entry
 	// that follows it. At that point, the replayer waits for all workers to become idle and calls
@@ -187,8 +187,8 @@ func (r *replayer) dispatch(rec *wal.Record, joined []changelog.Member) error {
 	b.buf = append(b.buf, rec.Payload...)
 	// If a later append reallocates b.buf, this payload remains valid because it still refers to
 	// the old array.
-	copied := replayRecord{*rec, joined, r.numbered}
-	r.numbered++
+	copied := replayRecord{*rec, joined, r.nextNumber}
+	r.nextNumber++
 	copied.Payload = b.buf[start:len(b.buf):len(b.buf)]
 	b.recs = append(b.recs, copied)
 	return nil
@@ -212,7 +212,7 @@ func (r *replayer) addFork(rec *wal.Record) error {
 		return err
 	}
 	g := r.groups[rec.Group]
-	q := r.partitions[rec.Group-1]
+	child := r.partitions[rec.Group-1]
 	origin, err := raftgroup.DecodeOrigin(rec)
 	if err != nil {
 		return g.Add(rec)
@@ -220,7 +220,7 @@ func (r *replayer) addFork(rec *wal.Record) error {
 	if !g.NeedsParent(rec) {
 		return g.Add(rec)
 	}
-	f := r.forkOf(origin, q)
+	f := r.forkOf(origin, child)
 	if f == nil { // the parent is corrupt, or a later record removes this replica
 		g.SetMissingParent(origin)
 		if g.Corruption == nil {
@@ -228,24 +228,24 @@ func (r *replayer) addFork(rec *wal.Record) error {
 		}
 		return g.Add(rec)
 	}
-	q.Table.Clear() // it may contain part of a corrupt snapshot
-	if err := f.Fill(q.Table, noPause); err != nil {
+	child.Table.Clear() // it may contain part of a corrupt snapshot
+	if err := f.Fill(child.Table, noPause); err != nil {
 		return err
 	}
 	f.View.Close()
 	f.Restored = true
-	q.SetFork(f)
-	q.Recovered.Parent = r.partitions[origin.Parent-1]
+	child.SetFork(f)
+	child.Recovered.Parent = r.partitions[origin.Parent-1]
 	return g.Add(rec)
 }
 
 // forkOf returns the fork left by the replayed split that created child, or nil if there is none.
-func (r *replayer) forkOf(origin raftgroup.Origin, q *partition.Partition) *fork.Fork {
+func (r *replayer) forkOf(origin raftgroup.Origin, child *partition.Partition) *fork.Fork {
 	if origin.Parent == 0 || int(origin.Parent) > len(r.partitions) {
 		return nil
 	}
 	for _, f := range r.partitions[origin.Parent-1].Recovered.Forks {
-		if f.Into == q.Number && f.First.Index == origin.Index && !f.Restored {
+		if f.Into == child.Number && f.First.Index == origin.Index && !f.Restored {
 			return f
 		}
 	}
@@ -259,7 +259,7 @@ func (r *replayer) dropUnusedForks() {
 	for _, p := range r.partitions {
 		for _, f := range p.Recovered.Forks {
 			_, started := r.groups[partition.GroupID(f.Into)].Raft()
-			fillsEmptyChild := r.salvages && r.partitions[f.Into].State().Index == 0
+			fillsEmptyChild := r.salvaging && r.partitions[f.Into].State().Index == 0
 			if f.Restored || !started || fillsEmptyChild {
 				continue
 			}
@@ -287,7 +287,7 @@ func (r *replayer) drainAll() {
 func (r *replayer) sendAll() {
 	for _, w := range r.workers {
 		w.pending.Add(1)
-		w.cur.end = r.numbered
+		w.cur.end = r.nextNumber
 		w.in <- w.cur
 	}
 	for _, w := range r.workers {

@@ -71,13 +71,13 @@ func testAutomaticTruncation(t *testing.T, policy wal.SyncPolicy) {
 // log and accept writes again.
 func TestReservedSpace_FullLogIsTruncatedOnceSnapshotsFit(t *testing.T) {
 	for _, policy := range policies {
-		t.Run(policy.String(), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { fillThenSnapshot(t, policy) }) })
+		t.Run(policy.String(), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { testFullLogTruncation(t, policy) }) })
 	}
 }
 
-func fillThenSnapshot(t *testing.T, policy wal.SyncPolicy) {
+func testFullLogTruncation(t *testing.T, policy wal.SyncPolicy) {
 	disk := vfs.NewMem()
-	var s switchable
+	var s switchableHook
 	s.set(func(op vfs.Op) error {
 		if op.Kind == vfs.OpCreate && strings.HasPrefix(op.Name, "data/snapshots") {
 			return syscall.ENOSPC
@@ -85,9 +85,9 @@ func fillThenSnapshot(t *testing.T, policy wal.SyncPolicy) {
 		return nil
 	})
 	disk.SetLimit(2 * smallDisk)
-	n := open(t, smallOptions(s.on(disk), policy))
+	n := open(t, smallOptions(s.wrap(disk), policy))
 	model := map[string]string{}
-	write1 := func(i, size int) error {
+	tryPut := func(i, size int) error {
 		m := put(n, fmt.Sprintf("key-%d", i%20), strings.Repeat("x", size), command.PutOp{})
 		err := write(t, n, m)
 		if err == nil {
@@ -100,7 +100,7 @@ func fillThenSnapshot(t *testing.T, policy wal.SyncPolicy) {
 	err := error(nil)
 	for _, size := range []int{1000, 0} {
 		for i := 0; i == 0 || err == nil; i++ {
-			err = write1(i, size)
+			err = tryPut(i, size)
 		}
 	}
 	if free, _, limited := n.log.FreeBytes(); !errors.Is(err, wal.ErrNoSpace) || !limited || free > 100 {
@@ -109,7 +109,7 @@ func fillThenSnapshot(t *testing.T, policy wal.SyncPolicy) {
 	disk.SetLimit(disk.Used() + 2*40_000) // enough for two snapshots of 20 keys
 	s.clear()
 	for deadline := time.Now().Add(10 * time.Minute); ; time.Sleep(time.Second) { // simulated time
-		if err = write1(0, 1000); err == nil || time.Now().After(deadline) {
+		if err = tryPut(0, 1000); err == nil || time.Now().After(deadline) {
 			break
 		}
 	}
@@ -126,7 +126,7 @@ func TestReservedSpace_FullLogsAreTruncatedInACluster(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
-		c.settled(3)
+		c.awaitConverged(3)
 		for i := range c.nodes {
 			c.disks[i].SetLimit(c.disks[i].Used() + 4*256<<10)
 		}
@@ -141,7 +141,7 @@ func TestReservedSpace_FullLogsAreTruncatedInACluster(t *testing.T) {
 				t.Errorf("test setup: the disk of node %d is so large that no snapshot was needed", i)
 			}
 		}
-		c.holdEverywhere(want)
+		c.awaitReplicated(want)
 	})
 }
 
@@ -161,13 +161,13 @@ func TestReservedSpace_IsLeftFreeByTheLog(t *testing.T) {
 	mustPut(t, n, "key-0", "x")
 	snapshotNow(t, n)
 	after := n.files.ReservedBytesAt(int64(n.log.Stats().RecordBytes))
-	var all int64
+	var total int64
 	for _, path := range files(t, n.opts.FS, "snapshots", ".snap") {
-		all += int64(len(readFile(t, n.opts.FS, path)))
+		total += int64(len(readFile(t, n.opts.FS, path)))
 	}
-	if after > all/2+64<<10 || all == 0 {
+	if after > total/2+64<<10 || total == 0 {
 		t.Errorf("ReservedBytesAt() = %d with %d bytes of snapshots on disk, want about half "+
-			"of that at most", after, all)
+			"of that at most", after, total)
 	}
 	closeNode(t, n)
 }

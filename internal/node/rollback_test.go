@@ -28,7 +28,7 @@ import (
 
 // setDisk replaces the disk of stopped node i.
 func (c *testCluster) setDisk(i int, disk *vfs.Mem) {
-	c.disks[i], c.opts[i].FS = disk, c.hooks[i].on(disk)
+	c.disks[i], c.opts[i].FS = disk, c.hooks[i].wrap(disk)
 }
 
 // awaitReason waits until node i reports that the cluster is unhealthy, with a reason that contains
@@ -46,26 +46,26 @@ func (c *testCluster) awaitReason(i int, text string) {
 
 // The test copies the disk of node 1, either stopped or running, and later restarts the whole
 // cluster with that copy. The peers must reject the node until its current disk is restored.
-func TestSetBack_NodeIsRejectedAfterAllNodesHaveRestarted(t *testing.T) {
+func TestRollback_NodeIsRejectedAfterAllNodesHaveRestarted(t *testing.T) {
 	t.Parallel()
 	for _, copied := range []string{"stopped", "running"} {
 		t.Run(copied, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				c := startPeers(t, 3, wal.Always)
-				c.settled(3)
+				c.awaitConverged(3)
 				if copied == "stopped" {
-					c.stop(1)
+					c.powerOff(1)
 				}
 				old := c.disks[1].CrashClone(nil)
 				if copied == "stopped" {
 					c.start(1)
 				}
 				c.put("key", "value")
-				c.settled(3)
+				c.awaitConverged(3)
 				// Give the peers time to record the node's latest state.
 				time.Sleep(time.Second)
 				for i := range c.nodes {
-					c.stop(i)
+					c.powerOff(i)
 				}
 				current := c.disks[1]
 				c.setDisk(1, old)
@@ -77,22 +77,22 @@ func TestSetBack_NodeIsRejectedAfterAllNodesHaveRestarted(t *testing.T) {
 					for i := range c.nodes {
 						c.awaitReason(i, "was set back to an old copy")
 					}
-					if why := c.nodes[1].status.Detached(); why != peers.SetBackText {
-						t.Errorf("Detached() = %q, want %q", why, peers.SetBackText)
+					if why := c.nodes[1].status.Detached(); why != peers.RolledBackText {
+						t.Errorf("Detached() = %q, want %q", why, peers.RolledBackText)
 					}
 					c.put("key", "the others go on")
 					time.Sleep(10 * time.Second)
 					if ends, _ := c.nodes[0].gossip.BrokenLinks(); len(ends) > 0 {
 						t.Errorf("BrokenLinks() = %v, want none; a rejected node is not a broken link", ends)
 					}
-					c.stop(1)
+					c.powerOff(1)
 					c.start(1)
 				}
-				c.stop(1)
+				c.powerOff(1)
 				c.setDisk(1, current)
 				c.start(1)
-				c.settled(3)
-				if ids := c.nodes[0].network.Starts.SetBack(); len(ids) != 0 {
+				c.awaitConverged(3)
+				if ids := c.nodes[0].network.Starts.RolledBackNodes(); len(ids) != 0 {
 					t.Errorf("after restoring the current directory, SetBack() = %v, want none", ids)
 				}
 			})
@@ -103,24 +103,24 @@ func TestSetBack_NodeIsRejectedAfterAllNodesHaveRestarted(t *testing.T) {
 // Nodes 0 and 1 acknowledge a write while node 2 is down. Node 1 is then rolled back, and node 0
 // rejects it before failing itself. Nodes 1 and 2 are both missing the write, so they must not
 // elect a leader.
-func TestSetBack_RejectedNodeDoesNotHelpElectAStaleLeader(t *testing.T) {
+func TestRollback_RejectedNodeDoesNotHelpElectAStaleLeader(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
-		c.settled(3)
+		c.awaitConverged(3)
 		key := c.keyOf(0)
-		c.stop(2)
+		c.powerOff(2)
 		old := c.disks[1].CrashClone(nil)
 		c.put(key, "acknowledged")
 		time.Sleep(time.Second)
-		c.stop(0)
-		c.stop(1)
+		c.powerOff(0)
+		c.powerOff(1)
 		c.setDisk(1, old)
 		c.start(0)
 		c.start(1)
 		c.awaitReason(1, "was set back")
 		time.Sleep(time.Second)
-		c.stop(0)
+		c.powerOff(0)
 		c.start(2)
 		// The second iteration follows a restart of node 1.
 		for range 2 {
@@ -128,7 +128,7 @@ func TestSetBack_RejectedNodeDoesNotHelpElectAStaleLeader(t *testing.T) {
 			if leader, _ := c.nodes[2].leaders.Get(1); !leader.IsZero() {
 				t.Fatalf("node %v is the leader, want no leader while the acknowledged write is unavailable", leader)
 			}
-			c.stop(1)
+			c.powerOff(1)
 			c.start(1)
 		}
 		c.start(0)
@@ -140,20 +140,20 @@ func TestSetBack_RejectedNodeDoesNotHelpElectAStaleLeader(t *testing.T) {
 
 // A node whose directory was not rolled back must never be rejected, even if its startup history
 // cannot be written, is corrupt, or has overflowed.
-func TestSetBack_IsNeverReportedFalsely(t *testing.T) {
+func TestRollback_IsNeverReportedFalsely(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
-		c.settled(3)
+		c.awaitConverged(3)
 		restart := func(what string, prepare func()) {
 			t.Helper()
-			c.stop(1)
+			c.powerOff(1)
 			prepare()
 			c.start(1)
 			c.put("key", what)
 			time.Sleep(time.Second)
 			for i, n := range c.nodes {
-				if n != nil && len(n.network.Starts.SetBack()) > 0 {
+				if n != nil && len(n.network.Starts.RolledBackNodes()) > 0 {
 					t.Fatalf("%s: node %d falsely reports a rolled-back node", what, i)
 				}
 			}
@@ -172,20 +172,20 @@ func TestSetBack_IsNeverReportedFalsely(t *testing.T) {
 		restart("the file is corrupt", func() { corruptFile(t, c.disks[1], "data/"+datadir.StartsFile) })
 		restart("a restart after that", func() {})
 
-		c.stop(2)
+		c.powerOff(2)
 		for range 300 { // more than the startup history holds
-			c.stop(1)
+			c.powerOff(1)
 			c.start(1)
 			time.Sleep(time.Millisecond)
 		}
 		c.start(2)
 		restart("a peer has missed many restarts", func() {})
-		c.settled(3)
+		c.awaitConverged(3)
 	})
 }
 
 // snapshotContents returns the contents of a group's snapshot files, by path.
-func filesOf(t *testing.T, disk vfs.FS, group uint32) map[string]string {
+func snapshotContents(t *testing.T, disk vfs.FS, group uint32) map[string]string {
 	all := map[string]string{}
 	for _, path := range snapshotsOf(t, disk, group) {
 		all[path] = string(readFile(t, disk, path))
@@ -202,9 +202,9 @@ func TestHalt_ReplicaWithLostWritesKeepsItsFiles(t *testing.T) {
 		t.Run(catchUp, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				c := startPeers(t, 3, wal.Always)
-				c.settled(3)
+				c.awaitConverged(3)
 				key := c.keyOf(0)
-				c.stop(2)
+				c.powerOff(2)
 				old := c.disks[1].CrashClone(nil)
 				for range 3 {
 					c.put(key, "acknowledged")
@@ -213,8 +213,8 @@ func TestHalt_ReplicaWithLostWritesKeepsItsFiles(t *testing.T) {
 				time.Sleep(time.Second)
 				termAt := func(i int) uint64 { return c.nodes[i].status.ClusterStatus(t.Context()).Partitions[0].Term }
 				oldTerm := termAt(0)
-				c.stop(0)
-				c.stop(1)
+				c.powerOff(0)
+				c.powerOff(1)
 				c.setDisk(1, old)
 				c.start(1)
 				c.start(2)
@@ -222,7 +222,7 @@ func TestHalt_ReplicaWithLostWritesKeepsItsFiles(t *testing.T) {
 				// Raise the term, because node 0 would otherwise win the next election and the
 				// other two would halt.
 				for termAt(2) < oldTerm {
-					c.stop(2)
+					c.powerOff(2)
 					c.start(2)
 					c.put(key, "new")
 					time.Sleep(5 * time.Second)
@@ -234,7 +234,7 @@ func TestHalt_ReplicaWithLostWritesKeepsItsFiles(t *testing.T) {
 				// snapshots truncate those on disk.
 				if catchUp == "snapshot" {
 					for _, i := range []int{1, 2} {
-						c.stop(i)
+						c.powerOff(i)
 						c.start(i)
 						for range 2 {
 							c.put(key, "new")
@@ -243,7 +243,7 @@ func TestHalt_ReplicaWithLostWritesKeepsItsFiles(t *testing.T) {
 					}
 					c.put(key, "new")
 				}
-				before := filesOf(t, c.disks[0], 1)
+				before := snapshotContents(t, c.disks[0], 1)
 				segments := files(t, c.disks[0], "log", "")
 
 				// The second iteration follows a restart of node 0.
@@ -255,7 +255,7 @@ func TestHalt_ReplicaWithLostWritesKeepsItsFiles(t *testing.T) {
 						t.Error("Snapshots.Halted = 0, want at least 1")
 					}
 					// Force an election that needs the vote of the rolled-back node.
-					c.stop(2)
+					c.powerOff(2)
 					c.start(2)
 					c.put(key, "the others go on")
 					for range 3 {
@@ -269,9 +269,9 @@ func TestHalt_ReplicaWithLostWritesKeepsItsFiles(t *testing.T) {
 						wire.Local, 0, nil); err == nil {
 						t.Error("BeginRead on the halted replica succeeded, want an error")
 					}
-					c.stop(0)
+					c.powerOff(0)
 				}
-				if after := filesOf(t, c.disks[0], 1); !maps.Equal(after, before) {
+				if after := snapshotContents(t, c.disks[0], 1); !maps.Equal(after, before) {
 					t.Errorf("snapshot files = %v, want %v with unchanged contents",
 						slices.Sorted(maps.Keys(after)), slices.Sorted(maps.Keys(before)))
 				}

@@ -199,7 +199,7 @@ func TestSideload_FileStaysAsLongAsAnOlderSnapshotNeedsIt(t *testing.T) {
 
 	growList(t, n, 1, 2)
 	snapshotNow(t, n)
-	if left := files(t, disk, "sideloaded", ""); len(left) > 0 {
-		t.Errorf("sideload files %v remain although no snapshot needs them", left)
+	if leftover := files(t, disk, "sideloaded", ""); len(leftover) > 0 {
+		t.Errorf("sideload files %v remain although no snapshot needs them", leftover)
 	}
 }

@@ -48,16 +48,16 @@ func TestSnapshot_IdlePartitionDoesNotPinTheLog(t *testing.T) {
 	for range 100 {
 		mutate(-1)
 	}
-	var most int
+	var segments int
 	for range 8 {
 		for range 300 {
 			mutate(0)
 		}
 		snapshotNow(t, n)
-		most = n.log.Stats().Segments
+		segments = n.log.Stats().Segments
 	}
-	if most > 8 {
-		t.Errorf("seed %d: the log has %d segments after 8 rounds of snapshots, want at most 8", seed, most)
+	if segments > 8 {
+		t.Errorf("seed %d: the log has %d segments after 8 rounds of snapshots, want at most 8", seed, segments)
 	}
 	if err := n.Close(); err != nil {
 		t.Fatal(err)
@@ -121,8 +121,8 @@ func TestSnapshot_IdleRoundsWriteNothing(t *testing.T) {
 // replayed at startup, but not the older log that is retained as a fallback.
 func TestSnapshot_LogGrowthTriggersASnapshot(t *testing.T) {
 	disk := vfs.NewMem()
-	var s switchable
-	o := smallOptions(s.on(disk), wal.Always)
+	var s switchableHook
+	o := smallOptions(s.wrap(disk), wal.Always)
 	o.SnapshotLogBytes = 20_000
 	n := open(t, o)
 	value := strings.Repeat("x", 970) // about 1000 bytes of log each
@@ -132,26 +132,26 @@ func TestSnapshot_LogGrowthTriggersASnapshot(t *testing.T) {
 			mustPut(t, n, key(i), value)
 		}
 	}
-	same := func(int) string { return "key" }
+	sameKey := func(int) string { return "key" }
 	restart := func() {
 		t.Helper()
 		closeNode(t, n)
 		n = open(t, o)
 	}
-	grown := func(when string, want bool) {
+	checkGrown := func(when string, want bool) {
 		t.Helper()
 		if got := n.snapshots.LogHasGrown(); got != want {
 			t.Errorf("%s: LogHasGrown() = %v, want %v", when, got, want)
 		}
 	}
-	puts(15, same)
-	grown("below the setting", false)
+	puts(15, sameKey)
+	checkGrown("below the setting", false)
 	restart()
-	grown("below the setting, after a restart", false)
-	puts(10, same)
-	grown("above the setting, across a restart", true)
+	checkGrown("below the setting, after a restart", false)
+	puts(10, sameKey)
+	checkGrown("above the setting, across a restart", true)
 	restart()
-	grown("above the setting, replayed", true)
+	checkGrown("above the setting, replayed", true)
 	s.set(func(op vfs.Op) error {
 		if op.Kind == vfs.OpRename {
 			return syscall.ENOSPC
@@ -161,26 +161,26 @@ func TestSnapshot_LogGrowthTriggersASnapshot(t *testing.T) {
 	if err := n.snapshots.Write(t.Context()); !errors.Is(err, syscall.ENOSPC) {
 		t.Fatal(err)
 	}
-	grown("after a failed snapshot", true)
+	checkGrown("after a failed snapshot", true)
 	s.clear()
 	snapshotNow(t, n)
-	grown("after a snapshot", false)
+	checkGrown("after a snapshot", false)
 	restart()
-	grown("after a snapshot and a restart, with the old log retained as a fallback", false)
-	puts(15, same)
-	grown("15 writes later", false)
-	puts(10, same)
-	grown("25 writes later", true)
+	checkGrown("after a snapshot and a restart, with the old log retained as a fallback", false)
+	puts(15, sameKey)
+	checkGrown("15 writes later", false)
+	puts(10, sameKey)
+	checkGrown("25 writes later", true)
 	snapshotNow(t, n)
 	puts(60, func(i int) string { return fmt.Sprint("key-", i) })
 	if used := n.set.Limiter.Usage.Used(); used < 40_000 {
 		t.Fatalf("test setup: Used() = %d, want at least 40000", used)
 	}
 	snapshotNow(t, n)
-	puts(30, same)
-	grown("above the setting, below the data's size", false)
-	puts(400, same)
-	grown("above the data's size", true)
+	puts(30, sameKey)
+	checkGrown("above the setting, below the data's size", false)
+	puts(400, sameKey)
+	checkGrown("above the data's size", true)
 	closeNode(t, n)
 }
 
@@ -191,7 +191,7 @@ func TestSnapshot_IdleMetaGroupDoesNotPinTheLog(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		for _, nodes := range []int{1, 3} {
 			c := startPeers(t, nodes, wal.Always)
-			c.settled(nodes)
+			c.awaitConverged(nodes)
 			value := strings.Repeat("v", 4<<10)
 			for range 12 {
 				for i := range 100 {

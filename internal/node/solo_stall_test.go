@@ -27,8 +27,8 @@ func TestSubmitAll_StallsAllPartitionsOfAScriptsCommit(t *testing.T) {
 	n := open(t, o)
 	defer closeNode(t, n)
 	all := n.set.Present()
-	free := -1
-	sink := resultHook{f: func() { free = len(n.set.Tables()) }}
+	available := -1
+	sink := resultHook{f: func() { available = len(n.set.Tables()) }}
 	parts := []partition.Part{
 		{Partition: all[0], Entry: command.AppendCheck(command.Begin(nil), []byte("absent"), 0), Sink: sink},
 		{Partition: all[1], Entry: command.AppendClock(command.Begin(nil))},
@@ -36,8 +36,8 @@ func TestSubmitAll_StallsAllPartitionsOfAScriptsCommit(t *testing.T) {
 	if _, err := n.set.Writer.SubmitAll(n.Now(), parts); err != nil {
 		t.Fatal(err)
 	}
-	if free != len(all)-2 || len(n.set.Tables()) != len(all) {
+	if available != len(all)-2 || len(n.set.Tables()) != len(all) {
 		t.Errorf("of %d partitions, Tables() returned %d during the write and %d after it; want all but "+
-			"2, and then all", len(all), free, len(n.set.Tables()))
+			"2, and then all", len(all), available, len(n.set.Tables()))
 	}
 }

@@ -36,9 +36,9 @@ import (
 func (c *testCluster) tryPut(key, value string) error {
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(5 * time.Millisecond) {
 		err := c.putOnce(key, value)
-		var elsewhere *partition.NotLeaderError
-		moves := errors.As(err, &elsewhere) || errors.Is(err, partition.ErrNoLeader) || errors.Is(err, partition.ErrUnknownOutcome)
-		if (!moves && !errors.Is(err, wal.ErrBusy)) || time.Now().After(deadline) {
+		var notLeader *partition.NotLeaderError
+		leaderChanging := errors.As(err, &notLeader) || errors.Is(err, partition.ErrNoLeader) || errors.Is(err, partition.ErrUnknownOutcome)
+		if (!leaderChanging && !errors.Is(err, wal.ErrBusy)) || time.Now().After(deadline) {
 			return err
 		}
 	}
@@ -61,8 +61,8 @@ func (c *testCluster) putOnce(key, value string) error {
 }
 
 // fillDisk uses up the free space on the disk of node i, and freeDisk removes that limit again.
-func (c *testCluster) fillDisk(i int)  { c.disks[i].SetLimit(c.disks[i].Used()) }
-func (c *testCluster) emptyDisk(i int) { c.disks[i].SetLimit(math.MaxInt64) }
+func (c *testCluster) fillDisk(i int) { c.disks[i].SetLimit(c.disks[i].Used()) }
+func (c *testCluster) freeDisk(i int) { c.disks[i].SetLimit(math.MaxInt64) }
 
 // fillLogs writes until every partition has rejected a write with ErrNoSpace. It adds the
 // acknowledged writes to want.
@@ -135,7 +135,7 @@ func TestFullDisk_ClusterServesReadsAndRejectsWrites(t *testing.T) {
 	for _, policy := range []wal.SyncPolicy{wal.Always, wal.EverySec} {
 		bubble.Run(t, policy.String(), func(t *testing.T) {
 			c := startPeers(t, 3, policy)
-			c.settled(3)
+			c.awaitConverged(3)
 			want := map[string]string{}
 			for i := range 20 {
 				key := fmt.Sprint("before-", i)
@@ -169,11 +169,11 @@ func TestFullDisk_ClusterServesReadsAndRejectsWrites(t *testing.T) {
 				}
 			}
 			for i := range c.nodes {
-				c.emptyDisk(i)
+				c.freeDisk(i)
 			}
 			c.put("after", "after")
 			want["after"] = "after"
-			c.holdEverywhere(want)
+			c.awaitReplicated(want)
 		})
 	}
 }
@@ -200,7 +200,7 @@ func TestFullDisk_CompletelyFullLogDoesNotStopReads(t *testing.T) {
 
 // allHaveLeaders reports whether every replica knows its leader and no leadership transfer is in
 // progress.
-func (c *testCluster) allLed() bool {
+func (c *testCluster) allHaveLeaders() bool {
 	led := true
 	for _, n := range c.nodes {
 		n.loop.DoAndWait(func() {
@@ -215,15 +215,15 @@ func (c *testCluster) allLed() bool {
 
 // freeDisksIfLeaderless waits until some group has no leader. It then sets freed and frees space on
 // all disks, so that an election can take place.
-func (c *testCluster) emptyDisksWithoutLeader(ctx context.Context, emptied *atomic.Bool) {
-	for c.allLed() {
+func (c *testCluster) freeDisksIfLeaderless(ctx context.Context, freed *atomic.Bool) {
+	for c.allHaveLeaders() {
 		if !timeutil.Sleep(ctx, 20*time.Millisecond) {
 			return
 		}
 	}
-	emptied.Store(true)
+	freed.Store(true)
 	for i := range c.nodes {
-		c.emptyDisk(i)
+		c.freeDisk(i)
 	}
 }
 
@@ -231,7 +231,7 @@ func (c *testCluster) emptyDisksWithoutLeader(ctx context.Context, emptied *atom
 // to allow an election.
 func readWithFullLog(t *testing.T) bool {
 	c := startPeers(t, 3, wal.Always)
-	c.settled(3)
+	c.awaitConverged(3)
 	want := map[string]string{}
 	for i := range 20 {
 		key := fmt.Sprint("before-", i)
@@ -256,7 +256,7 @@ func readWithFullLog(t *testing.T) bool {
 				}
 			}
 			return known != len(c.nodes)-1 || !n.own.HasFlag(peers.DiskFull)
-		}) && c.allLed()
+		}) && c.allHaveLeaders()
 	})
 	for _, n := range c.nodes {
 		for size := 1000; size > 0; {
@@ -269,33 +269,33 @@ func readWithFullLog(t *testing.T) bool {
 	// Propose a command, which creates a record that no node has space for.
 	ctx, cancel := context.WithCancel(t.Context())
 	var background sync.WaitGroup
-	var emptied atomic.Bool
+	var freed atomic.Bool
 	background.Go(func() { _, _ = c.nodes[0].meta.Propose(ctx, &meta.Pause{}) })
-	background.Go(func() { c.emptyDisksWithoutLeader(ctx, &emptied) })
+	background.Go(func() { c.freeDisksIfLeaderless(ctx, &freed) })
 	defer func() { cancel(); background.Wait() }()
 	suite.Eventually(t, "a record waits for space", func() bool {
-		return emptied.Load() || slices.ContainsFunc(c.nodes, func(n *Node) bool {
-			waits := false
-			n.loop.DoAndWait(func() { waits = n.loop.HasBacklog() })
-			return waits
+		return freed.Load() || slices.ContainsFunc(c.nodes, func(n *Node) bool {
+			hasBacklog := false
+			n.loop.DoAndWait(func() { hasBacklog = n.loop.HasBacklog() })
+			return hasBacklog
 		})
 	})
 	for range 3 {
 		c.readAll(want)
 	}
 	err := c.tryPut("refused", "x")
-	if emptied.Load() {
+	if freed.Load() {
 		return false
 	}
 	if !errors.Is(err, wal.ErrNoSpace) {
 		t.Fatalf("a write on the full disk returned %v, want ErrNoSpace", err)
 	}
 	for i := range c.nodes {
-		c.emptyDisk(i)
+		c.freeDisk(i)
 	}
 	c.put("after", "after")
 	want["after"] = "after"
-	c.holdEverywhere(want)
+	c.awaitReplicated(want)
 	return true
 }
 
@@ -305,7 +305,7 @@ func TestFullDisk_NodeWhoseDiskIsFullGivesUpItsLeaderships(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
-		c.settled(3)
+		c.awaitConverged(3)
 		p := c.partitionOf("k")
 		c.put("k", "before")
 		var full *Node
@@ -335,9 +335,9 @@ func TestFullDisk_NodeWhoseDiskIsFullGivesUpItsLeaderships(t *testing.T) {
 		if got := lookUp(full.set.Partitions()[p], "k"); got != "before" {
 			t.Errorf("a local read returned %q, want \"before\"", got)
 		}
-		c.emptyDisk(i)
+		c.freeDisk(i)
 		suite.Eventually(t, "the node leads again", func() bool { return leadsItsShare(full) })
-		c.holdEverywhere(want)
+		c.awaitReplicated(want)
 	})
 }
 
@@ -348,7 +348,7 @@ func TestFullDisk_FollowerThatFillsUpInOneIterationRecovers(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
-		c.settled(3)
+		c.awaitConverged(3)
 		n, p, hook := c.follower(0)
 		release := make(chan struct{})
 		unblock := sync.OnceFunc(func() { close(release) })
@@ -383,6 +383,6 @@ func TestFullDisk_FollowerThatFillsUpInOneIterationRecovers(t *testing.T) {
 			put()
 		}
 		unblock()
-		c.holdEverywhere(want)
+		c.awaitReplicated(want)
 	})
 }

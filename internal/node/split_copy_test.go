@@ -71,7 +71,7 @@ func (c *testCluster) putMany(want map[string]string, prefix string, count int, 
 // restartAll simulates a power failure on all nodes and restarts them.
 func (c *testCluster) restartAll() {
 	for i := range c.nodes {
-		c.stop(i)
+		c.powerOff(i)
 	}
 	var wg sync.WaitGroup
 	for i := range c.nodes {
@@ -85,13 +85,13 @@ func TestSplit_NewPartitionWithoutASnapshotServesAndSurvivesPowerLoss(t *testing
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
-		c.settled(3)
+		c.awaitConverged(3)
 		want := map[string]string{}
 		c.putMany(want, "before-", 60, "old")
 		c.failSnapshotsOf(c.nodes[0].set.Slots().Load().Len())
 		child := c.reserveSplit(0)
 		c.awaitSplit(0, child)
-		c.settled(3)
+		c.awaitConverged(3)
 		c.putMany(want, "before-", 30, "new")
 		for _, n := range c.nodes {
 			if _, err := n.files.Write(t.Context(), n.set.Partitions()[0]); err != nil {
@@ -130,7 +130,7 @@ func TestSplit_FullNodeInstallsTheSnapshotOfAChildThatStartedEmpty(t *testing.T)
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
-		c.settled(3)
+		c.awaitConverged(3)
 		want := c.fillUpperHalf()
 		late := c.nodes[0]
 		if late == c.leader(0) {
@@ -141,7 +141,7 @@ func TestSplit_FullNodeInstallsTheSnapshotOfAChildThatStartedEmpty(t *testing.T)
 		c.startEmptyChild(late, into)
 		c.split(0, into)
 		c.awaitSplit(0, into)
-		c.holdEverywhere(want)
+		c.awaitReplicated(want)
 	})
 }
 
@@ -171,7 +171,7 @@ func (c *testCluster) fillUpperHalf() map[string]string {
 			c.put(key, written[key])
 		}
 	}
-	c.holdEverywhere(written)
+	c.awaitReplicated(written)
 	return written
 }
 
@@ -179,7 +179,7 @@ func TestSplit_WaitsForMemory(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
-		c.settled(3)
+		c.awaitConverged(3)
 		want := c.fillUpperHalf()
 		for _, n := range c.nodes {
 			n.set.Limiter.Usage.SetLimit(n.set.Partitions()[0].Table.Stats().Data * 5 / 4)
@@ -199,7 +199,7 @@ func TestSplit_WaitsForMemory(t *testing.T) {
 			n.set.Limiter.Usage.SetLimit(0)
 		}
 		c.awaitSplit(0, into)
-		c.holdEverywhere(want)
+		c.awaitReplicated(want)
 		for _, n := range c.nodes {
 			suite.Eventually(t, "no memory is reserved", func() bool { return n.splitter.ReservedBytes() == 0 })
 		}
@@ -208,7 +208,7 @@ func TestSplit_WaitsForMemory(t *testing.T) {
 
 // backUpAtomically takes a single backup of all partitions and returns its keys and values. It
 // fails the test if a key appears in more than one file.
-func (c *testCluster) backUpAtOneMoment() (all map[string]string) {
+func (c *testCluster) backUpAtomically() (all map[string]string) {
 	c.t.Helper()
 	suite.Eventually(c.t, "a backup is read", func() bool {
 		token, partitions, err := c.leader(0).backups.BeginAll(c.t.Context(), 0)
@@ -227,7 +227,7 @@ func (c *testCluster) backUpAtOneMoment() (all map[string]string) {
 			}
 			_, entries := entriesOf(c.t, readAll(c.t, n, info))
 			for key, value := range entries {
-				if _, twice := all[key]; twice {
+				if _, dup := all[key]; dup {
 					c.t.Fatalf("key %q appears in two backup files", key)
 				}
 				all[key] = value
@@ -254,15 +254,15 @@ func TestSplit_BackupSwapAndFlushDoNotWaitForTheDeletionOfMovedKeys(t *testing.T
 		for range 3 {
 			c.add(wal.Always)
 		}
-		c.settled(3)
+		c.awaitConverged(3)
 		want := map[string]string{}
 		c.putMany(want, "key-", 60, "old")
 		into := c.reserveSplit(0)
-		c.settled(3)
+		c.awaitConverged(3)
 		c.putMany(want, "key-", 60, "new")
 		expect := func(when string, want map[string]string) {
 			t.Helper()
-			if got := c.backUpAtOneMoment(); canonical(got) != canonical(want) {
+			if got := c.backUpAtomically(); canonical(got) != canonical(want) {
 				t.Errorf("%s, backup contains\n%s\nwant\n%s", when, canonical(got), canonical(want))
 			}
 			for i, n := range c.nodes {
@@ -277,9 +277,9 @@ func TestSplit_BackupSwapAndFlushDoNotWaitForTheDeletionOfMovedKeys(t *testing.T
 		}
 		expect("after the split", want)
 
-		once := &command.Session{Seq: 1}
-		binary.BigEndian.PutUint64(once.ID[:], uint64(c.nodes[1].Now()))
-		suite.Eventually(t, "SWAPDB", func() bool { return c.nodes[1].Keyspace().SwapDatabases(t.Context(), 0, 1, once) == nil })
+		session := &command.Session{Seq: 1}
+		binary.BigEndian.PutUint64(session.ID[:], uint64(c.nodes[1].Now()))
+		suite.Eventually(t, "SWAPDB", func() bool { return c.nodes[1].Keyspace().SwapDatabases(t.Context(), 0, 1, session) == nil })
 		swapped := map[string]string{}
 		for key, value := range want {
 			swapped[string(database.AppendKey(nil, 1, []byte(key)))] = value
@@ -302,6 +302,6 @@ func TestSplit_BackupSwapAndFlushDoNotWaitForTheDeletionOfMovedKeys(t *testing.T
 		close(mayDrop)
 		c.awaitSplit(0, into)
 		c.restartAll()
-		c.holdEverywhere(want)
+		c.awaitReplicated(want)
 	})
 }

@@ -64,7 +64,7 @@ func TestSplit_PartitionIsSplitWhileClientsWrite(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
-		c.settled(3)
+		c.awaitConverged(3)
 		into := c.nodes[0].set.Slots().Load().Len()
 		want := map[string]string{}
 		stop := make(chan struct{})
@@ -112,7 +112,7 @@ func TestSplit_PartitionIsSplitWhileClientsWrite(t *testing.T) {
 		if moved == 0 {
 			t.Error("no key moved to the new partition")
 		}
-		c.holdEverywhere(want)
+		c.awaitReplicated(want)
 		for i, n := range c.nodes {
 			if keys := n.Keys(); keys != int64(len(want)) {
 				t.Errorf("node %d: Keys() = %d, want %d", i, keys, len(want))
@@ -128,7 +128,7 @@ func TestSplit_NodesThatAreKilledDuringASplitLoseNothing(t *testing.T) {
 	for round := range suite.Size(4, 8) {
 		bubble.Run(t, fmt.Sprint(round), func(t *testing.T) {
 			c := startPeers(t, 3, wal.Always)
-			c.settled(3)
+			c.awaitConverged(3)
 			into := c.nodes[0].set.Slots().Load().Len()
 			want := map[string]string{}
 			for i := range 200 {
@@ -141,7 +141,7 @@ func TestSplit_NodesThatAreKilledDuringASplitLoseNothing(t *testing.T) {
 			var down []int
 			for i := range c.nodes {
 				if round%2 == 1 || i == rng.IntN(3) || (i == 2 && len(down) == 0) {
-					c.stop(i)
+					c.powerOff(i)
 					down = append(down, i)
 				}
 				if round%2 == 0 && len(down) == 1 {
@@ -165,7 +165,7 @@ func TestSplit_NodesThatAreKilledDuringASplitLoseNothing(t *testing.T) {
 				want[fmt.Sprint("after-", i)] = fmt.Sprint(i)
 				c.put(fmt.Sprint("after-", i), fmt.Sprint(i))
 			}
-			c.holdEverywhere(want)
+			c.awaitReplicated(want)
 			for key, value := range want {
 				if got := c.get(key); got != value {
 					t.Errorf("get(%q) = %q, want %q", key, got, value)
@@ -184,7 +184,7 @@ func TestSplit_MetaGroupOrdersASplit(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
-		c.settled(3)
+		c.awaitConverged(3)
 		n := c.nodes[0]
 		into := n.set.Slots().Load().Len()
 		first, last := n.set.Slots().Load().Range(1)
@@ -201,8 +201,8 @@ func TestSplit_MetaGroupOrdersASplit(t *testing.T) {
 			return r.Code == meta.OK
 		})
 		c.awaitSplit(1, into)
-		c.settled(3)
-		c.holdEverywhere(want)
+		c.awaitConverged(3)
+		c.awaitReplicated(want)
 		for _, n := range c.nodes {
 			if got := len(n.meta.View().Placements); got != into+1 {
 				t.Errorf("the meta state has %d placements, want %d", got, into+1)
@@ -214,8 +214,8 @@ func TestSplit_MetaGroupOrdersASplit(t *testing.T) {
 		}
 		// A node that joins later must receive the new partition like any other.
 		c.add(wal.Always)
-		c.settled(3)
-		c.holdEverywhere(want)
+		c.awaitConverged(3)
+		c.awaitReplicated(want)
 	})
 }
 
@@ -223,7 +223,7 @@ func TestSplit_FlushEmptiesTheNewPartition(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
-		c.settled(3)
+		c.awaitConverged(3)
 		into := c.nodes[0].set.Slots().Load().Len()
 		c.put("key", "value")
 		parent := c.partitionOf("key")
@@ -244,19 +244,19 @@ func TestSplit_LastCopyRecoveryIncludesSplitPartitions(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		for _, complete := range []bool{true, false} {
 			c := startPeers(t, 3, wal.Always)
-			c.settled(3)
+			c.awaitConverged(3)
 			into := c.nodes[0].set.Slots().Load().Len()
 			want := map[string]string{}
 			for i := range 200 {
 				want[fmt.Sprint("key-", i)] = fmt.Sprint(i)
 				c.put(fmt.Sprint("key-", i), fmt.Sprint(i))
 			}
-			c.holdEverywhere(want)
+			c.awaitReplicated(want)
 			c.split(0, into)
 			if complete {
 				c.awaitSplit(0, into)
 			}
-			c.stop(1)
+			c.powerOff(1)
 			report, err := RecoverLastCopy(t.Context(), c.opts[1], LastCopyPaths{From: []string{"data"}, To: "data-new"})
 			if err != nil {
 				t.Fatal(err)
@@ -286,16 +286,16 @@ func TestSplit_NodeSurvivesPowerLossWhileInstallingAnOfferedSnapshot(t *testing.
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
-		c.settled(3)
+		c.awaitConverged(3)
 		budget := footprint.NewBudget(256<<20, footprint.HostProcess{})
-		c.stop(2)
+		c.powerOff(2)
 		c.opts[2].Budget = budget
 		c.start(2)
-		c.settled(3)
+		c.awaitConverged(3)
 		c.put("key", "value")
 		n := c.nodes[2]
 		parent := c.partitionOf("key")
-		c.holdEverywhere(map[string]string{"key": "value"})
+		c.awaitReplicated(map[string]string{"key": "value"})
 		// Keep every node from applying the split once it is reserved.
 		for _, n := range c.nodes {
 			n.loop.DoAndWait(func() { n.splitter.Postpone(parent, time.Hour) })
@@ -330,23 +330,23 @@ func TestSplit_NodeSurvivesPowerLossWhileInstallingAnOfferedSnapshot(t *testing.
 		// Simulate a power failure after the replica has started, but before the log has recorded
 		// that.
 		disk := c.disks[2]
-		left := make(chan *vfs.Mem, 1)
-		cut := sync.OnceFunc(func() { left <- disk.CutPower(nil) })
+		crashed := make(chan *vfs.Mem, 1)
+		cutPower := sync.OnceFunc(func() { crashed <- disk.CutPower(nil) })
 		c.hooks[2].set(func(op vfs.Op) error {
 			if strings.HasPrefix(op.Name, n.dir.LogDir()) && n.set.Partitions()[into].Mode() == partition.ModeRaft {
-				cut()
+				cutPower()
 			}
 			return nil
 		})
 		if err := n.receiver.ReceiveOffer(t.Context(), m.Group, id, size, offered); err != nil {
 			t.Fatal(err)
 		}
-		c.disks[2] = <-left
+		c.disks[2] = <-crashed
 		if keys := n.set.Partitions()[into].Table.Len(); keys != 1 {
 			t.Errorf("the replica started with %d keys, want 1", keys)
 		}
 		c.hooks[2].clear()
-		c.stop(2)
+		c.powerOff(2)
 		c.start(2)
 	})
 }

@@ -20,7 +20,7 @@ func TestStalledDisk_NodeGivesUpItsLeadershipsUntilTheDiskRecovers(t *testing.T)
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
-		c.settled(3)
+		c.awaitConverged(3)
 		p := c.partitionOf("k")
 		c.put("k", "before")
 		var stuck *Node

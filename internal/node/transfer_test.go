@@ -50,7 +50,7 @@ func TestTransfer_TransferredPartitionStaysWhereItIsForAWhile(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const attempts = 10
 		c := startPeers(t, 3, wal.Always)
-		c.settled(3)
+		c.awaitConverged(3)
 		for i, to := range c.nodes {
 			stayed := false
 			for range attempts {
@@ -61,13 +61,13 @@ func TestTransfer_TransferredPartitionStaysWhereItIsForAWhile(t *testing.T) {
 			if !stayed {
 				t.Fatalf("node %d lost the leadership of partition 1 after each of %d transfers", i, attempts)
 			}
-			idle := false
+			unchanged := false
 			for range attempts {
-				if idle = !c.transfer(to, 1, to).Changed; idle {
+				if unchanged = !c.transfer(to, 1, to).Changed; unchanged {
 					break
 				}
 			}
-			if !idle {
+			if !unchanged {
 				t.Error("a transfer to the current leader reported Changed on every attempt, want false")
 			}
 		}
@@ -84,8 +84,8 @@ func (c *testCluster) staysAt(number int, via, to *Node) bool {
 		leader := c.nodes[max(slices.Index(c.ids, known), 0)]
 		return !known.IsZero() && leader.set.Reader.Leads(leader.set.Partitions()[number])
 	})
-	led := to.set.Reader.Leads(to.set.Partitions()[number])
-	if reply := c.transfer(via, number, to); !reply.Changed && !led {
+	wasLeader := to.set.Reader.Leads(to.set.Partitions()[number])
+	if reply := c.transfer(via, number, to); !reply.Changed && !wasLeader {
 		return false
 	}
 	for range 40 {
@@ -103,19 +103,19 @@ func TestTransfer_SkipsNodesThatAreAlsoShuttingDown(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Never)
-		c.settled(3)
+		c.awaitConverged(3)
 		for _, n := range c.nodes {
 			n.loop.Do(func() { n.gossip.SetFlag(peers.Stopping, true) })
 		}
 		// All groups may briefly be without a leader, in which case HandOver has nothing to do.
 		// Require at least one leader.
 		suite.Eventually(t, "HandOver returns immediately although nodes lead groups", func() bool {
-			left := 0
+			waited := 0
 			leads := 0
 			for _, n := range c.nodes {
 				began := time.Now()
 				if n.HandOver(t.Context()); time.Since(began) > 0 { // simulated time
-					left++
+					waited++
 				}
 				n.loop.DoAndWait(func() {
 					n.loop.Host().Groups(func(group uint32) {
@@ -125,7 +125,7 @@ func TestTransfer_SkipsNodesThatAreAlsoShuttingDown(t *testing.T) {
 					})
 				})
 			}
-			return left == 0 && leads > 0
+			return waited == 0 && leads > 0
 		})
 	})
 }
@@ -134,12 +134,12 @@ func TestTransfer_ToANodeWithoutAReplicaIsNotRetryable(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 4, wal.Never)
-		c.settled(3)
+		c.awaitConverged(3)
 		rejections := 0
 		for _, to := range c.nodes {
-			for _, asked := range c.nodes {
+			for _, via := range c.nodes {
 				request := wire.AdminRequest{Op: wire.AdminTransfer, Node: to.nodeID.String(), Partition: new(0)}
-				_, err := asked.Admin(t.Context(), request.Append(nil))
+				_, err := via.Admin(t.Context(), request.Append(nil))
 				if e, ok := errors.AsType[*wire.Error](err); ok && strings.Contains(e.Text, "no voting replica") {
 					rejections++
 					if e.Status.Retry() == wire.RetrySafe {

@@ -110,7 +110,7 @@ func TestVerify_ChangedReplicaIsReportedUntilItIsReplaced(t *testing.T) {
 		t.Run(role, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				c := startPeers(t, 3, wal.Always)
-				c.settled(3)
+				c.awaitConverged(3)
 				c.put("key", "right")
 				c.wantAllEqual(c.verify())
 
@@ -127,12 +127,12 @@ func TestVerify_ChangedReplicaIsReportedUntilItIsReplaced(t *testing.T) {
 				c.wantProblem(problem)
 
 				for i := range c.nodes {
-					c.stop(i)
+					c.powerOff(i)
 				}
 				for i := range c.nodes {
 					c.start(i)
 				}
-				c.settled(3)
+				c.awaitConverged(3)
 				c.wantProblem(problem)
 				if got := lookUp(c.nodes[bad].set.Partitions()[number], "key"); got != "wrong" {
 					t.Fatalf("the divergent replica has the value %q, want it unchanged until a "+
@@ -144,13 +144,13 @@ func TestVerify_ChangedReplicaIsReportedUntilItIsReplaced(t *testing.T) {
 				suite.Eventually(t, "the new replica is verified automatically", func() bool {
 					return c.nodes[0].meta.View().Placements[number].Verification.Index > before
 				})
-				c.settled(3)
+				c.awaitConverged(3)
 				st := c.nodes[0].status.ClusterStatus(t.Context())
 				c.wantAllEqual(st)
 				if health := status.Evaluate(st); !health.Passes() {
 					t.Errorf("after the repair, health = %q, want it to pass", health.Line())
 				}
-				c.holdEverywhere(map[string]string{"key": "right"})
+				c.awaitReplicated(map[string]string{"key": "right"})
 			})
 		})
 	}
@@ -160,10 +160,10 @@ func TestVerify_SilentReplicaIsNeitherEqualNorDifferent(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
-		c.settled(3)
+		c.awaitConverged(3)
 		c.put("key", "right")
 		c.verify() // ensures that all replicas have the key
-		c.stop(2)
+		c.powerOff(2)
 		for _, p := range c.verify().Partitions {
 			v := p.Verification
 			if len(v.Checked) != 2 || len(v.Differing) > 0 || v.Unchecked[0].Node != c.ids[2].String() {
@@ -204,13 +204,13 @@ func TestVerify_ReplicasFromTheLogASnapshotAndARestartAreEqual(t *testing.T) {
 		}
 		c.add(wal.Always)
 		c.add(wal.Always)
-		c.settled(3)
-		c.stop(2)
+		c.awaitConverged(3)
+		c.powerOff(2)
 		c.start(2)
-		c.settled(3)
+		c.awaitConverged(3)
 		c.administer(wire.AdminRequest{Op: wire.AdminSplit, Partition: new(0)})
 		suite.Eventually(t, "the split is complete", func() bool { return first.meta.View().Slots().Len() == 5 })
-		c.settled(3)
+		c.awaitConverged(3)
 		c.wantAllEqual(c.verify())
 	})
 }
@@ -222,13 +222,13 @@ func TestVerify_RunsAfterAnUpgrade(t *testing.T) {
 		for range 3 {
 			c.add(wal.Always)
 		}
-		c.settled(3)
+		c.awaitConverged(3)
 		c.put("key", "value")
 		for i := range c.nodes {
-			c.stop(i)
+			c.powerOff(i)
 			c.opts[i].Cluster.NewestVersion = clusterversion.Newest
 			c.start(i)
-			c.settled(3)
+			c.awaitConverged(3)
 		}
 		c.wantAllEqual(c.awaitRound(1))
 	})
@@ -238,7 +238,7 @@ func TestVerify_ScheduleSurvivesRestartsAndIsQuietInBetween(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
-		c.settled(3)
+		c.awaitConverged(3)
 		c.administer(wire.AdminRequest{Op: wire.AdminSettings, Key: "verify-interval", Value: "40s"})
 		for restarts := 0; c.nodes[0].meta.View().VerifyRound == 0; restarts++ {
 			if restarts == 5 {
@@ -246,12 +246,12 @@ func TestVerify_ScheduleSurvivesRestartsAndIsQuietInBetween(t *testing.T) {
 			}
 			time.Sleep(15 * time.Second)
 			for i := range c.nodes {
-				c.stop(i)
+				c.powerOff(i)
 			}
 			for i := range c.nodes {
 				c.start(i)
 			}
-			c.settled(3)
+			c.awaitConverged(3)
 		}
 		c.administer(wire.AdminRequest{Op: wire.AdminSettings, Key: "verify-interval", Value: "off"})
 		c.wantAllEqual(c.verify())
@@ -276,7 +276,7 @@ func TestVerify_LostMarkerIsProposedAgain(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 3, wal.Always)
-		c.settled(3)
+		c.awaitConverged(3)
 		synctest.Wait()
 		var lost atomic.Bool
 		for _, n := range c.nodes {

@@ -27,7 +27,7 @@ func TestWorker_RequestsFailImmediatelyAfterTheLoopHasExited(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := startPeers(t, 2, wal.Always)
-		c.settled(2)
+		c.awaitConverged(2)
 		n := c.leader(0)
 		p := n.set.Partitions()[0]
 		for i := range c.nodes {

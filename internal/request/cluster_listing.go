@@ -88,8 +88,8 @@ func (s *ClusterScan) narrowToPattern() {
 func (s *ClusterScan) parseCursor(cursor string, slots *ring.Table) *resp.Error {
 	_, rest, _ := strings.Cut(cursor, "-{")
 	tag, digits, _ := strings.Cut(rest, "}-")
-	native, bad := strconv.ParseUint(digits, 10, 64)
-	if bad != nil || tag == "" {
+	native, err := strconv.ParseUint(digits, 10, 64)
+	if err != nil || tag == "" {
 		return errCursor
 	}
 	slot := SlotOfKey([]byte(tag))
@@ -115,18 +115,18 @@ func (s *ClusterScan) WriteReply(w *resp.Writer, keys *KeyList, next uint64, slo
 	slot := s.Slot
 	tag := s.tag
 	partition := CursorPartition(next)
-	moved := partition != CursorPartition(s.Cursor)
+	changedPartition := partition != CursorPartition(s.Cursor)
 	finished := next == 0 && !s.Begins
-	if finished || (moved && s.OneSlot) {
+	if finished || (changedPartition && s.OneSlot) {
 		w.BulkString("0")
 		keys.Write(w)
 		return
 	}
 	// A router may not know about a recent split yet, and so cannot name a slot in the new
 	// partition. In that case, scan the current partition again.
-	if moved && partition >= slots.Len() {
+	if changedPartition && partition >= slots.Len() {
 		next = s.Cursor >> CursorBits << CursorBits
-	} else if moved {
+	} else if changedPartition {
 		slot, _ = slots.Range(partition)
 		tag = ""
 	}
@@ -235,11 +235,11 @@ func (sizes *KeySizes) Field() (name, value string, known bool) {
 		if keys == 0 {
 			continue
 		}
-		least := "0"
+		lowerBound := "0"
 		if power := bin - 1; power >= 0 {
-			least = strconv.Itoa(1<<(power%10)) + []string{"", "K", "M", "G"}[power/10]
+			lowerBound = strconv.Itoa(1<<(power%10)) + []string{"", "K", "M", "G"}[power/10]
 		}
-		bins = append(bins, fmt.Sprint(least, "=", keys))
+		bins = append(bins, fmt.Sprint(lowerBound, "=", keys))
 	}
 	return fmt.Sprintf("db%d_distrib_%s", sizes.Database, name), strings.Join(bins, ","), true
 }

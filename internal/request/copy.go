@@ -12,16 +12,16 @@ type Copy struct {
 	// inlineOp and inlineBytes provide inline storage, so that a read of one short key needs no
 	// further allocations. This matters when thousands of reads are waiting, because every separate
 	// allocation would later cause a cache miss.
-	oneOp    [1]Op
-	fewBytes [48]byte
+	inlineOp    [1]Op
+	inlineBytes [48]byte
 }
 
 // Set replaces the contents of c with a copy of r. It does not copy the parts that no backend needs
 // after Execute, namely the Frame, the ops' values, and the key in Query.Watch.
 func (c *Copy) Set(r *Request) {
 	if c.arena.bytes == nil {
-		c.arena.bytes = c.fewBytes[:]
-		c.Ops = c.oneOp[:]
+		c.arena.bytes = c.inlineBytes[:]
+		c.Ops = c.inlineOp[:]
 	}
 	c.arena.Reset()
 	c.Form = r.Form

@@ -37,7 +37,7 @@ const (
 	// These constants describe the native format. startedBit (bit 34) is clear only at the start of
 	// a partition.
 	offsetMask = 1<<OffsetBits - 1
-	begunBit   = 1 << OffsetBits
+	startedBit = 1 << OffsetBits
 	tagShift   = OffsetBits + 1
 	tagMask    = 1<<(CursorBits-tagShift) - 1
 
@@ -45,12 +45,12 @@ const (
 	// highBit is set in a short cursor's content for partitions 16 and up.
 	highBit = 1 << 43
 	// positionBits is the number of content bits shared by the partition and the offset.
-	placeBits     = 30
+	positionBits  = 30
 	lowPartitions = 16
 	// lowSpare and highSpare are the numbers of low offset bits that a short cursor omits when the
 	// partition number takes 4 and 12 bits, respectively.
-	lowSpare  = OffsetBits - (placeBits - 4)
-	highSpare = OffsetBits - (placeBits - 12)
+	lowSpare  = OffsetBits - (positionBits - 4)
+	highSpare = OffsetBits - (positionBits - 12)
 
 	// These constants describe the wide format.
 	maxCursor      = 1<<53 - 1
@@ -78,36 +78,36 @@ func respCursor(native uint64, v clusterversion.Version) uint64 {
 	case native == 0, v < clusterversion.V4 && partition < widePartitions:
 		return native
 	case v < clusterversion.V4:
-		return native&maxCursor&^begunBit&^wideSpareMask | uint64(partition/widePartitions)
+		return native&maxCursor&^startedBit&^wideSpareMask | uint64(partition/widePartitions)
 	}
-	place := (uint64(partition)<<OffsetBits | native&offsetMask) >> CursorSpare(partition)
-	content := (native>>tagShift&tagMask)<<placeBits | place
+	position := (uint64(partition)<<OffsetBits | native&offsetMask) >> CursorSpare(partition)
+	content := (native>>tagShift&tagMask)<<positionBits | position
 	if partition >= lowPartitions {
 		content |= highBit
 	}
-	return insertBit(insertBit(content, shortBit), begunBit) | shortBit
+	return insertBit(insertBit(content, shortBit), startedBit) | shortBit
 }
 
 // nativeCursor is the inverse of respCursor.
 func nativeCursor(cursor uint64) (native uint64) {
 	switch high := cursor & wideSpareMask; {
 	// Wide cursors for partitions 0 to 31 are already in the native format.
-	case cursor&begunBit != 0 || high == 0:
+	case cursor&startedBit != 0 || high == 0:
 		return cursor
 	// This is a wide cursor for partition 32 or above.
 	case cursor&shortBit == 0:
 		native = cursor&^wideSpareMask | high*widePartitions<<CursorBits
 	default:
-		content := removeBit(removeBit(cursor, begunBit), shortBit)
+		content := removeBit(removeBit(cursor, startedBit), shortBit)
 		spare := lowSpare
 		if content&highBit != 0 {
 			spare = highSpare
 		}
-		place := content % (1 << placeBits) << spare
-		native = place>>OffsetBits<<CursorBits | (content>>placeBits&tagMask)<<tagShift | place&offsetMask
+		position := content % (1 << positionBits) << spare
+		native = position>>OffsetBits<<CursorBits | (content>>positionBits&tagMask)<<tagShift | position&offsetMask
 	}
 	if native&offsetMask != 0 {
-		native |= begunBit
+		native |= startedBit
 	}
 	return native
 }

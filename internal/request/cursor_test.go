@@ -18,8 +18,8 @@ func TestCursor_SurvivesConversionToANumberInEveryPartition(t *testing.T) {
 			spare := CursorSpare(partition)
 			// Choose a random nonzero position in the partition. Its lowest bits must be 0, because
 			// a RESP cursor omits them.
-			within := rng.Uint64N(1<<CursorBits)>>spare<<spare | begunBit | 1<<spare
-			for _, native := range []uint64{start, start | within} {
+			position := rng.Uint64N(1<<CursorBits)>>spare<<spare | startedBit | 1<<spare
+			for _, native := range []uint64{start, start | position} {
 				cursor := respCursor(native, version)
 				if cursor >= limit || (cursor == 0) != (native == 0) {
 					t.Fatalf("respCursor(%#x, %d) = %d, want 0 only for 0, and less than %d",

@@ -53,12 +53,12 @@ func (k *Keyspace) StoreKeys(spec *command.Spec, args [][]byte) {
 
 // Release frees the stored keys. Call it after the commands that use them have been executed.
 func (k *Keyspace) Release() {
-	const keepBytes = 4 << 10
+	const maxRetainedBytes = 4 << 10
 	if len(k.stored) == 0 {
 		return
 	}
 	k.stored = k.stored[:0]
-	if cap(k.stored) > keepBytes {
+	if cap(k.stored) > maxRetainedBytes {
 		k.stored = nil
 	}
 }
@@ -102,12 +102,12 @@ func ParseSwap(args [][]byte) (a, b int, err *resp.Error) {
 // RewriteMove translates MOVE key db into the internal command that implements it. In the target
 // database, the key has a different stored form but the same slot, so MOVE is effectively a rename.
 func RewriteMove(table *command.Table, args [][]byte) (Command, *resp.Error) {
-	own, key := database.Split(args[1])
+	sourceDB, key := database.Split(args[1])
 	db, err := ParseDatabase(args[2])
 	switch {
 	case err != nil:
 		return Command{}, err
-	case db == own:
+	case db == sourceDB:
 		return Command{}, resp.Err("source and destination objects are the same")
 	}
 	rename := [][]byte{[]byte("vega"), []byte("move"), args[1], database.AppendKey(nil, db, key)}

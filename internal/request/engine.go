@@ -101,7 +101,7 @@ type Engine interface {
 	UndoneAttempts() uint64
 	KillScript(function bool) error
 	EstimateReply(r *Request) (bytes int)
-	LargestScript() (evict func(), most, ending int64)
+	LargestScript() (evict func(), largest, aborting int64)
 	FindFunction(ctx context.Context, name []byte) (*script.Script, error)
 	RestoreFunctions(ctx context.Context, sources [][]byte) error
 

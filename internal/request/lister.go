@@ -71,17 +71,17 @@ type Lister struct {
 	// Args holds the parsed arguments. Source may use them to visit fewer entries.
 	Args ClusterScan
 
-	only     store.Filter
-	list     KeyList
-	visited  int    // number of entries visited so far
-	compared int    // total size of the keys matched against the pattern so far
-	buf      []byte // concatenated keys that have not been matched yet
-	ends     []int  // end offset of each key in buf
+	filter        store.Filter
+	list          KeyList
+	visited       int    // number of entries visited so far
+	comparedBytes int    // total size of the keys matched against the pattern so far
+	buf           []byte // concatenated keys that have not been matched yet
+	ends          []int  // end offset of each key in buf
 }
 
 // Execute runs cmd and writes its reply to w. If it returns an error, it has not written a reply.
 func (l *Lister) Execute(w *resp.Writer, cmd Command) error {
-	l.only.Database = l.Database
+	l.filter.Database = l.Database
 	defer l.list.Release(l.Account)
 	switch cmd.Spec.Tag {
 	case command.TagKeys:
@@ -93,7 +93,7 @@ func (l *Lister) Execute(w *resp.Writer, cmd Command) error {
 	case command.TagRandomKey:
 		return l.randomKey(w)
 	}
-	return l.slot(w, cmd.Args)
+	return l.listSlot(w, cmd.Args)
 }
 
 // Sees reports whether an entry is visible to the caller, which means that it is in the selected
@@ -125,7 +125,7 @@ func (l *Lister) step(cursor *uint64, limit int, found func(key []byte)) error {
 	if l.Remote || l.Args.Count > maxShortScanCount {
 		maxStep = LongStep
 	}
-	*cursor = l.Source.Walk(&l.only, *cursor, min(limit, maxStep), l.visit)
+	*cursor = l.Source.Walk(&l.filter, *cursor, min(limit, maxStep), l.visit)
 	from := 0
 	for _, to := range l.ends {
 		if key := l.buf[from:to]; l.Args.Glob.Match(key) {
@@ -133,7 +133,7 @@ func (l *Lister) step(cursor *uint64, limit int, found func(key []byte)) error {
 		}
 		from = to
 	}
-	l.compared += len(l.buf)
+	l.comparedBytes += len(l.buf)
 	l.buf = l.buf[:0]
 	l.ends = l.ends[:0]
 	return l.Source.Failure()
@@ -222,7 +222,7 @@ func (l *Lister) page(onePartition bool) (next uint64, err error) {
 		steps = remoteScanSteps + count/(LongStep/4)
 		examined = &l.list.N // remote nodes filter out some keys, so count the matches instead
 	}
-	free := max(count, freePartitions)
+	freeCrossings := max(count, freePartitions)
 	for stepSize := count; steps > 0; {
 		from, before := next, l.list
 		if err := l.step(&next, min(count-*examined, stepSize), l.list.Add); err != nil {
@@ -242,13 +242,13 @@ func (l *Lister) page(onePartition bool) (next uint64, err error) {
 			continue
 		}
 		crossed := CursorPartition(next) != CursorPartition(from)
-		tooLong := l.compared > ScanPageBytes || l.only.Skipped > MaxSkippedInPage
+		tooLong := l.comparedBytes > ScanPageBytes || l.filter.Skipped > MaxSkippedInPage
 		full := *examined >= count || (tooLong && count <= maxShortScanCount)
 		if next == 0 || full || (crossed && onePartition) {
 			break
 		}
-		if crossed && free > 0 {
-			free--
+		if crossed && freeCrossings > 0 {
+			freeCrossings--
 		} else {
 			steps--
 		}
@@ -280,13 +280,13 @@ func (l *Lister) randomKey(w *resp.Writer) error {
 		}
 	}
 	cursor, err := l.randomCursor()
-	for visited, ends := 0, 0; err == nil && len(keys) < sample && ends < 2; visited += sample {
-		if visited+l.only.Skipped >= maxVisited || (keys != nil && visited >= freePartitions*sample) {
+	for visited, wraps := 0, 0; err == nil && len(keys) < sample && wraps < 2; visited += sample {
+		if visited+l.filter.Skipped >= maxVisited || (keys != nil && visited >= freePartitions*sample) {
 			break
 		}
 		err = l.step(&cursor, sample, found)
 		if cursor == 0 {
-			ends++
+			wraps++
 		}
 	}
 	switch {
@@ -317,14 +317,14 @@ func (l *Lister) randomCursor() (uint64, error) {
 	start := uint64(partition) << CursorBits
 	cursor := start
 	err := l.step(&cursor, 1, func([]byte) {})
-	if cursor&begunBit == 0 || CursorPartition(cursor) != partition { // the step reached the partition's end
+	if cursor&startedBit == 0 || CursorPartition(cursor) != partition { // the step reached the partition's end
 		return start, err
 	}
 	return cursor&^offsetMask | rand.Uint64N(1<<OffsetBits), err
 }
 
 // listSlot executes CLUSTER COUNTKEYSINSLOT and CLUSTER GETKEYSINSLOT.
-func (l *Lister) slot(w *resp.Writer, args [][]byte) error {
+func (l *Lister) listSlot(w *resp.Writer, args [][]byte) error {
 	slot, limit, invalid := ParseSlotListing(args)
 	if invalid != nil {
 		return invalid
@@ -332,11 +332,11 @@ func (l *Lister) slot(w *resp.Writer, args [][]byte) error {
 	l.Args.Slot = slot
 	l.Args.OneSlot = true
 	partition := l.Slots().OfSlot(slot)
-	onlyCounts := len(args) == 3
+	countOnly := len(args) == 3
 	n := 0
 	found := func(key []byte) {
 		n++
-		if !onlyCounts && n <= limit {
+		if !countOnly && n <= limit {
 			l.list.Add(key)
 		}
 	}
@@ -344,7 +344,7 @@ func (l *Lister) slot(w *resp.Writer, args [][]byte) error {
 	if err := l.walk(uint64(partition)<<CursorBits, found, more); err != nil {
 		return err
 	}
-	if onlyCounts {
+	if countOnly {
 		w.Int(int64(n))
 	} else {
 		l.list.Write(w)

@@ -38,8 +38,8 @@ type Scan struct {
 
 // ParseScan parses the arguments of SCAN.
 func ParseScan(args [][]byte) (s Scan, err *resp.Error) {
-	cursor, bad := strconv.ParseUint(string(args[1]), 10, 64)
-	if bad != nil || cursor > maxCursor {
+	cursor, parseErr := strconv.ParseUint(string(args[1]), 10, 64)
+	if parseErr != nil || cursor > maxCursor {
 		return s, resp.Err("invalid cursor")
 	}
 	s = Scan{Cursor: nativeCursor(cursor), Count: defaultScanCount}

@@ -13,7 +13,7 @@ func (unlimitedAccount) Take(int) bool { return true }
 
 // A KeyList stores its keys in RESP encoding, so the input includes an empty key and a key that
 // looks like the encoding of "b". The expected reply lists the four distinct keys in sorted order.
-func TestKeyList_RemoveRepeatsLeavesEachKeyOnce(t *testing.T) {
+func TestKeyList_RemoveDuplicatesLeavesEachKeyOnce(t *testing.T) {
 	var list KeyList
 	for _, key := range []string{"b", "", "$1\r\nb\r\n", "b", "a", "", "b"} {
 		list.Add([]byte(key))

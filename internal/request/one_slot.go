@@ -28,8 +28,8 @@ func (s *OneSlot) Add(cmd Command) error {
 		}
 	}
 	for _, pattern := range cmd.Spec.PatternsOf(cmd.Args) {
-		before, _, _ := bytes.Cut(pattern, []byte("*"))
-		if !ring.HasTag(before) || !s.Admits(ring.Slot(before)) {
+		prefix, _, _ := bytes.Cut(pattern, []byte("*"))
+		if !ring.HasTag(prefix) || !s.Admits(ring.Slot(prefix)) {
 			return ErrCrossSlot
 		}
 	}

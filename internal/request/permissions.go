@@ -83,15 +83,15 @@ func NameOf(op wire.Op) string { return "native." + op.Name() }
 // mayExecute reports whether user may execute op. A write that returns the old value also requires
 // read access, and a PUT of a serialized value is checked like RESTORE.
 func mayExecute(user *auth.User, op *Op) bool {
-	var more auth.KeyUse
+	var extraUse auth.KeyUse
 	if op.Flags&wire.WriteReturnOld != 0 {
-		more = auth.UseRead
+		extraUse = auth.UseRead
 	}
 	action := ActionOf(op.Code)
 	if op.Code == wire.OpPut && op.Flags&wire.WriteDumped != 0 {
 		action = auth.Restore
 	}
-	return user.MayOnKey(action, op.Key, more)
+	return user.MayOnKey(action, op.Key, extraUse)
 }
 
 // ActionOf returns the ACL action that a native operation is checked against. Operations that are

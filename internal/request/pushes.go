@@ -217,24 +217,24 @@ func (r *Request) removesAllKeys() bool {
 // key loses elements only if it has more than that. certain is false for scripts, and for commands
 // that usually add data, such as SET. Blocking commands are skipped, because they queue behind the
 // other blocked clients.
-func (r *Request) EachRemoval(visit func(key []byte, keeps int64, certain bool)) {
+func (r *Request) EachRemoval(visit func(key []byte, retained int64, certain bool)) {
 	for i := range r.Commands {
 		cmd := &r.Commands[i]
 		spec := cmd.Spec
 		if !spec.MayWrite() || spec.Wait != nil {
 			continue
 		}
-		var keeps int64
+		var retained int64
 		keys := cmd.KeyList()
 		n := keys.Len()
 		if spec.Keeps != nil {
-			keeps = spec.Keeps(cmd.Args)
+			retained = spec.Keeps(cmd.Args)
 		} else if spec.Pushes != command.NoPush {
 			n-- // skip the destination key
 		}
 		certain := !spec.IsScript() && spec.Flags&command.FlagDenyOOM == 0
-		for k := 0; k < n && keeps < math.MaxInt32; k++ {
-			visit(keys.At(k), keeps, certain)
+		for k := 0; k < n && retained < math.MaxInt32; k++ {
+			visit(keys.At(k), retained, certain)
 		}
 	}
 	for i := range r.Ops {

@@ -84,7 +84,7 @@ func (u *UsedKeys) AppendTo(w *resp.Writer) {
 
 // ReportUsedKeys parses a list written by UsedKeys.AppendTo and reports its keys to a Tracker. If
 // the list is missing or malformed, it reports that any key may have been used.
-func ReportUsedKeys(list []byte, to Tracker) {
+func ReportUsedKeys(list []byte, tracker Tracker) {
 	valid := true
 	next := func() (r resp.Reply) {
 		var ok bool
@@ -99,15 +99,15 @@ func ReportUsedKeys(list []byte, to Tracker) {
 	length() // skip the header of the outer array
 	for range length() {
 		if key := next(); valid {
-			to.Read(key.Bulk)
+			tracker.Read(key.Bulk)
 		}
 	}
 	for range length() / 2 {
 		if key, index := next(), next(); valid {
-			to.Wrote(key.Bulk, uint64(index.N))
+			tracker.Wrote(key.Bulk, uint64(index.N))
 		}
 	}
 	if !valid {
-		to.UsedUnknown()
+		tracker.UsedUnknown()
 	}
 }

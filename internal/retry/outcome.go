@@ -31,11 +31,11 @@ func (o Outcome) Lost() bool { return o == LostUnsent || o == LostSent || o == S
 
 // Request holds the properties of a request that determine whether it can be retried.
 type Request struct {
-	Writes   bool // may change data or settings
-	Numbered bool // has a session and sequence number, so the server can detect a retry
-	Own      bool // the session belongs to this client, which may replace it
-	Stays    bool // cannot be redirected to another node
-	Pinned   bool // cannot be moved to another connection
+	Writes      bool // may change data or settings
+	Numbered    bool // has a session and sequence number, so the server can detect a retry
+	OwnsSession bool // the session belongs to this client, which may replace it
+	NoRedirect  bool // cannot be redirected to another node
+	Pinned      bool // cannot be moved to another connection
 }
 
 // Idempotent reports whether the request is safe to retry even if it may already have been

@@ -46,9 +46,9 @@ func (p *Partition[N]) Set(leader *N, term uint64, replicas, near []*N) {
 // A redirect names a leader but not its term. If the new topology has the same term as the old one,
 // a leader learned from a redirect is preferred only while that leader is healthy. The redirecting
 // node may itself have been out of date, and the leader that it named may have failed long ago.
-func (p *Partition[N]) KeepNewer(old *Partition[N], named func(*N) bool, health func(*N) Health) {
+func (p *Partition[N]) KeepNewer(old *Partition[N], inTopology func(*N) bool, health func(*N) Health) {
 	leader := old.leader.Load()
-	if leader == nil || !named(leader) || old.term == 0 {
+	if leader == nil || !inTopology(leader) || old.term == 0 {
 		return
 	}
 	redirectedSince := p.term == old.term && old.moved
@@ -113,9 +113,9 @@ func (p *Partition[N]) Replica(random uint64, health func(*N) Health) *N {
 
 // anyHealthy returns a randomly chosen healthy node, or nil if no node is healthy.
 func anyHealthy[N any](nodes []*N, random uint64, health func(*N) Health) *N {
-	at := int(below(random, uint64(len(nodes))))
+	start := int(scaleRandom(random, uint64(len(nodes))))
 	for i := range nodes {
-		if n := nodes[(at+i)%len(nodes)]; n != nil && health(n) == Healthy {
+		if n := nodes[(start+i)%len(nodes)]; n != nil && health(n) == Healthy {
 			return n
 		}
 	}
@@ -134,18 +134,18 @@ func Any[N any](nodes []*N, random uint64, health func(*N) Health) *N {
 // Redirect records a NOT_LEADER reply. from is the node that sent it, and newLeader is the leader
 // that it named, or nil if it does not know one. The result elsewhere reports whether there is
 // another node to try immediately, and changed reports whether the known leader was updated.
-func (p *Partition[N]) Redirect(from, named *N) (elsewhere, changed bool) {
+func (p *Partition[N]) Redirect(from, newLeader *N) (elsewhere, changed bool) {
 	switch leader := p.leader.Load(); {
-	case named == from: // the node claims to be the leader but rejected the request
+	case newLeader == from: // the node claims to be the leader but rejected the request
 		return false, false
-	case named == leader:
-		return named != nil, false // another request already received this redirect
-	case named == nil && leader != from:
+	case newLeader == leader:
+		return newLeader != nil, false // another request already received this redirect
+	case newLeader == nil && leader != from:
 		return leader != nil, false // the client already knows a newer leader
 	}
-	p.leader.Store(named)
+	p.leader.Store(newLeader)
 	p.moved = true
-	return named != nil, true
+	return newLeader != nil, true
 }
 
 // Elsewhere reports whether a request that is waiting for the given silent node could be served by

@@ -15,14 +15,14 @@ import (
 
 // peer is a fake node.
 type peer struct {
-	name   string
-	health Health
-	named  bool
+	name       string
+	health     Health
+	inTopology bool
 }
 
 func (p *peer) getHealth() Health { return p.health }
 
-func (p *peer) isNamed() bool { return p.named }
+func (p *peer) isInTopology() bool { return p.inTopology }
 
 func (p *peer) String() string {
 	if p == nil {
@@ -130,10 +130,10 @@ func TestPick_AnyPrefersHealthyNodes(t *testing.T) {
 func TestRedirect_UpdatesTheLeader(t *testing.T) {
 	a, b, c := peers()
 	for _, x := range []struct {
-		name               string
-		leader, from, says *peer
-		elsewhere, changed bool
-		then               *peer
+		name                    string
+		leader, from, newLeader *peer
+		elsewhere, changed      bool
+		wantLeader              *peer
 	}{
 		{"another node is the leader", a, a, b, true, true, b},
 		{"no leader was known", nil, a, b, true, true, b},
@@ -146,10 +146,10 @@ func TestRedirect_UpdatesTheLeader(t *testing.T) {
 	} {
 		var p Partition[peer]
 		p.Set(x.leader, 3, []*peer{a, b, c}, nil)
-		elsewhere, changed := p.Redirect(x.from, x.says)
-		if elsewhere != x.elsewhere || changed != x.changed || p.Leader() != x.then || p.Moved() != x.changed {
+		elsewhere, changed := p.Redirect(x.from, x.newLeader)
+		if elsewhere != x.elsewhere || changed != x.changed || p.Leader() != x.wantLeader || p.Moved() != x.changed {
 			t.Errorf("%s: Redirect() = %v, %v with leader %v and Moved() = %v, want %v, %v with leader %v",
-				x.name, elsewhere, changed, p.Leader(), p.Moved(), x.elsewhere, x.changed, x.then)
+				x.name, elsewhere, changed, p.Leader(), p.Moved(), x.elsewhere, x.changed, x.wantLeader)
 		}
 	}
 }
@@ -188,7 +188,7 @@ func TestPick_StaleTopologyDoesNotReplaceANewerLeader(t *testing.T) {
 			old.Redirect(b, x.old)
 		}
 		p.Set(b, x.term, nil, nil)
-		p.KeepNewer(&old, (*peer).isNamed, (*peer).getHealth)
+		p.KeepNewer(&old, (*peer).isInTopology, (*peer).getHealth)
 		if p.Leader() != x.want || (x.want == a && (p.term != x.oldTerm || p.moved != x.moved)) {
 			t.Errorf("%s: after KeepNewer, leader = %v in term %d, want leader %v",
 				x.name, p.Leader(), p.term, x.want)
@@ -241,13 +241,13 @@ func TestPick_ConvergesOnTheLeader(t *testing.T) {
 		a, b, c := peers()
 		all := []*peer{a, b, c}
 		leaders := []*peer{nil, all[rapid.IntRange(0, 2).Draw(t, "leader")]} // indexed by term
-		knows := map[*peer]int{a: 0, b: 0, c: 0}                             // each node's latest term
+		knownTerm := map[*peer]int{a: 0, b: 0, c: 0}                         // each node's latest term
 		var p Partition[peer]
 		p.Set(nil, 0, all, nil)
 		var rotation uint32
 		// attempt sends one request and reports whether it reached the leader. Any other healthy
 		// node responds with a redirect to the leader of the latest term that it knows.
-		ask := func() bool {
+		attempt := func() bool {
 			n := p.Pick(false, &rotation, nil, (*peer).getHealth)
 			if n == nil {
 				t.Fatal("Pick() = nil, want a node")
@@ -256,35 +256,35 @@ func TestPick_ConvergesOnTheLeader(t *testing.T) {
 				return false
 			}
 			if n == leaders[len(leaders)-1] {
-				knows[n] = len(leaders) - 1
+				knownTerm[n] = len(leaders) - 1
 				return true
 			}
-			says := leaders[knows[n]]
-			p.Redirect(n, says)
+			claimedLeader := leaders[knownTerm[n]]
+			p.Redirect(n, claimedLeader)
 			return false
 		}
 		// refresh fetches the topology from n.
 		refresh := func(n *peer) {
-			var told Partition[peer]
-			told.Set(leaders[knows[n]], uint64(knows[n]), all, nil)
-			told.KeepNewer(&p, (*peer).isNamed, (*peer).getHealth)
-			p.Set(told.Leader(), told.term, all, nil)
-			p.moved = told.moved
+			var fetched Partition[peer]
+			fetched.Set(leaders[knownTerm[n]], uint64(knownTerm[n]), all, nil)
+			fetched.KeepNewer(&p, (*peer).isInTopology, (*peer).getHealth)
+			p.Set(fetched.Leader(), fetched.term, all, nil)
+			p.moved = fetched.moved
 		}
 		for range rapid.IntRange(0, 40).Draw(t, "steps") {
 			switch n := all[rapid.IntRange(0, 2).Draw(t, "node")]; rapid.IntRange(0, 4).Draw(t, "what") {
 			case 0:
 				leaders = append(leaders, n)
-				knows[n] = len(leaders) - 1
+				knownTerm[n] = len(leaders) - 1
 			case 1:
-				knows[n] = rapid.IntRange(knows[n], len(leaders)-1).Draw(t, "term")
+				knownTerm[n] = rapid.IntRange(knownTerm[n], len(leaders)-1).Draw(t, "term")
 			case 2:
 				refresh(n)
 			case 3:
-				ask()
+				attempt()
 			case 4: // a replica rejects a relaxed read
 				if n != leaders[len(leaders)-1] {
-					p.Redirect(n, leaders[knows[n]])
+					p.Redirect(n, leaders[knownTerm[n]])
 				}
 			}
 		}
@@ -295,11 +295,11 @@ func TestPick_ConvergesOnTheLeader(t *testing.T) {
 				n.health = rapid.SampledFrom([]Health{Down, Silent}).Draw(t, "health")
 				continue
 			}
-			knows[n] = len(leaders) - 1
+			knownTerm[n] = len(leaders) - 1
 			up = append(up, n)
 		}
 		for range 4 {
-			if ask() {
+			if attempt() {
 				return
 			}
 			refresh(rapid.SampledFrom(up).Draw(t, "asked"))

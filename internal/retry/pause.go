@@ -21,7 +21,7 @@ var RefreshPauses = backoff.Bounds{First: time.Millisecond, Last: 100 * time.Mil
 var DialPauses = backoff.Bounds{First: 5 * time.Millisecond, Last: 2 * time.Second}
 
 // scaleRandom maps a uniformly distributed random number to the range [0, n).
-func below(random, n uint64) uint64 {
+func scaleRandom(random, n uint64) uint64 {
 	high, _ := bits.Mul64(random, n)
 	return high
 }

@@ -26,7 +26,7 @@ type Session struct {
 	ID        wire.SessionID
 	CreatedAt time.Time
 
-	next  uint64 // the most recently assigned sequence number
+	last  uint64 // the most recently assigned sequence number
 	acked uint64
 	// done is a ring of bits for writes that were released out of order. For n > acked, bit n mod
 	// Window is set if write n has been released.
@@ -39,15 +39,15 @@ const Window = 4096
 // Ages holds the time limits that apply to sessions and to the client's estimate of the server's
 // clock.
 type Ages struct {
-	Use     time.Duration // how long after its creation a session accepts new writes
-	Retry   time.Duration // how long after its creation a session's writes may be retried
-	Relearn time.Duration // minimum age of the clock reading for NeedsResync to return true
+	Use    time.Duration // how long after its creation a session accepts new writes
+	Retry  time.Duration // how long after its creation a session's writes may be retried
+	Resync time.Duration // minimum age of the clock reading for NeedsResync to return true
 }
 
 // DefaultAges returns the default limits. They are well below the server's limit of 10 minutes to
 // allow for clock skew between the client and the server.
 func DefaultAges() Ages {
-	return Ages{Use: 150 * time.Second, Retry: 5 * time.Minute, Relearn: time.Minute}
+	return Ages{Use: 150 * time.Second, Retry: 5 * time.Minute, Resync: time.Minute}
 }
 
 // Begin resets s to a new session. The session ID consists of the current time according to the
@@ -69,15 +69,15 @@ func (s *Session) Full() bool { return s.Outstanding() >= Window }
 // Number assigns the next sequence number and returns it with the acknowledged watermark. The
 // session must not be full.
 func (s *Session) Number() (sequence, acked uint64) {
-	s.next++
-	return s.next, s.acked
+	s.last++
+	return s.last, s.acked
 }
 
 // Acked returns the acknowledged watermark. All writes up to and including it have been released.
 func (s *Session) Acked() uint64 { return s.acked }
 
 // Outstanding returns the number of sequence numbers assigned above the watermark.
-func (s *Session) Outstanding() uint64 { return s.next - s.acked }
+func (s *Session) Outstanding() uint64 { return s.last - s.acked }
 
 // Release records that the result of a write is no longer needed, and advances the watermark as far
 // as possible. It must be called exactly once for each sequence number.
@@ -90,13 +90,13 @@ func (s *Session) Release(sequence uint64) {
 	// their bits one word at a time.
 	s.acked++
 	for {
-		at := s.acked + 1
-		word := &s.done[at/64%uint64(len(s.done))]
-		run := uint64(bits.TrailingZeros64(^(*word >> (at % 64)))) // consecutive released writes
+		seq := s.acked + 1
+		word := &s.done[seq/64%uint64(len(s.done))]
+		run := uint64(bits.TrailingZeros64(^(*word >> (seq % 64)))) // consecutive released writes
 		if run == 0 {
 			return
 		}
-		*word &^= (1<<run - 1) << (at % 64)
+		*word &^= (1<<run - 1) << (seq % 64)
 		s.acked += run
 	}
 }
@@ -132,5 +132,5 @@ func (c Clock) Read(now time.Time) uint64 {
 func (c Clock) NeedsResync(s *Session, a Ages, now time.Time) bool {
 	// Round(0) forces a comparison of wall clock times. Unlike the monotonic clock, the wall clock
 	// keeps running while a machine is suspended.
-	return s.AcceptsWrites(a, now) && now.Round(0).Sub(c.At.Round(0)) > a.Relearn
+	return s.AcceptsWrites(a, now) && now.Round(0).Sub(c.At.Round(0)) > a.Resync
 }

@@ -17,7 +17,7 @@ func TestSession_WatermarkStopsAtTheOldestOutstandingWrite(t *testing.T) {
 		s := &Session{}
 		last := uint64(0)
 		var outstanding []uint64
-		first := func() uint64 {
+		oldest := func() uint64 {
 			low := last + 1
 			for _, n := range outstanding {
 				low = min(low, n)
@@ -33,9 +33,9 @@ func TestSession_WatermarkStopsAtTheOldestOutstandingWrite(t *testing.T) {
 					break
 				}
 				n, acked := s.Number()
-				if n != last+1 || acked != first()-1 {
+				if n != last+1 || acked != oldest()-1 {
 					t.Fatalf("Number() = %d, %d, want %d, %d (outstanding: %v)",
-						n, acked, last+1, first()-1, outstanding)
+						n, acked, last+1, oldest()-1, outstanding)
 				}
 				last = n
 				outstanding = append(outstanding, n)
@@ -44,15 +44,15 @@ func TestSession_WatermarkStopsAtTheOldestOutstandingWrite(t *testing.T) {
 				if len(outstanding) == 0 {
 					break
 				}
-				at := rapid.IntRange(0, len(outstanding)-1).Draw(t, "which")
+				i := rapid.IntRange(0, len(outstanding)-1).Draw(t, "which")
 				if rapid.IntRange(0, 3).Draw(t, "oldest") > 0 {
-					at = 0
+					i = 0
 				}
-				n := outstanding[at]
-				outstanding = append(outstanding[:at], outstanding[at+1:]...)
+				n := outstanding[i]
+				outstanding = append(outstanding[:i], outstanding[i+1:]...)
 				s.Release(n)
-				if s.Acked() != first()-1 {
-					t.Fatalf("Acked() = %d, want %d (outstanding: %v)", s.Acked(), first()-1, outstanding)
+				if s.Acked() != oldest()-1 {
+					t.Fatalf("Acked() = %d, want %d (outstanding: %v)", s.Acked(), oldest()-1, outstanding)
 				}
 			}
 		}
@@ -63,14 +63,14 @@ func TestSession_WatermarkStopsAtTheOldestOutstandingWrite(t *testing.T) {
 // (little-endian). Here, the server reported 77,000 ms in its hello, and 1,500 ms have passed
 // since.
 func TestSession_IDUsesTheServersClock(t *testing.T) {
-	told := time.Unix(5000, 0)
-	now := told.Add(1500 * time.Millisecond)
+	helloAt := time.Unix(5000, 0)
+	now := helloAt.Add(1500 * time.Millisecond)
 	for _, c := range []struct {
 		clock Clock
 		ms    uint64
 	}{
-		{Clock{Ms: 77_000, At: told}, 78_500},
-		{Clock{At: told}, uint64(now.UnixMilli())}, // falls back to the local clock
+		{Clock{Ms: 77_000, At: helloAt}, 78_500},
+		{Clock{At: helloAt}, uint64(now.UnixMilli())}, // falls back to the local clock
 	} {
 		var s Session
 		s.Begin(c.clock, now, 0x0102030405060708)
@@ -79,7 +79,7 @@ func TestSession_IDUsesTheServersClock(t *testing.T) {
 				c.clock, s.ID, s.CreatedAt, c.ms)
 		}
 	}
-	if (Clock{At: told}).Read(now) != 0 {
+	if (Clock{At: helloAt}).Read(now) != 0 {
 		t.Error("Read() is nonzero for an unknown server time, want 0")
 	}
 }
@@ -88,16 +88,16 @@ func TestSession_IDUsesTheServersClock(t *testing.T) {
 // long before the server discards it.
 func TestSession_ExpiresWellBeforeTheServersLimit(t *testing.T) {
 	ages := DefaultAges()
-	born := time.Unix(5000, 0)
-	s := &Session{CreatedAt: born}
-	const servers = 10 * time.Minute
-	if ages.Use > ages.Retry/2 || ages.Retry > servers/2 {
+	created := time.Unix(5000, 0)
+	s := &Session{CreatedAt: created}
+	const serverLimit = 10 * time.Minute
+	if ages.Use > ages.Retry/2 || ages.Retry > serverLimit/2 {
 		t.Errorf("DefaultAges() = %+v, which leaves too little margin for clock skew", ages)
 	}
 	for age, want := range map[time.Duration][2]bool{
 		0: {true, true}, ages.Use: {true, true}, ages.Use + 1: {false, true}, ages.Retry - 1: {false, true}, ages.Retry: {false, false},
 	} {
-		if got := [2]bool{s.AcceptsWrites(ages, born.Add(age)), s.allowsRetry(ages, born.Add(age))}; got != want {
+		if got := [2]bool{s.AcceptsWrites(ages, created.Add(age)), s.allowsRetry(ages, created.Add(age))}; got != want {
 			t.Errorf("at age %v: [AcceptsWrites allowsRetry] = %v, want %v", age, got, want)
 		}
 	}
@@ -105,18 +105,18 @@ func TestSession_ExpiresWellBeforeTheServersLimit(t *testing.T) {
 
 func TestSession_NeedsResyncOnlyWithAYoungSessionAndAnOldClockReading(t *testing.T) {
 	ages := DefaultAges()
-	born := time.Unix(5000, 0)
-	s := &Session{CreatedAt: born}
+	created := time.Unix(5000, 0)
+	s := &Session{CreatedAt: created}
 	for _, c := range []struct {
 		name           string
 		session, clock time.Duration // age of each
 		want           bool
 	}{
-		{"recent clock reading", time.Second, ages.Relearn, false},
-		{"old clock reading", time.Second, ages.Relearn + 1, true},
+		{"recent clock reading", time.Second, ages.Resync, false},
+		{"old clock reading", time.Second, ages.Resync + 1, true},
 		{"old clock reading and old session", ages.Use + 1, time.Hour, false},
 	} {
-		now := born.Add(c.session)
+		now := created.Add(c.session)
 		if got := (Clock{At: now.Add(-c.clock)}).NeedsResync(s, ages, now); got != c.want {
 			t.Errorf("%s: NeedsResync() = %v, want %v", c.name, got, c.want)
 		}

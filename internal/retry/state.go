@@ -62,19 +62,19 @@ func (s *State) Retriable(r Request, open bool) bool {
 	case Replied:
 		switch s.Status {
 		case wire.NotLeader, wire.WrongEpoch:
-			return !r.Stays
+			return !r.NoRedirect
 		case wire.Busy:
 			// A session that the client does not own is being forwarded by a proxy. The proxy
 			// passes BUSY back to the session's owner instead of retrying, because the owner may
 			// need to acknowledge replies first.
-			return r.Own || !r.Numbered || s.MayHaveExecuted
+			return r.OwnsSession || !r.Numbered || s.MayHaveExecuted
 		case wire.Unavailable, wire.ShuttingDown, wire.Loading, wire.NoReplicas:
 			return true
 		case wire.UnknownOutcome:
 			s.MayHaveExecuted = true
 			return r.Idempotent()
 		case wire.SessionExpired:
-			return !s.MayHaveExecuted && r.Own
+			return !s.MayHaveExecuted && r.OwnsSession
 		}
 	}
 	return false

@@ -11,12 +11,12 @@ import (
 
 // These are the kinds of request that the retry rules distinguish.
 var (
-	read     = Request{}
-	bare     = Request{Writes: true}                            // a write without a session
-	numbered = Request{Writes: true, Numbered: true, Own: true} // a write in the client's own session
-	foreign  = Request{Writes: true, Numbered: true}            // a write that a proxy forwards
-	pinned   = Request{Pinned: true, Stays: true}               // the next page of a scan
-	whole    = Request{Stays: true}                             // a batch that spans several partitions
+	read           = Request{}
+	noSession      = Request{Writes: true}                                    // a write without a session
+	numbered       = Request{Writes: true, Numbered: true, OwnsSession: true} // a write in the client's own session
+	forwarded      = Request{Writes: true, Numbered: true}                    // a write that a proxy forwards
+	pinned         = Request{Pinned: true, NoRedirect: true}                  // the next page of a scan
+	multiPartition = Request{NoRedirect: true}                                // a batch that spans several partitions
 )
 
 // For every outcome and status, the test checks which kinds of request may be retried and whether
@@ -26,25 +26,25 @@ func TestRetry_RetriableDependsOnOutcomeAndRequest(t *testing.T) {
 		name            string
 		outcome         Outcome
 		status          wire.Status
-		yes             []Request // the kinds that may be retried
-		unknownOutcomes bool
+		retriable       []Request // the kinds that may be retried
+		mayHaveExecuted bool
 	}
-	all := []Request{read, bare, numbered, foreign, pinned, whole}
+	all := []Request{read, noSession, numbered, forwarded, pinned, multiPartition}
 	for _, c := range []row{
-		{"lost before it was sent", LostUnsent, 0, []Request{read, bare, numbered, foreign, whole}, false},
-		{"lost after it was sent", LostSent, 0, []Request{read, numbered, foreign, whole}, true},
-		{"moved off a stalled connection", Stalled, 0, []Request{read, numbered, foreign, whole}, true},
+		{"lost before it was sent", LostUnsent, 0, []Request{read, noSession, numbered, forwarded, multiPartition}, false},
+		{"lost after it was sent", LostSent, 0, []Request{read, numbered, forwarded, multiPartition}, true},
+		{"moved off a stalled connection", Stalled, 0, []Request{read, numbered, forwarded, multiPartition}, true},
 		{"timed out before it was sent", TimedOut, 0, nil, false},
 		{"timed out after it was sent", TimedOutSent, 0, nil, false},
 		{"canceled before it was sent", Canceled, 0, nil, false},
 		{"canceled after it was sent", CanceledSent, 0, nil, false},
-		{"not the leader", Replied, wire.NotLeader, []Request{read, bare, numbered, foreign}, false},
-		{"wrong epoch", Replied, wire.WrongEpoch, []Request{read, bare, numbered, foreign}, false},
-		{"busy", Replied, wire.Busy, []Request{read, bare, numbered, pinned, whole}, false},
+		{"not the leader", Replied, wire.NotLeader, []Request{read, noSession, numbered, forwarded}, false},
+		{"wrong epoch", Replied, wire.WrongEpoch, []Request{read, noSession, numbered, forwarded}, false},
+		{"busy", Replied, wire.Busy, []Request{read, noSession, numbered, pinned, multiPartition}, false},
 		{"unavailable", Replied, wire.Unavailable, all, false},
 		{"shutting down", Replied, wire.ShuttingDown, all, false},
 		{"loading", Replied, wire.Loading, all, false},
-		{"unknown outcome", Replied, wire.UnknownOutcome, []Request{read, numbered, foreign, pinned, whole}, true},
+		{"unknown outcome", Replied, wire.UnknownOutcome, []Request{read, numbered, forwarded, pinned, multiPartition}, true},
 		{"session expired", Replied, wire.SessionExpired, []Request{numbered}, false},
 		{"not found", Replied, wire.NotFound, nil, false},
 		{"not an integer", Replied, wire.NotInteger, nil, false},
@@ -55,13 +55,13 @@ func TestRetry_RetriableDependsOnOutcomeAndRequest(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			for _, r := range all {
 				want := false
-				for _, y := range c.yes {
+				for _, y := range c.retriable {
 					want = want || y == r
 				}
 				s := State{Outcome: c.outcome, Status: c.status}
-				if got := s.Retriable(r, true); got != want || s.MayHaveExecuted != c.unknownOutcomes {
+				if got := s.Retriable(r, true); got != want || s.MayHaveExecuted != c.mayHaveExecuted {
 					t.Errorf("Retriable(%+v) = %v with MayHaveExecuted %v, want %v and %v",
-						r, got, s.MayHaveExecuted, want, c.unknownOutcomes)
+						r, got, s.MayHaveExecuted, want, c.mayHaveExecuted)
 				}
 				s = State{Outcome: c.outcome, Status: c.status}
 				if c.outcome.Lost() && s.Retriable(r, false) {
@@ -111,7 +111,7 @@ func TestRetry_ReportsUnknownOutcomes(t *testing.T) {
 		{"success on retry", State{Outcome: Replied, Status: wire.OK, MayHaveExecuted: true}, false},
 		{"mismatch on retry", State{Outcome: Replied, Status: wire.VersionMismatch, MayHaveExecuted: true}, false},
 	} {
-		for _, r := range []Request{bare, numbered, foreign} {
+		for _, r := range []Request{noSession, numbered, forwarded} {
 			if got := c.state.Unknown(r); got != c.unknown {
 				t.Errorf("%s: Unknown(%+v) = %v, want %v", c.name, r, got, c.unknown)
 			}
@@ -166,28 +166,28 @@ func TestRetry_NextDependsOnTheStatus(t *testing.T) {
 // BUSY ends the sequence, but an expired session or a lost connection does not.
 func TestRetry_BacksOffOnConsecutiveRedirects(t *testing.T) {
 	s := State{Outcome: Replied, Status: wire.NotLeader}
-	learn := func() time.Duration { return s.Next(true, 0, 1<<63).Wait }
-	if learn() != 0 {
+	nextWait := func() time.Duration { return s.Next(true, 0, 1<<63).Wait }
+	if nextWait() != 0 {
 		t.Error("the first redirect was delayed, want no delay")
 	}
 	for i := range 1000 {
-		if learn() == 0 {
+		if nextWait() == 0 {
 			t.Fatalf("redirect %d had no delay, want a backoff to prevent a redirect loop", i+2)
 		}
 	}
 	s.Status = wire.SessionExpired
-	learn()
-	if s.Status = wire.NotLeader; learn() == 0 {
+	nextWait()
+	if s.Status = wire.NotLeader; nextWait() == 0 {
 		t.Error("a redirect after SESSION_EXPIRED had no delay, want the backoff to continue")
 	}
 	s.Outcome = LostSent
-	learn()
-	if s.Outcome = Replied; learn() == 0 {
+	nextWait()
+	if s.Outcome = Replied; nextWait() == 0 {
 		t.Error("a redirect after a lost connection had no delay, want the backoff to continue")
 	}
 	s.Status = wire.Busy
-	learn()
-	if s.Status = wire.NotLeader; learn() != 0 {
+	nextWait()
+	if s.Status = wire.NotLeader; nextWait() != 0 {
 		t.Error("a redirect after BUSY was delayed, want no delay because a leader replied")
 	}
 }
@@ -204,12 +204,12 @@ func TestRetry_LimitsUnknownOutcomesAndRenewals(t *testing.T) {
 	}
 	s = State{Outcome: Replied, Status: wire.SessionExpired}
 	for i := range MaxRenewals {
-		if l := s.Next(false, 0, 0); l.Renew != Fresh {
-			t.Fatalf("renewal %d: Next() = %+v, want a fresh session", i+1, l)
+		if d := s.Next(false, 0, 0); d.Renew != Fresh {
+			t.Fatalf("renewal %d: Next() = %+v, want a fresh session", i+1, d)
 		}
 	}
-	if l := s.Next(false, 0, 0); l.Renew != Plain || !l.Again {
-		t.Errorf("Next() = %+v, want another attempt without a session", l)
+	if d := s.Next(false, 0, 0); d.Renew != Plain || !d.Again {
+		t.Errorf("Next() = %+v, want another attempt without a session", d)
 	}
 }
 
@@ -238,18 +238,18 @@ func TestRetry_ResendsOnlyWhenItIsSafe(t *testing.T) {
 	old := &Session{CreatedAt: now.Add(-ages.Retry)}
 	mayHaveExecuted := State{MayHaveExecuted: true}
 	for _, c := range []struct {
-		name    string
-		state   State
-		request Request
-		session *Session
-		keeps   bool
-		want    Permission
+		name        string
+		state       State
+		request     Request
+		session     *Session
+		hasSessions bool
+		want        Permission
 	}{
 		{"a read", State{}, read, nil, false, Allowed},
 		{"read, possibly executed", mayHaveExecuted, read, nil, false, Allowed},
-		{"a write", State{}, bare, nil, false, Allowed},
-		{"forwarded write, possibly executed", mayHaveExecuted, foreign, nil, true, Allowed},
-		{"forwarded write, possibly executed, no session support", mayHaveExecuted, foreign, nil, false, Denied},
+		{"a write", State{}, noSession, nil, false, Allowed},
+		{"forwarded write, possibly executed", mayHaveExecuted, forwarded, nil, true, Allowed},
+		{"forwarded write, possibly executed, no session support", mayHaveExecuted, forwarded, nil, false, Denied},
 		{"young session", State{}, numbered, young, true, Allowed},
 		{"young session, possibly executed", mayHaveExecuted, numbered, young, true, Allowed},
 		{"old session", State{}, numbered, old, true, Renumber},
@@ -257,7 +257,7 @@ func TestRetry_ResendsOnlyWhenItIsSafe(t *testing.T) {
 		{"no session support", State{}, numbered, young, false, Renumber},
 		{"no session support, possibly executed", mayHaveExecuted, numbered, young, false, Denied},
 	} {
-		if got := c.state.Resend(c.request, c.session, c.keeps, ages, now); got != c.want {
+		if got := c.state.Resend(c.request, c.session, c.hasSessions, ages, now); got != c.want {
 			t.Errorf("%s: Resend() = %d, want %d", c.name, got, c.want)
 		}
 	}
@@ -269,15 +269,15 @@ func TestRetry_ResendsOnlyWhenItIsSafe(t *testing.T) {
 func TestRetry_NothingIsExecutedTwice(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		var (
-			s        State
-			session  *Session
-			r        = Request{Writes: true}
-			ages     = Ages{Use: 2 * time.Second, Retry: 4 * time.Second, Relearn: time.Second}
-			now      = time.Unix(1_000_000, 0)
-			executed = map[[2]uint64]int{} // keyed by session and number; zero without a session
-			number   uint64
-			plain    = !rapid.Bool().Draw(t, "client keeps sessions")
-			total    = func() (n int) {
+			s           State
+			session     *Session
+			r           = Request{Writes: true}
+			ages        = Ages{Use: 2 * time.Second, Retry: 4 * time.Second, Resync: time.Second}
+			now         = time.Unix(1_000_000, 0)
+			executed    = map[[2]uint64]int{} // keyed by session and number; zero without a session
+			number      uint64
+			sessionless = !rapid.Bool().Draw(t, "client keeps sessions")
+			total       = func() (n int) {
 				for _, times := range executed {
 					n += times
 				}
@@ -285,9 +285,9 @@ func TestRetry_NothingIsExecutedTwice(t *testing.T) {
 			}
 		)
 		for range rapid.IntRange(1, 20).Draw(t, "attempts") {
-			keeps := rapid.IntRange(0, 3).Draw(t, "server keeps sessions") > 0
+			hasSessions := rapid.IntRange(0, 3).Draw(t, "server keeps sessions") > 0
 			now = now.Add(time.Duration(rapid.IntRange(0, 1500).Draw(t, "ms")) * time.Millisecond)
-			switch s.Resend(r, session, keeps, ages, now) {
+			switch s.Resend(r, session, hasSessions, ages, now) {
 			case Denied:
 				if !s.Unknown(r) && total() > 0 {
 					t.Fatal("the write was executed, but Unknown() = false after the resend was denied")
@@ -296,14 +296,14 @@ func TestRetry_NothingIsExecutedTwice(t *testing.T) {
 			case Renumber:
 				session = nil
 				r.Numbered = false
-				r.Own = false
+				r.OwnsSession = false
 			}
-			if session == nil && keeps && !plain {
+			if session == nil && hasSessions && !sessionless {
 				session = new(Session)
 				session.Begin(Clock{}, now, rapid.Uint64().Draw(t, "id"))
 				number, _ = session.Number()
 				r.Numbered = true
-				r.Own = true
+				r.OwnsSession = true
 			}
 			key := [2]uint64{}
 			if session != nil {
@@ -349,19 +349,19 @@ func TestRetry_NothingIsExecutedTwice(t *testing.T) {
 			if !s.Retriable(r, true) {
 				break
 			}
-			l := s.Next(false, 0, 0)
-			if l.Renew != Keep {
+			decision := s.Next(false, 0, 0)
+			if decision.Renew != Keep {
 				session = nil
 				r.Numbered = false
-				r.Own = false
-				plain = l.Renew == Plain
+				r.OwnsSession = false
+				sessionless = decision.Renew == Plain
 			}
-			if !l.Again {
+			if !decision.Again {
 				break
 			}
 		}
-		told := s.Decided() || s.Unknown(r)
-		if !told && total() > 0 {
+		reported := s.Decided() || s.Unknown(r)
+		if !reported && total() > 0 {
 			t.Fatalf("state %+v reports that the write was not executed, but it was", s)
 		}
 		if s.Decided() && total() != 1 {

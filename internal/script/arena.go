@@ -137,13 +137,13 @@ type shortString struct {
 
 // text returns a Lua string that contains a copy of b.
 func (a *arena) text(b []byte) lua.LValue {
-	const longest = len(a.bytes) / 8
+	const maxArenaString = len(a.bytes) / 8
 	var header *string
 	var scratch []byte
 	switch n := len(b); {
 	case n == 0:
 		return lua.LString("")
-	case n <= longest && n <= len(a.bytes)-a.usedBytes && a.usedStrings < len(a.strings):
+	case n <= maxArenaString && n <= len(a.bytes)-a.usedBytes && a.usedStrings < len(a.strings):
 		header = &a.strings[a.usedStrings]
 		scratch = a.bytes[a.usedBytes:]
 		a.usedStrings++

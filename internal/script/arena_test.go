@@ -14,11 +14,11 @@ import (
 // The first script fills every kind of arena table and sets metatables. The second script reuses
 // those tables and counts the leftover entries that it can see, which must be 0.
 func TestArena_TablesAreEmptyInTheNextRun(t *testing.T) {
-	const spoil = `for _, t in ipairs({KEYS, ARGV, {}, {1, 2}, {a = 1}, redis.call('PING')}) do
+	const fillTables = `for _, t in ipairs({KEYS, ARGV, {}, {1, 2}, {a = 1}, redis.call('PING')}) do
 			for i = 1, tonumber(ARGV[1]) do t[i + 1] = i t['k' .. i] = i t[i + 0.5] = i end
 			setmetatable(t, {__index = function() return 'old' end})
 		end`
-	const look = `local n = 0
+	const countLeftovers = `local n = 0
 		for i = 1, 20 do
 			local t = i == 1 and KEYS or i == 2 and ARGV or {}
 			n = n + #t + (t.a and 1 or 0) + (t[1.5] and 1 or 0) + (next(t) and 1 or 0)
@@ -29,10 +29,10 @@ func TestArena_TablesAreEmptyInTheNextRun(t *testing.T) {
 	e := New(Options{})
 	for _, size := range []string{"2", "100"} {
 		in := Input{Keys: [][]byte{[]byte("k")}, Args: [][]byte{[]byte(size)}, Call: echo}
-		if err := e.Run(&resp.Writer{}, load(t, e, spoil), in); err != nil {
+		if err := e.Run(&resp.Writer{}, load(t, e, fillTables), in); err != nil {
 			t.Fatal(err)
 		}
-		if got := evaluate(e, look); got != ":0\r\n" {
+		if got := evaluate(e, countLeftovers); got != ":0\r\n" {
 			t.Errorf("after a run with tables of size %s, the next run replied %q, want 0 "+
 				"leftover entries", size, got)
 		}

@@ -22,7 +22,7 @@ func (L thread) badType(n int, want string) {
 }
 
 // checkAny returns argument n, which may be nil but must be present.
-func (L thread) any(n int) lua.LValue {
+func (L thread) checkAny(n int) lua.LValue {
 	if n > L.GetTop() {
 		L.badArgument(n, "value expected")
 	}
@@ -30,7 +30,7 @@ func (L thread) any(n int) lua.LValue {
 }
 
 // checkString returns argument n as a string, converting it if it is a number.
-func (L thread) text(n int) string {
+func (L thread) checkString(n int) string {
 	s, ok := toText(L.Get(n))
 	if !ok {
 		L.badType(n, "string")
@@ -39,7 +39,7 @@ func (L thread) text(n int) string {
 }
 
 // checkNumber returns argument n as a number, converting it if it is a numeric string.
-func (L thread) number(n int) float64 {
+func (L thread) checkNumber(n int) float64 {
 	f, ok := toNumber(L.Get(n))
 	if !ok {
 		L.badType(n, "number")
@@ -48,19 +48,19 @@ func (L thread) number(n int) float64 {
 }
 
 // checkInteger returns argument n as a 64-bit integer, like luaL_checkinteger.
-func (L thread) integer(n int) int { return int(toInt64(L.number(n))) }
+func (L thread) checkInteger(n int) int { return int(toInt64(L.checkNumber(n))) }
 
 // checkInt32 returns the low 32 bits of integer argument n, like luaL_checkint.
-func (L thread) int32(n int) int { return int(int32(L.integer(n))) }
+func (L thread) checkInt32(n int) int { return int(int32(L.checkInteger(n))) }
 
 func (L thread) optInteger(n, def int) int {
 	if L.Get(n) == lua.LNil {
 		return def
 	}
-	return L.integer(n)
+	return L.checkInteger(n)
 }
 
-func (L thread) table(n int) *lua.LTable {
+func (L thread) checkTable(n int) *lua.LTable {
 	t, ok := L.Get(n).(*lua.LTable)
 	if !ok {
 		L.badType(n, "table")
@@ -70,9 +70,9 @@ func (L thread) table(n int) *lua.LTable {
 
 // readTable is like checkTable, but for callers that only read. If the argument is a read-only
 // proxy, readTable returns the underlying table.
-func (L thread) content(n int) *lua.LTable { return L.open(L.table(n)) }
+func (L thread) readTable(n int) *lua.LTable { return L.unwrap(L.checkTable(n)) }
 
-func (L thread) function(n int) *lua.LFunction {
+func (L thread) checkFunction(n int) *lua.LFunction {
 	f, ok := L.Get(n).(*lua.LFunction)
 	if !ok {
 		L.badType(n, "function")
@@ -82,11 +82,11 @@ func (L thread) function(n int) *lua.LFunction {
 
 func (L thread) optInt32(n, def int) int { return int(int32(L.optInteger(n, def))) }
 
-func (L thread) optText(n int, def string) string {
+func (L thread) optString(n int, def string) string {
 	if L.Get(n) == lua.LNil {
 		return def
 	}
-	return L.text(n)
+	return L.checkString(n)
 }
 
 // lastIndex returns argument n as the last index of a range in t. It defaults to the length of t.
@@ -94,5 +94,5 @@ func (L thread) lastIndex(n int, t *lua.LTable) int {
 	if L.Get(n) == lua.LNil {
 		return tableLength(t)
 	}
-	return L.int32(n)
+	return L.checkInt32(n)
 }

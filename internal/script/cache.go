@@ -13,20 +13,20 @@ import (
 type cache struct {
 	// front is a direct-mapped cache of recent hits, indexed by frontIndex. It can be read without
 	// locking, but writes require mu.
-	front [frontSize]atomic.Pointer[cached]
+	front [frontSize]atomic.Pointer[cacheEntry]
 
 	flushes func() uint64 // Options.Flushes
 	flushed atomic.Uint64 // result of flushes at the last flush; writes require mu
 
-	mu      sync.Mutex
-	limit   func() int
-	changed func(bytes int)
-	bytes   int // guarded by mu, as are the fields below
-	scripts map[string]*cached
-	queue   list.List // of *cacheEntry, in eviction order
+	mu       sync.Mutex
+	limit    func() int
+	onResize func(bytes int)
+	bytes    int // guarded by mu, as are the fields below
+	scripts  map[string]*cacheEntry
+	queue    list.List // of *cacheEntry, in eviction order
 }
 
-type cached struct {
+type cacheEntry struct {
 	script *Script
 	used   atomic.Bool // accessed since it was last moved to the back of the queue
 }
@@ -48,7 +48,7 @@ func (c *cache) get(digest []byte) *Script {
 	if len(digest) != digestBytes {
 		return nil
 	}
-	c.followFlushes()
+	c.flushIfRequested()
 	entry := c.front[frontIndex(digest)].Load()
 	if entry == nil || entry.script.digest != string(digest) {
 		entry = c.lookUp(digest)
@@ -63,7 +63,7 @@ func (c *cache) get(digest []byte) *Script {
 }
 
 // lookUp is the slow path of get. It searches the map and stores a hit in front.
-func (c *cache) lookUp(digest []byte) *cached {
+func (c *cache) lookUp(digest []byte) *cacheEntry {
 	var lower [digestBytes]byte
 	for i, b := range digest {
 		if isUpper(b) {
@@ -94,7 +94,7 @@ func (c *cache) put(s *Script) {
 	// chances are limited to one pass, because concurrent hits can keep setting the flags.
 	for chances := c.queue.Len(); c.bytes > c.limit() && c.queue.Len() > 0; chances-- {
 		first := c.queue.Front()
-		entry := first.Value.(*cached)
+		entry := first.Value.(*cacheEntry)
 		if chances > 0 && entry.used.Swap(false) {
 			c.queue.MoveToBack(first)
 			continue
@@ -104,15 +104,15 @@ func (c *cache) put(s *Script) {
 		c.front[frontIndex(entry.script.digest)].CompareAndSwap(entry, nil)
 		c.bytes -= entry.script.bytes
 	}
-	entry := &cached{script: s}
+	entry := &cacheEntry{script: s}
 	c.scripts[s.digest] = entry
 	c.queue.PushBack(entry)
-	c.changed(c.bytes - before)
+	c.onResize(c.bytes - before)
 }
 
 // flushIfRequested empties the cache if the counter returned by Options.Flushes has changed since
 // the last flush.
-func (c *cache) followFlushes() {
+func (c *cache) flushIfRequested() {
 	if c.flushes == nil || c.flushes() == c.flushed.Load() {
 		return
 	}
@@ -131,6 +131,6 @@ func (c *cache) flush() {
 	}
 	clear(c.scripts)
 	c.queue.Init()
-	c.changed(-c.bytes)
+	c.onResize(-c.bytes)
 	c.bytes = 0
 }

@@ -112,7 +112,7 @@ func compileCost(source string, limit int) int {
 // next block of 50 elements, and its C operand is the block number. gopher-lua emits the wrong
 // block number when a named field or a call follows a multiple of 50 elements, and for blocks above 511.
 func fixConstructors(p *lua.FunctionProto) {
-	const largestC = 0x1ff
+	const maxC = 0x1ff
 	var stored [256]int // SETLIST count so far, indexed by the table's register
 	for pc, inst := range instructions(p) {
 		a := argA(inst)
@@ -132,7 +132,7 @@ func fixConstructors(p *lua.FunctionProto) {
 			p.Code[pc] = filler
 		default:
 			stored[a]++
-			p.Code[pc] = instruction(op, a, min(stored[a], largestC)<<9|b)
+			p.Code[pc] = instruction(op, a, min(stored[a], maxC)<<9|b)
 		}
 	}
 }
@@ -229,7 +229,7 @@ func explainSyntax(name, source string, err error) error {
 // in Lua, a name that starts with '=' or '@' is used without that prefix. Any other name is treated
 // as source code and abbreviated to the start of its first line.
 func chunkName(name string) string {
-	const shown = 43
+	const maxShown = 43
 	if strings.HasPrefix(name, "=") || strings.HasPrefix(name, "@") {
 		return strings.Clone(name[1:min(len(name), 60)])
 	}
@@ -237,7 +237,7 @@ func chunkName(name string) string {
 	if end := strings.IndexAny(line, "\r\n"); end >= 0 {
 		line = line[:end]
 	}
-	line = line[:min(len(line), shown)]
+	line = line[:min(len(line), maxShown)]
 	if len(line) < len(name) {
 		line += "..."
 	}

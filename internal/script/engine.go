@@ -63,7 +63,7 @@ func New(o Options) *Engine {
 		options: o,
 		natives: newNatives(),
 		cache: &cache{
-			limit: o.CacheBytes, changed: o.CacheChanged, flushes: o.Flushes, scripts: map[string]*cached{},
+			limit: o.CacheBytes, onResize: o.CacheChanged, flushes: o.Flushes, scripts: map[string]*cacheEntry{},
 		},
 		idle: make([]atomic.Pointer[machine], o.IdleVMs),
 	}
@@ -149,7 +149,7 @@ func (e *Engine) Flush() {
 
 // Cached returns the number of cached scripts and their approximate size in bytes.
 func (e *Engine) Cached() (scripts, bytes int) {
-	e.cache.followFlushes()
+	e.cache.flushIfRequested()
 	e.cache.mu.Lock()
 	defer e.cache.mu.Unlock()
 	return len(e.cache.scripts), e.cache.bytes
@@ -213,7 +213,7 @@ func (e *Engine) Run(w *resp.Writer, s *Script, in Input) error {
 	if in.Budget == nil {
 		in.Budget = e.options.Budget
 	}
-	vm := e.take()
+	vm := e.acquire()
 	err := vm.run(w, s, &in)
 	e.release(vm)
 	return err
@@ -226,7 +226,7 @@ func (e *StopError) Error() string { return e.Cause.Error() }
 func (e *StopError) Unwrap() error { return e.Cause }
 
 // acquire returns an idle machine from the pool, or creates a new one.
-func (e *Engine) take() *machine {
+func (e *Engine) acquire() *machine {
 	for i := range e.idle {
 		if vm := e.idle[i].Load(); vm != nil && e.idle[i].CompareAndSwap(vm, nil) {
 			return vm

@@ -175,14 +175,14 @@ func TestMemory_IsBounded(t *testing.T) {
 func TestMemory_EveryKindOfMemoryIsCounted(t *testing.T) {
 	vm := newVM(Options{MaxMemory: 1 << 30, Version: "7.2.0"}, newNatives())
 	vm.begin(&Script{chunk: &chunk{}}, &Input{})
-	empty := vm.reachable(1 << 30)
-	for name, make := range map[string]func() lua.LValue{
+	baseline := vm.reachable(1 << 30)
+	for name, newValue := range map[string]func() lua.LValue{
 		"text":    func() lua.LValue { return lua.LString(strings.Repeat("x", 1e6)) },
 		"array":   func() lua.LValue { t := vm.state.NewTable(); t.RawSetInt(60000, lua.LTrue); return t },
-		"entries": func() lua.LValue { t := vm.state.NewTable(); fill(t); return t },
+		"entries": func() lua.LValue { t := vm.state.NewTable(); addStringKeys(t); return t },
 	} {
-		vm.state.Push(make())
-		if n := vm.reachable(1<<30) - empty; n < 900e3 || n > 5e6 {
+		vm.state.Push(newValue())
+		if n := vm.reachable(1<<30) - baseline; n < 900e3 || n > 5e6 {
 			t.Errorf("%s: reachable() grew by %d bytes, want between 900 kB and 5 MB", name, n)
 		}
 		vm.state.Pop(1)
@@ -190,7 +190,7 @@ func TestMemory_EveryKindOfMemoryIsCounted(t *testing.T) {
 }
 
 // addStringKeys adds 10,000 entries to the hash part of t.
-func fill(t *lua.LTable) {
+func addStringKeys(t *lua.LTable) {
 	for i := range 10000 {
 		t.RawSetString(fmt.Sprint("key", i), lua.LNumber(i))
 	}

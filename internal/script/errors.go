@@ -55,12 +55,12 @@ func (L thread) where(level int) string {
 
 // fail raises an error that is attributed to the caller of the running function, like luaL_error.
 func (L thread) fail(format string, args ...any) {
-	L.raiseText(L.where(1) + message(format, args))
+	L.raiseText(L.where(1) + formatError(format, args))
 }
 
 // formatError formats an error message. As in C, string arguments are truncated at their first zero
 // byte.
-func message(format string, args []any) string {
+func formatError(format string, args []any) string {
 	for i, arg := range args {
 		if text, ok := arg.(string); ok {
 			args[i], _, _ = strings.Cut(shortError(text), "\x00")
@@ -85,9 +85,9 @@ func (L thread) onError() {
 	}
 	value := L.Get(-1)
 	if text, ok := value.(lua.LString); ok && strings.HasPrefix(string(text), nameMark) {
-		value = lua.LString(L.explain(string(text)))
+		value = lua.LString(L.translateVMError(string(text)))
 	}
-	L.failedAt()
+	L.recordErrorPosition()
 	// A nonempty StackTrace stops gopher-lua from building a real one, which is slow for a deep
 	// stack.
 	panic(&lua.ApiError{Type: lua.ApiErrorRun, Object: value, StackTrace: "-"})
@@ -95,7 +95,7 @@ func (L thread) onError() {
 
 // recordErrorPosition records the position of the error for the suffix of the error reply, such as
 // "on @user_script:3.".
-func (L thread) failedAt() {
+func (L thread) recordErrorPosition() {
 	for level := range 2 {
 		if c, instruction, ok := L.site(level); ok {
 			L.position = "@" + c.position(instruction)
@@ -108,11 +108,11 @@ func (L thread) failedAt() {
 // translateVMError translates an error message from the VM into the wording of Lua 5.1. For a type
 // error, it inspects the failed instruction to find the offending operand, so that the message can
 // name the variable.
-func (L thread) explain(raw string) string {
+func (L thread) translateVMError(raw string) string {
 	_, text, _ := strings.Cut(raw, ": ")
 	c, instruction, ok := L.site(0)
 	if !ok { // raised on behalf of a native function
-		return plainText(text)
+		return translateMessage(text)
 	}
 	p, pc := c.locate(instruction)
 	inst := p.Code[pc]
@@ -135,13 +135,13 @@ func (L thread) explain(raw string) string {
 	case text == "__len undefined":
 		verb = "get length of"
 	case text != "__unm undefined":
-		return c.position(instruction) + ": " + plainText(text)
+		return c.position(instruction) + ": " + translateMessage(text)
 	}
 	return c.position(instruction) + ": " + o.typeError(verb, operand, o.value(operand))
 }
 
 // luaMessages maps gopher-lua's messages to Lua's, for errors that do not name a variable.
-var plainTexts = map[string]string{
+var luaMessages = map[string]string{
 	"for statement init must be a number":  "'for' initial value must be a number",
 	"for statement limit must be a number": "'for' limit must be a number",
 	"for statement step must be a number":  "'for' step must be a number",
@@ -151,9 +151,9 @@ var plainTexts = map[string]string{
 }
 
 // translateMessage returns Lua's wording for a gopher-lua error that does not name a variable.
-func plainText(text string) string {
-	if other, ok := plainTexts[text]; ok {
-		return other
+func translateMessage(text string) string {
+	if translated, ok := luaMessages[text]; ok {
+		return translated
 	}
 	if types, ok := strings.CutPrefix(text, "attempt to compare "); ok {
 		if a, b, _ := strings.Cut(types, " with "); a == b {
@@ -224,7 +224,7 @@ func (L thread) badArgument(n int, format string, args ...any) {
 			kind, name = describe(p, pc, argA(inst))
 		}
 	}
-	text := message(format, args)
+	text := formatError(format, args)
 	if kind == "method" {
 		n--
 		if n == 0 {

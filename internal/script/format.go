@@ -45,7 +45,7 @@ func (L thread) parseDirective(s string) (d directive, n int) {
 
 // stringFormat implements string.format.
 func stringFormat(L thread) int {
-	format := L.text(1)
+	format := L.checkString(1)
 	b := L.arena.buffer[:0]
 	arg := 1
 	for i := 0; i < len(format); i++ {
@@ -67,9 +67,9 @@ func stringFormat(L thread) int {
 		}
 		switch { // the other verbs produce at most a few hundred bytes
 		case d.verb == 's' && d.prec < 0:
-			b = L.grow(b, len(L.text(arg)))
+			b = L.grow(b, len(L.checkString(arg)))
 		case d.verb == 'q':
-			b = L.grow(b, escapedBytes(L.text(arg)))
+			b = L.grow(b, escapedBytes(L.checkString(arg)))
 		}
 		b = L.format(b, d, arg)
 	}
@@ -80,21 +80,21 @@ func stringFormat(L thread) int {
 func (L thread) format(b []byte, d directive, arg int) []byte {
 	switch d.verb {
 	case 'c':
-		if c := byte(L.integer(arg)); c != 0 { // in C, a zero byte would terminate the string
+		if c := byte(L.checkInteger(arg)); c != 0 { // in C, a zero byte would terminate the string
 			b = d.pad(b, "", string([]byte{c}))
 		}
 	case 'd', 'i':
-		v := toInt64(L.number(arg))
+		v := toInt64(L.checkNumber(arg))
 		numerals, negative := strings.CutPrefix(strconv.FormatInt(v, 10), "-")
 		b = d.integer(b, d.sign(negative), numerals)
 	case 'o', 'u', 'x', 'X':
-		b = d.unsigned(b, toUint64(L.number(arg)))
+		b = d.unsigned(b, toUint64(L.checkNumber(arg)))
 	case 'e', 'E', 'f', 'g', 'G':
-		b = d.float(b, L.number(arg))
+		b = d.float(b, L.checkNumber(arg))
 	case 'q':
-		b = appendQuoted(b, L.text(arg))
+		b = appendQuoted(b, L.checkString(arg))
 	case 's':
-		s := L.text(arg)
+		s := L.checkString(arg)
 		if d.prec < 0 && len(s) >= 100 { // Lua appends long strings unformatted
 			return append(b, s...)
 		}
@@ -191,14 +191,14 @@ func (d directive) float(b []byte, f float64) []byte {
 	if prec < 0 {
 		prec = 6
 	}
-	text := digits(f, d.verb|32, prec, d.alt)
+	text := formatFloat(f, d.verb|32, prec, d.alt)
 	if isUpper(d.verb) {
 		text = strings.ToUpper(text)
 	}
 	if !isDigit(text[0]) { // inf and nan are never padded with zeros
 		d.zero = false
 	}
-	return d.pad(b, d.sign(negative(f)), text)
+	return d.pad(b, d.sign(hasSignBit(f)), text)
 }
 
 // appendQuoted implements %q. It appends s as a string literal that Lua can parse.

@@ -113,7 +113,7 @@ func (g gen) pattern() string {
 }
 
 // smallInt returns an integer from -5 to 10, for use as an index or a count.
-func (g gen) small() string { return strconv.Itoa(g.intn(16) - 5) }
+func (g gen) smallInt() string { return strconv.Itoa(g.intn(16) - 5) }
 
 // value returns a string, a number, a boolean or nil.
 func (g gen) value() string {
@@ -139,7 +139,7 @@ func (g gen) list() string {
 }
 
 // intArray returns a nonempty array of small integers, which often contains duplicates.
-func (g gen) numbers() string {
+func (g gen) intArray() string {
 	items := make([]string, 1+g.intn(20))
 	for i := range items {
 		items[i] = strconv.Itoa(g.intn(30))
@@ -168,7 +168,7 @@ func (g gen) tree(depth int) string {
 func (g gen) arguments() string {
 	items := make([]string, g.intn(4))
 	for i := range items {
-		items[i] = g.pick(g.value(), g.value(), g.small(), g.list())
+		items[i] = g.pick(g.value(), g.value(), g.smallInt(), g.list())
 	}
 	return strings.Join(items, ", ")
 }
@@ -187,7 +187,7 @@ func (g gen) json() string {
 
 // expressionKinds maps each category of expression to its generator. Each category runs as a
 // subtest.
-var kinds = map[string]func(g gen) string{
+var expressionKinds = map[string]func(g gen) string{
 	"arithmetic": func(g gen) string { return g.arithmetic(1 + g.intn(3)) },
 	"compare": func(g gen) string {
 		return g.value() + " " + g.pick("<", "<=", ">", ">=", "==", "~=") + " " + g.value()
@@ -225,24 +225,24 @@ var kinds = map[string]func(g gen) string{
 	"string": func(g gen) string {
 		switch g.intn(6) {
 		case 0:
-			return "(" + g.text() + "):sub(" + g.small() + ", " + g.small() + ")"
+			return "(" + g.text() + "):sub(" + g.smallInt() + ", " + g.smallInt() + ")"
 		case 1:
 			return "(" + g.text() + "):" + g.pick("len", "upper", "lower", "reverse", "byte") + "()"
 		case 2:
 			return "string." + g.pick("len", "upper", "reverse", "lower") + "(" + g.number() + ")"
 		case 3:
-			return "string.rep(" + g.pick(g.text(), g.number()) + ", " + g.small() + ")"
+			return "string.rep(" + g.pick(g.text(), g.number()) + ", " + g.smallInt() + ")"
 		case 4:
-			return "string.char(" + strconv.Itoa(g.intn(256)) + ", " + strconv.Itoa(g.intn(256)) + "):byte(" + g.small() + ")"
+			return "string.char(" + strconv.Itoa(g.intn(256)) + ", " + strconv.Itoa(g.intn(256)) + "):byte(" + g.smallInt() + ")"
 		}
-		return joined("string.byte(" + g.text() + ", " + g.small() + ", " + g.small() + ")")
+		return joined("string.byte(" + g.text() + ", " + g.smallInt() + ", " + g.smallInt() + ")")
 	},
 	"pattern": func(g gen) string {
 		s := g.text()
 		p := g.pattern()
 		switch g.intn(5) {
 		case 0:
-			return joined("string.find(" + s + ", " + p + ", " + g.small() + ")")
+			return joined("string.find(" + s + ", " + p + ", " + g.smallInt() + ")")
 		case 1:
 			return joined("string.match(" + s + ", " + p + ")")
 		case 2:
@@ -258,19 +258,19 @@ var kinds = map[string]func(g gen) string{
 		case 0:
 			return "table.concat(" + g.list() + ", " + g.pick(`""`, `","`, "7", "0.1") + g.pick("", ", 1, 2", ", 2", ", 3, 1") + ")"
 		case 1:
-			return "(function() local t = " + g.numbers() + ` table.sort(t) return table.concat(t, " ") end)()`
+			return "(function() local t = " + g.intArray() + ` table.sort(t) return table.concat(t, " ") end)()`
 		case 2: // ties reveal the order of equal elements
-			return "(function() local t = " + g.numbers() + ` table.sort(t, function(a, b) return a % 5 < b % 5 end) return table.concat(t, " ") end)()`
+			return "(function() local t = " + g.intArray() + ` table.sort(t, function(a, b) return a % 5 < b % 5 end) return table.concat(t, " ") end)()`
 		case 3:
-			return "(function() local t = " + g.numbers() + " local x = table.remove(t" + g.pick("", ", 1", ", 2", ", #t", ", 99", ", 0") + `) return tostring(x) .. "|" .. table.concat(t, " ") .. #t end)()`
+			return "(function() local t = " + g.intArray() + " local x = table.remove(t" + g.pick("", ", 1", ", 2", ", #t", ", 99", ", 0") + `) return tostring(x) .. "|" .. table.concat(t, " ") .. #t end)()`
 		case 4:
-			return "(function() local t = " + g.numbers() + " table.insert(t, " + g.pick("", "1, ", "#t, ", "#t + 1, ") + `99) return table.concat(t, " ") .. #t end)()`
+			return "(function() local t = " + g.intArray() + " table.insert(t, " + g.pick("", "1, ", "#t, ", "#t + 1, ") + `99) return table.concat(t, " ") .. #t end)()`
 		case 5:
 			return "#" + g.list() + " + select('#', unpack(" + g.list() + "))"
 		case 6:
-			return `(function() local s = 0 for i = "` + g.small() + `", "` + g.small() + `" do s = s + i end return s end)()`
+			return `(function() local s = 0 for i = "` + g.smallInt() + `", "` + g.smallInt() + `" do s = s + i end return s end)()`
 		case 7: // an invalid comparator
-			return "(function() local t, n = " + g.numbers() + ", 0 table.sort(t, function(a, b) n = n + 1 return " + g.pick("true", "a <= b", "n % 2 == 0") + ` end) return table.concat(t, " ") .. n end)()`
+			return "(function() local t, n = " + g.intArray() + ", 0 table.sort(t, function(a, b) n = n + 1 return " + g.pick("true", "a <= b", "n % 2 == 0") + ` end) return table.concat(t, " ") .. n end)()`
 		}
 		return "(function() math.randomseed(" + strconv.Itoa(g.intn(1000)) + ") return math.random(" + g.pick("", "100", "5, 10", "0", "3, 1", "-5, 5") + ") end)()"
 	},
@@ -328,7 +328,7 @@ var kinds = map[string]func(g gen) string{
 		return "struct.size(" + quote(format) + ")"
 	},
 	"bit": func(g gen) string {
-		return "bit." + g.pick("tobit", "bnot", "band", "bor", "bxor", "lshift", "rshift", "arshift", "rol", "ror", "bswap", "tohex") + "(" + g.numeric() + ", " + g.pick(g.small(), g.number()) + ")"
+		return "bit." + g.pick("tobit", "bnot", "band", "bor", "bxor", "lshift", "rshift", "arshift", "rol", "ror", "bswap", "tohex") + "(" + g.numeric() + ", " + g.pick(g.smallInt(), g.number()) + ")"
 	},
 	"argument": func(g gen) string { // numbers passed as command arguments
 		return "redis.call('ECHO', " + g.arithmetic(g.intn(2)) + ")"
@@ -336,7 +336,7 @@ var kinds = map[string]func(g gen) string{
 	"coroutine": func(g gen) string {
 		return "(function() local r = {} local co = coroutine." + g.pick("wrap", "wrap", "create") + "(function(a, b) r[#r + 1] = tostring(a) " +
 			g.pick("for i = 1, 3 do r[#r + 1] = tostring(coroutine.yield(i, a)) end", "pcall(coroutine.yield, 1)", "error('x')", "coroutine.yield() coroutine.yield(1)") +
-			" return b end) for i = 1, " + g.small() + " do " + joined("pcall(co, "+g.value()+", i)") + " r[#r + 1] = type(co) end return table.concat(r, ' ') end)()"
+			" return b end) for i = 1, " + g.smallInt() + " do " + joined("pcall(co, "+g.value()+", i)") + " r[#r + 1] = type(co) end return table.concat(r, ' ') end)()"
 	},
 }
 
@@ -370,7 +370,7 @@ func (g gen) command() string {
 	case "HSET", "ZADD":
 		args += ", " + g.operand() + ", " + g.operand()
 	case "LRANGE", "GETRANGE":
-		args += ", " + g.small() + ", " + g.small()
+		args += ", " + g.smallInt() + ", " + g.smallInt()
 	}
 	return "redis." + g.pick("call", "pcall", "pcall") + "('" + name + "'" + args + ")"
 }
@@ -386,7 +386,7 @@ func (g gen) statement(depth int) string {
 		inner := func() string { return g.statement(depth - 1) }
 		switch g.intn(9) {
 		case 0:
-			return "for i = 1, " + g.small() + " do n = n + i " + inner() + " end"
+			return "for i = 1, " + g.smallInt() + " do n = n + i " + inner() + " end"
 		case 1:
 			return "if " + g.condition() + " then " + inner() + " else " + inner() + " end"
 		case 2:

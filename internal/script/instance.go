@@ -48,23 +48,23 @@ func (vm *machine) openInstances() {
 // callback returns the Lua function for the library function s. It runs the library's code first,
 // unless the machine has a cached instance.
 func (vm *machine) callback(s *Script) (*lua.LFunction, *lua.ApiError) {
-	all := &vm.instances
-	all.current = all.byCode[s.chunk]
-	if all.current != nil {
-		return all.current.callbacks[s.function], nil
+	cache := &vm.instances
+	cache.current = cache.byCode[s.chunk]
+	if cache.current != nil {
+		return cache.current.callbacks[s.function], nil
 	}
-	keep := all.fits(s.instanceBytes)
-	if keep {
+	cacheable := cache.fits(s.instanceBytes)
+	if cacheable {
 		vm.arena.exhaust()
 	}
 	registered, failure := vm.registerFunctions(s)
 	if failure != nil {
 		return nil, failure
 	}
-	if keep {
-		all.current = all.freeze(registered.callbacks)
-		all.byCode[s.chunk] = all.current
-		all.charge(s.instanceBytes)
+	if cacheable {
+		cache.current = cache.freeze(registered.callbacks)
+		cache.byCode[s.chunk] = cache.current
+		cache.charge(s.instanceBytes)
 		// The cached instance alone must not cause the machine to be discarded as too large.
 		vm.meter.grew = vm.reachable(idleBytes) > idleBytes
 	}
@@ -74,21 +74,21 @@ func (vm *machine) callback(s *Script) (*lua.LFunction, *lua.ApiError) {
 // fits reports whether the machine may cache another instance of the given size. It checks both the
 // machine's own limit and an engine-wide limit, so that many machines together cannot exhaust the
 // memory budget.
-func (all *instances) fits(bytes int) bool {
-	shared := all.engine.options.CacheBytes() - int(all.engine.instanceBytes.Load())
-	return bytes <= min(all.limit-all.bytes, shared)
+func (c *instances) fits(bytes int) bool {
+	shared := c.engine.options.CacheBytes() - int(c.engine.instanceBytes.Load())
+	return bytes <= min(c.limit-c.bytes, shared)
 }
 
 // charge adds bytes, which may be negative, to the machine's and the engine's totals.
-func (all *instances) charge(bytes int) {
-	all.bytes += bytes
-	all.engine.instanceBytes.Add(int64(bytes))
-	all.engine.options.CacheChanged(bytes)
+func (c *instances) charge(bytes int) {
+	c.bytes += bytes
+	c.engine.instanceBytes.Add(int64(bytes))
+	c.engine.options.CacheChanged(bytes)
 }
 
 // drop releases the memory charged for the instances. It must be called when the machine is
 // discarded.
-func (all *instances) drop() { all.charge(-all.bytes) }
+func (c *instances) drop() { c.charge(-c.bytes) }
 
 // libraryState lists the mutable objects that are reachable from a library's callbacks.
 type libraryState struct {
@@ -118,14 +118,14 @@ func stateOf(callbacks map[string]*lua.LFunction) (state libraryState) {
 				return libraryState{bytes: math.MaxInt}
 			}
 		}
-		w.contents(v)
+		w.scan(v)
 	}
 	state.bytes = w.bytes
 	return state
 }
 
 // freeze creates an instance from callbacks that have not been called yet.
-func (all *instances) freeze(callbacks map[string]*lua.LFunction) *instance {
+func (c *instances) freeze(callbacks map[string]*lua.LFunction) *instance {
 	state := stateOf(callbacks)
 	in := &instance{
 		callbacks: callbacks,
@@ -134,7 +134,7 @@ func (all *instances) freeze(callbacks map[string]*lua.LFunction) *instance {
 	}
 	for _, t := range state.tables {
 		in.contents[t] = new(*t)
-		*t = lua.LTable{Metatable: all.frozen}
+		*t = lua.LTable{Metatable: c.frozen}
 	}
 	assigns := map[*lua.FunctionProto]bool{}
 	for _, f := range state.closures {
@@ -198,8 +198,8 @@ func (L thread) thaw(t *lua.LTable) {
 }
 
 // undoChanges restores the current instance to its initial state at the end of a run.
-func (all *instances) undoChanges() {
-	in := all.current
+func (c *instances) undoChanges() {
+	in := c.current
 	if in == nil {
 		return
 	}
@@ -207,10 +207,10 @@ func (all *instances) undoChanges() {
 		variable.SetValue(value)
 	}
 	for _, t := range in.thawed {
-		*t = lua.LTable{Metatable: all.frozen}
+		*t = lua.LTable{Metatable: c.frozen}
 	}
 	in.thawed = in.thawed[:0]
-	all.current = nil
+	c.current = nil
 }
 
 // addChanges counts the values that the running function has stored in its library. They must be

@@ -41,13 +41,13 @@ func setField(t *lua.LTable, key, value lua.LValue, capacity int) {
 	}
 	// A new key must also be added to keys and k2i. If the map and keys had the same length before
 	// the assignment, the key is new exactly if the map grew, which saves a lookup in k2i.
-	complete := len(f.strdict) == len(f.keys) // no entry has been removed
+	noRemovals := len(f.strdict) == len(f.keys) // no entry has been removed
 	f.strdict[name] = value
-	known := len(f.strdict) == len(f.keys)
-	if !complete {
-		_, known = f.k2i[key]
+	inKeys := len(f.strdict) == len(f.keys)
+	if !noRemovals {
+		_, inKeys = f.k2i[key]
 	}
-	if !known {
+	if !inKeys {
 		f.k2i[key] = len(f.keys)
 		f.keys = append(f.keys, key)
 	}

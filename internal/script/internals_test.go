@@ -11,13 +11,13 @@ import (
 // a mirror of lua.LTable. This test fails if an upgrade of the library changes the layout or the
 // types of those fields.
 func TestInternals_MatchTheLibrary(t *testing.T) {
-	theirs := reflect.TypeFor[lua.LTable]()
-	ours := reflect.TypeFor[tableFields]()
-	if theirs.NumField() != ours.NumField() {
-		t.Fatalf("lua.LTable has %d fields, want %d", theirs.NumField(), ours.NumField())
+	library := reflect.TypeFor[lua.LTable]()
+	mirror := reflect.TypeFor[tableFields]()
+	if library.NumField() != mirror.NumField() {
+		t.Fatalf("lua.LTable has %d fields, want %d", library.NumField(), mirror.NumField())
 	}
-	for i := range ours.NumField() {
-		if a, b := theirs.Field(i), ours.Field(i); a.Name != b.Name || a.Type != b.Type || a.Offset != b.Offset {
+	for i := range mirror.NumField() {
+		if a, b := library.Field(i), mirror.Field(i); a.Name != b.Name || a.Type != b.Type || a.Offset != b.Offset {
 			t.Errorf("field %d of lua.LTable is %s %v at offset %d, want %s %v at offset %d",
 				i, a.Name, a.Type, a.Offset, b.Name, b.Type, b.Offset)
 		}

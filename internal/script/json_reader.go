@@ -17,7 +17,7 @@ type jsonReader struct {
 	*jsonOptions
 	thread
 	data  string
-	at    int
+	pos   int
 	depth int
 
 	// The remaining fields describe the current token.
@@ -38,7 +38,7 @@ func (r *jsonReader) document() lua.LValue {
 	return v
 }
 
-func (r *jsonReader) expected(what string) {
+func (r *jsonReader) failExpected(what string) {
 	r.fail("Expected %s but found %s at character %d", what, r.kind, r.start+1)
 }
 
@@ -47,7 +47,7 @@ func (r *jsonReader) descend() {
 	r.tick()
 	r.depth++
 	if r.depth > r.decodeDepth || r.depth > maxJSONDepth/2 {
-		r.fail("Found too many nested data structures (%d) at character %d", r.depth, r.at)
+		r.fail("Found too many nested data structures (%d) at character %d", r.depth, r.pos)
 	}
 }
 
@@ -61,14 +61,14 @@ func (r *jsonReader) parse() lua.LValue {
 	case "T_ARR_BEGIN":
 		return r.array()
 	}
-	r.expected("value")
+	r.failExpected("value")
 	return nil
 }
 
 func (r *jsonReader) object() lua.LValue {
 	r.descend()
 	t := r.newTable(0)
-	for more := r.first("T_OBJ_END"); more; more = r.following("T_OBJ_END", "comma or object end") {
+	for more := r.firstItem("T_OBJ_END"); more; more = r.nextItem("T_OBJ_END", "comma or object end") {
 		r.expect("T_STRING", "object key string")
 		key := r.value
 		r.next()
@@ -86,9 +86,9 @@ func (r *jsonReader) array() lua.LValue {
 	if r.markArrays {
 		t.Metatable = r.arrayMark
 	}
-	for i, more := 1, r.first("T_ARR_END"); more; i++ {
+	for i, more := 1, r.firstItem("T_ARR_END"); more; i++ {
 		r.addElement(t, i, r.parse())
-		more = r.following("T_ARR_END", "comma or array end")
+		more = r.nextItem("T_ARR_END", "comma or array end")
 	}
 	r.depth--
 	return t
@@ -96,14 +96,14 @@ func (r *jsonReader) array() lua.LValue {
 
 // firstItem advances to the first item of an array or object whose closing token is end. It returns
 // false if the container is empty.
-func (r *jsonReader) first(end string) bool {
+func (r *jsonReader) firstItem(end string) bool {
 	r.next()
 	return r.kind != end
 }
 
 // nextItem is like firstItem, but advances to a subsequent item, which must be preceded by a comma.
-func (r *jsonReader) following(end, expected string) bool {
-	if !r.first(end) {
+func (r *jsonReader) nextItem(end, expected string) bool {
+	if !r.firstItem(end) {
 		return false
 	}
 	r.expect("T_COMMA", expected)
@@ -114,11 +114,11 @@ func (r *jsonReader) following(end, expected string) bool {
 // expect raises an error unless the current token is of the given kind.
 func (r *jsonReader) expect(kind, what string) {
 	if r.kind != kind {
-		r.expected(what)
+		r.failExpected(what)
 	}
 }
 
-var jsonMarks = [256]string{
+var jsonPunctuation = [256]string{
 	'{': "T_OBJ_BEGIN",
 	'}': "T_OBJ_END",
 	'[': "T_ARR_BEGIN",
@@ -131,51 +131,51 @@ func isJSONSpace(c byte) bool { return c == ' ' || c == '\t' || c == '\n' || c =
 
 // next scans the next token and makes it the current one.
 func (r *jsonReader) next() {
-	for isJSONSpace(byteAt(r.data, r.at)) {
-		r.at++
+	for isJSONSpace(byteAt(r.data, r.pos)) {
+		r.pos++
 	}
-	r.start = r.at
-	if byteAt(r.data, r.at) == 0 {
+	r.start = r.pos
+	if byteAt(r.data, r.pos) == 0 {
 		r.kind = "T_END"
 		return
 	}
-	rest := r.data[r.at:]
+	rest := r.data[r.pos:]
 	c := rest[0]
 	switch {
-	case jsonMarks[c] != "":
-		r.kind = jsonMarks[c]
-		r.at++
+	case jsonPunctuation[c] != "":
+		r.kind = jsonPunctuation[c]
+		r.pos++
 	case c == '"':
-		r.text()
+		r.scanString()
 	case c == '-' || isDigit(c):
-		if r.decodeInvalid == "off" && irregular(rest) {
+		if r.decodeInvalid == "off" && isNonstandardNumber(rest) {
 			r.kind = "invalid number"
 			return
 		}
-		r.number()
+		r.scanNumber()
 	case strings.HasPrefix(rest, "true"):
-		r.word("T_BOOLEAN", lua.LTrue, 4)
+		r.setToken("T_BOOLEAN", lua.LTrue, 4)
 	case strings.HasPrefix(rest, "false"):
-		r.word("T_BOOLEAN", lua.LFalse, 5)
+		r.setToken("T_BOOLEAN", lua.LFalse, 5)
 	case strings.HasPrefix(rest, "null"):
-		r.word("T_NULL", r.null, 4)
-	case strings.IndexByte("+iInN", c) >= 0 && r.decodeInvalid == "on" && irregular(rest):
-		r.number()
+		r.setToken("T_NULL", r.null, 4)
+	case strings.IndexByte("+iInN", c) >= 0 && r.decodeInvalid == "on" && isNonstandardNumber(rest):
+		r.scanNumber()
 	default:
 		r.kind = "invalid token"
 	}
 }
 
 // setToken makes the next length bytes the current token.
-func (r *jsonReader) word(kind string, value lua.LValue, length int) {
+func (r *jsonReader) setToken(kind string, value lua.LValue, length int) {
 	r.kind = kind
 	r.value = value
-	r.at += length
+	r.pos += length
 }
 
 // isNonstandardNumber reports whether s starts with a number that is invalid in JSON but that C's
 // strtod may accept, such as +1, 0x10, 01 or inf.
-func irregular(s string) bool {
+func isNonstandardNumber(s string) bool {
 	if s[0] == '+' {
 		return true
 	}
@@ -186,51 +186,51 @@ func irregular(s string) bool {
 	return len(s) >= 3 && (strings.EqualFold(s[:3], "inf") || strings.EqualFold(s[:3], "nan"))
 }
 
-func (r *jsonReader) number() {
-	f, n := scanNumber(r.data[r.at:])
+func (r *jsonReader) scanNumber() {
+	f, n := scanNumber(r.data[r.pos:])
 	if n == 0 {
 		r.kind = "invalid number"
 		return
 	}
-	r.word("T_NUMBER", r.arena.number(f), n)
+	r.setToken("T_NUMBER", r.arena.number(f), n)
 }
 
 // scanString scans a string token. On error, it moves the start of the token to the offending byte,
 // so that the message reports that position.
-func (r *jsonReader) text() {
-	r.at++
-	rest := r.data[r.at:]
+func (r *jsonReader) scanString() {
+	r.pos++
+	rest := r.data[r.pos:]
 	end := span(rest, func(c byte) bool { return c != '"' && c != '\\' && c != 0 })
 	if byteAt(rest, end) == '"' {
-		r.word("T_STRING", r.substring(rest[:end]), end+1)
+		r.setToken("T_STRING", r.substring(rest[:end]), end+1)
 		return
 	}
 	var b []byte
 	for {
-		c := byteAt(r.data, r.at)
+		c := byteAt(r.data, r.pos)
 		if c == 0 {
-			r.bad("unexpected end of string")
+			r.setError("unexpected end of string")
 			return
 		}
 		b = r.grow(b, utf8.UTFMax)
 		if c == '"' {
-			r.word("T_STRING", lua.LString(b), 1)
+			r.setToken("T_STRING", lua.LString(b), 1)
 			return
 		}
 		if c != '\\' {
 			b = append(b, c)
-			r.at++
+			r.pos++
 			continue
 		}
-		switch code, size := jsonescape.Decode(bytesOf(r.data[r.at:])); {
+		switch code, size := jsonescape.Decode(bytesOf(r.data[r.pos:])); {
 		case size > 0:
 			b = utf8.AppendRune(b, code)
-			r.at += size
-		case byteAt(r.data, r.at+1) == 'u':
-			r.bad("invalid unicode escape code")
+			r.pos += size
+		case byteAt(r.data, r.pos+1) == 'u':
+			r.setError("invalid unicode escape code")
 			return
 		default:
-			r.bad("invalid escape code")
+			r.setError("invalid escape code")
 			return
 		}
 	}
@@ -238,4 +238,4 @@ func (r *jsonReader) text() {
 
 // setError turns the current token into a lexical error. The parser reports it when it finds that
 // the token is not of the expected kind.
-func (r *jsonReader) bad(reason string) { r.kind, r.start = reason, r.at }
+func (r *jsonReader) setError(reason string) { r.kind, r.start = reason, r.pos }

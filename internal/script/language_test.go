@@ -21,7 +21,7 @@ func TestStatements_MatchRedis(t *testing.T) {
 	// The Lua function note appends a description of its arguments to log, which is the script's
 	// reply. Closures that are stored in the table "later" are called at the end, to check the
 	// variables that they captured.
-	const frame = `local u, t, log, later = 'u', {x = 'x', 7, 8}, {}, {}
+	const template = `local u, t, log, later = 'u', {x = 'x', 7, 8}, {}, {}
 local function show(v)
 	if type(v) ~= 'table' then return type(v) == 'function' and 'f' or tostring(v) end
 	local r = tostring(rawget(v, 'x') and type(v.x))
@@ -43,12 +43,12 @@ local function main(o, p, ...)
 end
 main(nil, 5, 'v', 'w')
 return log`
-	b := newBench(t, 2)
+	b := newDiffHarness(t, 2)
 	property.Check(t, func(t *rapid.T) {
 		g := gen{t}
-		mistake := g.pick("", "", "", g.variable()+".x.y = 1", "d = e + "+g.variable(), g.variable()+"()",
+		failingStatement := g.pick("", "", "", g.variable()+".x.y = 1", "d = e + "+g.variable(), g.variable()+"()",
 			"d = #"+g.variable(), "d = 'x' .. "+g.variable(), "d, "+g.variable()+".x = 1, 2")
-		source := fmt.Sprintf(frame, g.several(1, 4, "\n", func() string { return g.block(2) }), mistake)
+		source := fmt.Sprintf(template, g.repeated(1, 4, "\n", func() string { return g.block(2) }), failingStatement)
 		if redis, ours := b.replies(source, nil); !equivalent(redis, ours) {
 			t.Fatalf("the replies differ for\n%s\nRedis %q\nours  %q",
 				source[strings.Index(source, "local a, b"):], redis, ours)
@@ -57,7 +57,7 @@ return log`
 }
 
 // repeated calls item between minItems and maxItems times and joins the results with separator.
-func (g gen) several(minItems, maxItems int, separator string, item func() string) string {
+func (g gen) repeated(minItems, maxItems int, separator string, item func() string) string {
 	items := make([]string, minItems+g.intn(maxItems-minItems+1))
 	for i := range items {
 		items[i] = item()
@@ -70,7 +70,7 @@ func (g gen) several(minItems, maxItems int, separator string, item func() strin
 func (g gen) variable() string { return g.pick("a", "b", "c", "o", "p", "u") }
 
 func (g gen) values(minItems, maxItems, depth int) string {
-	return g.several(minItems, maxItems, ", ", func() string { return g.term(depth) })
+	return g.repeated(minItems, maxItems, ", ", func() string { return g.term(depth) })
 }
 
 // term returns an expression of any type that never raises an error.
@@ -92,7 +92,7 @@ func (g gen) term(depth int) string {
 	case 5:
 		return g.pick("show("+inner()+") .. show("+inner()+")", "#show("+inner()+") % 3", "-#show("+inner()+") + 1")
 	case 6:
-		fields := g.several(0, 3, ", ", func() string { return g.pick("", "", "x = ", "[101] = ") + inner() })
+		fields := g.repeated(0, 3, ", ", func() string { return g.pick("", "", "x = ", "[101] = ") + inner() })
 		return "{" + strings.Repeat("0, ", []int{0, 0, 0, 49, 50}[g.intn(5)]) + fields + "}"
 	}
 	return inner()
@@ -106,25 +106,25 @@ func (g gen) block(depth int) string {
 		v := g.variable()
 		return g.pick(
 			target()+" = "+g.term(3),
-			g.several(1, 3, ", ", target)+" = "+g.values(1, 4, 1),
-			"local "+g.several(1, 3, ", ", g.variable)+" = "+g.values(1, 4, 2),
+			g.repeated(1, 3, ", ", target)+" = "+g.values(1, 4, 1),
+			"local "+g.repeated(1, 3, ", ", g.variable)+" = "+g.values(1, 4, 2),
 			"local "+v+" = function() return type("+v+") end note("+v+"())",
 			"later[#later + 1] = function() local old = "+v+" "+v+" = show(old) return old end",
 			"note("+g.values(0, 3, 2)+")",
 		) + ";"
 	}
-	body := g.several(1, 3, " ", func() string { return g.block(depth - 1) })
-	leave := g.pick("", " if "+g.term(1)+" then "+g.block(0)+" "+g.block(0)+" break end",
+	body := g.repeated(1, 3, " ", func() string { return g.block(depth - 1) })
+	maybeBreak := g.pick("", " if "+g.term(1)+" then "+g.block(0)+" "+g.block(0)+" break end",
 		" do local b = 4 later[#later + 1] = function() return b end break end")
 	return g.pick(
 		"do "+body+" end",
 		"if "+g.term(2)+" then "+body+" else "+g.block(0)+" end",
-		"for a = 1, 2 do "+body+leave+" end",
+		"for a = 1, 2 do "+body+maybeBreak+" end",
 		"for "+g.pick("b", "b, c", "a, b, c")+" in "+
 			g.pick("ipairs({5, 6})", "next, {5, 6}", "next, note({5})", "next, {5, 6}, 1", "('ab'):gmatch('.')")+
-			" do "+body+leave+" end",
-		"do local n = 0 while n < 2 do n = n + 1 "+body+leave+" end end",
-		"do local n = 0 repeat n = n + 1 local last = n > 1 "+body+leave+" until last end",
+			" do "+body+maybeBreak+" end",
+		"do local n = 0 while n < 2 do n = n + 1 "+body+maybeBreak+" end end",
+		"do local n = 0 repeat n = n + 1 local last = n > 1 "+body+maybeBreak+" until last end",
 		"note(pcall(function(...) "+body+g.pick(" error('e', 0)", " return "+g.values(0, 2, 2))+" end, 3))",
 		"note((function(c, a, ...) "+body+" return "+g.values(0, 2, 2)+" end)("+g.values(0, 3, 1)+"))",
 		"note(coroutine.resume(coroutine.create(function(...) "+body+

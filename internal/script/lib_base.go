@@ -61,8 +61,8 @@ func missingGlobal(L thread) int {
 }
 
 func baseAssert(L thread) int {
-	if lua.LVIsFalse(L.any(1)) {
-		L.fail("%s", L.optText(2, "assertion failed!"))
+	if lua.LVIsFalse(L.checkAny(1)) {
+		L.fail("%s", L.optString(2, "assertion failed!"))
 	}
 	return L.GetTop()
 }
@@ -70,7 +70,7 @@ func baseAssert(L thread) int {
 // baseCollectGarbage only validates its arguments, because the Go runtime collects garbage
 // automatically.
 func baseCollectGarbage(L thread) int {
-	option := L.optText(1, "collect")
+	option := L.optString(1, "collect")
 	switch option {
 	case "collect", "count", "step", "stop", "restart", "setpause", "setstepmul":
 	default:
@@ -98,13 +98,13 @@ func baseError(L thread) int {
 // environment and read-only proxies, and returns what a script would see in Redis.
 func baseGetMetatable(L thread) int {
 	meta := lua.LNil
-	switch v := L.any(1).(type) {
+	switch v := L.checkAny(1).(type) {
 	case lua.LString:
 		meta = L.stringMeta
 	case *lua.LTable:
 		if v == L.environment {
 			meta = L.globalMeta
-		} else if L.open(v) == v {
+		} else if L.unwrap(v) == v {
 			meta = L.protected(v.Metatable)
 		}
 	}
@@ -115,7 +115,7 @@ func baseGetMetatable(L thread) int {
 // protected returns the __metatable field of meta if that field is set, and meta itself otherwise.
 func (vm *machine) protected(meta lua.LValue) lua.LValue {
 	if t, ok := meta.(*lua.LTable); ok {
-		if v := vm.open(t).RawGetString("__metatable"); v != lua.LNil {
+		if v := vm.unwrap(t).RawGetString("__metatable"); v != lua.LNil {
 			return v
 		}
 	}
@@ -123,12 +123,12 @@ func (vm *machine) protected(meta lua.LValue) lua.LValue {
 }
 
 func baseSetMetatable(L thread) int {
-	t := L.table(1)
+	t := L.checkTable(1)
 	meta := L.Get(2)
 	if _, ok := meta.(*lua.LTable); !ok && (meta != lua.LNil || L.GetTop() < 2) {
 		L.badArgument(2, "nil or table expected")
 	}
-	L.writable(t)
+	L.ensureWritable(t)
 	if L.protected(t.Metatable) != t.Metatable {
 		L.fail("cannot change a protected metatable")
 	}
@@ -141,19 +141,19 @@ func baseSetMetatable(L thread) int {
 }
 
 func basePairs(L thread) int {
-	t := L.table(1)
+	t := L.checkTable(1)
 	return L.pushAll(L.pairsStep, t, lua.LNil)
 }
 
 func baseIpairs(L thread) int {
-	t := L.table(1)
+	t := L.checkTable(1)
 	return L.pushAll(L.ipairsStep, t, lua.LNumber(0))
 }
 
 // ipairsStep is the iterator function that ipairs returns.
 func ipairsStep(L thread) int {
-	i := L.int32(2) + 1
-	v := tableGet(L.content(1), i)
+	i := L.checkInt32(2) + 1
+	v := tableGet(L.readTable(1), i)
 	if v == lua.LNil {
 		return 0
 	}
@@ -163,7 +163,7 @@ func ipairsStep(L thread) int {
 }
 
 func baseNext(L thread) int {
-	key, value := nextEntry(L.content(1), L.Get(2))
+	key, value := nextEntry(L.readTable(1), L.Get(2))
 	L.Push(key)
 	if key == lua.LNil {
 		return 1
@@ -173,21 +173,21 @@ func baseNext(L thread) int {
 }
 
 func baseRawEqual(L thread) int {
-	L.Push(lua.LBool(L.RawEqual(L.any(1), L.any(2))))
+	L.Push(lua.LBool(L.RawEqual(L.checkAny(1), L.checkAny(2))))
 	return 1
 }
 
 func baseRawGet(L thread) int {
-	L.Push(L.content(1).RawGet(L.any(2)))
+	L.Push(L.readTable(1).RawGet(L.checkAny(2)))
 	return 1
 }
 
 func baseRawSet(L thread) int {
-	t := L.table(1)
-	key := L.any(2)
-	value := L.any(3)
-	L.writable(t)
-	L.meter.watchClosely() // may extend a large array, like t[i] = v
+	t := L.checkTable(1)
+	key := L.checkAny(2)
+	value := L.checkAny(3)
+	L.ensureWritable(t)
+	L.meter.useShortStride() // may extend a large array, like t[i] = v
 	L.RawSet(t, key, value)
 	L.SetTop(1)
 	return 1
@@ -217,7 +217,7 @@ func basePcall(L thread) int {
 
 // baseXpcall implements xpcall. The handler runs after the stack has been unwound.
 func baseXpcall(L thread) int {
-	handler := L.any(2)
+	handler := L.checkAny(2)
 	L.SetTop(1)
 	err := L.protect(0, lua.MultRet)
 	if err == nil {
@@ -237,7 +237,7 @@ func baseSelect(L thread) int {
 	if s, ok := L.Get(1).(lua.LString); ok && strings.HasPrefix(string(s), "#") {
 		return L.pushNumber(float64(top - 1))
 	}
-	n := L.int32(1)
+	n := L.checkInt32(1)
 	if n < 0 {
 		n += top
 	} else if n > top {
@@ -261,12 +261,12 @@ var typeNames = [...]lua.LValue{
 }
 
 func baseType(L thread) int {
-	L.Push(typeNames[L.any(1).Type()])
+	L.Push(typeNames[L.checkAny(1).Type()])
 	return 1
 }
 
 func baseToString(L thread) int {
-	v := L.any(1)
+	v := L.checkAny(1)
 	switch typed := v.(type) {
 	case lua.LString:
 		L.Push(v)
@@ -308,13 +308,13 @@ func (vm *machine) describeValue(v lua.LValue) string {
 func baseToNumber(L thread) int {
 	base := L.optInteger(2, 10)
 	if base == 10 {
-		n, ok := toNumber(L.any(1))
+		n, ok := toNumber(L.checkAny(1))
 		if !ok {
 			return L.pushAll(lua.LNil)
 		}
 		return L.pushNumber(float64(n))
 	}
-	s := L.text(1)
+	s := L.checkString(1)
 	if base < 2 || base > 36 {
 		L.badArgument(2, "base out of range")
 	}
@@ -352,7 +352,7 @@ func parseInteger(s string, base int) (float64, bool) {
 }
 
 func baseUnpack(L thread) int {
-	t := L.content(1)
+	t := L.readTable(1)
 	from := L.optInt32(2, 1)
 	to := L.lastIndex(3, t)
 	if from > to {
@@ -370,14 +370,14 @@ func baseUnpack(L thread) int {
 }
 
 func baseLoadString(L thread) int {
-	source := L.text(1)
-	return L.load(source, L.optText(2, source))
+	source := L.checkString(1)
+	return L.load(source, L.optString(2, source))
 }
 
 // baseLoad implements load, which calls a reader function repeatedly to obtain the source.
 func baseLoad(L thread) int {
-	reader := L.function(1)
-	name := L.optText(2, "=(load)")
+	reader := L.checkFunction(1)
+	name := L.optString(2, "=(load)")
 	var source []byte
 	for {
 		L.tick()
@@ -400,7 +400,7 @@ func (L thread) load(source, name string) int {
 	if err != nil {
 		return L.pushAll(lua.LNil, lua.LString(err.Error()))
 	}
-	L.meter.watchClosely()
+	L.meter.useShortStride()
 	L.chunks = append(L.chunks, c)
 	L.compiled += c.size()
 	main := L.mainFunction(c)

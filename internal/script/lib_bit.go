@@ -29,7 +29,7 @@ var bitFunctions = map[string]function{
 // bits returns argument n rounded to an integer, modulo 2^32. Adding 1.5 · 2^52 shifts the integer
 // part into the low bits of the floating-point representation.
 func (L thread) bits(n int) uint32 {
-	return uint32(math.Float64bits(L.number(n) + 3<<51))
+	return uint32(math.Float64bits(L.checkNumber(n) + 3<<51))
 }
 
 // pushBits pushes v as a signed 32-bit number, and returns the result count, 1.

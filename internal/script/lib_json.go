@@ -41,7 +41,7 @@ func (vm *machine) openJSON() {
 // jsonModule returns a cjson table whose functions use the settings in o. A script can create
 // additional modules with independent settings by calling cjson.new.
 func (vm *machine) jsonModule(o *jsonOptions) *lua.LTable {
-	limit := func(target *int, high int) function {
+	intSetting := func(target *int, high int) function {
 		return func(L thread) int {
 			L.maxArgs(1)
 			return L.integerOption(1, target, 1, high)
@@ -60,7 +60,7 @@ func (vm *machine) jsonModule(o *jsonOptions) *lua.LTable {
 			if L.GetTop() != 1 {
 				L.badArgument(1, "expected 1 argument")
 			}
-			r := jsonReader{thread: L, jsonOptions: o, data: L.text(1)}
+			r := jsonReader{thread: L, jsonOptions: o, data: L.checkString(1)}
 			L.scan(len(r.data))
 			L.Push(r.document())
 			return 1
@@ -70,9 +70,9 @@ func (vm *machine) jsonModule(o *jsonOptions) *lua.LTable {
 			return L.switchOption(&o.sparseConvert) + L.integerOption(2, &o.sparseRatio, 0, math.MaxInt32) +
 				L.integerOption(3, &o.sparseSafe, 0, math.MaxInt32)
 		},
-		"encode_max_depth":        limit(&o.encodeDepth, math.MaxInt32),
-		"decode_max_depth":        limit(&o.decodeDepth, math.MaxInt32),
-		"encode_number_precision": limit(&o.precision, 14),
+		"encode_max_depth":        intSetting(&o.encodeDepth, math.MaxInt32),
+		"decode_max_depth":        intSetting(&o.decodeDepth, math.MaxInt32),
+		"encode_number_precision": intSetting(&o.precision, 14),
 		"encode_keep_buffer": func(L thread) int {
 			L.maxArgs(1)
 			return L.switchOption(&o.keepBuffer)
@@ -90,8 +90,8 @@ func (vm *machine) jsonModule(o *jsonOptions) *lua.LTable {
 			return L.choiceOption(&o.decodeInvalid, "off", "on")
 		},
 		"new": func(L thread) int {
-			own := defaultJSON
-			L.Push(L.jsonModule(&own))
+			options := defaultJSON
+			L.Push(L.jsonModule(&options))
 			return 1
 		},
 	}), field{"null", vm.null}, field{"_NAME", lua.LString("cjson")}, field{"_VERSION", lua.LString("2.1.0")})
@@ -111,7 +111,7 @@ func (L thread) maxArgs(args int) {
 
 func (L thread) integerOption(n int, target *int, low, high int) int {
 	if L.Get(n) != lua.LNil {
-		v := L.int32(n)
+		v := L.checkInt32(n)
 		if v < low || v > high {
 			L.badArgument(1, "expected integer between %d and %d", low, high)
 		}
@@ -139,7 +139,7 @@ func (L thread) choiceOption(target *string, choices ...string) int {
 			*target = "on"
 		}
 	default:
-		choice := L.text(1)
+		choice := L.checkString(1)
 		if !slices.Contains(choices, choice) {
 			L.badArgument(1, "invalid option '%s'", choice)
 		}
@@ -183,7 +183,7 @@ func (w *jsonWriter) value(v lua.LValue, depth int) {
 		if depth > w.encodeDepth || depth > maxJSONDepth {
 			w.fail("Cannot serialise, excessive nesting (%d)", depth)
 		}
-		w.table(w.open(v), depth)
+		w.table(w.unwrap(v), depth)
 	default:
 		if v != lua.LNil && v != w.null {
 			w.reject(v, "type not supported")
@@ -198,7 +198,7 @@ func (w *jsonWriter) table(t *lua.LTable, depth int) {
 	n := 0
 	marked := false
 	if meta, ok := t.Metatable.(*lua.LTable); ok {
-		marked = lua.LVAsBool(w.open(meta).RawGetString(arrayField))
+		marked = lua.LVAsBool(w.unwrap(meta).RawGetString(arrayField))
 	}
 	if marked {
 		n = tableLength(t)
@@ -273,10 +273,10 @@ func (w *jsonWriter) number(f float64) {
 		w.buf = appendNumber(w.buf, f)
 		return
 	}
-	if negative(f) {
+	if hasSignBit(f) {
 		w.buf = append(w.buf, '-')
 	}
-	w.buf = append(w.buf, digits(f, 'g', w.precision, false)...)
+	w.buf = append(w.buf, formatFloat(f, 'g', w.precision, false)...)
 }
 
 func (w *jsonWriter) text(s string) {

@@ -34,12 +34,12 @@ func mathRandom(L thread) int {
 		return L.pushNumber(r)
 	case 1:
 	case 2:
-		from = L.int32(1)
+		from = L.checkInt32(1)
 	default:
 		L.fail("wrong number of arguments")
 	}
 	last := L.GetTop()
-	to := L.int32(last)
+	to := L.checkInt32(last)
 	if from > to {
 		L.badArgument(last, "interval is empty")
 	}
@@ -50,18 +50,18 @@ func mathRandom(L thread) int {
 func mathFunctions() map[string]function {
 	functions := map[string]function{
 		"random":     mathRandom,
-		"randomseed": func(L thread) int { L.random.seed(int32(L.int32(1))); return 0 },
+		"randomseed": func(L thread) int { L.random.seed(int32(L.checkInt32(1))); return 0 },
 		"max":        extreme(func(a, b float64) bool { return a > b }),
 		"min":        extreme(func(a, b float64) bool { return a < b }),
 		"ldexp": func(L thread) int {
-			return L.pushNumber(math.Ldexp(L.number(1), L.int32(2)))
+			return L.pushNumber(math.Ldexp(L.checkNumber(1), L.checkInt32(2)))
 		},
 		"frexp": func(L thread) int {
-			fraction, exponent := math.Frexp(L.number(1))
+			fraction, exponent := math.Frexp(L.checkNumber(1))
 			return L.pushAll(lua.LNumber(fraction), lua.LNumber(exponent))
 		},
 		"modf": func(L thread) int {
-			f := L.number(1)
+			f := L.checkNumber(1)
 			whole := math.Trunc(f)
 			fraction := 0.0
 			if !math.IsInf(f, 0) {
@@ -90,14 +90,14 @@ func mathFunctions() map[string]function {
 		"tan":   math.Tan,
 		"tanh":  math.Tanh,
 	} {
-		functions[name] = func(L thread) int { return L.pushNumber(f(L.number(1))) }
+		functions[name] = func(L thread) int { return L.pushNumber(f(L.checkNumber(1))) }
 	}
 	for name, f := range map[string]func(a, b float64) float64{
 		"atan2": math.Atan2, "fmod": math.Mod, "mod": math.Mod, "pow": power,
 	} {
 		functions[name] = func(L thread) int {
-			b := L.number(2) // checked first, as in Redis
-			return L.pushNumber(f(L.number(1), b))
+			b := L.checkNumber(2) // checked first, as in Redis
+			return L.pushNumber(f(L.checkNumber(1), b))
 		}
 	}
 	return functions
@@ -106,9 +106,9 @@ func mathFunctions() map[string]function {
 // extreme returns the implementation of math.max or math.min, given the comparison to use.
 func extreme(better func(a, b float64) bool) function {
 	return func(L thread) int {
-		best := L.number(1)
+		best := L.checkNumber(1)
 		for i := 2; i <= L.GetTop(); i++ {
-			if f := L.number(i); better(f, best) {
+			if f := L.checkNumber(i); better(f, best) {
 				best = f
 			}
 		}

@@ -13,18 +13,18 @@ import (
 //
 // Every encoded value starts with a type byte. The hexadecimal constants in this file are the type
 // bytes defined by the MessagePack specification.
-var messageFunctions = map[string]function{
+var msgpackFunctions = map[string]function{
 	"pack":   packMessage,
 	"unpack": func(L thread) int { return unpackMessage(L, 0, 0) },
 	"unpack_one": func(L thread) int {
 		return unpackMessage(L, 1, L.optInt32(2, 0))
 	},
 	"unpack_limit": func(L thread) int {
-		return unpackMessage(L, L.int32(2), L.optInt32(3, 0))
+		return unpackMessage(L, L.checkInt32(2), L.optInt32(3, 0))
 	},
 }
 
-var messageFields = []field{{"_NAME", lua.LString("cmsgpack")}, {"_VERSION", lua.LString("lua-cmsgpack 0.4.0")}}
+var msgpackFields = []field{{"_NAME", lua.LString("cmsgpack")}, {"_VERSION", lua.LString("lua-cmsgpack 0.4.0")}}
 
 const (
 	maxPackDepth     = 16
@@ -66,7 +66,7 @@ func (L thread) appendMessage(b []byte, v lua.LValue, depth int) []byte {
 		return append(b, 0xc2)
 	case *lua.LTable:
 		if depth < maxPackDepth {
-			return L.appendMessageTable(b, L.open(v), depth+1)
+			return L.appendMessageTable(b, L.unwrap(v), depth+1)
 		}
 	}
 	return append(b, 0xc0)
@@ -95,22 +95,22 @@ func appendMessageNumber(b []byte, f float64) []byte {
 		return binary.BigEndian.AppendUint64(append(b, 0xcb), math.Float64bits(f))
 	}
 	kind := byte(0xcc) // unsigned
-	size := 0
+	log2Size := 0
 	switch {
 	case i >= -32 && i <= 127:
 		return append(b, byte(i))
 	case i < 0:
 		kind = 0xd0
-		for size < 3 && i < -1<<(8<<size-1) {
-			size++
+		for log2Size < 3 && i < -1<<(8<<log2Size-1) {
+			log2Size++
 		}
 	default:
-		for size < 3 && i >= 1<<(8<<size) {
-			size++
+		for log2Size < 3 && i >= 1<<(8<<log2Size) {
+			log2Size++
 		}
 	}
-	b = append(b, kind+byte(size))
-	for shift := 8<<size - 8; shift >= 0; shift -= 8 {
+	b = append(b, kind+byte(log2Size))
+	for shift := 8<<log2Size - 8; shift >= 0; shift -= 8 {
 		b = append(b, byte(i>>shift))
 	}
 	return b
@@ -138,7 +138,7 @@ func (L thread) appendMessageTable(b []byte, t *lua.LTable, depth int) []byte {
 // script after the offset of the next value, which is -1 at the end of the input. If limit and from
 // are both 0, it returns all values and no offset.
 func unpackMessage(L thread, limit, from int) int {
-	data := L.text(1)
+	data := L.checkString(1)
 	if from < 0 || limit < 0 {
 		L.fail("Invalid request to unpack with offset of %d and limit of %d.", from, len(data))
 	}
@@ -146,9 +146,9 @@ func unpackMessage(L thread, limit, from int) int {
 		L.fail("Start offset %d greater than input length %d.", from, len(data))
 	}
 	all := limit == 0 && from == 0
-	r := messageReader{thread: L, data: data, at: from}
+	r := msgpackReader{thread: L, data: data, pos: from}
 	n := 0
-	for ; r.at < len(data) && (all || n < limit); n++ {
+	for ; r.pos < len(data) && (all || n < limit); n++ {
 		if n+2 > maxStack {
 			L.fail("stack overflow (too many return values at once; use unpack_one or unpack_limit instead.)")
 		}
@@ -157,7 +157,7 @@ func unpackMessage(L thread, limit, from int) int {
 	if all {
 		return n
 	}
-	next := r.at
+	next := r.pos
 	if next == len(data) {
 		next = -1
 	}
@@ -166,26 +166,26 @@ func unpackMessage(L thread, limit, from int) int {
 }
 
 // msgpackReader decodes MessagePack data into Lua values. It raises a Lua error on invalid input.
-type messageReader struct {
+type msgpackReader struct {
 	thread
 	data  string
-	at    int
+	pos   int
 	depth int
 }
 
 const maxMessageDepth = maxStack/2 - 1
 
-func (r *messageReader) take(n int) string {
-	if n > len(r.data)-r.at {
+func (r *msgpackReader) take(n int) string {
+	if n > len(r.data)-r.pos {
 		r.fail("Missing bytes in input.")
 	}
-	s := r.data[r.at : r.at+n]
-	r.at += n
+	s := r.data[r.pos : r.pos+n]
+	r.pos += n
 	return s
 }
 
 // unsigned reads a big-endian integer of size bytes.
-func (r *messageReader) unsigned(size int) uint64 {
+func (r *msgpackReader) unsigned(size int) uint64 {
 	var v uint64
 	for _, c := range []byte(r.take(size)) {
 		v = v<<8 | uint64(c)
@@ -195,15 +195,15 @@ func (r *messageReader) unsigned(size int) uint64 {
 
 // value decodes the next value. Type bytes below 0xc0 and from 0xe0 up contain a small integer or a
 // length in their low bits.
-func (r *messageReader) value() lua.LValue {
+func (r *msgpackReader) value() lua.LValue {
 	r.tick()
 	switch c := r.take(1)[0]; {
 	case c < 0x80:
 		return r.arena.number(float64(c))
 	case c < 0x90:
-		return r.entries(int(c & 15))
+		return r.readMap(int(c & 15))
 	case c < 0xa0:
-		return r.array(int(c & 15))
+		return r.readArray(int(c & 15))
 	case c < 0xc0:
 		return r.substring(r.take(int(c & 31)))
 	case c >= 0xe0:
@@ -227,29 +227,29 @@ func (r *messageReader) value() lua.LValue {
 	case c == 0xda, c == 0xdb:
 		return r.substring(r.take(r.size(c - 0xda)))
 	case c == 0xdc, c == 0xdd:
-		return r.array(r.size(c - 0xdc))
+		return r.readArray(r.size(c - 0xdc))
 	case c == 0xde, c == 0xdf:
-		return r.entries(r.size(c - 0xde))
+		return r.readMap(r.size(c - 0xde))
 	}
 	r.fail("Bad data format in input.")
 	return nil
 }
 
 // size reads a 16-bit length if large is 0, or a 32-bit length if large is 1.
-func (r *messageReader) size(large byte) int { return int(r.unsigned(2 << large)) }
+func (r *msgpackReader) size(large byte) int { return int(r.unsigned(2 << large)) }
 
 // descend enters an array or map, and enforces the nesting limit. function is the name of the C
 // function that Redis's error message would mention.
-func (r *messageReader) descend(function string) {
+func (r *msgpackReader) descend(function string) {
 	r.depth++
 	if r.depth > maxMessageDepth {
 		r.fail("stack overflow (in function %s)", function)
 	}
 }
 
-func (r *messageReader) array(n int) lua.LValue {
+func (r *msgpackReader) readArray(n int) lua.LValue {
 	r.descend("mp_decode_to_lua_array")
-	t := r.newTable(min(n, len(r.data)-r.at))
+	t := r.newTable(min(n, len(r.data)-r.pos))
 	for i := range n {
 		r.addElement(t, i+1, r.value())
 	}
@@ -257,7 +257,7 @@ func (r *messageReader) array(n int) lua.LValue {
 	return t
 }
 
-func (r *messageReader) entries(n int) lua.LValue {
+func (r *msgpackReader) readMap(n int) lua.LValue {
 	r.descend("mp_decode_to_lua_hash")
 	t := r.newTable(0)
 	for range n {

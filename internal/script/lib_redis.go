@@ -105,22 +105,22 @@ func (L thread) commandLine() ([][]byte, string) {
 		L.words = append(L.words, word)
 		size += len(word)
 	}
-	if size > keepBytes { // the command may copy them
+	if size > maxRetainedBytes { // the command may copy them
 		L.reserve(size)
 	}
-	L.work(n + min(size, keepBytes)/bytesPerStep)
+	L.work(n + min(size, maxRetainedBytes)/bytesPerStep)
 	return L.words, ""
 }
 
 // maxRetainedBytes is the maximum size of a redis.call buffer that is retained for reuse.
-const keepBytes = 64 << 10
+const maxRetainedBytes = 64 << 10
 
 // dropCommandLine releases the arguments that commandLine returned.
 func (vm *machine) dropCommandLine() {
 	const wordBytes = 24
 	clear(vm.words)
 	vm.words = vm.words[:0]
-	if cap(vm.words) > keepBytes/wordBytes {
+	if cap(vm.words) > maxRetainedBytes/wordBytes {
 		vm.words = nil
 	}
 }
@@ -140,12 +140,12 @@ func redisCall(L thread, raise bool) int {
 // an error table and true if the command failed.
 func (L thread) command() (result lua.LValue, failed bool) {
 	building := L.meter.building
-	args, problem := L.commandLine()
-	if problem != "" {
-		return L.errorTable(problem), true
+	args, errText := L.commandLine()
+	if errText != "" {
+		return L.errorTable(errText), true
 	}
 	reply := L.input.Call(L.reply[:0], L.resp, args)
-	if cap(reply) <= keepBytes {
+	if cap(reply) <= maxRetainedBytes {
 		L.reply = reply
 	}
 	L.dropCommandLine()
@@ -168,9 +168,9 @@ func (L thread) command() (result lua.LValue, failed bool) {
 
 // redisAllowed implements redis.acl_check_cmd.
 func redisAllowed(L thread) int {
-	args, problem := L.commandLine()
-	if problem != "" {
-		L.raiseTable(problem)
+	args, errText := L.commandLine()
+	if errText != "" {
+		L.raiseTable(errText)
 	}
 	allowed := true
 	known := true
@@ -205,13 +205,13 @@ func Digest(source string) string {
 
 // singleStringArg returns the argument of error_reply or status_reply, and reports whether there is
 // exactly one argument and it is a string.
-func oneText(L thread) (string, bool) {
+func singleStringArg(L thread) (string, bool) {
 	s, ok := L.Get(1).(lua.LString)
 	return string(s), ok && L.GetTop() == 1
 }
 
 func redisErrorReply(L thread) int {
-	text, ok := oneText(L)
+	text, ok := singleStringArg(L)
 	L.reserve(2 * len(text))
 	if !ok {
 		text = "wrong number or type of arguments"
@@ -223,7 +223,7 @@ func redisErrorReply(L thread) int {
 }
 
 func redisStatusReply(L thread) int {
-	if _, ok := oneText(L); ok {
+	if _, ok := singleStringArg(L); ok {
 		return L.pushAll(L.record(okField, L.Get(1)))
 	}
 	return L.pushAll(L.errorTable("wrong number or type of arguments"))

@@ -23,19 +23,19 @@ var stringFunctions = map[string]function{
 	"gfind":   stringGmatch, // the Lua 5.0 name of gmatch
 	"gmatch":  stringGmatch,
 	"gsub":    stringGsub,
-	"len":     func(L thread) int { return L.pushNumber(float64(len(L.text(1)))) },
-	"lower":   func(L thread) int { return mapBytes(L, isUpper) },
+	"len":     func(L thread) int { return L.pushNumber(float64(len(L.checkString(1)))) },
+	"lower":   func(L thread) int { return flipCase(L, isUpper) },
 	"match":   func(L thread) int { return stringFind(L, false) },
 	"rep":     stringRep,
 	"reverse": stringReverse,
 	"sub":     stringSub,
-	"upper":   func(L thread) int { return mapBytes(L, isLower) },
+	"upper":   func(L thread) int { return flipCase(L, isLower) },
 }
 
 // flipCase implements string.lower and string.upper. It flips the case of each letter for which
 // change returns true.
-func mapBytes(L thread, change func(byte) bool) int {
-	s := L.text(1)
+func flipCase(L thread, change func(byte) bool) int {
+	s := L.checkString(1)
 	L.reserve(len(s))
 	b := []byte(s)
 	for i, c := range b {
@@ -57,8 +57,8 @@ func offset(i, length int) int {
 }
 
 func stringSub(L thread) int {
-	s := L.text(1)
-	from := max(offset(L.integer(2), len(s)), 1)
+	s := L.checkString(1)
+	from := max(offset(L.checkInteger(2), len(s)), 1)
 	to := min(offset(L.optInteger(3, -1), len(s)), len(s))
 	if from > to {
 		return L.pushAll(lua.LString(""))
@@ -67,7 +67,7 @@ func stringSub(L thread) int {
 }
 
 func stringByte(L thread) int {
-	s := L.text(1)
+	s := L.checkString(1)
 	from := offset(L.optInteger(2, 1), len(s))
 	to := offset(L.optInteger(3, from), len(s))
 	from = max(from, 1)
@@ -88,7 +88,7 @@ func stringByte(L thread) int {
 func stringChar(L thread) int {
 	b := make([]byte, L.GetTop())
 	for i := range b {
-		c := L.int32(i + 1)
+		c := L.checkInt32(i + 1)
 		if c < 0 || c > 255 {
 			L.badArgument(i+1, "invalid value")
 		}
@@ -100,21 +100,21 @@ func stringChar(L thread) int {
 
 // stringDump always fails, because precompiled code is not supported.
 func stringDump(L thread) int {
-	L.function(1)
+	L.checkFunction(1)
 	L.fail("unable to dump given function")
 	return 0
 }
 
 func stringRep(L thread) int {
-	s := L.text(1)
-	n := max(L.int32(2), 0)
+	s := L.checkString(1)
+	n := max(L.checkInt32(2), 0)
 	L.reserve(int(min(int64(len(s))*int64(n), math.MaxInt/4)))
 	L.Push(lua.LString(strings.Repeat(s, n)))
 	return 1
 }
 
 func stringReverse(L thread) int {
-	s := L.text(1)
+	s := L.checkString(1)
 	L.reserve(len(s))
 	b := []byte(s)
 	slices.Reverse(b)
@@ -125,8 +125,8 @@ func stringReverse(L thread) int {
 // stringFind implements string.find if find is true, and string.match otherwise. Only string.find
 // returns the position of the match.
 func stringFind(L thread, find bool) int {
-	s := L.text(1)
-	pattern := L.text(2)
+	s := L.checkString(1)
+	pattern := L.checkString(2)
 	from := min(max(offset(L.optInteger(3, 1), len(s))-1, 0), len(s))
 	// Use a substring search if the caller asked for one or the pattern has no special characters.
 	if find && (lua.LVAsBool(L.Get(4)) || !strings.ContainsAny(pattern, "^$*+?.([%-")) {
@@ -159,8 +159,8 @@ func stringFind(L thread, find bool) int {
 // stringGmatch implements string.gmatch. It returns an iterator that yields the captures of each
 // successive match.
 func stringGmatch(L thread) int {
-	s := L.text(1)
-	pattern := L.text(2)
+	s := L.checkString(1)
+	pattern := L.checkString(2)
 	from := 0
 	L.Push(L.closure(func(L thread) int {
 		m := &matcher{thread: L, subject: s, pattern: pattern}
@@ -181,8 +181,8 @@ func stringGmatch(L thread) int {
 }
 
 func stringGsub(L thread) int {
-	s := L.text(1)
-	pattern := L.text(2)
+	s := L.checkString(1)
+	pattern := L.checkString(2)
 	replacement := L.Get(3)
 	switch replacement.Type() {
 	case lua.LTNumber, lua.LTString, lua.LTTable, lua.LTFunction:
@@ -219,10 +219,10 @@ func stringGsub(L thread) int {
 
 // replace appends to b the gsub replacement for the match between from and to. repl is a string, a
 // table or a function. If a table or function yields false or nil, the match is left unchanged.
-func (m *matcher) replace(b []byte, by lua.LValue, from, to int) []byte {
+func (m *matcher) replace(b []byte, repl lua.LValue, from, to int) []byte {
 	var value lua.LValue
 	building := m.meter.building
-	switch by := by.(type) {
+	switch by := repl.(type) {
 	case *lua.LTable:
 		value = m.GetTable(by, m.value(0, from, to))
 	case *lua.LFunction:

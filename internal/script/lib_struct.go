@@ -32,15 +32,15 @@ const maxIntegerSize = 32
 // layout is a parser for a struct format string.
 type layout struct {
 	thread
-	format string
-	big    bool
-	align  int
-	sizing bool // set for struct.size, which ignores unknown letters
+	format    string
+	bigEndian bool
+	align     int
+	sizing    bool // set for struct.size, which ignores unknown letters
 }
 
 // layout returns a parser for the format string in argument 1.
 func (L thread) layout() *layout {
-	return &layout{thread: L, format: L.text(1), align: 1}
+	return &layout{thread: L, format: L.checkString(1), align: 1}
 }
 
 // next returns the next option and its size, or 0 at the end of the format. Options that set the
@@ -73,9 +73,9 @@ func (l *layout) next() (option byte, size int) {
 		return c, n
 	case ' ':
 	case '>':
-		l.big = true
+		l.bigEndian = true
 	case '<':
-		l.big = false
+		l.bigEndian = false
 	case '!':
 		n := l.count(8)
 		if n < 1 || n&(n-1) != 0 {
@@ -139,7 +139,7 @@ func structPack(L thread) int {
 // appendArgument packs argument arg according to option and appends it to b.
 func (l *layout) appendArgument(b []byte, arg int, option byte, size int) []byte {
 	if option == 'c' || option == 's' {
-		s := l.text(arg)
+		s := l.checkString(arg)
 		size = cmp.Or(size, len(s))
 		if len(s) < size {
 			l.badArgument(arg+1, "string too short") // Redis's argument number is off by one
@@ -150,7 +150,7 @@ func (l *layout) appendArgument(b []byte, arg int, option byte, size int) []byte
 		}
 		return b
 	}
-	f := l.number(arg)
+	f := l.checkNumber(arg)
 	bits := toUint64(f)
 	switch option {
 	case 'f':
@@ -167,7 +167,7 @@ func (l *layout) appendArgument(b []byte, arg int, option byte, size int) []byte
 // significance maps the index of a byte in a number of the given size to its rank, where 0 is the
 // least significant byte. The mapping is its own inverse.
 func (l *layout) significance(i, size int) int {
-	if l.big {
+	if l.bigEndian {
 		return size - 1 - i
 	}
 	return i
@@ -194,7 +194,7 @@ func structSize(L thread) int {
 // followed by the position of the first unread byte.
 func structUnpack(L thread) int {
 	l := L.layout()
-	data := L.text(2)
+	data := L.checkString(2)
 	at := L.optInteger(3, 1) - 1
 	if at == -1 {
 		L.badArgument(3, "offset must be 1 or greater")
@@ -233,9 +233,9 @@ func (l *layout) unpack(data string, at int, option byte, size int) int {
 	switch option {
 	case ' ', 'x':
 	case 'f':
-		l.Push(lua.LNumber(math.Float32frombits(uint32(l.bytes(field)))))
+		l.Push(lua.LNumber(math.Float32frombits(uint32(l.decodeUint(field)))))
 	case 'd':
-		l.Push(lua.LNumber(math.Float64frombits(l.bytes(field))))
+		l.Push(lua.LNumber(math.Float64frombits(l.decodeUint(field))))
 	case 'c':
 		if size == 0 { // c0 uses the previous value as the size and removes it from the results
 			n, ok := toNumber(l.Get(-1))
@@ -247,8 +247,8 @@ func (l *layout) unpack(data string, at int, option byte, size int) int {
 		}
 		l.Push(l.substring(field))
 	case 's':
-		text, _, ended := strings.Cut(data[at:], "\x00")
-		if !ended {
+		text, _, terminated := strings.Cut(data[at:], "\x00")
+		if !terminated {
 			l.fail("unfinished string in data")
 		}
 		l.Push(l.substring(text))
@@ -260,7 +260,7 @@ func (l *layout) unpack(data string, at int, option byte, size int) int {
 }
 
 // decodeUint decodes an integer of any size and returns its low 64 bits.
-func (l *layout) bytes(data string) uint64 {
+func (l *layout) decodeUint(data string) uint64 {
 	var v uint64
 	for i := range min(len(data), 8) {
 		v |= uint64(data[l.significance(i, len(data))]) << (8 * i)
@@ -270,7 +270,7 @@ func (l *layout) bytes(data string) uint64 {
 
 // integer decodes an integer, extending its sign if it is signed.
 func (l *layout) integer(data string, signed bool) lua.LNumber {
-	v := l.bytes(data)
+	v := l.decodeUint(data)
 	if !signed {
 		return lua.LNumber(v)
 	}

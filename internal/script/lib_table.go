@@ -19,12 +19,12 @@ var tableFunctions = map[string]function{
 	"foreach":  tableForeach,
 	"foreachi": tableForeachi,
 	"getn": func(L thread) int {
-		return L.pushNumber(float64(tableLength(L.content(1))))
+		return L.pushNumber(float64(tableLength(L.readTable(1))))
 	},
 	"insert": tableInsert,
 	"maxn":   tableMaxn,
 	"remove": tableRemove,
-	"setn":   func(L thread) int { L.table(1); L.fail("'setn' is obsolete"); return 0 },
+	"setn":   func(L thread) int { L.checkTable(1); L.fail("'setn' is obsolete"); return 0 },
 	"sort":   tableSort,
 }
 
@@ -132,18 +132,18 @@ func (L thread) shape(t *lua.LTable) (entries int, largest float64) {
 }
 
 func tableInsert(L thread) int {
-	t := L.table(1)
-	n := tableLength(L.open(t))
+	t := L.checkTable(1)
+	n := tableLength(L.unwrap(t))
 	at := n + 1
 	switch L.GetTop() {
 	case 2:
 	case 3:
-		at = L.int32(2)
-		L.meter.watchClosely() // may extend a large array, like t[i] = v
+		at = L.checkInt32(2)
+		L.meter.useShortStride() // may extend a large array, like t[i] = v
 	default:
 		L.fail("wrong number of arguments to 'insert'")
 	}
-	L.writable(t)
+	L.ensureWritable(t)
 	v := L.Get(L.GetTop())
 	if 0 < at && at <= n && n+1 < arrayLimit {
 		L.scan(slotBytes * (n - at))
@@ -159,13 +159,13 @@ func tableInsert(L thread) int {
 }
 
 func tableRemove(L thread) int {
-	t := L.table(1)
-	n := tableLength(L.open(t))
+	t := L.checkTable(1)
+	n := tableLength(L.unwrap(t))
 	at := L.optInt32(2, n)
 	if at < 1 || at > n {
 		return 0
 	}
-	L.writable(t)
+	L.ensureWritable(t)
 	L.Push(tableGet(t, at))
 	if n == t.MaxN() && n < arrayLimit-1 {
 		L.scan(slotBytes * (n - at))
@@ -182,7 +182,7 @@ func tableRemove(L thread) int {
 
 func tableMaxn(L thread) int {
 	largest := 0.0
-	t := L.content(1)
+	t := L.readTable(1)
 	for key := range pairs(t) {
 		L.tick()
 		if n, ok := key.(lua.LNumber); ok {
@@ -193,8 +193,8 @@ func tableMaxn(L thread) int {
 }
 
 func tableConcat(L thread) int {
-	separator := L.optText(2, "") // checked first, as in Lua
-	t := L.content(1)
+	separator := L.optString(2, "") // checked first, as in Lua
+	t := L.readTable(1)
 	from := L.optInt32(3, 1)
 	to := L.lastIndex(4, t)
 	b := L.arena.buffer[:0]
@@ -216,9 +216,9 @@ func tableConcat(L thread) int {
 }
 
 func tableForeach(L thread) int {
-	L.thaw(L.table(1)) // the loop must see any changes made by the callback
-	t := L.content(1)
-	fn := L.function(2)
+	L.thaw(L.checkTable(1)) // the loop must see any changes made by the callback
+	t := L.readTable(1)
+	fn := L.checkFunction(2)
 	for key, value := range pairs(t) {
 		if L.visit(fn, key, value) {
 			return 1
@@ -228,9 +228,9 @@ func tableForeach(L thread) int {
 }
 
 func tableForeachi(L thread) int {
-	L.thaw(L.table(1)) // the loop must see any changes made by the callback
-	t := L.content(1)
-	fn := L.function(2)
+	L.thaw(L.checkTable(1)) // the loop must see any changes made by the callback
+	t := L.readTable(1)
+	fn := L.checkFunction(2)
 	for i, n := 1, tableLength(t); i <= n; i++ {
 		if L.visit(fn, lua.LNumber(i), tableGet(t, i)) {
 			return 1
@@ -253,13 +253,13 @@ func (L thread) visit(fn *lua.LFunction, key, value lua.LValue) bool {
 }
 
 func tableSort(L thread) int {
-	t := L.table(1)
-	n := tableLength(L.open(t))
+	t := L.checkTable(1)
+	n := tableLength(L.unwrap(t))
 	s := sorter{thread: L}
 	if L.Get(2) != lua.LNil {
-		s.less = L.function(2)
+		s.less = L.checkFunction(2)
 	}
-	L.writable(t)
+	L.ensureWritable(t)
 	L.reserve(slotBytes * n)
 	s.values = make([]lua.LValue, n+2) // an invalid comparator can overrun by one at each end
 	for i := range s.values {
@@ -287,16 +287,16 @@ type sorter struct {
 func (s *sorter) sort(low, high int) {
 	v := s.values
 	for low < high {
-		if s.before(v[high], v[low]) {
+		if s.isLess(v[high], v[low]) {
 			v[low], v[high] = v[high], v[low]
 		}
 		if high-low == 1 {
 			return
 		}
 		middle := (low + high) / 2
-		if s.before(v[middle], v[low]) {
+		if s.isLess(v[middle], v[low]) {
 			v[middle], v[low] = v[low], v[middle]
-		} else if s.before(v[high], v[middle]) {
+		} else if s.isLess(v[high], v[middle]) {
 			v[middle], v[high] = v[high], v[middle]
 		}
 		if high-low == 2 {
@@ -321,12 +321,12 @@ func (s *sorter) partition(low, high, middle int) int {
 	v[middle], v[high-1] = v[high-1], v[middle]
 	i, j := low, high-1
 	for {
-		for i++; s.before(v[i], pivot); i++ {
+		for i++; s.isLess(v[i], pivot); i++ {
 			if i > high {
 				s.fail("invalid order function for sorting")
 			}
 		}
-		for j--; s.before(pivot, v[j]); j-- {
+		for j--; s.isLess(pivot, v[j]); j-- {
 			if j < low {
 				s.fail("invalid order function for sorting")
 			}
@@ -339,7 +339,7 @@ func (s *sorter) partition(low, high, middle int) int {
 	}
 }
 
-func (s *sorter) before(a, b lua.LValue) bool {
+func (s *sorter) isLess(a, b lua.LValue) bool {
 	s.tick()
 	if s.less == nil {
 		return s.LessThan(a, b)

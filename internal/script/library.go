@@ -74,23 +74,23 @@ func (e *Engine) loadLibrary(source string, budget Budget) (*Library, error) {
 		return nil, fmt.Errorf("ERR Error compiling function: %w", err)
 	}
 	control := new(Control)
-	limit := time.AfterFunc(loadTime, func() { control.Stop(errLoadTimeout) })
-	defer limit.Stop()
-	vm := e.take()
-	all, err := vm.register(&Script{source: source, chunk: c}, &Input{Control: control, Budget: budget})
+	timer := time.AfterFunc(loadTime, func() { control.Stop(errLoadTimeout) })
+	defer timer.Stop()
+	vm := e.acquire()
+	reg, err := vm.register(&Script{source: source, chunk: c}, &Input{Control: control, Budget: budget})
 	e.release(vm)
 	if err != nil {
 		return nil, err
 	}
-	if len(all.functions) == 0 {
+	if len(reg.functions) == 0 {
 		return nil, errors.New("ERR No functions registered")
 	}
-	for _, f := range all.functions {
+	for _, f := range reg.functions {
 		f.Script = Script{
-			digest: f.Name, source: source, flags: f.flags, chunk: c, function: f.Name, instanceBytes: all.instanceBytes,
+			digest: f.Name, source: source, flags: f.flags, chunk: c, function: f.Name, instanceBytes: reg.instanceBytes,
 		}
 	}
-	return &Library{Name: name, Functions: all.functions, Bytes: c.size() + len(source) + all.bytes}, nil
+	return &Library{Name: name, Functions: reg.functions, Bytes: c.size() + len(source) + reg.bytes}, nil
 }
 
 // parseLibraryHeader parses the shebang line of a library. It returns the library's name and the
@@ -155,22 +155,22 @@ type registration struct {
 func (vm *machine) register(s *Script, in *Input) (*registration, error) {
 	vm.begin(s, in)
 	defer vm.end()
-	all, failure := vm.registerFunctions(s)
+	reg, failure := vm.registerFunctions(s)
 	if failure != nil {
 		return nil, errors.New("ERR Error registering functions: " + vm.errorText(failure))
 	}
-	all.instanceBytes = stateOf(all.callbacks).bytes
-	return all, nil
+	reg.instanceBytes = stateOf(reg.callbacks).bytes
+	return reg, nil
 }
 
 // registerFunctions runs a library's top-level code as part of the current run, and returns the
 // functions that it registered.
 func (vm *machine) registerFunctions(s *Script) (*registration, *lua.ApiError) {
 	vm.registration = &registration{callbacks: map[string]*lua.LFunction{}}
-	vm.show(vm.loading)
+	vm.setGlobals(vm.loading)
 	defer func() {
 		vm.registration = nil
-		vm.show(vm.globals)
+		vm.setGlobals(vm.globals)
 	}()
 	vm.pushMain(s.chunk)
 	failure := thread{vm, vm.state}.protectRun(0)
@@ -192,7 +192,7 @@ func (vm *machine) pushFunction(s *Script, in *Input) *lua.ApiError {
 }
 
 // setGlobals redirects reads of global variables to the given table.
-func (vm *machine) show(globals *lua.LTable) {
+func (vm *machine) setGlobals(globals *lua.LTable) {
 	vm.environment.Metatable.(*lua.LTable).RawSetString("__index", globals)
 	vm.sealed[vm.environment] = globals
 }
@@ -217,10 +217,10 @@ func (vm *machine) openLibraries(version string, names []string) {
 // registerFunction implements redis.register_function, which accepts either a name and a callback
 // or a single table of named arguments. apiName is the name under which it appears in error
 // messages.
-func registerFunction(L thread, own string) int {
-	into := L.registration
-	if into == nil { // called after loading, through a saved reference
-		L.raiseTable(own + " can only be called on FUNCTION LOAD command")
+func registerFunction(L thread, apiName string) int {
+	reg := L.registration
+	if reg == nil { // called after loading, through a saved reference
+		L.raiseTable(apiName + " can only be called on FUNCTION LOAD command")
 	}
 	f := &Function{Script: Script{flags: Flags{Declared: true}}}
 	callback := lua.LNil
@@ -228,27 +228,27 @@ func registerFunction(L thread, own string) int {
 	switch L.GetTop() {
 	case 1:
 		if t, ok := L.Get(1).(*lua.LTable); ok {
-			callback, problem = f.readArguments(L.open(t), own)
+			callback, problem = f.readArguments(L.unwrap(t), apiName)
 		} else {
-			problem = "calling " + own +
+			problem = "calling " + apiName +
 				" with a single argument is only applicable to Lua table (representing named arguments)."
 		}
 	case 2:
 		var ok bool
 		f.Name, ok = toText(L.Get(1))
 		if !ok {
-			problem = "first argument to " + own + " must be a string"
+			problem = "first argument to " + apiName + " must be a string"
 		} else if callback = L.Get(2); callback.Type() != lua.LTFunction {
-			problem = "second argument to " + own + " must be a function"
+			problem = "second argument to " + apiName + " must be a function"
 		}
 	default:
-		problem = "wrong number of arguments to " + own
+		problem = "wrong number of arguments to " + apiName
 	}
 	switch {
 	case problem != "":
 	case !validName(f.Name):
 		problem = badName
-	case into.callbacks[f.Name] != nil:
+	case reg.callbacks[f.Name] != nil:
 		problem = "Function already exists in the library"
 	}
 	if problem != "" {
@@ -259,15 +259,15 @@ func registerFunction(L thread, own string) int {
 	// Copy the strings, because they must outlive the arena.
 	f.Name = strings.Clone(f.Name)
 	f.Description = strings.Clone(f.Description)
-	into.bytes += size
-	into.callbacks[f.Name] = callback.(*lua.LFunction)
-	into.functions = append(into.functions, f)
+	reg.bytes += size
+	reg.callbacks[f.Name] = callback.(*lua.LFunction)
+	reg.functions = append(reg.functions, f)
 	return 0
 }
 
 // readArguments fills in f from a table of named arguments. It returns the callback, or an error
 // message if the table is invalid.
-func (f *Function) readArguments(t *lua.LTable, own string) (callback lua.LValue, problem string) {
+func (f *Function) readArguments(t *lua.LTable, apiName string) (callback lua.LValue, problem string) {
 	callback = lua.LNil
 	named := false
 	for key, value := range pairs(t) {
@@ -276,21 +276,21 @@ func (f *Function) readArguments(t *lua.LTable, own string) (callback lua.LValue
 		case "function_name":
 			f.Name, named = toText(value)
 			if !named {
-				return nil, "function_name argument given to " + own + " must be a string"
+				return nil, "function_name argument given to " + apiName + " must be a string"
 			}
 		case "description":
 			f.Description, ok = toText(value)
 			if !ok {
-				return nil, "description argument given to " + own + " must be a string"
+				return nil, "description argument given to " + apiName + " must be a string"
 			}
 		case "callback":
 			if callback = value; value.Type() != lua.LTFunction {
-				return nil, "callback argument given to " + own + " must be a function"
+				return nil, "callback argument given to " + apiName + " must be a function"
 			}
 		case "flags":
 			flags, ok := value.(*lua.LTable)
 			if !ok {
-				return nil, "flags argument to " + own + " must be a table representing function flags"
+				return nil, "flags argument to " + apiName + " must be a table representing function flags"
 			}
 			for i := 1; tableGet(flags, i) != lua.LNil; i++ {
 				if flag, _ := toText(tableGet(flags, i)); !f.flags.set(flag) {
@@ -298,14 +298,14 @@ func (f *Function) readArguments(t *lua.LTable, own string) (callback lua.LValue
 				}
 			}
 		default:
-			return nil, "unknown argument given to " + own
+			return nil, "unknown argument given to " + apiName
 		}
 	}
 	switch {
 	case !named:
-		return nil, own + " must get a function name argument"
+		return nil, apiName + " must get a function name argument"
 	case callback == lua.LNil:
-		return nil, own + " must get a callback argument"
+		return nil, apiName + " must get a callback argument"
 	}
 	return callback, ""
 }

@@ -61,17 +61,17 @@ func TestFunctions_AreCalledWithTheirKeysAndArguments(t *testing.T) {
 	check("return redis.call('PING')", "+PONG")
 	check("return server.call('PING')", "+PONG")
 
-	const place = " script: f, on @user_function:3." // the body is on the third line
-	check("error({err='MY x'})", "-MY x"+place)
-	check("return KEYS", "-ERR user_function:3: Script attempted to access nonexistent global variable 'KEYS'"+place)
-	check("x = 1", "-ERR user_function:3: Attempt to modify a readonly table"+place)
+	const location = " script: f, on @user_function:3." // the body is on the third line
+	check("error({err='MY x'})", "-MY x"+location)
+	check("return KEYS", "-ERR user_function:3: Script attempted to access nonexistent global variable 'KEYS'"+location)
+	check("x = 1", "-ERR user_function:3: Attempt to modify a readonly table"+location)
 
 	// A function cannot register another function, even through a reference that was saved while
 	// the library was loading.
 	check("return redis.register_function('g', function() end)",
-		"-ERR user_function:3: attempt to call field 'register_function' (a nil value)"+place)
+		"-ERR user_function:3: attempt to call field 'register_function' (a nil value)"+location)
 	check("return register('g', function() end)",
-		"-ERR redis.register_function can only be called on FUNCTION LOAD command"+place)
+		"-ERR redis.register_function can only be called on FUNCTION LOAD command"+location)
 
 	// EVAL scripts on the same engine still have their own globals: KEYS exists, and
 	// redis.register_function does not.

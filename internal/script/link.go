@@ -60,28 +60,28 @@ const filler = uint32(lua.OP_NOP)<<26 | 0xff<<18
 
 // removeFillers deletes all filler instructions from p and adjusts the jump offsets.
 func removeFillers(p *lua.FunctionProto) {
-	moved := make([]int, len(p.Code)+1) // new index of each instruction
+	newIndex := make([]int, len(p.Code)+1) // new index of each instruction
 	for pc, inst := range p.Code {
-		moved[pc+1] = moved[pc]
+		newIndex[pc+1] = newIndex[pc]
 		if inst != filler {
-			moved[pc+1]++
+			newIndex[pc+1]++
 		}
 	}
 	for pc, inst := range instructions(p) {
 		if op := opcode(inst); op == lua.OP_JMP || op == lua.OP_FORLOOP || op == lua.OP_FORPREP {
-			distance := moved[pc+1+argSbx(inst)] - moved[pc+1]
+			distance := newIndex[pc+1+argSbx(inst)] - newIndex[pc+1]
 			p.Code[pc] = instruction(op, argA(inst), distance+maxBx>>1)
 		}
 	}
-	code := make([]uint32, moved[len(p.Code)])
-	numbers := make([]int, moved[len(p.Code)])
+	code := make([]uint32, newIndex[len(p.Code)])
+	positions := make([]int, newIndex[len(p.Code)])
 	for pc, inst := range p.Code {
 		if inst != filler {
-			code[moved[pc]], numbers[moved[pc]] = inst, p.DbgSourcePositions[pc]
+			code[newIndex[pc]], positions[newIndex[pc]] = inst, p.DbgSourcePositions[pc]
 		}
 	}
 	p.Code = code
-	p.DbgSourcePositions = numbers
+	p.DbgSourcePositions = positions
 	p.DbgLocals = nil // their instruction ranges are no longer valid
 }
 
@@ -89,7 +89,7 @@ func removeFillers(p *lua.FunctionProto) {
 // the next instruction, and the number of instructions involved. It returns nil if there is no such
 // function. nextIsTarget is true if the next instruction is a jump target, in which case the two
 // cannot be merged.
-func (l linker) resolve(p *lua.FunctionProto, pc int, entered bool) (*lua.LFunction, int) {
+func (l linker) resolve(p *lua.FunctionProto, pc int, nextIsTarget bool) (*lua.LFunction, int) {
 	name := p.Constants[argBx(p.Code[pc])].String()
 	register := argA(p.Code[pc])
 	if fn := l.natives[helperLibrary][name]; fn != nil || l.helpersOnly {
@@ -99,7 +99,7 @@ func (l linker) resolve(p *lua.FunctionProto, pc int, entered bool) (*lua.LFunct
 		return fn, 1
 	}
 	next := p.Code[pc+1]
-	if entered || opcode(next) != lua.OP_GETTABLEKS || argA(next) != register || argB(next) != register {
+	if nextIsTarget || opcode(next) != lua.OP_GETTABLEKS || argA(next) != register || argB(next) != register {
 		return nil, 0
 	}
 	return l.natives[name][constantText(p, argC(next))], 2

@@ -34,7 +34,7 @@ func (b *testBudget) Give(n int)         { b.used -= n }
 
 // heapBytes runs a garbage collection, and returns the size of the live heap and the total number
 // of bytes allocated since the process started.
-func heapBytes() (live, ever int) {
+func heapBytes() (live, total int) {
 	runtime.GC()
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
@@ -125,10 +125,10 @@ func TestRun_ChargesRetainedMemory(t *testing.T) {
 // is allocated.
 func TestRun_AbortsBeforeALargeResultIsAllocated(t *testing.T) {
 	const limit = 4 << 20
-	const begin = "local s, t = ('x'):rep(1e5), {} for i = 1, 1000 do t[i] = s end " +
+	const prelude = "local s, t = ('x'):rep(1e5), {} for i = 1, 1000 do t[i] = s end " +
 		"local wide = {1} for i = 1, 15 do wide = {wide, wide, wide, wide} end "
 	e := New(Options{MaxMemory: limit})
-	long := []byte("*2000000\r\n" + strings.Repeat("*0\r\n", 2e6))
+	hugeReply := []byte("*2000000\r\n" + strings.Repeat("*0\r\n", 2e6))
 	var sources []string
 	for _, source := range []string{
 		"return t", "return wide", "for i = 1, 1000 do t[i] = {ok = s} end return t",
@@ -142,7 +142,7 @@ func TestRun_AbortsBeforeALargeResultIsAllocated(t *testing.T) {
 		"struct.pack(('s'):rep(1000), unpack(t))", "loadstring(('f(function() end)'):rep(5000))",
 		"for i = 1, 100 do t[i] = {} t[i][60000] = 1 end",
 	} {
-		sources = append(sources, begin+source)
+		sources = append(sources, prelude+source)
 	}
 	for _, fill := range []string{"{[60000] = 1}", "rawset({}, 60000, 1)"} {
 		sources = append(sources, "return {"+strings.Repeat(fill+",", 100)+"}")
@@ -151,7 +151,7 @@ func TestRun_AbortsBeforeALargeResultIsAllocated(t *testing.T) {
 		s := load(t, e, source)
 		w := resp.Writer{Proto: 2}
 		_, before := heapBytes()
-		err := e.Run(&w, s, Input{Call: func([]byte, int, [][]byte) []byte { return long }})
+		err := e.Run(&w, s, Input{Call: func([]byte, int, [][]byte) []byte { return hugeReply }})
 		_, after := heapBytes()
 		if !errors.Is(err, ErrMemory) || !strings.HasPrefix(string(w.Buf), "-ERR not enough memory") ||
 			after-before > 16*limit {

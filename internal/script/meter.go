@@ -46,20 +46,20 @@ type meter struct {
 	limit   int // maximum bytes that a script may retain
 	stopped error
 
-	left      int           // steps until the next poll; at most 0 once stopped
+	stepsLeft int           // steps until the next poll; at most 0 once stopped
 	granted   int           // value of stepsLeft when steps were last counted
 	stride    int           // steps between polls
 	unchecked int           // steps since the last check
 	began     time.Time     // first clock reading of this run, or zero
 	checked   time.Duration // time from began to the last check
 
-	charged  int    // charged to the budget; the allowance is this plus freeBytes
-	retained int    // last measurement plus all reservations since then
-	building int    // reserved by running native functions and not yet reachable
-	external int    // latest result of Input.ExternalBytes
-	next     uint64 // allocation count at which to measure next, or 0 if not set
-	grew     bool   // the run has retained more than idleBytes
-	sample   [1]metrics.Sample
+	charged     int    // charged to the budget; the allowance is this plus freeBytes
+	retained    int    // last measurement plus all reservations since then
+	building    int    // reserved by running native functions and not yet reachable
+	external    int    // latest result of Input.ExternalBytes
+	nextMeasure uint64 // allocation count at which to measure next, or 0 if not set
+	grew        bool   // the run has retained more than idleBytes
+	sample      [1]metrics.Sample
 }
 
 const (
@@ -85,14 +85,14 @@ const (
 
 // start resets the meter for a new run of c.
 func (m *meter) start(in *Input, c *chunk) {
-	*m = meter{vm: m.vm, limit: m.limit, input: in, stride: longStride, granted: longStride, left: longStride}
+	*m = meter{vm: m.vm, limit: m.limit, input: in, stride: longStride, granted: longStride, stepsLeft: longStride}
 	if c.slowInstructions {
-		m.watchClosely()
+		m.useShortStride()
 	}
 }
 
 // useShortStride switches to the short stride for the rest of the run.
-func (m *meter) watchClosely() {
+func (m *meter) useShortStride() {
 	if m.stride == shortStride {
 		return
 	}
@@ -113,23 +113,23 @@ func (m *meter) end() {
 	m.charged = 0
 }
 
-var closed = func() chan struct{} { c := make(chan struct{}); close(c); return c }()
+var closedChan = func() chan struct{} { c := make(chan struct{}); close(c); return c }()
 
 // Done implements context.Context. The VM calls it before every instruction, and aborts if it
 // returns a closed channel.
 func (m *meter) Done() <-chan struct{} {
-	m.left--
-	if m.left > 0 || m.poll() {
+	m.stepsLeft--
+	if m.stepsLeft > 0 || m.poll() {
 		return nil
 	}
-	return closed
+	return closedChan
 }
 
 // spend accounts for work done by a native function. It returns false if the script has been
 // stopped.
 func (m *meter) spend(steps int) bool {
-	m.left -= steps
-	return m.left > 0 || m.poll()
+	m.stepsLeft -= steps
+	return m.stepsLeft > 0 || m.poll()
 }
 
 // stop aborts the run at its next step. It does nothing if err is nil or the run has already been
@@ -138,7 +138,7 @@ func (m *meter) stop(err error) {
 	if m.stopped == nil && err != nil {
 		m.countSteps()
 		m.stopped = err
-		m.left = 0
+		m.stepsLeft = 0
 	}
 }
 
@@ -147,9 +147,9 @@ func (m *meter) countSteps() {
 	if m.stopped != nil {
 		return
 	}
-	steps := m.granted - m.left
+	steps := m.granted - m.stepsLeft
 	m.granted = m.stride
-	m.left = m.stride
+	m.stepsLeft = m.stride
 	m.unchecked += steps
 	if q := m.input.Quota; q != nil {
 		q.Steps -= steps
@@ -200,9 +200,9 @@ func (m *meter) check(slow bool) {
 	m.stop(m.input.stopped())
 	switch allocated := m.allocated(); {
 	case m.stopped != nil:
-	case m.next == 0 && !slow: // first check, and too little time has passed to allocate much
-		m.next = allocated + freeBytes
-	case allocated >= m.next:
+	case m.nextMeasure == 0 && !slow: // first check, and too little time has passed to allocate much
+		m.nextMeasure = allocated + freeBytes
+	case allocated >= m.nextMeasure:
 		m.measure()
 	}
 	m.unchecked = 0
@@ -238,16 +238,16 @@ func (m *meter) measure() {
 	// the budget has memory to spare, the run receives the larger, preferred allowance instead, so
 	// that it is measured less often.
 	needed := m.retained + m.retained/8 + m.building + freeBytes/2
-	ample := max(needed, min(4*m.retained+4*freeBytes, m.measureAt()+m.building))
+	preferred := max(needed, min(4*m.retained+4*freeBytes, m.measureAt()+m.building))
 	budget := m.input.Budget
 	allowance := m.charged + freeBytes
 	switch {
-	case allowance > ample:
-		budget.Give(allowance - ample)
-		allowance = ample
+	case allowance > preferred:
+		budget.Give(allowance - preferred)
+		allowance = preferred
 	case allowance >= 2*needed:
-	case budget.TakeSpare(ample - allowance):
-		allowance = ample
+	case budget.TakeSpare(preferred - allowance):
+		allowance = preferred
 	case allowance < needed:
 		m.stop(budget.Take(needed - allowance))
 		if m.stopped != nil {
@@ -256,17 +256,17 @@ func (m *meter) measure() {
 		allowance = needed
 	}
 	m.charged = allowance - freeBytes
-	m.next = m.allocated() + uint64(min(allowance-m.building, m.measureAt())-m.retained)
+	m.nextMeasure = m.allocated() + uint64(min(allowance-m.building, m.measureAt())-m.retained)
 }
 
 // tryReserve is like reserve, for callers that cannot raise an error. It returns false if the
 // script has been stopped.
-func (m *meter) fits(n int) bool {
+func (m *meter) tryReserve(n int) bool {
 	if !m.spend(n / bytesPerStep) {
 		return false
 	}
 	if n > longString {
-		m.watchClosely()
+		m.useShortStride()
 	}
 	m.retained += n
 	m.building += n
@@ -280,7 +280,7 @@ func (m *meter) fits(n int) bool {
 // exceed the limit. The bytes are counted until the function returns, and after that only if the
 // script can reach them.
 func (L thread) reserve(n int) {
-	if !L.meter.fits(n) {
+	if !L.meter.tryReserve(n) {
 		L.raiseText(L.meter.stopped.Error())
 	}
 }

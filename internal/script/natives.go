@@ -25,7 +25,7 @@ func newNatives() natives {
 	for library, functions := range map[string]map[string]function{
 		"":            baseFunctions,
 		"bit":         bitFunctions,
-		"cmsgpack":    messageFunctions,
+		"cmsgpack":    msgpackFunctions,
 		"coroutine":   coroutineFunctions,
 		"math":        mathFunctions(),
 		"os":          {"clock": osClock},

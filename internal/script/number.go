@@ -23,10 +23,10 @@ func appendNumber(b []byte, f float64) []byte {
 	if !math.IsInf(f, 0) && f == f {
 		return strconv.AppendFloat(b, f, 'g', 14, 64)
 	}
-	if negative(f) {
+	if hasSignBit(f) {
 		b = append(b, '-')
 	}
-	return append(b, digits(f, 'g', 14, false)...)
+	return append(b, formatFloat(f, 'g', 14, false)...)
 }
 
 func numberText(n lua.LNumber) string {
@@ -38,13 +38,13 @@ func numberText(n lua.LNumber) string {
 // functions return the x86 default NaN, whose sign bit is set, whereas Go's return math.NaN(). No
 // processor generates the bit pattern of math.NaN(), so that value can be recognized and its sign
 // inverted.
-func negative(f float64) bool {
+func hasSignBit(f float64) bool {
 	return math.Signbit(f) != (math.Float64bits(f)&^(1<<63) == math.Float64bits(math.NaN()))
 }
 
 // formatFloat formats the absolute value of f like C's %e, %f or %g. The argument alt corresponds
 // to the '#' flag.
-func digits(f float64, verb byte, prec int, alt bool) string {
+func formatFloat(f float64, verb byte, prec int, alt bool) string {
 	f = math.Abs(f)
 	if math.IsInf(f, 0) {
 		return "inf"
@@ -82,7 +82,7 @@ func digits(f float64, verb byte, prec int, alt bool) string {
 // appendArgument formats f in the way that Redis does when a script passes a number to a command,
 // and appends it to b.
 func appendArgument(b []byte, f float64) []byte {
-	if f != f && negative(f) {
+	if f != f && hasSignBit(f) {
 		b = append(b, '-')
 	}
 	return resp.AppendDouble(b, f+0) // adding 0 turns -0 into 0
@@ -112,9 +112,9 @@ func scanNumber(s string) (f float64, length int) {
 }
 
 // span returns the length of the longest prefix of s whose bytes all satisfy the predicate.
-func span(s string, is func(byte) bool) int {
+func span(s string, match func(byte) bool) int {
 	n := 0
-	for n < len(s) && is(s[n]) {
+	for n < len(s) && match(s[n]) {
 		n++
 	}
 	return n

@@ -151,7 +151,7 @@ func length(L thread) int {
 	case lua.LString:
 		L.pushNumber(float64(len(v)))
 	case *lua.LTable:
-		L.pushNumber(float64(tableLength(L.open(v)))) // Lua 5.1 ignores __len for tables
+		L.pushNumber(float64(tableLength(L.unwrap(v)))) // Lua 5.1 ignores __len for tables
 	default:
 		L.badOperand("get length of", 1, v)
 	}
@@ -214,8 +214,8 @@ func (vm *machine) openStrings() {
 		L.Push(-n)
 		return 1
 	}))
-	shown := vm.globals.RawGetString("string").(*lua.LTable)
-	meta.RawSetString("__index", vm.open(shown)) // hidden from scripts; see baseGetMetatable
+	stringLib := vm.globals.RawGetString("string").(*lua.LTable)
+	meta.RawSetString("__index", vm.unwrap(stringLib)) // hidden from scripts; see baseGetMetatable
 	vm.state.SetMetatable(lua.LString(""), meta)
-	vm.stringMeta = vm.seal(vm.module(nil, field{"__index", shown}))
+	vm.stringMeta = vm.seal(vm.module(nil, field{"__index", stringLib}))
 }

@@ -53,9 +53,9 @@ func (m *matcher) items(s, p int) int {
 	for s >= 0 && p < len(m.pattern) {
 		switch c := m.pattern[p]; {
 		case c == '(':
-			return m.open(s, p)
+			return m.openCapture(s, p)
 		case c == ')':
-			return m.close(s, p+1)
+			return m.closeCapture(s, p+1)
 		case m.pattern[p:] == "$":
 			if s == len(m.subject) {
 				return s
@@ -77,23 +77,23 @@ func (m *matcher) items(s, p int) int {
 		// The item matches a single character and may be followed by a quantifier.
 		end := m.itemEnd(p)
 		m.tick()
-		fits := m.fits(s, p, end)
+		matched := m.matchesItem(s, p, end)
 		switch quantifier := byteAt(m.pattern, end); {
 		case quantifier == '*':
-			return m.longest(s, p, end)
+			return m.matchGreedy(s, p, end)
 		case quantifier == '-':
-			return m.shortest(s, p, end)
+			return m.matchLazy(s, p, end)
 		case quantifier == '?':
-			if fits {
+			if matched {
 				if e := m.match(s+1, end+1); e >= 0 {
 					return e
 				}
 			}
 			p = end + 1
-		case !fits:
+		case !matched:
 			return -1
 		case quantifier == '+':
-			return m.longest(s+1, p, end)
+			return m.matchGreedy(s+1, p, end)
 		default:
 			s++
 			p = end
@@ -125,9 +125,9 @@ func byteAt(s string, i int) byte {
 
 // matchGreedy matches the item between p and end as many times as possible, and then backtracks
 // until the rest of the pattern matches.
-func (m *matcher) longest(s, p, end int) int {
+func (m *matcher) matchGreedy(s, p, end int) int {
 	n := 0
-	for m.fits(s+n, p, end) {
+	for m.matchesItem(s+n, p, end) {
 		n++
 	}
 	m.work(n / 4)
@@ -141,12 +141,12 @@ func (m *matcher) longest(s, p, end int) int {
 
 // matchLazy matches the item between p and end as few times as possible for the rest of the pattern
 // to match.
-func (m *matcher) shortest(s, p, end int) int {
+func (m *matcher) matchLazy(s, p, end int) int {
 	for {
 		if e := m.match(s, end+1); e >= 0 {
 			return e
 		}
-		if !m.fits(s, p, end) {
+		if !m.matchesItem(s, p, end) {
 			return -1
 		}
 		s++
@@ -154,7 +154,7 @@ func (m *matcher) shortest(s, p, end int) int {
 }
 
 // openCapture starts a capture and matches the rest of the pattern.
-func (m *matcher) open(s, p int) int {
+func (m *matcher) openCapture(s, p int) int {
 	c := capture{s, unclosed}
 	p++
 	if byteAt(m.pattern, p) == ')' {
@@ -174,7 +174,7 @@ func (m *matcher) open(s, p int) int {
 }
 
 // closeCapture closes the innermost open capture and matches the rest of the pattern.
-func (m *matcher) close(s, p int) int {
+func (m *matcher) closeCapture(s, p int) int {
 	for i := len(m.captures) - 1; i >= 0; i-- {
 		c := &m.captures[i]
 		if c.length != unclosed {
@@ -261,7 +261,7 @@ func (m *matcher) itemEnd(p int) int {
 
 // matchesItem reports whether the subject character at s exists and matches the item between p and
 // end.
-func (m *matcher) fits(s, p, end int) bool {
+func (m *matcher) matchesItem(s, p, end int) bool {
 	if s >= len(m.subject) {
 		return false
 	}

@@ -96,9 +96,9 @@ func log10(x float64) float64 {
 // power implements math.pow and the ^ operator as e^(y ln x). It defers to math.Pow for special
 // values, and for cases that math.Pow already rounds correctly.
 func power(x, y float64) float64 {
-	whole := y == math.Trunc(y)
-	exactInGo := y == 2 || y == 0.5 || (x == 2 && whole)
-	if exactInGo || !isPositiveAndFinite(math.Abs(x)) || (x < 0 && !whole) {
+	yIsInteger := y == math.Trunc(y)
+	exactInGo := y == 2 || y == 0.5 || (x == 2 && yIsInteger)
+	if exactInGo || !isPositiveAndFinite(math.Abs(x)) || (x < 0 && !yIsInteger) {
 		return math.Pow(x, y)
 	}
 	exponent := wideLog(math.Abs(x)).times(wide{high: y})

@@ -14,10 +14,10 @@ import (
 
 // checkQuotaAbort runs source and checks that it fails with ErrQuota, writes no reply, and leaves
 // its Lua VM usable for the next script.
-func runWithQuota(t *testing.T, e *Engine, source string, in Input) {
+func checkQuotaAbort(t *testing.T, e *Engine, source string, in Input) {
 	t.Helper()
 	// Find out which VM the run will use.
-	vm := e.take()
+	vm := e.acquire()
 	e.release(vm)
 	w := resp.Writer{Proto: 2, Buf: []byte("before")}
 	if err := e.Run(&w, load(t, e, source), in); err != ErrQuota || string(w.Buf) != "before" {
@@ -60,12 +60,12 @@ func TestQuota_AbortsAnyLongRun(t *testing.T) {
 		"return {s, s, s, s, s, s, s, s}",
 	} {
 		quota := &Quota{Steps: 3000}
-		runWithQuota(t, e, prefix+source, Input{Quota: quota, Call: echo})
+		checkQuotaAbort(t, e, prefix+source, Input{Quota: quota, Call: echo})
 		if quota.Steps <= canceled {
 			t.Errorf("%s: the quota was canceled, want it exhausted", source)
 		}
 	}
-	runWithQuota(t, e, "while true do end", Input{Quota: &Quota{Steps: 1 << 30, Time: time.Microsecond}})
+	checkQuotaAbort(t, e, "while true do end", Input{Quota: &Quota{Steps: 1 << 30, Time: time.Microsecond}})
 }
 
 // If a command exhausts or cancels the quota, the script must not issue another command, even from
@@ -82,7 +82,7 @@ func TestQuota_CommandAbortsTheRunImmediately(t *testing.T) {
 		for _, cancel := range []bool{false, true} {
 			quota := &Quota{Steps: 1e6}
 			calls := 0
-			runWithQuota(t, e, source, Input{Quota: quota, Call: func(dst []byte, _ int, _ [][]byte) []byte {
+			checkQuotaAbort(t, e, source, Input{Quota: quota, Call: func(dst []byte, _ int, _ [][]byte) []byte {
 				calls++
 				if cancel {
 					quota.Cancel()

@@ -48,7 +48,7 @@ func (vm *machine) reachable(limit int) int {
 	w.add(vm.keys)
 	w.add(vm.args)
 	for len(w.todo) > 0 && w.bytes <= limit {
-		w.contents(w.pop())
+		w.scan(w.pop())
 	}
 	return w.bytes
 }
@@ -67,17 +67,17 @@ type walk struct {
 func (w *walk) add(v lua.LValue) {
 	switch typed := v.(type) {
 	case lua.LNumber:
-		if block := addressOf(v) &^ (numberBlock - 1); block != w.block && w.first(block) {
+		if block := addressOf(v) &^ (numberBlock - 1); block != w.block && w.markSeen(block) {
 			w.block = block
 			w.bytes += numberBlock
 		}
 	case lua.LString: // substrings never share memory; see thread.substring
 		w.bytes += slotBytes
-		if len(typed) <= 64 || w.first(uintptr(unsafe.Pointer(unsafe.StringData(string(typed))))) {
+		if len(typed) <= 64 || w.markSeen(uintptr(unsafe.Pointer(unsafe.StringData(string(typed))))) {
 			w.bytes += len(typed)
 		}
 	case *lua.LTable, *lua.LFunction, *lua.LState:
-		if w.first(addressOf(v)) {
+		if w.markSeen(addressOf(v)) {
 			w.todo = append(w.todo, v)
 		}
 	}
@@ -90,7 +90,7 @@ func (w *walk) pop() lua.LValue {
 }
 
 // markSeen marks an address as visited and reports whether this is its first visit.
-func (w *walk) first(address uintptr) bool {
+func (w *walk) markSeen(address uintptr) bool {
 	if w.seen[address] {
 		return false
 	}
@@ -99,7 +99,7 @@ func (w *walk) first(address uintptr) bool {
 }
 
 // scan counts a table, function or coroutine, and adds the values that it refers to.
-func (w *walk) contents(v lua.LValue) {
+func (w *walk) scan(v lua.LValue) {
 	switch v := v.(type) {
 	case *lua.LTable:
 		w.table(v)

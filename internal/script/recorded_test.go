@@ -69,11 +69,11 @@ func echo(dst []byte, version int, args [][]byte) []byte {
 	return w.Buf
 }
 
-var address = regexp.MustCompile(`(table|function|thread|userdata): 0x[0-9a-f]+`)
+var addressPattern = regexp.MustCompile(`(table|function|thread|userdata): 0x[0-9a-f]+`)
 
 // sameReply reports whether two replies are equal, ignoring the addresses of tables and functions.
 func sameReply(a, b string) bool {
-	return a == b || address.ReplaceAllString(a, "$1") == address.ReplaceAllString(b, "$1")
+	return a == b || addressPattern.ReplaceAllString(a, "$1") == addressPattern.ReplaceAllString(b, "$1")
 }
 
 func TestScripts_MatchRecordedRedisReplies(t *testing.T) {

@@ -31,19 +31,19 @@ import (
 // replies. The engine has no data of its own. Its redis.call commands are sent to database 1 of the
 // same Redis server, while Redis's own scripts use database 0, so any difference comes from the
 // script engine.
-type bench struct {
-	redis  *resptest.Client
-	data   [4]*resptest.Client // the engine's connections, indexed by RESP version
-	engine *Engine
-	server *resptest.Client // if not nil, a VegaDB server that is used instead of engine
-	resp   int
+type diffHarness struct {
+	redis       *resptest.Client
+	data        [4]*resptest.Client // the engine's connections, indexed by RESP version
+	engine      *Engine
+	server      *resptest.Client // if not nil, a VegaDB server that is used instead of engine
+	respVersion int
 }
 
 // newDiffHarness starts a Redis server and returns a harness that uses the given RESP version.
-func newBench(t *testing.T, version int) *bench {
+func newDiffHarness(t *testing.T, version int) *diffHarness {
 	socket := realredis.Start(t)
 	hello := fmt.Sprintf("HELLO %d", version)
-	b := &bench{redis: resptest.Dial(t, socket, hello), engine: New(Options{}), resp: version}
+	b := &diffHarness{redis: resptest.Dial(t, socket, hello), engine: New(Options{}), respVersion: version}
 	for v := 2; v <= 3; v++ {
 		b.data[v] = resptest.Dial(t, socket, fmt.Sprintf("HELLO %d", v), "SELECT 1")
 	}
@@ -51,7 +51,7 @@ func newBench(t *testing.T, version int) *bench {
 }
 
 // replies runs a script on both sides and returns the two replies.
-func (b *bench) replies(source string, keys []string, args ...string) (redis, ours string) {
+func (b *diffHarness) replies(source string, keys []string, args ...string) (redis, ours string) {
 	command := append([]string{"EVAL", source, strconv.Itoa(len(keys))}, keys...)
 	command = append(command, args...)
 	redis = b.redis.Do(command)
@@ -59,7 +59,7 @@ func (b *bench) replies(source string, keys []string, args ...string) (redis, ou
 		return redis, b.server.Do(command)
 	}
 
-	w := resp.Writer{Proto: b.resp}
+	w := resp.Writer{Proto: b.respVersion}
 	s, err := b.engine.Load(source)
 	if err != nil {
 		return redis, "-" + err.Error() + "\r\n"
@@ -73,7 +73,7 @@ func (b *bench) replies(source string, keys []string, args ...string) (redis, ou
 
 // call implements Input.Call by forwarding the command to Redis. It translates the error for an
 // unknown command into the text that Redis uses inside scripts.
-func (b *bench) call(dst []byte, version int, args [][]byte) []byte {
+func (b *diffHarness) call(dst []byte, version int, args [][]byte) []byte {
 	words := make([]string, len(args))
 	for i, a := range args {
 		words[i] = string(a)
@@ -103,7 +103,7 @@ var update = flag.Bool("update", false, "write the server's replies to testdata/
 // TestRecords_MatchRedis checks the replies in testdata/recorded.tsv against a real Redis. With
 // -update, it rewrites the file instead.
 func TestRecords_MatchRedis(t *testing.T) {
-	b := newBench(t, 2)
+	b := newDiffHarness(t, 2)
 	if version := b.redis.Do("EVAL", "return redis.REDIS_VERSION", "0"); !strings.Contains(version, "7.2.") {
 		t.Skipf("the replies were recorded with Redis 7.2, but the server's version is %q", version)
 	}
@@ -136,8 +136,8 @@ func equivalent(redis, ours string) bool {
 	if sameReply(redis, ours) {
 		return true
 	}
-	a := plain.ReplaceAllString(redis, "")
-	b := plain.ReplaceAllString(ours, "")
+	a := ignoredText.ReplaceAllString(redis, "")
+	b := ignoredText.ReplaceAllString(ours, "")
 	x, err1 := strconv.ParseFloat(a, 64)
 	y, err2 := strconv.ParseFloat(b, 64)
 	return a == b || (err1 == nil && err2 == nil && math.Abs(x-y) <= 1e-15*math.Abs(x))
@@ -145,19 +145,19 @@ func equivalent(redis, ours string) bool {
 
 // ignoredText matches the parts of a reply that equivalent ignores: bulk string lengths, minus
 // signs and whitespace.
-var plain = regexp.MustCompile(`\$\d+\r\n|[-\r\n ]`)
+var ignoredText = regexp.MustCompile(`\$\d+\r\n|[-\r\n ]`)
 
 // TestExpressions_MatchRedis evaluates generated expressions in both Redis and the engine. For a
 // longer run, use:
 //
 //	go test -tags redis -run Expressions -rapid.checks 10000
-func TestExpressions_MatchRedis(t *testing.T) { newBench(t, 2).compareExpressions(t) }
+func TestExpressions_MatchRedis(t *testing.T) { newDiffHarness(t, 2).compareExpressions(t) }
 
-func (b *bench) compareExpressions(t *testing.T) {
-	for _, name := range slices.Sorted(maps.Keys(kinds)) {
+func (b *diffHarness) compareExpressions(t *testing.T) {
+	for _, name := range slices.Sorted(maps.Keys(expressionKinds)) {
 		t.Run(name, func(t *testing.T) {
 			property.Check(t, func(t *rapid.T) {
-				expression := kinds[name](gen{t})
+				expression := expressionKinds[name](gen{t})
 				source := "return tostring((" + expression + "))"
 				source = "math.randomseed(0) " + source
 				if strings.Contains(source, "cjson") {
@@ -175,7 +175,7 @@ func (b *bench) compareExpressions(t *testing.T) {
 // replies and the resulting data with Redis.
 func TestPrograms_MatchRedis(t *testing.T) {
 	for version := 2; version <= 3; version++ {
-		b := newBench(t, version)
+		b := newDiffHarness(t, version)
 		b.comparePrograms(t, b.data[version])
 	}
 }
@@ -189,7 +189,7 @@ return {kind, redis.call(unpack(read[kind]))}`
 
 // comparePrograms compares generated scripts with Redis. The data client must be connected to the
 // database that our side's scripts modify.
-func (b *bench) comparePrograms(t *testing.T, data *resptest.Client) {
+func (b *diffHarness) comparePrograms(t *testing.T, data *resptest.Client) {
 	property.Check(t, func(t *rapid.T) {
 		b.redis.Do("FLUSHALL")
 		data.Do("DEL", "a", "b", "c")
@@ -212,7 +212,7 @@ func (b *bench) comparePrograms(t *testing.T, data *resptest.Client) {
 // exported for package script_test, because only an external test package can import the server.
 func CompareServer(t *testing.T, address string) {
 	for version := 2; version <= 3; version++ {
-		b := newBench(t, version)
+		b := newDiffHarness(t, version)
 		b.server = resptest.Dial(t, address, fmt.Sprintf("HELLO %d", version))
 		if version == 2 {
 			b.compareExpressions(t)

@@ -191,17 +191,17 @@ const maxResultDepth = maxStack - 5
 // value writes a Lua value as RESP. Numbers are truncated to integers, as in Redis.
 func (w *replyWriter) value(v lua.LValue) {
 	// Charge for every value, because a small table can refer to the same large table many times.
-	if !w.fits("") {
+	if !w.charge("") {
 		return
 	}
 	if w.depth >= maxResultDepth {
-		w.fits("ERR reached lua stack limit")
-		w.failure("ERR reached lua stack limit")
+		w.charge("ERR reached lua stack limit")
+		w.writeError("ERR reached lua stack limit")
 		return
 	}
 	switch v := v.(type) {
 	case lua.LString:
-		if w.fits(v) {
+		if w.charge(v) {
 			w.BulkString(string(v))
 		}
 	case lua.LNumber:
@@ -217,7 +217,7 @@ func (w *replyWriter) value(v lua.LValue) {
 		}
 	case *lua.LTable:
 		w.depth++
-		w.table(w.vm.open(v))
+		w.table(w.vm.unwrap(v))
 		w.depth--
 	default:
 		w.Null()
@@ -226,11 +226,11 @@ func (w *replyWriter) value(v lua.LValue) {
 
 // charge counts a value that contains text against the script's memory limit. If it returns false,
 // the script has been stopped and its reply will be discarded.
-func (w *replyWriter) fits(text lua.LString) bool {
+func (w *replyWriter) charge(text lua.LString) bool {
 	size := valueOverhead + len(text)
 	paid := min(size, w.prepaid)
 	w.prepaid -= paid
-	return w.vm.meter.Done() == nil && w.vm.meter.fits(size-paid)
+	return w.vm.meter.Done() == nil && w.vm.meter.tryReserve(size-paid)
 }
 
 // valueOverhead is the average number of bytes that the type, length and line endings add to a
@@ -244,11 +244,11 @@ func (w *replyWriter) table(t *lua.LTable) {
 		w.array(t)
 		return
 	}
-	if text, ok := t.RawGetString("err").(lua.LString); ok && w.fits(text) {
-		w.failure(string(text))
+	if text, ok := t.RawGetString("err").(lua.LString); ok && w.charge(text) {
+		w.writeError(string(text))
 		return
 	}
-	if text, ok := t.RawGetString("ok").(lua.LString); ok && w.fits(text) {
+	if text, ok := t.RawGetString("ok").(lua.LString); ok && w.charge(text) {
 		w.Simple(oneLine(string(text)))
 		return
 	}
@@ -256,22 +256,22 @@ func (w *replyWriter) table(t *lua.LTable) {
 		w.Double(float64(f))
 		return
 	}
-	if text, ok := t.RawGetString("big_number").(lua.LString); ok && w.fits(text) {
+	if text, ok := t.RawGetString("big_number").(lua.LString); ok && w.charge(text) {
 		w.BigNumber(oneLine(string(text)))
 		return
 	}
 	if text, ok := t.RawGetString("verbatim_string").(*lua.LTable); ok {
-		text = w.vm.open(text)
+		text = w.vm.unwrap(text)
 		format, hasFormat := text.RawGetString("format").(lua.LString)
 		content, hasContent := text.RawGetString("string").(lua.LString)
-		if hasFormat && hasContent && w.fits(content) {
+		if hasFormat && hasContent && w.charge(content) {
 			// RESP3 requires the format to be exactly three bytes long, so truncate or pad it.
 			w.Verbatim((string(format[:min(len(format), 3)]) + "   ")[:3], string(content))
 			return
 		}
 	}
 	if entries, ok := t.RawGetString("map").(*lua.LTable); ok {
-		entries = w.vm.open(entries)
+		entries = w.vm.unwrap(entries)
 		w.Map(entryCount(entries))
 		for key, value := range pairs(entries) {
 			w.value(key)
@@ -280,7 +280,7 @@ func (w *replyWriter) table(t *lua.LTable) {
 		return
 	}
 	if members, ok := t.RawGetString("set").(*lua.LTable); ok {
-		members = w.vm.open(members)
+		members = w.vm.unwrap(members)
 		w.Set(entryCount(members))
 		for key := range pairs(members) {
 			w.value(key)
@@ -299,7 +299,7 @@ func (w *replyWriter) array(t *lua.LTable) {
 	}
 	// Grow the buffer once, because growing it incrementally would create four times as much
 	// garbage.
-	if size > keepBytes && w.vm.meter.fits(size) {
+	if size > maxRetainedBytes && w.vm.meter.tryReserve(size) {
 		w.Buf = slices.Grow(w.Buf, size)
 		w.prepaid += size
 	}
@@ -318,7 +318,7 @@ func entryCount(t *lua.LTable) int {
 }
 
 // writeError writes an error reply. The text must begin with the error code.
-func (w *replyWriter) failure(text string) {
+func (w *replyWriter) writeError(text string) {
 	w.Buf = fmt.Appendf(w.Buf, "-%s\r\n", oneLine(text))
 }
 

@@ -89,21 +89,21 @@ func call(at ast.Expr, name string, args ...ast.Expr) ast.Expr {
 func openCall(at ast.Expr, name string, args []ast.Expr) ast.Expr {
 	fn := &ast.IdentExpr{Value: name}
 	c := &ast.FuncCallExpr{Func: fn, Args: args, AdjustRet: true}
-	place(at, fn, c)
+	copyPosition(at, fn, c)
 	return c
 }
 
 // copyPosition gives new nodes the line numbers of src, so that errors point to the original code.
-func place(at ast.PositionHolder, nodes ...ast.PositionHolder) {
+func copyPosition(src ast.PositionHolder, nodes ...ast.PositionHolder) {
 	for _, n := range nodes {
-		n.SetLine(at.Line())
-		n.SetLastLine(at.LastLine())
+		n.SetLine(src.Line())
+		n.SetLastLine(src.LastLine())
 	}
 }
 
 // replace rewrites the given expressions in place, skipping any that are nil.
-func (r *rewriter) replace(places ...*ast.Expr) {
-	for _, e := range places {
+func (r *rewriter) replace(exprs ...*ast.Expr) {
+	for _, e := range exprs {
 		if *e != nil {
 			*e = r.expr(*e)
 		}

@@ -23,7 +23,7 @@ func (vm *machine) run(w *resp.Writer, s *Script, in *Input) error {
 	var failure *lua.ApiError
 	arguments := 0
 	switch {
-	case !vm.meter.fits(listBytes(in.Keys) + listBytes(in.Args)):
+	case !vm.meter.tryReserve(listBytes(in.Keys) + listBytes(in.Args)):
 		failure = &lua.ApiError{Object: lua.LNil}
 	// This is an EVAL script, as opposed to a library function.
 	case s.function == "":
@@ -56,7 +56,7 @@ func (vm *machine) run(w *resp.Writer, s *Script, in *Input) error {
 		return ErrQuota
 	}
 	text := vm.errorText(failure) + " script: " + s.digest + ", on " + vm.position + "."
-	(&replyWriter{Writer: w, vm: vm}).failure(text)
+	(&replyWriter{Writer: w, vm: vm}).writeError(text)
 	if vm.meter.stopped != nil {
 		return &StopError{vm.meter.stopped}
 	}
@@ -81,7 +81,7 @@ func (vm *machine) errorText(failure *lua.ApiError) string {
 	if !ok {
 		return "ERR " + shortError(vm.describeValue(failure.Object))
 	}
-	if text, ok := toText(vm.open(t).RawGetString("err")); ok {
+	if text, ok := toText(vm.unwrap(t).RawGetString("err")); ok {
 		return shortError(text)
 	}
 	return "ERR unknown error"

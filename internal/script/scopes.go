@@ -28,8 +28,8 @@ func mark(at ast.Stmt, name string) ast.Stmt {
 
 // markScope wraps a statement that contains blocks in begin and end markers.
 func markScope(s ast.Stmt) ast.Stmt {
-	if choice, ok := s.(*ast.IfStmt); ok && len(choice.Else) > 0 {
-		choice.Else = slices.Insert(choice.Else, 0, mark(s, elseMark))
+	if ifStmt, ok := s.(*ast.IfStmt); ok && len(ifStmt.Else) > 0 {
+		ifStmt.Else = slices.Insert(ifStmt.Else, 0, mark(s, elseMark))
 	}
 	b := newBlock(s)
 	b.Stmts = []ast.Stmt{mark(s, beginMark), s, mark(s, endMark)}
@@ -39,21 +39,21 @@ func markScope(s ast.Stmt) ast.Stmt {
 // endScopes corrects the end of each local variable's scope in p, and replaces the markers'
 // instructions with filler.
 func endScopes(p *lua.FunctionProto) {
-	var all, open []*lua.DbgLocalInfo
+	var locals, open []*lua.DbgLocalInfo
 	var begins []int // for each open block, the index of its first variable in open
 	for _, v := range p.DbgLocals {
 		switch v.Name {
 		case beginMark, loopMark:
 		case elseMark, endMark:
 			last := len(begins) - 1
-			for _, ended := range open[begins[last]:] {
-				ended.EndPc = v.StartPc
+			for _, local := range open[begins[last]:] {
+				local.EndPc = v.StartPc
 			}
 			open = open[:begins[last]]
 			begins = begins[:last]
 		default:
 			v.EndPc = len(p.Code)
-			all = append(all, v)
+			locals = append(locals, v)
 			open = append(open, v)
 			continue
 		}
@@ -62,5 +62,5 @@ func endScopes(p *lua.FunctionProto) {
 		}
 		p.Code[v.StartPc-1] = filler
 	}
-	p.DbgLocals = all
+	p.DbgLocals = locals
 }

@@ -40,7 +40,7 @@ func (r *rewriter) stmt(s ast.Stmt) ast.Stmt {
 	case *ast.AssignStmt:
 		r.exprs(s.Lhs)
 		r.exprs(s.Rhs)
-		return assignment(s)
+		return rewriteAssignment(s)
 	case *ast.LocalAssignStmt:
 		r.exprs(s.Exprs)
 		hideFromInitializer(s)
@@ -65,7 +65,7 @@ func (r *rewriter) stmt(s ast.Stmt) ast.Stmt {
 		return r.loop(s, &s.Stmts)
 	case *ast.GenericForStmt:
 		r.exprs(s.Exprs)
-		return r.loop(iteration(s), &s.Stmts)
+		return r.loop(rewriteGenericFor(s), &s.Stmts)
 	case *ast.BreakStmt:
 		r.breaks = true
 	case *ast.FuncDefStmt:
@@ -88,12 +88,12 @@ type block struct {
 
 func newBlock(at ast.Stmt) *block {
 	b := new(block)
-	place(at, b)
+	copyPosition(at, b)
 	return b
 }
 
 func (b *block) add(s ast.Stmt) {
-	place(b, s)
+	copyPosition(b, s)
 	b.Stmts = append(b.Stmts, s)
 }
 
@@ -105,7 +105,7 @@ func (b *block) declare(n int, values ...ast.Expr) []ast.Expr {
 	for i := range variables {
 		b.temporaries++
 		name := &ast.IdentExpr{Value: temporaryPrefix + strconv.Itoa(b.temporaries) + ")"}
-		place(b, name)
+		copyPosition(b, name)
 		declaration.Names = append(declaration.Names, name.Value)
 		variables[i] = name
 	}
@@ -116,7 +116,7 @@ func (b *block) declare(n int, values ...ast.Expr) []ast.Expr {
 // rewriteAssignment rewrites s so that all expressions are evaluated before any variable is
 // changed. This is necessary because gopher-lua uses a local variable on the left-hand side as a
 // scratch register.
-func assignment(s *ast.AssignStmt) ast.Stmt {
+func rewriteAssignment(s *ast.AssignStmt) ast.Stmt {
 	if len(s.Lhs) == 1 && len(s.Rhs) == 1 {
 		// Without this, a call could overwrite the locals that follow the target.
 		setSingle(s.Rhs[0], false)
@@ -150,7 +150,7 @@ func hideFromInitializer(s *ast.LocalAssignStmt) {
 	}
 	if _, ok := s.Exprs[0].(*ast.FunctionExpr); ok {
 		extra := &ast.NilExpr{}
-		place(s, extra)
+		copyPosition(s, extra)
 		s.Exprs = append(s.Exprs, extra)
 	}
 }
@@ -158,7 +158,7 @@ func hideFromInitializer(s *ast.LocalAssignStmt) {
 // rewriteGenericFor rewrites a generic for loop so that all three control values are initialized.
 // Unless the values come from a single call, gopher-lua initializes only as many as the loop has
 // variables.
-func iteration(s *ast.GenericForStmt) ast.Stmt {
+func rewriteGenericFor(s *ast.GenericForStmt) ast.Stmt {
 	if c, ok := s.Exprs[0].(*ast.FuncCallExpr); ok && len(s.Exprs) == 1 && !c.AdjustRet {
 		return s
 	}

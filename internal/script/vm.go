@@ -98,7 +98,7 @@ func newVM(o Options, shared natives) *machine {
 	vm.library("coroutine")
 	vm.library("bit")
 	vm.library("struct")
-	vm.library("cmsgpack", messageFields...)
+	vm.library("cmsgpack", msgpackFields...)
 	vm.openJSON()
 	vm.openRedis(o.Version)
 	vm.openStrings()
@@ -110,8 +110,8 @@ func newVM(o Options, shared natives) *machine {
 
 // library installs the named library as a read-only global table that contains its native functions
 // and any additional fields.
-func (vm *machine) library(name string, more ...field) {
-	vm.globals.RawSetString(name, vm.seal(vm.module(vm.natives[name], more...)))
+func (vm *machine) library(name string, fields ...field) {
+	vm.globals.RawSetString(name, vm.seal(vm.module(vm.natives[name], fields...)))
 }
 
 type field struct {
@@ -120,12 +120,12 @@ type field struct {
 }
 
 // module returns a new table that contains the given functions and fields.
-func (vm *machine) module(functions map[string]*lua.LFunction, more ...field) *lua.LTable {
-	t := vm.state.CreateTable(0, len(functions)+len(more))
+func (vm *machine) module(functions map[string]*lua.LFunction, fields ...field) *lua.LTable {
+	t := vm.state.CreateTable(0, len(functions)+len(fields))
 	for _, name := range slices.Sorted(maps.Keys(functions)) { // sorted, because pairs uses insertion order
 		t.RawSetString(name, functions[name])
 	}
-	for _, f := range more {
+	for _, f := range fields {
 		t.RawSetString(f.name, f.value)
 	}
 	return t
@@ -135,13 +135,13 @@ func (vm *machine) module(functions map[string]*lua.LFunction, more ...field) *l
 // proxy is an empty table whose metatable forwards reads to content and rejects writes. Functions
 // that bypass metatables, such as pairs and rawget, must call unwrap to reach the contents.
 func (vm *machine) seal(content *lua.LTable) *lua.LTable {
-	facade := vm.state.CreateTable(0, 0)
+	proxy := vm.state.CreateTable(0, 0)
 	meta := vm.state.CreateTable(0, 2)
 	meta.RawSetString("__index", content)
 	meta.RawSetString("__newindex", native(rejectChange))
-	facade.Metatable = meta
-	vm.sealed[facade] = content
-	return facade
+	proxy.Metatable = meta
+	vm.sealed[proxy] = content
+	return proxy
 }
 
 func rejectChange(L thread) int {
@@ -153,7 +153,7 @@ const readOnly = "Attempt to modify a readonly table"
 
 // unwrap returns the contents of a read-only proxy (see seal) or a frozen table (see instance). It
 // returns any other table unchanged.
-func (vm *machine) open(t *lua.LTable) *lua.LTable {
+func (vm *machine) unwrap(t *lua.LTable) *lua.LTable {
 	if t.Metatable == lua.LNil {
 		return t
 	}
@@ -168,7 +168,7 @@ func (vm *machine) open(t *lua.LTable) *lua.LTable {
 
 // ensureWritable must be called before a native function modifies t. It thaws a frozen table. For a
 // read-only table, it raises the same error that Redis raises from a C function.
-func (L thread) writable(t *lua.LTable) {
+func (L thread) ensureWritable(t *lua.LTable) {
 	L.thaw(t)
 	if t.Metatable != lua.LNil && L.sealed[t] != nil {
 		L.raiseText(readOnly)
@@ -228,7 +228,7 @@ func (L thread) protect(args, results int) *lua.ApiError {
 // handler, and then calls its first argument with the remaining ones.
 func guard(L thread) int {
 	L.Panic = L.errorHook
-	defer L.repair()
+	defer L.recoverPanic()
 	L.invoke(L.GetTop()-1, lua.MultRet)
 	return L.GetTop()
 }
@@ -236,7 +236,7 @@ func guard(L thread) int {
 // recoverPanic converts a Go panic inside gopher-lua to an ordinary Lua error. The only expected
 // panic is a call stack overflow. A panic with a value of an unexpected type also marks the machine
 // as broken.
-func (L thread) repair() {
+func (L thread) recoverPanic() {
 	switch r := recover().(type) {
 	case nil:
 	case *lua.ApiError:

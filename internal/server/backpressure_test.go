@@ -45,17 +45,17 @@ func TestBackpressure_SmallInputCannotCauseUnboundedOutput(t *testing.T) {
 					}
 				}
 				conn.Session.Input(input)
-				taken := 0
-				for taken < gets*size {
+				drained := 0
+				for drained < gets*size {
 					out := conn.Discard()
 					if out == 0 {
-						t.Fatalf("%s: the session stalled after %d bytes of output", protocol, taken)
+						t.Fatalf("%s: the session stalled after %d bytes of output", protocol, drained)
 					}
 					if out > session.PauseOutput+2*size {
 						t.Fatalf("%s: the session buffered %d bytes of output, want at most %d",
 							protocol, out, session.PauseOutput+2*size)
 					}
-					taken += out
+					drained += out
 					conn.Session.Resume()
 				}
 				if conn.Session.Paused || len(conn.Session.Out.Buf) > 0 {
@@ -117,15 +117,15 @@ func TestBackpressure_ContinuousInputIsNotDisconnected(t *testing.T) {
 	c.Exchange("PI")
 	for range 100 {
 		resptest.Check(t, c.Exchange("NG\r\nPI"), "+PONG")
-		if why := reaped(h, c, time.Second); why != "" {
-			t.Fatalf("an active connection was closed with reason %s", why)
+		if reason := advanceAndReap(h, c, time.Second); reason != "" {
+			t.Fatalf("an active connection was closed with reason %s", reason)
 		}
 	}
-	if why := reaped(h, c, 31*time.Second); why != "frame_timeout" {
-		t.Errorf("after 31s in one command, close reason = %q, want frame_timeout", why)
+	if reason := advanceAndReap(h, c, 31*time.Second); reason != "frame_timeout" {
+		t.Errorf("after 31s in one command, close reason = %q, want frame_timeout", reason)
 	}
-	if why := reaped(h, c, time.Second); why != "" {
-		t.Errorf("the connection was closed a second time, with reason %s", why)
+	if reason := advanceAndReap(h, c, time.Second); reason != "" {
+		t.Errorf("the connection was closed a second time, with reason %s", reason)
 	}
 }
 
@@ -149,16 +149,16 @@ func TestFrameTimeout_ExcludesServerProcessingTime(t *testing.T) {
 	c.Exchange("PI")
 	fast := c.Session.FrontEnd
 	c.Session.FrontEnd = slowFrontEnd{fast, func() {
-		if why := reaped(h, c, time.Minute); why != "" {
+		if why := advanceAndReap(h, c, time.Minute); why != "" {
 			t.Errorf("the connection was closed during a slow command: %s", why)
 		}
 	}}
 	c.Exchange("NG\r\nPI")
 	c.Session.FrontEnd = fast
-	if why := reaped(h, c, 29*time.Second); why != "" {
+	if why := advanceAndReap(h, c, 29*time.Second); why != "" {
 		t.Errorf("the connection was closed 29s after a slow command: %s", why)
 	}
-	if why := reaped(h, c, 2*time.Second); why != "frame_timeout" {
+	if why := advanceAndReap(h, c, 2*time.Second); why != "frame_timeout" {
 		t.Errorf("after 31s in the next command, close reason = %q, want frame_timeout", why)
 	}
 }
@@ -172,8 +172,8 @@ func TestBackpressure_PendingReplyIsNotReusedBeforeDelivery(t *testing.T) {
 	c.Try("SET a 1", "SET b 2", "SET c 3")
 	p.Commit(3)
 	first := c.Session.Queue.Head
-	waits := map[*session.PendingReply]bool{<-c.Delivered: true, <-c.Delivered: true, <-c.Delivered: true}
-	for w := range waits {
+	pending := map[*session.PendingReply]bool{<-c.Delivered: true, <-c.Delivered: true, <-c.Delivered: true}
+	for w := range pending {
 		if w != first {
 			c.Session.Complete(w)
 		}
@@ -192,7 +192,7 @@ func TestBackpressure_LoginReplyIsSentBeforeAProtocolError(t *testing.T) {
 	h := newAuthHarness(t, harness.Options{})
 	c := h.Connect()
 	resptest.Check(t, c.Exchange("AUTH root root\r\n*1\r\nx"), "+OK", "-ERR Protocol error: expected '$', got 'x'")
-	if !(&session.Connection{Session: c.Session}).State().Over() || c.Session.Queue.Open != 0 {
+	if !(&session.Connection{Session: c.Session}).State().Finished() || c.Session.Queue.Open != 0 {
 		t.Error("the session is still active after a protocol error")
 	}
 }

@@ -58,16 +58,16 @@ func TestBLPop_BlockedClientIsReleased(t *testing.T) {
 // blocked client instead.
 func TestBLPop_DisconnectedClientDoesNotConsumeAnElement(t *testing.T) {
 	onServers(t, func(t *testing.T, h *harness.Harness) {
-		gone := dialRESP(h)
+		disconnected := dialRESP(h)
 		next := dialRESP(h)
-		other := dialRESP(h)
-		gone.Send("BLPOP a 0")
+		producer := dialRESP(h)
+		disconnected.Send("BLPOP a 0")
 		h.AwaitBlocked(1)
 		next.Send("BLPOP a 0")
 		h.AwaitBlocked(2)
-		gone.Close()
+		disconnected.Close()
 		h.AwaitBlocked(1)
-		other.Want(1, "RPUSH a 1")
+		producer.Want(1, "RPUSH a 1")
 		next.WantNext([]any{"a", "1"})
 	})
 }

@@ -50,7 +50,7 @@ func TestBufferLimit_RejectsAConnectionThatBuffersTooMuch(t *testing.T) {
 			h := harness.New(t, smallBuffers())
 			hog := h.Connect()
 			other := h.Connect()
-			idle := h.Server.Buffers.Used()
+			baseline := h.Server.Buffers.Used()
 			reply := hog.Exchange(test.first)
 			for i := 0; i < 300 && !strings.Contains(reply, "buffer-limit"); i++ {
 				reply = hog.Exchange(test.again)
@@ -69,8 +69,8 @@ func TestBufferLimit_RejectsAConnectionThatBuffersTooMuch(t *testing.T) {
 			}
 			hog.DoAll("UNWATCH", "SCRIPT FLUSH")
 			other.Do("SCRIPT FLUSH")
-			if used := h.Server.Buffers.Used(); used != idle {
-				t.Errorf("%d bytes are still charged after cleanup, want 0", used-idle)
+			if used := h.Server.Buffers.Used(); used != baseline {
+				t.Errorf("%d bytes are still charged after cleanup, want 0", used-baseline)
 			}
 		})
 	}
@@ -125,11 +125,11 @@ func TestBufferLimit_EvictsTheConnectionThatHoldsTheMost(t *testing.T) {
 						(h.Engine.Running.Len() > 0 && h.Server.Buffers.Used() > 2<<20)
 				})
 				// Leave only 100 KiB free, which is too little for the 200 KiB value.
-				others := h.Server.Buffers.Available() - 100<<10
-				h.Server.Buffers.Add(int(others))
+				filler := h.Server.Buffers.Available() - 100<<10
+				h.Server.Buffers.Add(int(filler))
 				other.Want("+OK", "SET k", strings.Repeat("x", 200<<10))
 				suite.Eventually(t, "the memory to be freed",
-					func() bool { return h.Server.Buffers.Used() < others+1<<20 })
+					func() bool { return h.Server.Buffers.Used() < filler+1<<20 })
 			})
 		})
 	}

@@ -59,13 +59,13 @@ func TestClientKill_DisconnectsTheClient(t *testing.T) {
 // output to the monitoring session.
 func TestMonitor_ShowsCommandsFromOtherClients(t *testing.T) {
 	h := harness.New(t, harness.Options{})
-	watching := h.Connect()
+	monitor := h.Connect()
 	other := h.Connect()
-	watching.Want("+OK", "MONITOR")
+	monitor.Want("+OK", "MONITOR")
 	other.DoAll("SELECT 2", "SET k \"a\\r\\n\"", "AUTH secret", "CONFIG GET save", "MULTI", "GET k", "DISCARD")
-	watching.Session.Complete(<-watching.Delivered)
-	watching.Collect()
-	lines := strings.Split(strings.TrimSuffix(watching.Take(), "\r\n"), "\r\n")
+	monitor.Session.Complete(<-monitor.Delivered)
+	monitor.Collect()
+	lines := strings.Split(strings.TrimSuffix(monitor.Take(), "\r\n"), "\r\n")
 	want := []string{`"SELECT" "2"`, `"SET" "k" "a\r\n"`, `"MULTI"`, `"DISCARD"`}
 	if len(lines) != len(want) {
 		t.Fatalf("MONITOR showed %q, want %q", lines, want)
@@ -76,12 +76,12 @@ func TestMonitor_ShowsCommandsFromOtherClients(t *testing.T) {
 		}
 	}
 	other.Do(`EVAL "return redis.call('GET', KEYS[1])" 1 k`)
-	watching.Session.Complete(<-watching.Delivered)
-	watching.Collect()
-	if text := watching.Take(); !strings.Contains(text, ` [2 lua] "GET" "k"`) {
+	monitor.Session.Complete(<-monitor.Delivered)
+	monitor.Collect()
+	if text := monitor.Take(); !strings.Contains(text, ` [2 lua] "GET" "k"`) {
 		t.Errorf("MONITOR showed %q, want the GET issued by the script", text)
 	}
-	watching.Do("RESET")
+	monitor.Do("RESET")
 	if other.Do("GET k"); h.Server.Redis().Hooks.Active.Load() {
 		t.Error("the MONITOR hook is still active after RESET")
 	}
@@ -116,23 +116,23 @@ func TestClientPause_MakesClientsWait(t *testing.T) {
 		h := harness.New(t, harness.Options{})
 		listen(h, driver)
 
-		began := time.Now()
+		start := time.Now()
 		pipeline(h, func(p *resptest.Pipeline) {
 			p.Want("+OK", "CLIENT PAUSE 100 WRITE")
 			p.Want(nil, "GET a")
 			p.Want("+OK", "SET a 1")
 			p.Want("1", "GET a")
 		})
-		if took := time.Since(began); took < 100*time.Millisecond {
+		if took := time.Since(start); took < 100*time.Millisecond {
 			t.Errorf("the paused write took %v, want at least 100ms", took)
 		}
-		began = time.Now()
+		start = time.Now()
 		pipeline(h, func(p *resptest.Pipeline) {
 			p.Want("+OK", "CLIENT PAUSE 100000")
 			p.Want("+OK", "CLIENT UNPAUSE")
 			p.Want("1", "GET a")
 		})
-		if took := time.Since(began); took > 50*time.Second {
+		if took := time.Since(start); took > 50*time.Second {
 			t.Errorf("a read after CLIENT UNPAUSE took %v, want no delay", took)
 		}
 	})

@@ -57,7 +57,7 @@ func pipelinesWithPeers(t *testing.T, ballast int) {
 		c.Do("DEL " + strings.Join(keys, " "))
 		var input []byte
 		var want strings.Builder
-		var asked []string
+		var sent []string
 		for range rapid.IntRange(1, 60).Draw(rt, "commands") {
 			args := drawCommand(rt)
 			// Skip the FLUSH commands, which the node handles itself, and GETX, whose expected
@@ -81,11 +81,11 @@ func pipelinesWithPeers(t *testing.T, ballast int) {
 			}
 			input = appendCommand(input, args, rapid.Bool().Draw(rt, "line"))
 			want.WriteString(m.do(args))
-			asked = append(asked, fmt.Sprintf("%.60q", args))
+			sent = append(sent, fmt.Sprintf("%.60q", args))
 		}
 		rng := rand.New(rand.NewPCG(rapid.Uint64().Draw(rt, "interleaving"), 0))
 		if got := drive(c, rng, input); got != want.String() {
-			rt.Fatalf("got %.300q\nwant %.300q\n%s", got, want.String(), strings.Join(asked, "\n"))
+			rt.Fatalf("got %.300q\nwant %.300q\n%s", got, want.String(), strings.Join(sent, "\n"))
 		}
 		if c.CopiedBytes() != 0 {
 			rt.Fatalf("CopiedBytes() = %d after all reads completed, want 0", c.CopiedBytes())
@@ -113,8 +113,8 @@ func TestCluster_WaitingReadsCannotCauseUnboundedOutput(t *testing.T) {
 			}
 		}
 		conn.Session.Input(input)
-		taken := 0
-		for taken < gets*size {
+		drained := 0
+		for drained < gets*size {
 			for reads, _ := p.Waiting(); reads > 0; reads, _ = p.Waiting() {
 				p.Grant(0, nil)
 			}
@@ -125,9 +125,9 @@ func TestCluster_WaitingReadsCannotCauseUnboundedOutput(t *testing.T) {
 			out := conn.Discard()
 			if out == 0 || out > session.PauseOutput+2*size {
 				t.Fatalf("%s: got %d bytes of output after draining %d, want a non-zero amount within "+
-					"the output limit", name, out, taken)
+					"the output limit", name, out, drained)
 			}
-			taken += out
+			drained += out
 		}
 		conn.Session.Resume()
 		if !conn.Session.Idle() || conn.Session.Queue.Head != nil || h.Server.InFlight.Load() != 0 {
@@ -143,20 +143,20 @@ func TestCluster_WaitingReadsCannotCauseUnboundedOutput(t *testing.T) {
 func TestRedirections_MatchRedis(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.Connect()
-	here := h.KeyIn(0)
-	there := h.KeyIn(1)
-	nowhere := h.KeyIn(2)
-	unknown := h.KeyIn(3)
+	localKey := h.KeyIn(0)
+	remoteKey := h.KeyIn(1)
+	leaderlessKey := h.KeyIn(2)
+	noAddrKey := h.KeyIn(3)
 	p.SetLeader("10.0.0.2:7000", 1)
 	p.RemoveLeader(2)
 	p.SetLeader("", 3)
-	moved := fmt.Sprintf("-MOVED %d 10.0.0.2:7000\r\n", ring.Slot([]byte(there)))
+	moved := fmt.Sprintf("-MOVED %d 10.0.0.2:7000\r\n", ring.Slot([]byte(remoteKey)))
 	const down = "-CLUSTERDOWN partition 2 has no leader at present, so nothing was executed; a majority of its replicas may be unavailable\r\n"
-	const again = "-TRYAGAIN The partition's leader is changing, or its address is not known yet; try again in a moment\r\n"
+	const tryAgain = "-TRYAGAIN The partition's leader is changing, or its address is not known yet; try again in a moment\r\n"
 	for command, want := range map[string]string{
-		"GET " + there: moved, "SET " + there + " v": moved, "TTL " + there: moved, "DEL {" + there + "}1 {" +
-			there + "}2": moved, "MGET " + there: moved,
-		"GET " + nowhere: down, "INCR " + nowhere: down, "GET " + unknown: again, "SET " + unknown + " v": again,
+		"GET " + remoteKey: moved, "SET " + remoteKey + " v": moved, "TTL " + remoteKey: moved, "DEL {" + remoteKey + "}1 {" +
+			remoteKey + "}2": moved, "MGET " + remoteKey: moved,
+		"GET " + leaderlessKey: down, "INCR " + leaderlessKey: down, "GET " + noAddrKey: tryAgain, "SET " + noAddrKey + " v": tryAgain,
 		"MSET a 1 b": "-ERR wrong number of arguments for 'mset' command\r\n",
 		"ASKING":     "+OK\r\n", "PING": "+PONG\r\n",
 	} {
@@ -165,16 +165,16 @@ func TestRedirections_MatchRedis(t *testing.T) {
 		}
 	}
 	p.SetLeader("[2001:db8::7]:7000", 1)
-	got, want := c.Try("GET "+there), fmt.Sprintf("-MOVED %d 2001:db8::7:7000\r\n", ring.Slot([]byte(there)))
+	got, want := c.Try("GET "+remoteKey), fmt.Sprintf("-MOVED %d 2001:db8::7:7000\r\n", ring.Slot([]byte(remoteKey)))
 	if got != want {
 		t.Errorf("GET with an IPv6 leader = %q, want %q", got, want)
 	}
 	// A redirection that is pipelined after a waiting command must stay in order.
-	c.Try("GET "+here, "GET "+nowhere, "SET "+there+" v", "GET "+h.KeyIn(4))
+	c.Try("GET "+localKey, "GET "+leaderlessKey, "SET "+remoteKey+" v", "GET "+h.KeyIn(4))
 	p.Grant(0, nil)
 	c.Poll()
 	p.Grant(0, partition.NoLeaderError(2))
-	got, want = c.Ready(), "$-1\r\n"+down+fmt.Sprintf("-MOVED %d 2001:db8::7:7000\r\n", ring.Slot([]byte(there)))+down
+	got, want = c.Ready(), "$-1\r\n"+down+fmt.Sprintf("-MOVED %d 2001:db8::7:7000\r\n", ring.Slot([]byte(remoteKey)))+down
 	if got != want {
 		t.Errorf("pipelined replies = %q, want %q", got, want)
 	}
@@ -187,35 +187,35 @@ func TestReadLevel_IsSetPerConnection(t *testing.T) {
 	p.SetLeader("10.0.0.2:7000", 1)
 	p.Change(func() { p.NoReplica[2] = true })
 	p.Change(func() { p.HasLease = true })
-	here := h.KeyIn(0)
-	there := h.KeyIn(1)
-	gone := h.KeyIn(2)
+	localKey := h.KeyIn(0)
+	remoteKey := h.KeyIn(1)
+	noReplicaKey := h.KeyIn(2)
 	c := h.Connect()
-	moved := fmt.Sprintf("-MOVED %d 10.0.0.2:7000", ring.Slot([]byte(there)))
+	moved := fmt.Sprintf("-MOVED %d 10.0.0.2:7000", ring.Slot([]byte(remoteKey)))
 	for _, step := range []struct {
 		commands string
 		want     any
 		asked    []harness.ReadBarrier
 	}{
 		{"VEGA CONSISTENCY", "lease", nil},
-		{"GET " + there, moved, []harness.ReadBarrier{{Partition: 1, Level: wire.Lease}}},
+		{"GET " + remoteKey, moved, []harness.ReadBarrier{{Partition: 1, Level: wire.Lease}}},
 		{"READONLY", "+OK", nil},
 		{"VEGA CONSISTENCY", "local", nil},
-		{"GET " + there, nil, []harness.ReadBarrier{{Partition: 1, Level: wire.Local}}},
-		{"GET " + gone, "-CLUSTERDOWN " + partition.ErrNotHere.Error(),
+		{"GET " + remoteKey, nil, []harness.ReadBarrier{{Partition: 1, Level: wire.Local}}},
+		{"GET " + noReplicaKey, "-CLUSTERDOWN " + partition.ErrNotHere.Error(),
 			[]harness.ReadBarrier{{Partition: 2, Level: wire.Local}}},
-		{"SET " + there + " v", moved, nil},
+		{"SET " + remoteKey + " v", moved, nil},
 		{"VEGA CONSISTENCY bounded 250", "+OK", nil},
 		{"VEGA CONSISTENCY", "bounded 250", nil},
-		{"GET " + there, nil, []harness.ReadBarrier{{Partition: 1, Level: wire.Bounded, Arg: 250}}},
+		{"GET " + remoteKey, nil, []harness.ReadBarrier{{Partition: 1, Level: wire.Bounded, Arg: 250}}},
 		{"VEGA CONSISTENCY LEASE", "+OK", nil},
-		{"GET " + here, nil, []harness.ReadBarrier{{Partition: 0, Level: wire.Lease}}},
-		{"GET " + there, moved, []harness.ReadBarrier{{Partition: 1, Level: wire.Lease}}},
+		{"GET " + localKey, nil, []harness.ReadBarrier{{Partition: 0, Level: wire.Lease}}},
+		{"GET " + remoteKey, moved, []harness.ReadBarrier{{Partition: 1, Level: wire.Lease}}},
 		{"READWRITE", "+OK", nil},
 		{"VEGA CONSISTENCY default", "+OK", nil},
-		{"GET " + there, moved, []harness.ReadBarrier{{Partition: 1, Level: wire.Lease}}},
+		{"GET " + remoteKey, moved, []harness.ReadBarrier{{Partition: 1, Level: wire.Lease}}},
 		{"CONFIG SET read-consistency bounded read-max-age 2s", "+OK", nil},
-		{"GET " + there, nil, []harness.ReadBarrier{{Partition: 1, Level: wire.Bounded, Arg: 2000}}},
+		{"GET " + remoteKey, nil, []harness.ReadBarrier{{Partition: 1, Level: wire.Bounded, Arg: 2000}}},
 		{"CONFIG SET read-consistency linearizable", "+OK", nil},
 		{"VEGA CONSISTENCY strict",
 			"-ERR unknown level 'strict': use linearizable, lease, session, bounded <ms>, local or default", nil},

@@ -57,15 +57,15 @@ func BenchmarkCollections(b *testing.B) {
 
 // pipelinesOf builds pipelines of 100 requests from a template. It generates one request for each
 // integer below numbers, in a scattered order, by substituting the integer for every "#".
-func pipelinesOf(request string, numbers int) (all [][]byte) {
+func pipelinesOf(request string, numbers int) (pipelines [][]byte) {
 	if request == "" {
 		return nil
 	}
-	all = make([][]byte, numbers/100)
+	pipelines = make([][]byte, numbers/100)
 	for i := range numbers {
 		// Multiplying by a large prime permutes the integers.
 		number := fmt.Sprintf("%012d", uint64(i)*2_654_435_761%uint64(numbers))
-		all[i/100] = append(all[i/100], resptest.Command(strings.ReplaceAll(request, "#", number))...)
+		pipelines[i/100] = append(pipelines[i/100], resptest.Command(strings.ReplaceAll(request, "#", number))...)
 	}
-	return all
+	return pipelines
 }

@@ -36,22 +36,22 @@ func TestConformance_SessionRepliesMatchRedis(t *testing.T) {
 				}
 				datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 					if d.Cmd == "advance" {
-						by, err := time.ParseDuration(d.CmdArgs[0].Key)
+						duration, err := time.ParseDuration(d.CmdArgs[0].Key)
 						if err != nil {
 							d.Fatalf(t, "%v", err)
 						}
-						conns[0].Harness.Clock.Advance(by)
-						conns[1].Harness.Clock.Advance(by)
+						conns[0].Harness.Clock.Advance(duration)
+						conns[1].Harness.Clock.Advance(duration)
 						return ""
 					}
 					var out strings.Builder
 					for line := range strings.Lines(d.Input) {
 						line = strings.TrimSuffix(line, "\n") + "\r\n"
-						two := conns[0].Exchange(line)
-						three := conns[1].Exchange(line)
-						out.WriteString(strconv.Quote(two))
-						if two != three {
-							out.WriteString(" | " + strconv.Quote(three))
+						resp2 := conns[0].Exchange(line)
+						resp3 := conns[1].Exchange(line)
+						out.WriteString(strconv.Quote(resp2))
+						if resp2 != resp3 {
+							out.WriteString(" | " + strconv.Quote(resp3))
 						}
 						out.WriteByte('\n')
 					}

@@ -21,7 +21,7 @@ import (
 
 // openDescriptors returns the number of file descriptors that the process has open, and what each
 // one refers to.
-func openDescriptors(t *testing.T) (n int, what []string) {
+func openDescriptors(t *testing.T) (n int, targets []string) {
 	t.Helper()
 	entries, err := os.ReadDir("/proc/self/fd")
 	if err != nil {
@@ -29,9 +29,9 @@ func openDescriptors(t *testing.T) (n int, what []string) {
 	}
 	for _, e := range entries {
 		target, _ := os.Readlink("/proc/self/fd/" + e.Name())
-		what = append(what, target)
+		targets = append(targets, target)
 	}
-	return len(entries), what
+	return len(entries), targets
 }
 
 // This test stops the server while connections are in every possible state (idle, in the middle of
@@ -67,9 +67,9 @@ func TestEventLoop_NoDescriptorIsLeaked(t *testing.T) {
 			conn.Close()
 		}
 		suite.Eventually(t, "all descriptors are closed", func() bool {
-			n, what := openDescriptors(t)
-			return n <= before || strings.Count(strings.Join(what, " "),
-				"socket:")+strings.Count(strings.Join(what, " "), "eventfd") == 0
+			n, targets := openDescriptors(t)
+			return n <= before || strings.Count(strings.Join(targets, " "),
+				"socket:")+strings.Count(strings.Join(targets, " "), "eventfd") == 0
 		})
 	})
 }
@@ -77,7 +77,7 @@ func TestEventLoop_NoDescriptorIsLeaked(t *testing.T) {
 // This test measures the memory held by connections that have run commands and are now idle. The
 // clients are raw file descriptors, so all of the measured memory belongs to the server.
 func TestEventLoop_IdleConnectionIsCheap(t *testing.T) {
-	const each = 8 << 10
+	const maxBytesPerConn = 8 << 10
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
 		t.Fatal(err)
@@ -114,7 +114,7 @@ func TestEventLoop_IdleConnectionIsCheap(t *testing.T) {
 	}
 	defer func() { t.Logf("%d of %d commands were served", h.Server.Stats().Calls, 102*n) }()
 	suite.Eventually(t, "all commands are served", func() bool { return h.Server.Stats().Calls == uint64(102*n) })
-	working := memoryInUse()
+	active := memoryInUse()
 	// Run the reaper, which frees the buffers of idle connections.
 	h.Clock.Advance(2 * session.TrimAfter)
 	h.Server.ReapAll(h.Server.NowMs())
@@ -132,12 +132,12 @@ func TestEventLoop_IdleConnectionIsCheap(t *testing.T) {
 	}
 	fds = nil
 	suite.Eventually(t, "all connections are closed", func() bool { return len(h.Server.Sessions.Open()) == 0 })
-	before := memoryInUse()
+	baseline := memoryInUse()
 	t.Logf("%d connections hold %d bytes each when idle, and %d right after their commands",
-		n, (idle-before)/int64(n),
-		(working-before)/int64(n))
-	if (idle-before)/int64(n) > each {
-		t.Errorf("an idle connection holds %d bytes, want at most %d", (idle-before)/int64(n), each)
+		n, (idle-baseline)/int64(n),
+		(active-baseline)/int64(n))
+	if (idle-baseline)/int64(n) > maxBytesPerConn {
+		t.Errorf("an idle connection holds %d bytes, want at most %d", (idle-baseline)/int64(n), maxBytesPerConn)
 	}
 }
 

@@ -73,9 +73,9 @@ func FuzzSession(f *testing.F) {
 			out = append(out, c.Take()...)
 		}
 		runtime.ReadMemStats(&after)
-		if got, most := after.TotalAlloc-before.TotalAlloc, fuzzAllocBase+fuzzAllocPerInput*uint64(len(data))+fuzzAllocPerOutput*uint64(len(out)); got > most {
+		if got, limit := after.TotalAlloc-before.TotalAlloc, fuzzAllocBase+fuzzAllocPerInput*uint64(len(data))+fuzzAllocPerOutput*uint64(len(out)); got > limit {
 			t.Errorf("%d bytes of input and %d of output allocated %d bytes, want at most %d", len(data),
-				len(out), got, most)
+				len(out), got, limit)
 		}
 		if err := wellFormed(c.Session.Protocol, out); err != nil {
 			t.Errorf("malformed output: %v in %.300q", err, out)
@@ -176,13 +176,13 @@ func replyLength(out []byte, depth int) (int, error) {
 		return n, nil
 	case ':':
 		_, ok := resp.ParseInt([]byte(rest))
-		return n, orErr(ok, "not an integer: "+rest)
+		return n, errorUnless(ok, "not an integer: "+rest)
 	case '_':
-		return n, orErr(rest == "", "null followed by text")
+		return n, errorUnless(rest == "", "null followed by text")
 	case '#':
-		return n, orErr(rest == "t" || rest == "f", "invalid boolean")
+		return n, errorUnless(rest == "t" || rest == "f", "invalid boolean")
 	case ',', '(':
-		return n, orErr(rest != "", "empty number")
+		return n, errorUnless(rest != "", "empty number")
 	}
 	count, err := strconv.Atoi(rest)
 	switch {
@@ -210,7 +210,7 @@ func replyLength(out []byte, depth int) (int, error) {
 	return n, nil
 }
 
-func orErr(ok bool, text string) error {
+func errorUnless(ok bool, text string) error {
 	if ok {
 		return nil
 	}

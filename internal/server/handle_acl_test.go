@@ -121,13 +121,13 @@ func TestACLLog_RecordsTheContextOfADenial(t *testing.T) {
 func TestSetUser_DisconnectsSubscribersThatLoseAChannel(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	root := h.Connect()
-	keeps := h.Connect()
-	loses := h.Connect()
+	allowed := h.Connect()
+	revoked := h.Connect()
 	root.Do("ACL SETUSER bob on nopass +@all &a &b*")
-	keeps.DoAll("AUTH bob any", "SUBSCRIBE a")
-	loses.DoAll("AUTH bob any", "PSUBSCRIBE b*")
+	allowed.DoAll("AUTH bob any", "SUBSCRIBE a")
+	revoked.DoAll("AUTH bob any", "PSUBSCRIBE b*")
 	root.Do("ACL SETUSER bob resetchannels &a")
-	if keeps.Session.Disconnecting.Load() || !loses.Session.Disconnecting.Load() {
+	if allowed.Session.Disconnecting.Load() || !revoked.Session.Disconnecting.Load() {
 		t.Errorf("want only the client that lost its channel to be disconnected; CLIENT LIST = %q",
 			root.Do("CLIENT LIST"))
 	}

@@ -80,9 +80,9 @@ func writeUsers(t testing.TB, path string, users [][2]string) {
 
 // rewriteUsers replaces the users file with one that contains a single user, and makes the server
 // reload it.
-func rewriteUsers(h *harness.Harness, name, rest string) {
+func rewriteUsers(h *harness.Harness, name, rules string) {
 	h.T.Helper()
-	writeUsers(h.T, h.UsersFile, [][2]string{{name, rest}})
+	writeUsers(h.T, h.UsersFile, [][2]string{{name, rules}})
 	if err := h.Server.UserManager.Reload(h.T.Context()); err != nil {
 		h.T.Fatal(err)
 	}
@@ -247,7 +247,7 @@ func TestAuth_NativeHandshakeChecksCredentials(t *testing.T) {
 
 // advanceAndReap advances the clock and runs the reaper, which enforces timeouts, on c. It returns
 // the reason why the connection was closed, or "" if the reaper did not close it.
-func reaped(h *harness.Harness, c *harness.Conn, after time.Duration) string {
+func advanceAndReap(h *harness.Harness, c *harness.Conn, after time.Duration) string {
 	before := h.Server.Stats().Closed
 	h.Clock.Advance(after)
 	h.Server.Reap(c.Session, h.Server.NowMs())
@@ -276,15 +276,15 @@ func TestHandshakeTimeout_IsPausedDuringThePasswordCheck(t *testing.T) {
 	c := h.Connect()
 	c.Try("AUTH root wrong")
 	<-checking
-	if got := reaped(h, c, 20*time.Second); got != "" {
+	if got := advanceAndReap(h, c, 20*time.Second); got != "" {
 		t.Errorf("closed with reason %s during the password check, want it to stay open", got)
 	}
 	close(resume)
 	c.Settle()
-	if got := reaped(h, c, 4*time.Second); got != "" {
+	if got := advanceAndReap(h, c, 4*time.Second); got != "" {
 		t.Errorf("closed with reason %s 4s after the password check, want it to stay open", got)
 	}
-	if got := reaped(h, c, 2*time.Second); got != "handshake_timeout" {
+	if got := advanceAndReap(h, c, 2*time.Second); got != "handshake_timeout" {
 		t.Errorf("6s after the password check, close reason = %q, want handshake_timeout", got)
 	}
 }
@@ -292,10 +292,10 @@ func TestHandshakeTimeout_IsPausedDuringThePasswordCheck(t *testing.T) {
 func TestLimits_SlowClientsAreDisconnected(t *testing.T) {
 	h := newAuthHarness(t, harness.Options{Settings: func(c *config.Server) { c.IdleTimeout = time.Hour }})
 	silent := h.Connect()
-	if got := reaped(h, silent, 4*time.Second); got != "" {
+	if got := advanceAndReap(h, silent, 4*time.Second); got != "" {
 		t.Errorf("closed with reason %s after 4s, want it to stay open", got)
 	}
-	if got := reaped(h, silent, 2*time.Second); got != "handshake_timeout" {
+	if got := advanceAndReap(h, silent, 2*time.Second); got != "handshake_timeout" {
 		t.Errorf("unauthenticated for 6s: close reason = %q, want handshake_timeout", got)
 	}
 
@@ -306,16 +306,16 @@ func TestLimits_SlowClientsAreDisconnected(t *testing.T) {
 		dripping.Exchange("*")
 		h.Clock.Advance(2 * time.Second)
 	}
-	if got := reaped(h, dripping, 11*time.Second); got != "frame_timeout" && !dripping.Session.Closing {
+	if got := advanceAndReap(h, dripping, 11*time.Second); got != "frame_timeout" && !dripping.Session.Closing {
 		t.Errorf("command incomplete for 31s: close reason = %q, want frame_timeout", got)
 	}
 
 	idle := h.Connect()
 	idle.Do("AUTH root root")
-	if got := reaped(h, idle, 59*time.Minute); got != "" {
+	if got := advanceAndReap(h, idle, 59*time.Minute); got != "" {
 		t.Errorf("idle for 59 minutes: close reason = %q, want none", got)
 	}
-	if got := reaped(h, idle, 2*time.Minute); got != "idle_timeout" {
+	if got := advanceAndReap(h, idle, 2*time.Minute); got != "idle_timeout" {
 		t.Errorf("idle for 61 minutes: close reason = %q, want idle_timeout", got)
 	}
 }
@@ -363,10 +363,10 @@ func TestLimits_UnreadRepliesAreBounded(t *testing.T) {
 	slow.Session.CheckOutput(10, false)
 	h.Clock.Advance(29 * time.Second)
 	slow.Session.CheckOutput(10, true) // the client has read some output, which restarts the deadline
-	if got := reaped(h, slow, 29*time.Second); got != "" {
+	if got := advanceAndReap(h, slow, 29*time.Second); got != "" {
 		t.Errorf("a client that is still reading was closed with reason %s", got)
 	}
-	if got := reaped(h, slow, 2*time.Second); got != "write_timeout" {
+	if got := advanceAndReap(h, slow, 2*time.Second); got != "write_timeout" {
 		t.Errorf("nothing read for 31s: close reason = %q, want write_timeout", got)
 	}
 }
@@ -378,8 +378,8 @@ func TestLimits_ConnectionsAreLimitedInTotalAndPerAddress(t *testing.T) {
 		open = append(open, h.Connect())
 	}
 	addr := open[0].Session.RemoteAddr
-	if ses, why := h.Server.Admit(addr, addr, open[0]); ses != nil || why != metrics.ClosedTooManyFromAddress {
-		t.Errorf("fourth connection from one address: close reason = %v, want ClosedTooManyFromAddress", why.String())
+	if ses, reason := h.Server.Admit(addr, addr, open[0]); ses != nil || reason != metrics.ClosedTooManyFromAddress {
+		t.Errorf("fourth connection from one address: close reason = %v, want ClosedTooManyFromAddress", reason.String())
 	}
 	h.Server.Remove(open[0].Session)
 	if ses, _ := h.Server.Admit(addr, addr, open[0]); ses == nil {

@@ -50,15 +50,15 @@ func TestHotKeys_AreFoundAmongManyRareOnes(t *testing.T) {
 
 func TestSlowCommands_KeepsTheMostRecent(t *testing.T) {
 	h := harness.New(t, harness.Options{})
-	slowKept := h.Server.Live.Current().SlowKept
-	for i := range slowKept + 5 {
-		noteSlow(h.Connect(), fmt.Sprint("command", i), time.Second)
+	capacity := h.Server.Live.Current().SlowKept
+	for i := range capacity + 5 {
+		recordSlow(h.Connect(), fmt.Sprint("command", i), time.Second)
 	}
-	kept := h.Server.SlowLog.Commands()
-	if len(kept) != slowKept || kept[0].Command != fmt.Sprint("command", slowKept+4) ||
-		kept[slowKept-1].Command != "command5" || kept[0].Seconds != 1 {
+	entries := h.Server.SlowLog.Commands()
+	if len(entries) != capacity || entries[0].Command != fmt.Sprint("command", capacity+4) ||
+		entries[capacity-1].Command != "command5" || entries[0].Seconds != 1 {
 		t.Errorf("the slow log has %d commands, from %+v to %+v; want only the most recent ones, newest first",
-			len(kept), kept[0], kept[len(kept)-1])
+			len(entries), entries[0], entries[len(entries)-1])
 	}
 }
 

@@ -108,13 +108,13 @@ func TestStop_DoesNotLoseReplies(t *testing.T) {
 		for c := range clients {
 			conn := dial(h)
 			// window limits the number of batches of commands that the client has in flight.
-			room := make(chan struct{}, batches)
-			gone := make(chan struct{})
+			window := make(chan struct{}, batches)
+			readerDone := make(chan struct{})
 			wg.Go(func() {
 				for {
 					select {
-					case room <- struct{}{}:
-					case <-gone:
+					case window <- struct{}{}:
+					case <-readerDone:
 						return
 					}
 					io.WriteString(conn, strings.Repeat(fmt.Sprintf("INCR n%d\r\n", c), batch))
@@ -122,7 +122,7 @@ func TestStop_DoesNotLoseReplies(t *testing.T) {
 			})
 			wg.Go(func() {
 				defer conn.Close()
-				defer close(gone)
+				defer close(readerDone)
 				for in := bufio.NewReader(conn); ; {
 					line, err := in.ReadString('\n')
 					if err != nil {
@@ -135,7 +135,7 @@ func TestStop_DoesNotLoseReplies(t *testing.T) {
 						t.Errorf("client %d: reply %d = %q, want the reply's own number", c, n, line)
 					}
 					if replies[c].Load()%batch == 0 {
-						<-room
+						<-window
 					}
 				}
 			})
@@ -151,7 +151,7 @@ func TestStop_DoesNotLoseReplies(t *testing.T) {
 		stop(h, harness.Timeout)
 		wg.Wait()
 		for c := range replies {
-			if executed, got := counter(h, fmt.Sprintf("n%d", c)), replies[c].Load(); executed != got {
+			if executed, got := readCounter(h, fmt.Sprintf("n%d", c)), replies[c].Load(); executed != got {
 				t.Errorf("client %d: %d commands were executed, but %d replies were received", c, executed, got)
 			}
 		}
@@ -160,7 +160,7 @@ func TestStop_DoesNotLoseReplies(t *testing.T) {
 
 // readCounter reads an integer directly from the partition's table, without going through a
 // session.
-func counter(h *harness.Harness, key string) (n int64) {
+func readCounter(h *harness.Harness, key string) (n int64) {
 	p := h.Engine.Partition([]byte(key))
 	hash := p.Table.Hash([]byte(key))
 	stripe := p.Table.Stripe(hash)

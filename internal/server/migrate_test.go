@@ -23,7 +23,7 @@ func TestMigrate_MovesKeysOfAllTypes(t *testing.T) {
 		to := harness.New(t, harness.Options{})
 		listen(from, driver)
 		listen(to, driver)
-		at := strings.Replace(to.Server.Addr().String(), ":", " ", 1)
+		hostPort := strings.Replace(to.Server.Addr().String(), ":", " ", 1)
 		pipeline(from, func(p *resptest.Pipeline) {
 			p.Want("+OK", "SELECT 2")
 			p.Want("+OK", "SET s v PX 100000")
@@ -31,9 +31,9 @@ func TestMigrate_MovesKeysOfAllTypes(t *testing.T) {
 			p.Want(1, "HSET h f v")
 			p.Want(1, "ZADD z 1.5 m")
 			p.Want("1-1", "XADD x 1-1 f v")
-			p.Want("+OK", "MIGRATE "+at+` "" 3 5000 KEYS s l h z x none`)
+			p.Want("+OK", "MIGRATE "+hostPort+` "" 3 5000 KEYS s l h z x none`)
 			p.Want(0, "DBSIZE")
-			p.Want("+NOKEY", "MIGRATE "+at+" s 3 5000")
+			p.Want("+NOKEY", "MIGRATE "+hostPort+" s 3 5000")
 		})
 		pipeline(to, func(p *resptest.Pipeline) {
 			p.Want("+OK", "SELECT 3")
@@ -48,11 +48,11 @@ func TestMigrate_MovesKeysOfAllTypes(t *testing.T) {
 			p.Want("+OK", "SELECT 2")
 			p.Want("+OK", "SET s new")
 			p.Want("-ERR Target instance replied with error: BUSYKEY Target key name already exists....",
-				"MIGRATE "+at+" s 3 5000")
-			p.Want("+OK", "MIGRATE "+at+" s 3 5000 COPY REPLACE")
+				"MIGRATE "+hostPort+" s 3 5000")
+			p.Want("+OK", "MIGRATE "+hostPort+" s 3 5000 COPY REPLACE")
 			p.Want("new", "GET s")
 			p.Want("+OK", "MULTI")
-			p.Want("-ERR Command not allowed inside a transaction...", "MIGRATE "+at+" s 3 5000")
+			p.Want("-ERR Command not allowed inside a transaction...", "MIGRATE "+hostPort+" s 3 5000")
 		})
 		pipeline(to, func(p *resptest.Pipeline) {
 			p.Want("+OK", "SELECT 3")
@@ -68,35 +68,35 @@ func TestMigrate_DoesNotLoseConcurrentWrites(t *testing.T) {
 	from := harness.New(t, harness.Options{})
 	to := harness.New(t, harness.Options{})
 	listen(to, "streams")
-	at := strings.Replace(to.Server.Addr().String(), ":", " ", 1)
+	hostPort := strings.Replace(to.Server.Addr().String(), ":", " ", 1)
 	mover := from.Connect()
 	reader := to.Connect()
 	for round := range suite.Size(5, 30) {
 		key := fmt.Sprint("k", round)
 		mover.Do("SET " + key + " 0")
-		var last atomic.Int64
+		var lastAcked atomic.Int64
 		var writer sync.WaitGroup
-		writes := from.Connect()
-		beginning := make(chan struct{})
+		writeConn := from.Connect()
+		started := make(chan struct{})
 		// Because of XX, the writer stops as soon as the key has left the source.
 		writer.Go(func() {
 			for n := int64(1); ; n++ {
-				if writes.Do(fmt.Sprintf("SET %s %d XX", key, n)) != "+OK\r\n" {
+				if writeConn.Do(fmt.Sprintf("SET %s %d XX", key, n)) != "+OK\r\n" {
 					return
 				}
-				if last.Store(n); n == 3 {
-					close(beginning)
+				if lastAcked.Store(n); n == 3 {
+					close(started)
 				}
 			}
 		})
-		<-beginning
+		<-started
 		for reply := ""; reply != "+OK\r\n"; {
-			if reply = mover.Do("MIGRATE " + at + " " + key + " 0 5000 REPLACE"); reply != "+OK\r\n" &&
+			if reply = mover.Do("MIGRATE " + hostPort + " " + key + " 0 5000 REPLACE"); reply != "+OK\r\n" &&
 				!strings.HasPrefix(reply, "-TRYAGAIN") {
 				t.Fatalf("MIGRATE = %q, want OK or TRYAGAIN", reply)
 			}
 		}
 		writer.Wait()
-		reader.Want(fmt.Sprint(last.Load()), "GET", key)
+		reader.Want(fmt.Sprint(lastAcked.Load()), "GET", key)
 	}
 }

@@ -22,8 +22,8 @@ import (
 // commands of a pipeline. The embedded modelDatabase is the currently selected database.
 type model struct {
 	modelDatabase
-	all  [3]modelDatabase
-	name string
+	databases  [3]modelDatabase
+	clientName string
 }
 
 type modelDatabase struct {
@@ -34,11 +34,11 @@ type modelDatabase struct {
 // newModel returns a model whose database 0 contains a copy of data.
 func newModel(data map[string]string) *model {
 	m := &model{}
-	for i := range m.all {
-		m.all[i] = modelDatabase{map[string]string{}, map[string]int{}}
+	for i := range m.databases {
+		m.databases[i] = modelDatabase{map[string]string{}, map[string]int{}}
 	}
-	maps.Copy(m.all[0].data, data)
-	m.modelDatabase = m.all[0]
+	maps.Copy(m.databases[0].data, data)
+	m.modelDatabase = m.databases[0]
 	return m
 }
 
@@ -172,29 +172,29 @@ func (m *model) doServer(args []string) string {
 		clear(m.ttl)
 		return modelOK
 	case "FLUSHALL":
-		for _, db := range m.all {
+		for _, db := range m.databases {
 			clear(db.data)
 			clear(db.ttl)
 		}
 		return modelOK
 	case "SETNAME":
-		m.name = args[1]
+		m.clientName = args[1]
 		return modelOK
 	case "GETNAME":
-		if m.name == "" {
+		if m.clientName == "" {
 			return modelNil
 		}
-		return resptest.Bulk(m.name)
+		return resptest.Bulk(m.clientName)
 	case "RESET":
-		m.name = ""
-		m.modelDatabase = m.all[0]
+		m.clientName = ""
+		m.modelDatabase = m.databases[0]
 		return "+RESET\r\n"
 	case "SELECT":
 		db, _ := strconv.Atoi(args[1])
-		if db >= len(m.all) {
+		if db >= len(m.databases) {
 			return "-ERR DB index is out of range\r\n"
 		}
-		m.modelDatabase = m.all[db]
+		m.modelDatabase = m.databases[db]
 		return modelOK
 	case "AUTH":
 		return modelOK
@@ -273,10 +273,10 @@ func drawCommand(t *rapid.T) []string {
 
 // appendCommand appends the encoding of a command to dst. It uses the inline format if inline is
 // true and the arguments allow it, and a RESP array otherwise.
-func appendCommand(dst []byte, args []string, line bool) []byte {
+func appendCommand(dst []byte, args []string, inline bool) []byte {
 	args = wireForm(args)
 	text := strings.Join(args, " ")
-	if line && len(text) < 10_000 && len(strings.Fields(text)) == len(args) && !strings.Contains(text, "\n") {
+	if inline && len(text) < 10_000 && len(strings.Fields(text)) == len(args) && !strings.Contains(text, "\n") {
 		return append(append(dst, text...), "\r\n"...)
 	}
 	return append(dst, resptest.Command(args)...)
@@ -304,7 +304,7 @@ func TestPipelines_MatchSequentialExecution(t *testing.T) {
 						"DEL "+strings.Join(modelKeys, " "))
 					var input []byte
 					var want strings.Builder
-					var asked []string
+					var sent []string
 					for range rapid.IntRange(1, 60).Draw(rt, "commands") {
 						args := drawCommand(rt)
 						if strings.HasPrefix(args[0], "FLUSH") && ballast > 0 {
@@ -312,7 +312,7 @@ func TestPipelines_MatchSequentialExecution(t *testing.T) {
 						}
 						input = appendCommand(input, args, rapid.Bool().Draw(rt, "line"))
 						want.WriteString(m.do(args))
-						asked = append(asked, fmt.Sprintf("%.60q", args))
+						sent = append(sent, fmt.Sprintf("%.60q", args))
 					}
 					rng := rand.New(rand.NewPCG(rapid.Uint64().Draw(rt, "interleaving"), 0))
 					got := drive(c, rng, input)
@@ -322,7 +322,7 @@ func TestPipelines_MatchSequentialExecution(t *testing.T) {
 							at++
 						}
 						rt.Fatalf("replies differ after %d bytes: got %.100q, want %.100q\n%s", at, got[at:],
-							want.String()[at:], strings.Join(asked, "\n"))
+							want.String()[at:], strings.Join(sent, "\n"))
 					}
 				})
 			})

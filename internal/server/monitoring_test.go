@@ -82,8 +82,8 @@ func TestMonitoringCommands_MatchRedis(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			h := harness.New(t, harness.Options{})
 			c := h.Connect()
-			noteSlow(c, "get set", 150*time.Millisecond)
-			noteSlow(c, "keys", 200*time.Millisecond)
+			recordSlow(c, "get set", 150*time.Millisecond)
+			recordSlow(c, "keys", 200*time.Millisecond)
 			test(c)
 		})
 	}
@@ -157,16 +157,16 @@ func TestMigrate_RedactsCredentialsInLogsAndMonitor(t *testing.T) {
 	c.Want("+NOKEY", "MIGRATE host 1 k 0 1 COPY auth secret")
 	c.Want("+NOKEY", `MIGRATE host 1 "" 0 1 AUTH2 secret secret KEYS k`)
 
-	for place, shown := range map[string]string{
+	for source, output := range map[string]string{
 		"MONITOR":    monitor.Pushed(),
 		"SLOWLOG":    c.Do("SLOWLOG GET"),
 		"COMMANDLOG": c.Do("COMMANDLOG GET 10 large-request"),
 	} {
-		if strings.Contains(shown, "secret") {
-			t.Errorf("%s shows the password: %q", place, shown)
+		if strings.Contains(output, "secret") {
+			t.Errorf("%s shows the password: %q", source, output)
 		}
-		if !strings.Contains(shown, "AUTH2") || !strings.Contains(shown, "KEYS") {
-			t.Errorf("%s shows %q, want the options AUTH2 and KEYS", place, shown)
+		if !strings.Contains(output, "AUTH2") || !strings.Contains(output, "KEYS") {
+			t.Errorf("%s shows %q, want the options AUTH2 and KEYS", source, output)
 		}
 	}
 }
@@ -187,14 +187,14 @@ func TestSlowLog_SlowCommandsAreLoggedWithoutTheirArguments(t *testing.T) {
 		!strings.Contains(line, "client=1") || strings.Contains(line, "secret") {
 		t.Errorf("log = %s, want a slow mget from client 1 without its arguments", line)
 	}
-	noteSlow(c, "get", time.Second)
+	recordSlow(c, "get", time.Second)
 	if lines := strings.Count(log.String(), "\n"); lines != 1 {
 		t.Errorf("logged %d lines within a second, want 1", lines)
 	}
 }
 
 // recordSlow adds a command with the given name and duration to the slow log, without running it.
-func noteSlow(c *harness.Conn, name string, took time.Duration) {
+func recordSlow(c *harness.Conn, name string, took time.Duration) {
 	c.Session.Shared.NoteSlow(c.Session, new(session.Subject).Describe(name), took, request.Runs{Count: 1, Time: took})
 }
 

@@ -33,10 +33,10 @@ func backup(c *harness.Conn, flags uint8, b wire.BackupBody) (wire.Response, wir
 
 // downloadPartition downloads a partition's backup file in pieces of at most maxPiece bytes, and
 // returns the keys and values in it. If maxPiece is 0, the server chooses the size.
-func backupAll(c *harness.Conn, token uint64, partition int, maxPiece uint32) map[string]string {
+func downloadPartition(c *harness.Conn, token uint64, partition int, maxPiece uint32) map[string]string {
 	t := c.T
 	t.Helper()
-	var all []byte
+	var file []byte
 	b := wire.BackupBody{Partition: uint32(partition), Token: token, MaxBytes: maxPiece}
 	for {
 		r, piece := backup(c, 0, b)
@@ -44,12 +44,12 @@ func backupAll(c *harness.Conn, token uint64, partition int, maxPiece uint32) ma
 			t.Fatalf("BACKUP returned %v %.100q with %d bytes, want OK and a piece within the size limit",
 				r.Status, r.Body, len(piece.Data))
 		}
-		all = append(all, piece.Data...)
+		file = append(file, piece.Data...)
 		b.Token = piece.Token
-		b.Offset = uint64(len(all))
+		b.Offset = uint64(len(file))
 		if len(piece.Data) == 0 {
-			if piece.Size != uint64(len(all)) {
-				t.Fatalf("downloaded %d bytes, want %d", len(all), piece.Size)
+			if piece.Size != uint64(len(file)) {
+				t.Fatalf("downloaded %d bytes, want %d", len(file), piece.Size)
 			}
 			break
 		}
@@ -63,7 +63,7 @@ func backupAll(c *harness.Conn, token uint64, partition int, maxPiece uint32) ma
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := f.Write(all); err != nil {
+	if _, err := f.Write(file); err != nil {
 		t.Fatal(err)
 	}
 	f.Close()
@@ -84,17 +84,17 @@ func TestNativeBackups_ContainAllAcknowledgedWrites(t *testing.T) {
 			c.Put(key, key)
 			want[key] = key
 		}
-		for _, most := range []uint32{0, 100, 5000} {
+		for _, maxPiece := range []uint32{0, 100, 5000} {
 			got := map[string]string{}
-			_, begun := backup(c, wire.BackupAll, wire.BackupBody{})
+			_, started := backup(c, wire.BackupAll, wire.BackupBody{})
 			for p := range c.Harness.Engine.Present() {
-				for k, v := range backupAll(c, begun.Token, p, most) {
+				for k, v := range downloadPartition(c, started.Token, p, maxPiece) {
 					got[k] = v
 				}
 			}
 			if fmt.Sprint(got) != fmt.Sprint(want) {
 				t.Errorf("with a piece size of %d, the backup has %d entries, want exactly the %d "+
-					"that were written", most, len(got), len(want))
+					"that were written", maxPiece, len(got), len(want))
 			}
 		}
 	})

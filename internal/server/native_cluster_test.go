@@ -19,19 +19,19 @@ func TestNative_RejectionsIncludeRoutingHints(t *testing.T) {
 	p.SetTopology(threeNodes(8))
 	h.Server.Native().RefreshEpoch()
 	c := h.ConnectNative()
-	here := h.KeyIn(0)
-	there := h.KeyIn(1)
-	nowhere := h.KeyIn(2)
+	localKey := h.KeyIn(0)
+	remoteKey := h.KeyIn(1)
+	leaderlessKey := h.KeyIn(2)
 	p.SetLeader("10.0.0.2:7000", 1)
 	p.RemoveLeader(2)
-	for name, make := range map[string]func(key string) wire.Request{
+	for name, newRequest := range map[string]func(key string) wire.Request{
 		"GET": func(key string) wire.Request { return wire.Request{Op: wire.OpGet, Body: []byte(key)} },
 		"PUT": func(key string) wire.Request {
 			return wire.Request{Op: wire.OpPut, Body: wire.AppendPut(nil, 0, key, "v", 0, 0)}
 		},
 		"COMMAND": func(key string) wire.Request { return harness.Command(0, 2, "APPEND", key, "x") },
 	} {
-		req := make(there)
+		req := newRequest(remoteKey)
 		if r := c.One(c.TryRequest(req)); r.Status != wire.NotLeader || string(r.Leader) != "10.0.0.2:7000" ||
 			r.Flags&wire.ReplyEpoch != 0 {
 			t.Errorf("%s returned %+v, want NOT_LEADER with the leader's address and no epoch", name, r)
@@ -41,16 +41,16 @@ func TestNative_RejectionsIncludeRoutingHints(t *testing.T) {
 		if r := c.One(c.TryRequest(req)); r.Status != wire.NotLeader || r.Epoch != 7 {
 			t.Errorf("%s with an old epoch returned %+v, want NOT_LEADER and epoch 7", name, r)
 		}
-		if r := c.One(c.TryRequest(make(nowhere))); r.Status != wire.Unavailable {
+		if r := c.One(c.TryRequest(newRequest(leaderlessKey))); r.Status != wire.Unavailable {
 			t.Errorf("%s without a leader returned %+v, want UNAVAILABLE", name, r)
 		}
 	}
-	for epoch, told := range map[uint64]uint64{6: 7, 7: 0, 8: 0} {
-		c.TryRequest(wire.Request{Op: wire.OpGet, Body: []byte(here), Flags: wire.FlagEpoch, Epoch: epoch})
+	for epoch, wantEpoch := range map[uint64]uint64{6: 7, 7: 0, 8: 0} {
+		c.TryRequest(wire.Request{Op: wire.OpGet, Body: []byte(localKey), Flags: wire.FlagEpoch, Epoch: epoch})
 		p.Grant(0, nil)
 		c.Poll()
-		if r := c.One(c.Frames()); r.Status != wire.NotFound || r.Epoch != told {
-			t.Errorf("GET with epoch %d returned %+v, want NOT_FOUND and epoch %d", epoch, r, told)
+		if r := c.One(c.Frames()); r.Status != wire.NotFound || r.Epoch != wantEpoch {
+			t.Errorf("GET with epoch %d returned %+v, want NOT_FOUND and epoch %d", epoch, r, wantEpoch)
 		}
 	}
 }
@@ -136,8 +136,8 @@ func TestNative_CommandsEnforceUserPermissions(t *testing.T) {
 func TestNative_AdminRequestsGoToTheNode(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	c := h.ConnectNative()
-	ask := func(body string) wire.Response { return c.Call(wire.OpAdmin, 0, []byte(body)) }
-	if r := ask(`{"op":"status"}`); r.Status != wire.Unsupported {
+	callAdmin := func(body string) wire.Response { return c.Call(wire.OpAdmin, 0, []byte(body)) }
+	if r := callAdmin(`{"op":"status"}`); r.Status != wire.Unsupported {
 		t.Errorf("an admin request on a standalone node returned %+v, want UNSUPPORTED", r)
 	}
 	p.OnAdmin = func(request []byte) ([]byte, error) {
@@ -147,15 +147,15 @@ func TestNative_AdminRequestsGoToTheNode(t *testing.T) {
 		}
 		return json.Marshal(map[string]any{"did": r.Op})
 	}
-	harness.WantReply(t, "pause", ask(`{"op":"pause"}`), wire.OK, `{"did":"pause"}`)
-	if r := ask(`{"op":"explode"}`); r.Status != wire.Unsupported {
+	harness.WantReply(t, "pause", callAdmin(`{"op":"pause"}`), wire.OK, `{"did":"pause"}`)
+	if r := callAdmin(`{"op":"explode"}`); r.Status != wire.Unsupported {
 		t.Errorf("an unknown admin operation returned %+v, want UNSUPPORTED", r)
 	}
 	p.OnAdmin = func([]byte) ([]byte, error) { return make([]byte, h.Server.Limits.MaxFrame), nil }
-	if r := ask(`{"op":"pause"}`); r.Status != wire.TooLarge {
+	if r := callAdmin(`{"op":"pause"}`); r.Status != wire.TooLarge {
 		t.Errorf("reply larger than a frame: status = %+v, want TooLarge", r.Status)
 	}
-	if r := ask(string(make([]byte, wire.MaxAdminRequest+1))); r.Status != wire.TooLarge {
+	if r := callAdmin(string(make([]byte, wire.MaxAdminRequest+1))); r.Status != wire.TooLarge {
 		t.Errorf("request larger than MaxAdminRequest: status = %+v, want TooLarge", r.Status)
 	}
 }

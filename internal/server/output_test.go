@@ -69,13 +69,13 @@ func TestOutput_PipelineOverTheLimitReceivesAnError(t *testing.T) {
 					t.Errorf("OutputBytes = %d, want 3 to 12 MiB", held)
 				}
 				out, err := io.ReadAll(conn)
-				reply := len(resptest.Bulk(make([]byte, size)))
-				whole := len(out) / reply
-				last := string(out[whole*reply:])
-				if err != nil || whole == 0 || whole >= gets || !strings.HasPrefix(last, "-ERR ") ||
+				replySize := len(resptest.Bulk(make([]byte, size)))
+				complete := len(out) / replySize
+				last := string(out[complete*replySize:])
+				if err != nil || complete == 0 || complete >= gets || !strings.HasPrefix(last, "-ERR ") ||
 					!strings.Contains(last, name+" ") || !strings.HasSuffix(last, "\r\n") {
 					t.Errorf("read %d replies followed by %q, %v; want some of the replies followed by an "+
-						"error that names the limit", whole, last, err)
+						"error that names the limit", complete, last, err)
 				}
 				if n := h.Server.Counters.Closed[test.reason].Load(); n != 1 {
 					t.Errorf("%d connections were closed with reason %s, want 1", n, test.reason)

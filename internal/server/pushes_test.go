@@ -40,22 +40,22 @@ func TestAbsentClient_IsDisconnectedAt32MiBOfUnreadMessages(t *testing.T) {
 			t.Run(name, func(t *testing.T) {
 				h := harness.New(t, harness.Options{})
 				listen(h, driver)
-				absent := dialRESP(h)
+				nonReader := dialRESP(h)
 				sender := h.Connect()
-				absent.Conn.(*net.TCPConn).SetReadBuffer(64 << 10)
-				absent.SendAll("HELLO 3", test.listen)
+				nonReader.Conn.(*net.TCPConn).SetReadBuffer(64 << 10)
+				nonReader.SendAll("HELLO 3", test.listen)
 				var ses *session.Session
 				suite.Eventually(t, "the client is listening", func() bool {
 					for _, ses = range h.Server.Sessions.Open() {
-						if c := redis.Describe(ses); c.Listening || c.Monitor || c.Tracking {
+						if c := redis.Describe(ses); c.Subscribed || c.Monitor || c.Tracking {
 							return c.Blocked || !strings.Contains(test.listen, "BLPOP")
 						}
 					}
 					return false
 				})
-				const kernel = 8 << 20 // upper bound for the buffers of both sockets
+				const kernelBytes = 8 << 20 // upper bound for the buffers of both sockets
 				sent := 0
-				for ; !ses.Disconnecting.Load() && sent <= session.MaxUnreadMessages+kernel; sent += len(large) {
+				for ; !ses.Disconnecting.Load() && sent <= session.MaxUnreadMessages+kernelBytes; sent += len(large) {
 					sender.Exchange(test.cause)
 					// Let the queue drain, because a full queue of invalidations would be collapsed
 					// into a single message.
@@ -67,15 +67,15 @@ func TestAbsentClient_IsDisconnectedAt32MiBOfUnreadMessages(t *testing.T) {
 				}
 				// Invalidations that queue up behind a blocked writer are collapsed into one
 				// message that invalidates all keys, so the client may stay connected.
-				shrinks := strings.Contains(test.listen, "TRACKING") && driver == "streams"
-				cut := ses.Disconnecting.Load()
+				mayCollapse := strings.Contains(test.listen, "TRACKING") && driver == "streams"
+				disconnected := ses.Disconnecting.Load()
 				used := h.Server.Buffers.Used()
-				if (!cut && (!shrinks || used > session.MaxUnreadMessages+1<<20)) ||
+				if (!disconnected && (!mayCollapse || used > session.MaxUnreadMessages+1<<20)) ||
 					sent < session.MaxUnreadMessages*9/10 {
 					t.Fatalf("after sending %d MiB: disconnected = %v with %d bytes in buffers, want the "+
-						"limit enforced at about 32 MiB", sent>>20, cut, used)
+						"limit enforced at about 32 MiB", sent>>20, disconnected, used)
 				}
-				absent.Close()
+				nonReader.Close()
 				h.Server.Disconnect(ses, metrics.ClosedKilled, "the test is over")
 				suite.Eventually(t, "the memory is released", func() bool { return h.Server.Buffers.Used() < 1<<20 })
 			})
@@ -222,11 +222,11 @@ func TestTrackingTable_InvalidatesOtherKeysWhenFull(t *testing.T) {
 		reply := c.Exchange(resptest.Command("GET", fmt.Sprint(i, strings.Repeat("x", keyBytes))))
 		invalidated += strings.Count(reply+c.Pushed(), "invalidate")
 	}
-	kept := keys - invalidated
-	if kept == 0 || kept*keyBytes > limit/8*3 ||
-		h.Server.Buffers.Used() < int64(kept*keyBytes) {
+	tracked := keys - invalidated
+	if tracked == 0 || tracked*keyBytes > limit/8*3 ||
+		h.Server.Buffers.Used() < int64(tracked*keyBytes) {
 		t.Errorf("%d keys tracked, %d invalidated and %d bytes charged; want some tracked, all charged and "+
-			"at most 3/8 of the limit", kept, invalidated, h.Server.Buffers.Used())
+			"at most 3/8 of the limit", tracked, invalidated, h.Server.Buffers.Used())
 	}
 	for i := range keys {
 		reply := c.Exchange(resptest.Command("SET", fmt.Sprint(i, strings.Repeat("x", keyBytes)), "x"))

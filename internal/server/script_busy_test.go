@@ -28,9 +28,9 @@ func (e *reportedEngine) ScriptOverdue(bool) bool { return e.overdue.Load() }
 func TestBusy_ClearsOnceTheClientsOwnScriptHasReplied(t *testing.T) {
 	reported := new(reportedEngine)
 	h := harness.New(t, harness.Options{Server: func(o *server.Options) {
-		plain := o.NewEngine
+		newEngine := o.NewEngine
 		o.NewEngine = func(env request.Environment) request.Engine {
-			reported.Engine = plain(env)
+			reported.Engine = newEngine(env)
 			return reported
 		}
 	}})

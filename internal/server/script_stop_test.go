@@ -14,7 +14,7 @@ import (
 )
 
 // endlessScript is an inline command that runs a script that never finishes.
-const endless = `EVAL "while true do end" 0` + "\r\n"
+const endlessScript = `EVAL "while true do end" 0` + "\r\n"
 
 // tooSlow is part of the error for a script that was aborted because it was blocking other
 // requests.
@@ -25,9 +25,9 @@ const tooSlow = "the script or transaction was aborted without writing anything,
 func TestScript_IsAbortedWhenItsClientDisconnects(t *testing.T) {
 	t.Parallel()
 	for name, requests := range map[string]string{
-		"alone":                        endless,
-		"in a transaction":             "MULTI\r\n" + endless + "EXEC\r\n",
-		"behind other pending replies": "SCRIPT LOAD return\r\n" + strings.Repeat(endless, 300),
+		"alone":                        endlessScript,
+		"in a transaction":             "MULTI\r\n" + endlessScript + "EXEC\r\n",
+		"behind other pending replies": "SCRIPT LOAD return\r\n" + strings.Repeat(endlessScript, 300),
 	} {
 		t.Run(name, func(t *testing.T) {
 			onDrivers(t, func(t *testing.T, driver string) {
@@ -51,7 +51,7 @@ func TestScript_IsAbortedWhileInputIsPaused(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	h.Engine.SetTimeouts(10*time.Millisecond, 0)
 	large := resptest.Command("SET", "k", strings.Repeat("x", session.PauseInput+1))
-	got := h.Connect().Exchange(endless + resptest.Command("EXISTS", "k") + large)
+	got := h.Connect().Exchange(endlessScript + resptest.Command("EXISTS", "k") + large)
 	if !strings.Contains(got, tooSlow) || !strings.HasSuffix(got, "+OK\r\n") {
 		t.Errorf("output = %q, want the script to be aborted and the final SET to succeed", got)
 	}

@@ -145,9 +145,9 @@ func (s *Server) Stop(ctx context.Context) (err error) {
 	s.stopOnce.Do(func() {
 		// If Sentinel clients are directed to this server, they must be told about a new master,
 		// but only after the last reply; see awaitLastReply.
-		var nameSuccessor func()
+		var announceSuccessor func()
 		if s.Sentinel != nil {
-			nameSuccessor = s.Sentinel.Resign(ctx)
+			announceSuccessor = s.Sentinel.Resign(ctx)
 		}
 		s.Sessions.Close()
 		if s.Engine != nil {
@@ -159,10 +159,10 @@ func (s *Server) Stop(ctx context.Context) (err error) {
 		timeout := time.AfterFunc(netloop.StopTimeout, s.Cancel)
 		defer timeout.Stop()
 		var handover sync.WaitGroup
-		if nameSuccessor != nil {
+		if announceSuccessor != nil {
 			handover.Go(func() {
 				s.awaitLastReply(ctx)
-				nameSuccessor()
+				announceSuccessor()
 			})
 		}
 		err = errors.Join(s.stopPorts(ctx), s.nodes.Stop(ctx))

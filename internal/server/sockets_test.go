@@ -41,14 +41,14 @@ func listen(h *harness.Harness, driver string) {
 }
 
 // stop shuts the server down and returns how long that took.
-func stop(h *harness.Harness, within time.Duration) time.Duration {
-	ctx, cancel := context.WithTimeout(context.Background(), within)
+func stop(h *harness.Harness, timeout time.Duration) time.Duration {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	began := time.Now()
+	start := time.Now()
 	if err := h.Server.Stop(ctx); err != nil {
 		h.T.Errorf("Stop: %v", err)
 	}
-	return time.Since(began)
+	return time.Since(start)
 }
 
 // dial connects to the server over a real TCP socket.
@@ -143,11 +143,11 @@ func TestSockets_SlowReaderIsThrottledAndReceivesEverything(t *testing.T) {
 		h := harness.New(t, harness.Options{})
 		listen(h, driver)
 		writer := h.Connect()
-		var asked, want strings.Builder
+		var requests, want strings.Builder
 		for i := range values {
 			value := strings.Repeat(string(rune('a'+i)), size)
 			writer.Want("+OK", "SET", fmt.Sprintf("k%c", 'a'+i), value)
-			fmt.Fprintf(&asked, "GET k%c\r\nPING\r\n", 'a'+i)
+			fmt.Fprintf(&requests, "GET k%c\r\nPING\r\n", 'a'+i)
 			want.WriteString(resptest.Bulk(value) + "+PONG\r\n")
 		}
 		// If the scheduler delays the reader for 5 ms, the server treats it as stalled and buffers
@@ -157,13 +157,13 @@ func TestSockets_SlowReaderIsThrottledAndReceivesEverything(t *testing.T) {
 			conn := dial(h)
 			defer conn.Close()
 			conn.SetReadBuffer(64 << 10)
-			write(t, conn, strings.Repeat(asked.String(), rounds))
+			write(t, conn, strings.Repeat(requests.String(), rounds))
 			suite.Eventually(t, "output piles up", func() bool { return h.Server.Stats().OutputBytes > 0 })
 			in := bufio.NewReaderSize(conn, 4<<10)
 			got := make([]byte, want.Len())
-			var held int64
+			var maxBuffered int64
 			for round := range rounds {
-				held = max(held, h.Server.Stats().OutputBytes)
+				maxBuffered = max(maxBuffered, h.Server.Stats().OutputBytes)
 				if _, err := io.ReadFull(in, got); err != nil {
 					t.Fatal(err)
 				}
@@ -172,7 +172,7 @@ func TestSockets_SlowReaderIsThrottledAndReceivesEverything(t *testing.T) {
 				}
 			}
 			suite.Eventually(t, "OutputBytes returns to 0", func() bool { return h.Server.Stats().OutputBytes == 0 })
-			return held <= 4<<20
+			return maxBuffered <= 4<<20
 		})
 	})
 }
@@ -233,19 +233,19 @@ func TestSockets_BothProtocolsShareOnePort(t *testing.T) {
 	onDrivers(t, func(t *testing.T, driver string) {
 		h := harness.New(t, harness.Options{Dir: "data", FS: vfs.NewMem(), Policy: wal.Always})
 		listen(h, driver)
-		text := dialRESP(h)
-		binary := dial(h)
+		respClient := dialRESP(h)
+		nativeConn := dial(h)
 		hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1}
 		put := harness.Frame(1, wire.OpPut, 0, wire.AppendPut(nil, 0, "k", "from native", 0, 0))
-		write(t, binary, string(hello.Append(nil))+string(put))
-		replies := bufio.NewReader(binary)
+		write(t, nativeConn, string(hello.Append(nil))+string(put))
+		replies := bufio.NewReader(nativeConn)
 		readServerHello(t, replies)
 		if r := readReply(t, replies); r.ID != 1 || r.Status != wire.OK {
 			t.Fatalf("PUT returned %+v, want ID 1 and OK", r)
 		}
-		text.Want("from native", "GET k")
-		text.Want("+OK", "SET k from-resp")
-		write(t, binary, string(harness.Frame(2, wire.OpGet, 0, []byte("k"))))
+		respClient.Want("from native", "GET k")
+		respClient.Want("+OK", "SET k from-resp")
+		write(t, nativeConn, string(harness.Frame(2, wire.OpGet, 0, []byte("k"))))
 		if r := readReply(t, replies); r.ID != 2 || string(r.Body) != "from-resp" {
 			t.Errorf("GET returned %+v, want ID 2 and the value from-resp", r)
 		}
@@ -265,9 +265,9 @@ func readServerHello(t *testing.T, in *bufio.Reader) (reply wire.ServerHello) {
 		if err != nil {
 			t.Fatalf("reading the server hello: %v", err)
 		}
-		if _, took, err := wire.ParseHello(buf); err != nil || took > 0 {
+		if _, size, err := wire.ParseHello(buf); err != nil || size > 0 {
 			reply = harness.ParseServerHello(t, string(buf))
-			in.Discard(took)
+			in.Discard(size)
 			return reply
 		}
 	}

@@ -28,7 +28,7 @@ import (
 
 // replyBytes returns the total size of the replies to a number of INCRs and GETs on one key. It
 // assumes that every GET returns as many digits as the final value has.
-func repliesTo(increments, reads int) (size int64) {
+func replyBytes(increments, reads int) (size int64) {
 	for i := range increments {
 		size += int64(len(fmt.Sprintf(":%d\r\n", i+1)))
 	}
@@ -49,7 +49,7 @@ func TestStop_RepliesToInFlightRequests(t *testing.T) {
 		defer release()
 		write(t, conn, strings.Repeat("INCR n\r\n", writes)+"GET n\r\n")
 		suite.Eventually(t, "the writes are waiting for the disk",
-			func() bool { return h.Server.Stats().OutputBytes == repliesTo(writes, 1) })
+			func() bool { return h.Server.Stats().OutputBytes == replyBytes(writes, 1) })
 		stopped := make(chan struct{})
 		go func() { defer close(stopped); stop(h, harness.Timeout) }()
 		if out, err := io.ReadAll(idle); len(out) > 0 || err != nil {
@@ -97,13 +97,13 @@ func TestStop_UnderLoadIsQuickAndLosesNothing(t *testing.T) {
 		if took := stop(h, harness.Timeout); took > 20*time.Second {
 			t.Errorf("Stop took %v, want at most 20s", took)
 		}
-		after := disk.CrashClone(nil) // simulate a power failure, which loses unsynced data
+		crashed := disk.CrashClone(nil) // simulate a power failure, which loses unsynced data
 		wg.Wait()
-		c := harness.New(t, harness.Options{Dir: "data", FS: after, Policy: wal.Always}).Connect()
+		c := harness.New(t, harness.Options{Dir: "data", FS: crashed, Policy: wal.Always}).Connect()
 		for i, n := range acked {
 			got := c.Do(fmt.Sprintf("GET client-%d", i))
-			have, _ := strconv.Atoi(resptest.Words(got)) // 0 if the key is absent
-			if have != n && have != n+1 {                // the last write may be durable but unacknowledged
+			stored, _ := strconv.Atoi(resptest.Words(got)) // 0 if the key is absent
+			if stored != n && stored != n+1 {              // the last write may be durable but unacknowledged
 				t.Errorf("client %d: the last acknowledged value was %d, but the disk has %q", i, n, got)
 			}
 		}
@@ -214,7 +214,7 @@ func TestStop_NothingStaysInFlightWhenConnectionsGoAway(t *testing.T) {
 			conns = append(conns, conn)
 		}
 		suite.Eventually(t, "the writes are waiting for the disk",
-			func() bool { return h.Server.Stats().OutputBytes == repliesTo(50, 5) })
+			func() bool { return h.Server.Stats().OutputBytes == replyBytes(50, 5) })
 		for _, conn := range conns {
 			conn.SetLinger(0)
 			conn.Close()

@@ -27,10 +27,10 @@ func TestEventLoop_ThatHangsInASyncIsTakenOver(t *testing.T) {
 	listen(h, "loops")
 	writer := dialRESP(h)
 	reader := dialRESP(h)
-	turns := log.syncs.Load
+	inlineSyncs := log.syncs.Load
 	for range 3 {
 		// Keep writing until the loop has started to sync inline, and only then stall the disk.
-		for before, deadline := turns(), time.Now().Add(harness.Timeout); turns() < before+10; {
+		for before, deadline := inlineSyncs(), time.Now().Add(harness.Timeout); inlineSyncs() < before+10; {
 			writer.Want("+OK", "SET k v")
 			if time.Now().After(deadline) {
 				t.Fatal("timed out waiting for the event loop to sync inline")

@@ -71,7 +71,7 @@ func TestEventLoop_ServesOthersWhileCommandsWait(t *testing.T) {
 func TestEventLoop_KeepsMessagesAndKillsForADetachedSession(t *testing.T) {
 	h := harness.New(t, harness.Options{Settings: func(c *config.Server) { c.IOThreads = 1 }})
 	listen(h, "loops")
-	other := dialRESP(h)
+	controller := dialRESP(h)
 	subscriber := dialRESP(h, "HELLO 3", "SUBSCRIBE news")
 	killed := dialRESP(h)
 
@@ -83,9 +83,9 @@ func TestEventLoop_KeepsMessagesAndKillsForADetachedSession(t *testing.T) {
 		stacks := make([]byte, 4<<20)
 		return strings.Count(string(stacks[:runtime.Stack(stacks, true)]), "(*Connection).Input") == 2
 	})
-	other.Want(1, "PUBLISH news a")
-	other.Want(1, "PUBLISH news b")
-	other.Want(1, "CLIENT KILL ADDR", killed.LocalAddr())
+	controller.Want(1, "PUBLISH news a")
+	controller.Want(1, "PUBLISH news b")
+	controller.Want(1, "CLIENT KILL ADDR", killed.LocalAddr())
 
 	unlock()
 	subscriber.WantNext(0, resptest.Push{"message", "news", "a"}, resptest.Push{"message", "news", "b"})

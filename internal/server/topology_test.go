@@ -59,18 +59,18 @@ func TestClusterCommands_ShowTheTopology(t *testing.T) {
 	p.SetTopology(topology)
 	c := h.Connect()
 	// Redis node IDs have 40 characters, so the 32-character IDs are padded with zeros.
-	a := nodeIDs[0] + "00000000"
-	b := nodeIDs[1] + "00000000"
-	e := strings.Repeat("e", 32) + "00000000"
-	d := strings.Repeat("d", 32) + "00000000"
-	cc := nodeIDs[2] + "00000000"
+	idA := nodeIDs[0] + "00000000"
+	idB := nodeIDs[1] + "00000000"
+	idE := strings.Repeat("e", 32) + "00000000"
+	idD := strings.Repeat("d", 32) + "00000000"
+	idC := nodeIDs[2] + "00000000"
 	lines := strings.Split(strings.TrimPrefix(c.Try("CLUSTER NODES"), ""), "\n")
 	for i, want := range []string{
-		a + " 10.0.0.1:7000@7000 master - 0 0 7 connected 0-2047 6144-8191 12288-14335",
-		b + " 10.0.0.2:7000@7000 master - 0 0 7 connected 2048-6143 8192-10239 14336-16383",
-		cc + " 10.0.0.3:7000@7000 master - 0 0 7 connected 10240-12287",
-		d + " db-4.example:7000@7000 slave,fail " + cc + " 0 0 7 disconnected",
-		e + " 2001:db8::5:7000@7000 master - 0 0 7 connected",
+		idA + " 10.0.0.1:7000@7000 master - 0 0 7 connected 0-2047 6144-8191 12288-14335",
+		idB + " 10.0.0.2:7000@7000 master - 0 0 7 connected 2048-6143 8192-10239 14336-16383",
+		idC + " 10.0.0.3:7000@7000 master - 0 0 7 connected 10240-12287",
+		idD + " db-4.example:7000@7000 slave,fail " + idC + " 0 0 7 disconnected",
+		idE + " 2001:db8::5:7000@7000 master - 0 0 7 connected",
 	} {
 		if got := lines[1+i]; got != want {
 			t.Errorf("CLUSTER NODES, node %d:\ngot  %q\nwant %q", i, got, want)
@@ -97,7 +97,7 @@ func TestClusterCommands_ShowTheTopology(t *testing.T) {
 
 	shards := c.Try("CLUSTER SHARDS")
 	master := []any{
-		"id", a, "port", 7000, "ip", "10.0.0.1", "endpoint", "10.0.0.1", "role", "master",
+		"id", idA, "port", 7000, "ip", "10.0.0.1", "endpoint", "10.0.0.1", "role", "master",
 		"replication-offset", resptest.AnyInt, "health", "online",
 	}
 	firstShard := []any{"slots", []any{0, 2047, 6144, 8191, 12288, 14335}, "nodes", []any{master}}
@@ -107,9 +107,9 @@ func TestClusterCommands_ShowTheTopology(t *testing.T) {
 		t.Errorf("CLUSTER SHARDS = %q, want 3 masters, 1 replica and 1 failed node", shards)
 	}
 	for command, want := range map[string]string{
-		"CLUSTER REPLICAS " + cc:                      "*1\r\n" + resptest.Bulk(lines[4]),
-		"CLUSTER SLAVES " + e:                         "*0\r\n",
-		"CLUSTER REPLICAS " + d:                       "-ERR The specified node is not a master\r\n",
+		"CLUSTER REPLICAS " + idC:                     "*1\r\n" + resptest.Bulk(lines[4]),
+		"CLUSTER SLAVES " + idE:                       "*0\r\n",
+		"CLUSTER REPLICAS " + idD:                     "-ERR The specified node is not a master\r\n",
 		"CLUSTER REPLICAS " + strings.Repeat("0", 40): "-ERR Unknown node " + strings.Repeat("0", 40) + "\r\n",
 		"CLUSTER MYID":                                resptest.Bulk(h.Server.Redis().MyRedisID()),
 		"CLUSTER MYSHARDID":                           resptest.Bulk(h.Server.Redis().MyRedisID()),
@@ -120,9 +120,9 @@ func TestClusterCommands_ShowTheTopology(t *testing.T) {
 		}
 	}
 	links := c.Try("CLUSTER LINKS")
-	firstLink := []any{"direction", "to", "node", a, resptest.Any, resptest.Any}
+	firstLink := []any{"direction", "to", "node", idA, resptest.Any, resptest.Any}
 	resptest.Check(t, links, []any{firstLink, resptest.Any, resptest.Any, resptest.Any})
-	if strings.Contains(links, d) {
+	if strings.Contains(links, idD) {
 		t.Errorf("CLUSTER LINKS includes the node that is down: %q", links)
 	}
 	if got := c.Try("INFO cluster"); !strings.Contains(got, "cluster_enabled:1\r\n") ||
@@ -187,7 +187,7 @@ func TestHello_AgreesWithInfoAndClusterOnTheMode(t *testing.T) {
 
 // connectWithPush opens a native session that asks for topology updates to be pushed. It also
 // requests an unknown feature (bit 40), which the server must leave out of its hello.
-func connectPushed(h *harness.Harness) (*harness.Conn, wire.ServerHello) {
+func connectWithPush(h *harness.Harness) (*harness.Conn, wire.ServerHello) {
 	c := h.Connect()
 	hello := wire.ClientHello{MinVersion: 1, MaxVersion: 1, Features: wire.FeaturePush | wire.FeatureSessions | 1<<40}
 	return c, harness.ParseServerHello(h.T.(*testing.T), c.Exchange(string(hello.Append(nil))))
@@ -197,7 +197,7 @@ func TestTopology_IsPushedOnlyToClientsThatAskForIt(t *testing.T) {
 	h, p := harness.NewWithPeer(t, harness.Options{})
 	topology := threeNodes(8)
 	p.SetTopology(topology)
-	c, hello := connectPushed(h)
+	c, hello := connectWithPush(h)
 	if hello.Features != wire.FeaturePush|wire.FeatureSessions || hello.Epoch != 7 ||
 		hello.TimeMs != uint64(h.Server.NowMs()) {
 		t.Errorf("server hello = %+v, want pushes, sessions, epoch 7 and the current time", hello)

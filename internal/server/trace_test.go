@@ -22,14 +22,14 @@ func TestTracing_CommandsOfATracedClientBecomeSpans(t *testing.T) {
 	type span struct{ TraceID, ParentSpanID, Name string }
 	got := make(chan []span, 1)
 	collector := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		var q struct {
+		var request struct {
 			ResourceSpans []struct{ ScopeSpans []struct{ Spans []span } }
 		}
-		if err := json.NewDecoder(r.Body).Decode(&q); err != nil {
+		if err := json.NewDecoder(r.Body).Decode(&request); err != nil {
 			t.Error(err)
 			return
 		}
-		got <- q.ResourceSpans[0].ScopeSpans[0].Spans
+		got <- request.ResourceSpans[0].ScopeSpans[0].Spans
 	}))
 	defer collector.Close()
 	traces, err := otlp.New(otlp.Options{Endpoint: collector.URL, Logger: slog.New(slog.DiscardHandler)})

@@ -19,7 +19,7 @@ import (
 // the client restarts the transaction from WATCH.
 func TestExec_ReturnsNilInsteadOfARedirection(t *testing.T) {
 	aborted := []any{"+OK", "+QUEUED", resptest.NilArray}
-	for name, move := range map[string]func(*harness.Peer){
+	for name, moveLeader := range map[string]func(*harness.Peer){
 		"another leader":         func(p *harness.Peer) { p.SetLeader("10.0.0.2:7000", 0) },
 		"leader address unknown": func(p *harness.Peer) { p.SetLeader("", 0) },
 		"no leader":              func(p *harness.Peer) { p.RemoveLeader(0) },
@@ -30,7 +30,7 @@ func TestExec_ReturnsNilInsteadOfARedirection(t *testing.T) {
 			key := h.KeyIn(0)
 			transaction := resptest.Inline("MULTI", strings.ReplaceAll(command, "@", key), "EXEC")
 			c.Try("WATCH " + key)
-			move(p)
+			moveLeader(p)
 			if got := c.TryRaw(transaction); !resptest.Match(got, aborted...) {
 				t.Errorf("%s, %s: the transaction returned %q, want %q", name, command, got, aborted)
 			}
@@ -69,14 +69,14 @@ func TestWatch_ARedirectionBeforeMultiIsAnErrorOnce(t *testing.T) {
 		h, p := harness.NewWithPeer(t, harness.Options{})
 		c := h.Connect()
 		key := h.KeyIn(0)
-		other := h.KeyIn(1)
+		unwatchedKey := h.KeyIn(1)
 		c.Try("WATCH " + key)
 		p.SetLeader("10.0.0.2:7000", 0, 1)
-		for _, step := range [][2]string{{other, "-MOVED "}, {key, "-ERR the leader"}, {key, "-MOVED "}} {
+		for _, step := range [][2]string{{unwatchedKey, "-MOVED "}, {key, "-ERR the leader"}, {key, "-MOVED "}} {
 			if got := c.Try(command + " " + step[0]); !strings.HasPrefix(got, step[1]) {
 				t.Errorf("%s %s = %q, want the prefix %q", command, step[0], got, step[1])
 			}
 		}
-		resptest.Check(t, c.Try("MULTI", "SET "+other+" 1", "EXEC"), "+OK", "+QUEUED", resptest.NilArray)
+		resptest.Check(t, c.Try("MULTI", "SET "+unwatchedKey+" 1", "EXEC"), "+OK", "+QUEUED", resptest.NilArray)
 	}
 }

@@ -49,8 +49,8 @@ func TestCompatibility_ListOfRedisCommandsAgreesWithTheTable(t *testing.T) {
 	}
 	for _, c := range all {
 		name, _, isSub := strings.Cut(c.name, "|")
-		if has := types.Table().Find(c.name) != nil; has != c.supported {
-			t.Errorf("%s: in the command table = %v, but testdata/redis.txt says %v", c.name, has, c.supported)
+		if inTable := types.Table().Find(c.name) != nil; inTable != c.supported {
+			t.Errorf("%s: in the command table = %v, but testdata/redis.txt says %v", c.name, inTable, c.supported)
 		}
 		_, err := types.Table().Resolve([][]byte{[]byte(name)})
 		if !isSub && !c.supported && !strings.Contains(err.Error(), "VegaDB does not have") {
@@ -73,9 +73,9 @@ func TestCompatibility_DocumentedDifferencesAreUpToDate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	before, rest, found := bytes.Cut(page, []byte(commandsBegin))
-	old, after, ends := bytes.Cut(rest, []byte(commandsEnd))
-	if !found || !ends {
+	before, rest, foundBegin := bytes.Cut(page, []byte(commandsBegin))
+	old, after, foundEnd := bytes.Cut(rest, []byte(commandsEnd))
+	if !foundBegin || !foundEnd {
 		t.Fatalf("%s does not contain the commands:begin and commands:end markers", compatibilityPath)
 	}
 	table := compatibilityTables(redisCommands(t))

@@ -56,13 +56,13 @@ func words(line string) (args [][]byte) {
 }
 
 // errorReply returns the RESP encoding of e.
-func replyOf(e *resp.Error) string { return "-" + e.Code + " " + e.Text + "\r\n" }
+func errorReply(e *resp.Error) string { return "-" + e.Code + " " + e.Text + "\r\n" }
 
 // Each command exceeds one of the four limits. The leader must reply with that limit's error, and
 // the data must stay unchanged both on the leader and on a follower, which applies the entry
 // without a result callback.
 func TestLimits_RejectAWriteOnEveryReplicaWithoutChangingData(t *testing.T) {
-	times := strings.Repeat
+	repeat := strings.Repeat
 	reply := command.Limits{Reply: 20_000}
 	growth := command.Limits{Growth: 20_000}
 	work := command.Limits{Work: 20_000}
@@ -76,30 +76,30 @@ func TestLimits_RejectAWriteOnEveryReplicaWithoutChangingData(t *testing.T) {
 			"LPOP list 400", "RPOP list 400", "LMPOP 1 list LEFT COUNT 400", "BLMPOP 0 1 list RIGHT COUNT 400",
 			"SPOP set 400", "SPOP set 500", "ZPOPMIN sorted 400", "ZPOPMAX sorted 400",
 			"ZMPOP 1 sorted MIN COUNT 400", "BZMPOP 0 1 sorted MAX COUNT 400",
-			"HGETDEL hash FIELDS 20" + times(" f", 20), "HGETEX hash EX 5 FIELDS 20" + times(" f", 20),
+			"HGETDEL hash FIELDS 20" + repeat(" f", 20), "HGETEX hash EX 5 FIELDS 20" + repeat(" f", 20),
 			"XREADGROUP GROUP new bob NOACK STREAMS stream >", "XREADGROUP GROUP old alice STREAMS stream 0",
-			"XREADGROUP GROUP new bob COUNT 10 STREAMS" + times(" stream", 20) + times(" >", 20),
+			"XREADGROUP GROUP new bob COUNT 10 STREAMS" + repeat(" stream", 20) + repeat(" >", 20),
 			"XREADGROUP GROUP old bob CLAIM 0 STREAMS stream >", "XREADGROUP GROUP new bob MAXCOUNT 400 STREAMS stream >",
 			"LMOVEM list other LEFT LEFT COUNT 400 OBO", "BLMOVEM list other RIGHT LEFT 0 EXACTLY 400 BULK",
-			"XCLAIM stream old bob 0" + times(" 1", 200), "XAUTOCLAIM stream old bob 0 0 COUNT 400",
+			"XCLAIM stream old bob 0" + repeat(" 1", 200), "XAUTOCLAIM stream old bob 0 0 COUNT 400",
 		}},
 		{growth, command.ErrGrowthLimit, []string{
 			"SUNIONSTORE result set", "SINTERSTORE result set set", "SDIFFSTORE result set none", "SUNIONSTORE set set",
 			"ZUNIONSTORE result 1 sorted", "ZINTERSTORE result 2 sorted sorted", "ZDIFFSTORE result 1 sorted",
 			"ZUNIONSTORE sorted 2 sorted set", "ZRANGESTORE result sorted 0 -1",
 			"GEOSEARCHSTORE result places FROMLONLAT 13 52 BYRADIUS 1 KM", "GEORADIUS places 13 52 1 KM STORE result",
-			"SORT list ALPHA STORE result", "SORT list BY none LIMIT 0 1" + times(" GET #", 200) + " STORE result",
+			"SORT list ALPHA STORE result", "SORT list BY none LIMIT 0 1" + repeat(" GET #", 200) + " STORE result",
 			"COPY string result REPLACE", "COPY list result REPLACE", "COPY stream result REPLACE",
 			"BITOP NOT result string", "SETRANGE result 30000 x", "SETBIT result 300000 1",
 			"BITFIELD result SET u8 300000 1",
 		}},
 		{work, command.ErrWorkLimit, []string{
-			"ZUNIONSTORE result 50" + times(" sorted", 50), "ZINTERSTORE result 50" + times(" sorted", 50),
-			"ZDIFFSTORE result 50 sorted" + times(" none", 49), "SUNIONSTORE result" + times(" set", 50),
-			"SINTERSTORE result" + times(" set", 50), "SDIFFSTORE result set" + times(" none", 50),
-			"GEOSEARCHSTORE result places BYPOLYGON 900" + times(" 12 51 14 51 13 53", 300),
-			"BITOP OR result" + times(" string", 50), "PFMERGE other" + times(" sketch", 100),
-			"SORT list BY none" + times(" GET none", 50) + " STORE result",
+			"ZUNIONSTORE result 50" + repeat(" sorted", 50), "ZINTERSTORE result 50" + repeat(" sorted", 50),
+			"ZDIFFSTORE result 50 sorted" + repeat(" none", 49), "SUNIONSTORE result" + repeat(" set", 50),
+			"SINTERSTORE result" + repeat(" set", 50), "SDIFFSTORE result set" + repeat(" none", 50),
+			"GEOSEARCHSTORE result places BYPOLYGON 900" + repeat(" 12 51 14 51 13 53", 300),
+			"BITOP OR result" + repeat(" string", 50), "PFMERGE other" + repeat(" sketch", 100),
+			"SORT list BY none" + repeat(" GET none", 50) + " STORE result",
 		}},
 		{scratch, command.ErrBufferLimit, []string{
 			"ZUNIONSTORE result 1 sorted", "SORT list ALPHA LIMIT 0 1 STORE result",
@@ -118,8 +118,8 @@ func TestLimits_RejectAWriteOnEveryReplicaWithoutChangingData(t *testing.T) {
 			var replies []string
 			leader.ApplyLimited(c.limits, &replies, line)
 			follower.ApplyLimited(c.limits, nil, line)
-			if replies[0] != replyOf(c.want) {
-				t.Errorf("%s = %.80q, want %q", name, replies[0], replyOf(c.want))
+			if replies[0] != errorReply(c.want) {
+				t.Errorf("%s = %.80q, want %q", name, replies[0], errorReply(c.want))
 			}
 			if commandtest.Fingerprint(leader.Data, leader.Now) != before || commandtest.Fingerprint(follower.Data, leader.Now) != before {
 				t.Fatalf("%s modified the data although it exceeded a limit", name)
@@ -152,7 +152,7 @@ func TestLimits_CountEachGroupOfAStreamForEachEntry(t *testing.T) {
 	} {
 		var replies []string
 		x.ApplyLimited(command.Limits{Work: 20_000}, &replies, line)
-		if spec, _ := types.Table().Resolve(words(line)); !spec.NeedsLimits(words(line)) || replies[0] != replyOf(command.ErrWorkLimit) {
+		if spec, _ := types.Table().Resolve(words(line)); !spec.NeedsLimits(words(line)) || replies[0] != errorReply(command.ErrWorkLimit) {
 			t.Errorf("%.50s = %.50q, want NeedsLimits() to be true and the work limit error", line, replies[0])
 		}
 		if commandtest.Fingerprint(x.Data, x.Now) != before {
@@ -181,7 +181,7 @@ func TestLimits_CountTheRepliesAndCopiesOfStrings(t *testing.T) {
 		all := strings.TrimSuffix(strings.Repeat(lines, 100), ",")
 		x.ApplyLimited(command.Limits{Reply: 200_000, Work: 20_000}, &replies, strings.Split(all, ",")...)
 		last := replies[len(replies)-1]
-		if replies[0][0] == '-' || (want == nil && last[0] == '-') || (want != nil && last != replyOf(want)) {
+		if replies[0][0] == '-' || (want == nil && last[0] == '-') || (want != nil && last != errorReply(want)) {
 			t.Errorf("%.50s: first reply = %.40q, last reply = %.40q; want success followed by error %v",
 				lines, replies[0], last, want)
 		}
@@ -220,9 +220,9 @@ func TestRestore_CountsTheDecodedSizeOfItsPayload(t *testing.T) {
 		x.Entry = command.AppendLimits(entry, command.Limits{Growth: 20_000, Scratch: 20_000})
 		var reply string
 		allocated := allocatedBy(func() { x.Apply(command.SinkFunc(func(_ int, r *command.Result) { reply = string(r.Bytes) })) })
-		if reply != replyOf(want) || allocated > 1<<20 {
+		if reply != errorReply(want) || allocated > 1<<20 {
 			t.Errorf("type %d: restore allocated %d bytes and replied %q, want at most 1 MiB and %q",
-				v.Type, allocated, reply, replyOf(want))
+				v.Type, allocated, reply, errorReply(want))
 		}
 	}
 }
@@ -269,7 +269,7 @@ func TestLimits_StopATransactionWithManyScans(t *testing.T) {
 	} {
 		var replies []string
 		x.ApplyLimited(command.Limits{Reply: 1 << 30, Work: 20_000}, &replies, strings.Split(strings.Repeat(line+",", 99)+line, ",")...)
-		if replies[0][0] == '-' || replies[99] != replyOf(command.ErrWorkLimit) {
+		if replies[0][0] == '-' || replies[99] != errorReply(command.ErrWorkLimit) {
 			t.Errorf("%s: first reply = %.40q, last reply = %.40q; want success followed by the work limit error",
 				line, replies[0], replies[99])
 		}
@@ -287,11 +287,11 @@ func allocatedBy(f func()) int {
 
 func TestLimits_StopAReadBeforeItsReplyIsBuilt(t *testing.T) {
 	x := newFilledExecutor(t)
-	times := strings.Repeat
+	repeat := strings.Repeat
 	for _, line := range []string{
-		"HMGET hash" + times(" f", 5000), "HRANDFIELD hash -5000 WITHVALUES", "SRANDMEMBER set -50000",
-		"ZRANDMEMBER sorted -50000", "SORT_RO list BY none" + times(" GET #", 100),
-		"XREAD STREAMS" + times(" stream", 100) + times(" 0", 100),
+		"HMGET hash" + repeat(" f", 5000), "HRANDFIELD hash -5000 WITHVALUES", "SRANDMEMBER set -50000",
+		"ZRANDMEMBER sorted -50000", "SORT_RO list BY none" + repeat(" GET #", 100),
+		"XREAD STREAMS" + repeat(" stream", 100) + repeat(" 0", 100),
 	} {
 		args := words(line)
 		spec, _ := types.Table().Resolve(args)
@@ -299,7 +299,7 @@ func TestLimits_StopAReadBeforeItsReplyIsBuilt(t *testing.T) {
 		w := resp.Writer{Proto: 2}
 		allocated := allocatedBy(func() { call.Read(spec, args, &w, x, x.Now, 1) })
 		// The full reply would be 10 MB.
-		if string(w.Buf) != replyOf(command.ErrReplyLimit) || allocated > 1<<20 {
+		if string(w.Buf) != errorReply(command.ErrReplyLimit) || allocated > 1<<20 {
 			t.Errorf("%.40s allocated %d bytes and replied %.60q, want at most 1 MiB and the reply limit error",
 				line, allocated, w.Buf)
 		}
@@ -339,7 +339,7 @@ func TestLimits_CountTheUncompressedSizeOfPackedValues(t *testing.T) {
 		var replies []string
 		line := fmt.Sprint("ZUNIONSTORE result ", keys, numbered(" key", keys))
 		x.ApplyLimited(command.Limits{Scratch: keys * 3000}, &replies, line)
-		if want := replyOf(command.ErrBufferLimit); replies[0] != want {
+		if want := errorReply(command.ErrBufferLimit); replies[0] != want {
 			t.Errorf("ZUNIONSTORE = %q, want %q", replies[0], want)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 
 // referenceHeader is the introduction to docs/commands.md. This file contains the generator for
 // that page, which TestTable_MatchesTheDocumentation runs.
-const referenceHead = `# Command reference
+const referenceHeader = `# Command reference
 
 <!-- Written from the command table by go test ./internal/types -update; do not edit. -->
 
@@ -42,7 +42,7 @@ func writeReference(t *command.Table, out io.Writer) error {
 			writeCommand(&groups, "", s)
 		}
 	}
-	_, err := io.WriteString(out, referenceHead+strings.Join(links, ", ")+"\n"+groups.String())
+	_, err := io.WriteString(out, referenceHeader+strings.Join(links, ", ")+"\n"+groups.String())
 	return err
 }
 

@@ -11,20 +11,20 @@ import (
 // For each collection type, the test grows one key from 1,000 to 10,000 elements. The increase in
 // the estimate from MEMORY USAGE must be within 15% of the increase in the store's actual size.
 func TestMemoryUsage_IsCloseToActualMemory(t *testing.T) {
-	for _, form := range []string{"HSET k field:%010d 32-bytes-0123456789abcdefghijklm", "SADD k member:%09d", "ZADD k %[1]d member:%013[1]d", "RPUSH k item:%011d", "XADD k * sensor %016d"} {
+	for _, format := range []string{"HSET k field:%010d 32-bytes-0123456789abcdefghijklm", "SADD k member:%09d", "ZADD k %[1]d member:%013[1]d", "RPUSH k item:%011d", "XADD k * sensor %016d"} {
 		x := commandtest.New(t, types.Table(), 2)
 		add := func(from, to int) (estimate, real int64) {
 			for i := from; i < to; i++ {
 				// Multiplying by a prime visits every number below 10,000 once, in scrambled order.
-				x.Line(fmt.Sprintf(form, i*7919%10_000))
+				x.Line(fmt.Sprintf(format, i*7919%10_000))
 			}
 			fmt.Sscanf(x.Line("MEMORY USAGE k SAMPLES 0"), ":%d", &estimate)
 			return estimate, x.Data.Stats().Bytes
 		}
-		estimateBefore, realBefore := add(0, 1000) // baseline that excludes the table's fixed overhead
+		estimateBefore, actualBefore := add(0, 1000) // baseline that excludes the table's fixed overhead
 		estimate, real := add(1000, 10_000)
-		if ratio := float64(estimate-estimateBefore) / float64(real-realBefore); ratio < 0.85 || ratio > 1.15 {
-			t.Errorf("%s: MEMORY USAGE is %.2f times the actual memory, want 0.85 to 1.15", form, ratio)
+		if ratio := float64(estimate-estimateBefore) / float64(real-actualBefore); ratio < 0.85 || ratio > 1.15 {
+			t.Errorf("%s: MEMORY USAGE is %.2f times the actual memory, want 0.85 to 1.15", format, ratio)
 		}
 	}
 }

@@ -72,10 +72,10 @@ func describe(name string, s *command.Spec) string {
 
 // traitsOf maps the name of each trait in the golden file to whether s has that trait.
 func traitsOf(s *command.Spec) map[string]bool {
-	alone := request.Request{Commands: []request.Command{{Spec: s}}}
+	req := request.Request{Commands: []request.Command{{Spec: s}}}
 	return map[string]bool{
-		"may-write":        alone.MayWrite(),
-		"plain-read":       alone.IsPlainRead(),
+		"may-write":        req.MayWrite(),
+		"plain-read":       req.IsPlainRead(),
 		"not-in-script":    s.Flags&command.FlagNoScript != 0,
 		"channels":         s.FindChannels != nil,
 		"databases":        s.FindDatabases != nil,

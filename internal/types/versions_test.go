@@ -22,7 +22,7 @@ import (
 // removed from a released one.
 
 // allSpecs returns all commands and subcommands.
-func specs() (all []*command.Spec) {
+func allSpecs() (all []*command.Spec) {
 	for id := range types.Table().MaxID() + 1 {
 		all = append(all, types.Table().ByID(uint16(id)))
 	}
@@ -49,7 +49,7 @@ func describeVersion(v clusterversion.Version) (lines []string) {
 			lines = append(lines, fmt.Sprintf("type %d %s", kind, typ.Name))
 		}
 	}
-	for _, s := range specs() {
+	for _, s := range allSpecs() {
 		if s.Introduced > v || (s.Kind == command.KindServer && s.Flags&command.FlagWrite == 0) {
 			continue
 		}
@@ -101,7 +101,7 @@ var newOptionExamples = map[string]string{
 // also not be recognized when an older log entry is applied, because that would change the meaning
 // of the entry.
 func TestVersions_NewOptionIsUnavailableAtOlderVersions(t *testing.T) {
-	for _, s := range specs() {
+	for _, s := range allSpecs() {
 		for token, introduced := range s.NewOptions {
 			example, ok := newOptionExamples[s.FullName()+" "+token]
 			if !ok {

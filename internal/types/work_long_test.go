@@ -117,14 +117,14 @@ func threadTime() time.Duration {
 // cost records the time and work that one command used. It implements command.Checkpoint, the
 // callback through which the engine can interrupt a long read.
 type cost struct {
-	began, total time.Duration
-	unnoticed    time.Duration // time before the first checkpoint
-	work         int
-	reply        []byte
+	start, total    time.Duration
+	untilCheckpoint time.Duration // time before the first checkpoint
+	work            int
+	reply           []byte
 }
 
 func (c *cost) MayContinue(int) bool {
-	c.unnoticed = cmp.Or(c.unnoticed, threadTime()-c.began)
+	c.untilCheckpoint = cmp.Or(c.untilCheckpoint, threadTime()-c.start)
 	return true
 }
 
@@ -142,7 +142,7 @@ func measure(x *commandtest.Executor, keys []string, spec *command.Spec, args []
 	var used command.Usage
 	runtime.GC()
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
-	c.began = threadTime()
+	c.start = threadTime()
 	switch {
 	case spec.Kind == command.KindRead:
 		call := command.Call{Limits: limits}
@@ -160,8 +160,8 @@ func measure(x *commandtest.Executor, keys []string, spec *command.Spec, args []
 		x.Run(args)
 		used.Work = x.Data.ValueBytes(append([]byte("original:"), args[1]...)) / command.BytesPerStep
 	}
-	c.total = threadTime() - c.began
-	c.unnoticed = cmp.Or(c.unnoticed, c.total)
+	c.total = threadTime() - c.start
+	c.untilCheckpoint = cmp.Or(c.untilCheckpoint, c.total)
 	c.work = int(used.Work)
 	c.reply = x.W.Buf
 	return c
@@ -177,7 +177,7 @@ func TestWork_BoundsTheTimeOfEveryCommand(t *testing.T) {
 	const (
 		// A step may take this many units. The margin is wide because SINTERCARD's steps are among
 		// the fastest.
-		factor = 32
+		maxRatio = 32
 		// Noise can only add time, so the test uses the fastest sample.
 		samples = 5
 		// Every request is allowed freeSteps steps that it need not count, plus argumentSteps times
@@ -201,33 +201,33 @@ func TestWork_BoundsTheTimeOfEveryCommand(t *testing.T) {
 			continue
 		}
 		tested[spec.FullName()] = true
-		given := freeSteps
+		allowance := freeSteps
 		for _, arg := range args {
-			given += argumentSteps * command.StepsOf(len(arg))
+			allowance += argumentSteps * command.StepsOf(len(arg))
 		}
 		var c cost
 		ratio := math.Inf(1)
-		ratioUnnoticed := math.Inf(1)
-		for n := 0; n < samples && max(ratio, ratioUnnoticed) > factor; n++ {
+		checkpointRatio := math.Inf(1)
+		for n := 0; n < samples && max(ratio, checkpointRatio) > maxRatio; n++ {
 			reference := measure(x, keys, table.Find("sintercard"), words("SINTERCARD 2 set set"))
 			unit := float64(reference.total) / float64(reference.work)
 			c = measure(x, keys, spec, args)
-			ratio = min(ratio, float64(c.total)/unit/float64(given+c.work))
+			ratio = min(ratio, float64(c.total)/unit/float64(allowance+c.work))
 			if spec.Kind == command.KindWrite {
-				c.unnoticed = 0 // writes cannot be interrupted
+				c.untilCheckpoint = 0 // writes cannot be interrupted
 			}
-			before := given + command.CheckpointSteps + command.StepsOf(len(c.reply))
-			ratioUnnoticed = min(ratioUnnoticed, float64(c.unnoticed)/unit/float64(before))
+			stepsToCheckpoint := allowance + command.CheckpointSteps + command.StepsOf(len(c.reply))
+			checkpointRatio = min(checkpointRatio, float64(c.untilCheckpoint)/unit/float64(stepsToCheckpoint))
 		}
 		t.Logf("%5.1f units per step, %d steps, %v: %s", ratio, c.work, c.total, name)
 		switch isRead := spec.Kind == command.KindRead; {
 		case c.reply[0] == '-':
 			t.Errorf("%s = %q, want no error", name, c.reply)
-		case ratio > factor:
-			t.Errorf("%s counts too little work: a step takes %.0f units, want at most %d", name, ratio, factor)
-		case ratioUnnoticed > factor:
-			t.Errorf("%s counts its work too late: the first checkpoint came after %v", name, c.unnoticed)
-		case isRead && !spec.IsLongRead() && c.work > given+command.StepsOf(len(c.reply)):
+		case ratio > maxRatio:
+			t.Errorf("%s counts too little work: a step takes %.0f units, want at most %d", name, ratio, maxRatio)
+		case checkpointRatio > maxRatio:
+			t.Errorf("%s counts its work too late: the first checkpoint came after %v", name, c.untilCheckpoint)
+		case isRead && !spec.IsLongRead() && c.work > allowance+command.StepsOf(len(c.reply)):
 			t.Errorf("%s takes %d steps but is not marked as a long read, so a transaction would "+
 				"execute it in the log", name, c.work)
 		}

@@ -40,7 +40,7 @@ func corruption() *Experiment {
 				Faults: []world.ScheduledFault{{AtMs: 300, ForMs: 100, What: "flip", Node: "2", Text: "eggs: 12"}},
 			},
 		},
-		Turn: func(o *lab.Order, row, col int) {
+		Configure: func(o *lab.Order, row, col int) {
 			o.Bug = []string{"", "no-checksum"}[row]
 			o.Scenario.Clients = [][]world.Step{
 				{

@@ -42,7 +42,7 @@ func elections() *Experiment {
 		Tags:     []Tag{Unsafe, Product},
 		Cols:     []string{"isolated for 2 s", "isolated for 0.3 s"},
 		Run:      notes(),
-		Turn: func(o *lab.Order, row, col int) {
+		Configure: func(o *lab.Order, row, col int) {
 			o.Bug = []string{"no-pre-vote", ""}[row]
 			o.Scenario.Faults = []world.ScheduledFault{
 				{AtMs: 100, ForMs: []int64{2000, 300}[col], What: "isolate", Node: "2"},
@@ -100,7 +100,7 @@ func partialPartition() *Experiment {
 		Tags:     []Tag{Unsafe, Product},
 		Cols:     []string{"cable to the leader", "cable between followers"},
 		Run:      notes(),
-		Turn: func(o *lab.Order, row, col int) {
+		Configure: func(o *lab.Order, row, col int) {
 			o.Bug = []string{"no-pre-vote", ""}[row]
 			o.Scenario.Faults = []world.ScheduledFault{
 				{AtMs: 100, ForMs: 2000, What: "link", Node: []string{"1", "3"}[col], Peer: "2"},

@@ -34,8 +34,8 @@ type Experiment struct {
 
 	// Run holds the settings that all cells share. Configure adjusts a copy of Run for one cell of
 	// the table.
-	Run  lab.Order                        `json:"-"`
-	Turn func(o *lab.Order, row, col int) `json:"-"`
+	Run       lab.Order                        `json:"-"`
+	Configure func(o *lab.Order, row, col int) `json:"-"`
 
 	Slug string `json:"slug"` // base name of the experiment's page in lab/lessons
 }
@@ -65,12 +65,12 @@ type Finding struct {
 // Fits reports whether found is the expected result. An expectation of the form "under 100" matches
 // any number from 1 to 99.
 func (f *Finding) Fits(found string) bool {
-	under, is := strings.CutPrefix(f.Found, "under ")
-	if !is {
+	bound, isBound := strings.CutPrefix(f.Found, "under ")
+	if !isBound {
 		return found == f.Found
 	}
 	n, _ := strconv.Atoi(found)
-	limit, _ := strconv.Atoi(under)
+	limit, _ := strconv.Atoi(bound)
 	return n > 0 && n < limit
 }
 
@@ -90,7 +90,7 @@ type Link struct {
 // Order returns the order that runs the given table cell.
 func (e *Experiment) Order(row, col int) *lab.Order {
 	o := &All()[e.Number-1].Run // a fresh copy, which Configure may modify
-	e.Turn(o, row, col)
+	e.Configure(o, row, col)
 	return o
 }
 

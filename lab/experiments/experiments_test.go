@@ -17,7 +17,7 @@ const root = "../.."
 func TestTexts_ReferOnlyToThingsThatExist(t *testing.T) {
 	// contains reports whether any file that matches pattern contains text. With an empty text, it
 	// only checks that such a file exists.
-	has := func(pattern, text string) bool {
+	contains := func(pattern, text string) bool {
 		files, _ := filepath.Glob(filepath.Join(root, pattern))
 		for _, name := range files {
 			if b, err := os.ReadFile(name); err == nil && strings.Contains(string(b), text) {
@@ -32,18 +32,18 @@ func TestTexts_ReferOnlyToThingsThatExist(t *testing.T) {
 		}
 		for _, s := range e.Code {
 			name := s.Func[strings.LastIndex(s.Func, ".")+1:]
-			if !has(s.File, " "+name+"(") && !has(s.File, ") "+name+"(") && !has(s.File, "type "+name+" ") && !has(s.File, "\t"+name+" ") {
+			if !contains(s.File, " "+name+"(") && !contains(s.File, ") "+name+"(") && !contains(s.File, "type "+name+" ") && !contains(s.File, "\t"+name+" ") {
 				t.Errorf("experiment %d: %s does not declare %s", e.Number, s.File, s.Func)
 			}
 		}
 		for _, l := range e.Read {
 			page, _, _ := strings.Cut(l.To, "#")
-			if !strings.Contains(page, "://") && !has(page, "") {
+			if !strings.Contains(page, "://") && !contains(page, "") {
 				t.Errorf("experiment %d: linked page %s does not exist", e.Number, page)
 			}
 		}
 		for _, name := range e.Paper().Mutants {
-			if !has("sim/mutants/patches/"+name+".patch", "") {
+			if !contains("sim/mutants/patches/"+name+".patch", "") {
 				t.Errorf("experiment %d: mutant %s does not exist", e.Number, name)
 			}
 		}

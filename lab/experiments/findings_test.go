@@ -27,16 +27,18 @@ const (
 )
 
 // These claims are shared by several findings.
-func isInstant(r run) bool    { return r.lastRead().Ms < 10 }
-func afterTimeout(r run) bool { return r.lastRead().Ms >= 400 }
-func asksMajority(r run) bool { return r.sent(1, anyone, "still leader?", since(100)) }
-func undisturbed(r run) bool  { return r.longestMs() < 100 && r.leads(1, always) }
-func unknown(r run) bool      { return r.Answers[0].Value == "unknown" }
-func noSnapshot(r run) bool   { return !r.marked(2, "snap", always) }
-func onlyToNew(r run) bool    { return len(r.arrows(anyone, r.Nodes, "", always)) == len(r.Arrows) }
+func isInstant(r run) bool      { return r.lastRead().Ms < 10 }
+func afterTimeout(r run) bool   { return r.lastRead().Ms >= 400 }
+func asksMajority(r run) bool   { return r.sent(1, anyone, "still leader?", since(100)) }
+func undisturbed(r run) bool    { return r.longestMs() < 100 && r.leads(1, always) }
+func outcomeUnknown(r run) bool { return r.Answers[0].Value == "unknown" }
+func noSnapshot(r run) bool     { return !r.marked(2, "snap", always) }
+func movesOnlyToNewNode(r run) bool {
+	return len(r.arrows(anyone, r.Nodes, "", always)) == len(r.Arrows)
+}
 
 // isBalanced reports whether the nodes' final partition counts differ by at most one.
-func even(r run) bool {
+func isBalanced(r run) bool {
 	shares := r.shares(r.Nodes, end)
 	return slices.Max(shares)-slices.Min(shares) <= 1
 }
@@ -49,12 +51,12 @@ func (r run) leads(node int, p period) bool {
 }
 
 // disksAtReply returns how many disks had Ana's note when she received her reply.
-func onDisks(r run) int {
+func disksAtReply(r run) int {
 	return len(r.marks(anyone, "disk", until(r.marks(ana, "reply", always)[0].At)))
 }
 
 // noteIsLost reports whether Ana's note is missing from every node's card at the end of the run.
-func gone(r run) bool {
+func noteIsLost(r run) bool {
 	return !slices.ContainsFunc([]int{1, 2, 3}, func(node int) bool { return r.card(node, end).Value == "milk" })
 }
 
@@ -67,30 +69,30 @@ func timesOutAtNode2(r run) bool {
 // findings holds the claims for each experiment, keyed by experiment number.
 var findings = map[int]claims{
 	1: {
-		"two of three nodes had the note on disk": func(r run) bool { return onDisks(r) >= 2 },
-		"Two of three nodes had it":               func(r run) bool { return onDisks(r) == 2 },
-		"is now the leader":                       func(r run) bool { return r.logs(r.leader(end), milk, 60) },
+		"two of three nodes had the note on disk": func(r run) bool { return disksAtReply(r) >= 2 },
+		"Two of three nodes had it":               func(r run) bool { return disksAtReply(r) == 2 },
+		"is now the leader":                       func(r run) bool { return r.hasEntry(r.leader(end), milk, 60) },
 		"The old leader rejoins as a follower":    func(r run) bool { return r.card(1, end).Role == "follower" },
-		"finds the note in its own log":           func(r run) bool { return r.logs(1, milk, 2000) },
+		"finds the note in its own log":           func(r run) bool { return r.hasEntry(1, milk, 2000) },
 		"Node 3 had not seen the note, so it could not win": func(r run) bool {
-			return !r.logs(3, milk, 60) && !r.marked(3, "leads", always)
+			return !r.hasEntry(3, milk, 60) && !r.marked(3, "leads", always)
 		},
-		"The third node catches up": func(r run) bool { return !r.logs(3, milk, 60) && r.logs(3, milk, end) },
+		"The third node catches up": func(r run) bool { return !r.hasEntry(3, milk, 60) && r.hasEntry(3, milk, end) },
 		"on only one disk":          func(r run) bool { return len(r.marks(anyone, "disk", always)) == 1 },
-		"outcome as **unknown**":    unknown,
+		"outcome as **unknown**":    outcomeUnknown,
 		"in the old leader's log, but never **committed**": func(r run) bool {
-			return r.logs(1, milk, 60) && !r.marked(anyone, "commit", always)
+			return r.hasEntry(1, milk, 60) && !r.marked(anyone, "commit", always)
 		},
 		"overwritten to match": func(r run) bool { return len(r.card(1, end).Log) == 0 },
 	},
 	2: {
 		"instantly":         isInstant,
 		"value that it has": func(r run) bool { return r.arrived(2, ben, r.card(2, end).Value, since(400)) },
-		"was told “done”":   func(r run) bool { return r.told(ana, "done", r.marks(ana, "reply", always)[0].At) },
+		"was told “done”":   func(r run) bool { return r.gotResult(ana, "done", r.marks(ana, "reply", always)[0].At) },
 		"Node 2 last heard from the leader 0.3 seconds ago": func(r run) bool {
 			return !r.arrived(1, 2, "", since(100)) && timesOutAtNode2(r)
 		},
-		"Ben has never seen “away”":         func(r run) bool { return !r.answered("Ben", "get", "away") },
+		"Ben has never seen “away”":         func(r run) bool { return !r.hadOutcome("Ben", "get", "away") },
 		"has not reached that position":     timesOutAtNode2,
 		"without a question":                func(r run) bool { return !asksMajority(r) },
 		"Only the leader can be sure":       func(r run) bool { return r.arrived(1, ben, "away", always) },
@@ -101,11 +103,11 @@ var findings = map[int]claims{
 		"all three had it only in memory": func(r run) bool {
 			return len(r.marks(anyone, "entry", until(1100))) == 3 && !r.marked(anyone, "disk", always)
 		},
-		"Still gone":                 gone,
-		"Gone":                       gone,
+		"Still gone":                 noteIsLost,
+		"Gone":                       noteIsLost,
 		"the note was on disk":       func(r run) bool { return len(r.marks(anyone, "disk", until(3100))) >= 2 },
-		"after two disks had":        func(r run) bool { return onDisks(r) >= 2 },
-		"the note is stored durably": func(r run) bool { return onDisks(r) >= 2 },
+		"after two disks had":        func(r run) bool { return disksAtReply(r) >= 2 },
+		"the note is stored durably": func(r run) bool { return disksAtReply(r) >= 2 },
 	},
 	4: {
 		"Node 1 returns no price": func(r run) bool { return !r.arrived(1, ben, "10", since(100)) },
@@ -129,7 +131,7 @@ var findings = map[int]claims{
 		"carries the same number":         func(r run) bool { return len(r.arrows(ana, 1, "+1 #1", always)) == 2 },
 		"changes nothing":                 func(r run) bool { return r.marked(1, "same", always) },
 		"The number was new":              func(r run) bool { return !r.marked(1, "same", always) },
-		"outcome as **unknown**":          unknown,
+		"outcome as **unknown**":          outcomeUnknown,
 	},
 	6: {
 		"Ana has to wait":      func(r run) bool { return r.longestMs() > 500 },
@@ -197,24 +199,24 @@ var findings = map[int]claims{
 		"the copies differ":            func(r run) bool { return r.card(2, end).Value == "eggs: 13" },
 	},
 	11: {
-		"to the new node":                     onlyToNew,
-		"Nothing moves between the old nodes": onlyToNew,
-		"uneven":                              func(r run) bool { return !even(r) },
-		"the shares are even":                 even,
-		"two or three each":                   even,
+		"to the new node":                     movesOnlyToNewNode,
+		"Nothing moves between the old nodes": movesOnlyToNewNode,
+		"uneven":                              func(r run) bool { return !isBalanced(r) },
+		"the shares are even":                 isBalanced,
+		"two or three each":                   isBalanced,
 		"one partition from each of the others": func(r run) bool {
 			return r.sent(1, 4, "", always) && r.sent(2, 4, "", always) && r.sent(3, 4, "", always)
 		},
 		"needs only two. The other six": func(r run) bool { return len(r.arrows(anyone, 5, "", always)) == 2 },
 	},
 	12: {
-		"he held the lock": func(r run) bool { return r.answered("Ben", "lock", "done") },
+		"he held the lock": func(r run) bool { return r.hadOutcome("Ben", "lock", "done") },
 		"executed both writes": func(r run) bool {
-			return r.answered("Ben", "put", "done") && r.answered("Ana", "put", "done")
+			return r.hadOutcome("Ben", "put", "done") && r.hadOutcome("Ana", "put", "done")
 		},
-		"Ben did not get the lock": func(r run) bool { return r.answered("Ben", "lock", "refused") },
-		"and nothing is lost":      func(r run) bool { return !r.answered("Ben", "put", "done") },
-		"app is told “refused”":    func(r run) bool { return r.answered("Ana", "swap", "refused") },
+		"Ben did not get the lock": func(r run) bool { return r.hadOutcome("Ben", "lock", "refused") },
+		"and nothing is lost":      func(r run) bool { return !r.hadOutcome("Ben", "put", "done") },
+		"app is told “refused”":    func(r run) bool { return r.hadOutcome("Ana", "swap", "refused") },
 	},
 	13: {
 		"ne partition had applied its half": func(r run) bool { return r.card(2, 35).Value == "70" && r.locked(3, 35) },
@@ -224,8 +226,8 @@ var findings = map[int]claims{
 			return r.locked(3, 35) && !r.marked(3, "value", until(300)) && !r.locked(3, end)
 		},
 		"Node 3 had never seen the transfer": func(r run) bool { return !r.arrived(anyone, 3, "PREPARE", always) },
-		"cannot have been told":              unknown,
-		"Ana was told “done”":                func(r run) bool { return r.answered("Ana", "transfer", "done") },
+		"cannot have been told":              outcomeUnknown,
+		"Ana was told “done”":                func(r run) bool { return r.hadOutcome("Ana", "transfer", "done") },
 	},
 }
 
@@ -233,8 +235,8 @@ var findings = map[int]claims{
 // experiment's multiple-choice question from its first run. For the experiments that are not
 // listed, the answer is simply Story.Found.
 var answers = map[int]func(r run) string{
-	1:  noteIsThere,
-	3:  noteIsThere,
+	1:  noteSurvived,
+	3:  noteSurvived,
 	4:  func(r run) string { return choose(r.arrived(1, ben, r.Found, since(100)), r.Found, "none") },
 	6:  func(r run) string { return choose(undisturbed(r), "nobody", "Ana, too") },
 	7:  func(r run) string { return choose(r.leads(1, until(2099)), "node 1", "") },
@@ -243,38 +245,38 @@ var answers = map[int]func(r run) string{
 	12: func(r run) string { return strings.TrimSuffix(r.Found, " text") },
 }
 
-func noteIsThere(r run) string { return choose(r.Found == "milk", "yes", "no") }
+func noteSurvived(r run) string { return choose(r.Found == "milk", "yes", "no") }
 
 // choose returns a if cond is true, and b otherwise.
-func choose(first bool, a, b string) string {
-	if first {
+func choose(cond bool, a, b string) string {
+	if cond {
 		return a
 	}
 	return b
 }
 
 // claimsOf returns the phrases of all claims that appear in f.
-func claimsOf(e *Experiment, f Finding) (made []string) {
-	for words := range findings[e.Number] {
-		if strings.Contains(f.Title+" "+f.Text, words) {
-			made = append(made, words)
+func claimsOf(e *Experiment, f Finding) (phrases []string) {
+	for phrase := range findings[e.Number] {
+		if strings.Contains(f.Title+" "+f.Text, phrase) {
+			phrases = append(phrases, phrase)
 		}
 	}
-	return made
+	return phrases
 }
 
 // checkCell verifies everything that the page says about a table cell against that cell's run.
 func checkCell(t *testing.T, e *Experiment, row, col int, r run) {
 	// A story should be short enough to read. The upper bound allows for a second election.
-	const least, most = 4, 22
+	const minSteps, maxSteps = 4, 22
 	want := e.Findings[row][col]
-	if !want.Fits(r.Found) || r.Verdict.Legal != want.Legal || len(r.Steps) < least || len(r.Steps) > most {
+	if !want.Fits(r.Found) || r.Verdict.Legal != want.Legal || len(r.Steps) < minSteps || len(r.Steps) > maxSteps {
 		t.Errorf("got result %q and verdict %+v in %d steps; want %q and legal = %v in %d to %d steps",
-			r.Found, r.Verdict, len(r.Steps), want.Found, want.Legal, least, most)
+			r.Found, r.Verdict, len(r.Steps), want.Found, want.Legal, minSteps, maxSteps)
 	}
-	for _, words := range claimsOf(e, want) {
-		if !findings[e.Number][words](r) {
-			t.Errorf("the finding claims %q, but the run does not support it", words)
+	for _, phrase := range claimsOf(e, want) {
+		if !findings[e.Number][phrase](r) {
+			t.Errorf("the finding claims %q, but the run does not support it", phrase)
 		}
 	}
 	answer := r.Found
@@ -298,16 +300,16 @@ func checkCell(t *testing.T, e *Experiment, row, col int, r run) {
 // requires every finding to match a claim, and every claim to match a finding.
 func TestFindings_EachHasAClaimAndEachClaimIsMade(t *testing.T) {
 	for _, e := range All() {
-		var made []string
+		var matched []string
 		for _, f := range slices.Concat(e.Findings...) {
 			words := claimsOf(e, f)
 			if len(words) == 0 {
 				t.Errorf("experiment %d: no claim matches the finding %q", e.Number, fmt.Sprint(f.Title, " ", f.Text))
 			}
-			made = append(made, words...)
+			matched = append(matched, words...)
 		}
 		for words := range findings[e.Number] {
-			if !slices.Contains(made, words) {
+			if !slices.Contains(matched, words) {
 				t.Errorf("experiment %d: no finding contains the claim %q", e.Number, words)
 			}
 		}

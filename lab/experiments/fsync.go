@@ -36,7 +36,7 @@ func fsync() *Experiment {
 				{AtMs: 1020, Do: "put", Key: "note", Value: "milk"}, {AtMs: 6000, Do: "get", Key: "note"},
 			}}},
 		},
-		Turn: func(o *lab.Order, row, col int) {
+		Configure: func(o *lab.Order, row, col int) {
 			o.Fsync = []string{"never", "everysec", "always"}[row]
 			o.Scenario.Faults = []world.ScheduledFault{
 				{AtMs: []int64{1100, 3100}[col], ForMs: 500, What: "power", Node: "all"},

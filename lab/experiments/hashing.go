@@ -24,7 +24,7 @@ func hashing() *Experiment {
 		Tags: []Tag{Textbook, Product, Textbook},
 		Cols: []string{"from 3 nodes to 4", "from 4 nodes to 5"},
 		Run:  lab.Order{Placement: &lab.Placement{Partitions: 12}},
-		Turn: func(o *lab.Order, row, col int) {
+		Configure: func(o *lab.Order, row, col int) {
 			o.Placement.Nodes = 3 + col
 			o.Placement.Rule = []string{"ring", "balanced", "modulo"}[row]
 		},

@@ -46,7 +46,7 @@ func locks() *Experiment {
 			},
 			Scenario: &world.Scenario{EndMs: 1500},
 		},
-		Turn: func(o *lab.Order, row, col int) {
+		Configure: func(o *lab.Order, row, col int) {
 			save := []string{"put", "swap"}[row]
 			o.Scenario.Clients = [][]world.Step{
 				{

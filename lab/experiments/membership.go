@@ -41,7 +41,7 @@ func membership() *Experiment {
 				{AtMs: 7000, Do: "get", Key: "notes", Node: "4"},
 			}}},
 		},
-		Turn: func(o *lab.Order, row, col int) {
+		Configure: func(o *lab.Order, row, col int) {
 			o.Bug = []string{"naive-swap", ""}[row]
 			o.Scenario.Faults = []world.ScheduledFault{
 				{AtMs: 100, What: "join", Node: "4"},

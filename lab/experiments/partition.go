@@ -40,7 +40,7 @@ func partition() *Experiment {
 				{AtMs: 160, ForMs: 2320, What: "pause", Node: "1"},
 			}},
 		},
-		Turn: func(o *lab.Order, row, col int) {
+		Configure: func(o *lab.Order, row, col int) {
 			o.Bug = []string{"", "", "local-read"}[row]
 			o.Scenario.Clients = [][]world.Step{
 				{{AtMs: 20, Do: "put", Key: "price", Value: "10"}, {AtMs: 2400, Do: "put", Key: "price", Value: "12"}},

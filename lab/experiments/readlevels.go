@@ -40,7 +40,7 @@ func readLevels() *Experiment {
 				Faults: []world.ScheduledFault{{AtMs: 100, ForMs: 1500, What: "isolate", Node: "2"}},
 			},
 		},
-		Turn: func(o *lab.Order, row, col int) {
+		Configure: func(o *lab.Order, row, col int) {
 			home := world.Step{AtMs: 20, Do: "put", Key: "status", Value: "home"}
 			away := world.Step{AtMs: 200, Do: "put", Key: "status", Value: "away"}
 			early := world.Step{AtMs: 60, Do: "get", Key: "status"} // ensures that Ben has seen "home"

@@ -32,7 +32,7 @@ func replication() *Experiment {
 				{AtMs: 20, Do: "put", Key: "note", Value: "milk"}, {AtMs: 3000, Do: "get", Key: "note"},
 			}}},
 		},
-		Turn: func(o *lab.Order, row, col int) {
+		Configure: func(o *lab.Order, row, col int) {
 			off := world.ScheduledFault{AtMs: 60, What: "power", Node: "1"}
 			if col == 1 {
 				off.ForMs = 2000

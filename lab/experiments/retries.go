@@ -37,7 +37,7 @@ func retries() *Experiment {
 				Faults:  []world.ScheduledFault{{AtMs: 10, ForMs: 250, Node: "leader"}},
 			},
 		},
-		Turn: func(o *lab.Order, row, col int) {
+		Configure: func(o *lab.Order, row, col int) {
 			o.Bug = []string{"repeat-as-new", "", ""}[row]
 			o.Scenario.NoRetry = row == 2
 			o.Scenario.Faults[0].What = []string{"replies", "requests"}[col]

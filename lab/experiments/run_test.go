@@ -45,7 +45,7 @@ func since(at float64) period  { return period{at - instant, end} }
 func (p period) has(at float64) bool { return p.from <= at && at <= p.to }
 
 // lane returns the diagram lane for a node number or a person's name.
-func (r run) place(name string) int {
+func (r run) lane(name string) int {
 	if i := slices.Index(r.People, name); i >= 0 {
 		return ana + i
 	}
@@ -84,7 +84,7 @@ func (r run) leader(at float64) int {
 func (r run) arrows(from, to int, text string, p period) []*lab.Arrow {
 	return slices.DeleteFunc(slices.Clone(r.Arrows), func(a *lab.Arrow) bool {
 		return (from != anyone && a.From != from) || (to != anyone && a.To != to) ||
-			(text != "" && a.Text != text) || !p.has(a.Left)
+			(text != "" && a.Text != text) || !p.has(a.SentAt)
 	})
 }
 
@@ -101,16 +101,16 @@ func (r run) lost(from, to int, text string, p period) bool {
 }
 
 // marks returns the marks of the given kind on a lane during p. See lab.Mark for the kinds.
-func (r run) marks(place int, kind string, p period) []lab.Mark {
+func (r run) marks(lane int, kind string, p period) []lab.Mark {
 	return slices.DeleteFunc(slices.Clone(r.Marks), func(m lab.Mark) bool {
-		return (place != anyone && m.Place != place) || m.Kind != kind || !p.has(m.At)
+		return (lane != anyone && m.Place != lane) || m.Kind != kind || !p.has(m.At)
 	})
 }
 
-func (r run) marked(place int, kind string, p period) bool { return len(r.marks(place, kind, p)) > 0 }
+func (r run) marked(lane int, kind string, p period) bool { return len(r.marks(lane, kind, p)) > 0 }
 
 // gotResult reports whether the person received the given result at the given time.
-func (r run) told(person int, text string, at float64) bool {
+func (r run) gotResult(person int, text string, at float64) bool {
 	return slices.ContainsFunc(append(r.marks(person, "reply", around(at)), r.marks(person, "odd", around(at))...),
 		func(m lab.Mark) bool { return m.Text == text })
 }
@@ -127,9 +127,9 @@ func (r run) lastRead() (read lab.Answer) {
 
 // hadOutcome reports whether the person named who performed an operation of the given kind, such as
 // "get", with the given outcome.
-func (r run) answered(who, do, value string) bool {
+func (r run) hadOutcome(who, kind, value string) bool {
 	return slices.ContainsFunc(r.Answers, func(a lab.Answer) bool {
-		return a.Who == who && a.Do == do && a.Value == value
+		return a.Who == who && a.Do == kind && a.Value == value
 	})
 }
 
@@ -142,7 +142,7 @@ func (r run) longestMs() (ms float64) {
 }
 
 // hasEntry reports whether a node's card shows a log entry with the given text at the given time.
-func (r run) logs(node int, text string, at float64) bool {
+func (r run) hasEntry(node int, text string, at float64) bool {
 	return slices.ContainsFunc(r.card(node, at).Log, func(c lab.Cell) bool { return c.Text == text })
 }
 

@@ -33,7 +33,7 @@ func snapshots() *Experiment {
 				Faults: []world.ScheduledFault{{AtMs: 7000, ForMs: 200, What: "power", Node: "2"}},
 			},
 		},
-		Turn: func(o *lab.Order, row, col int) {
+		Configure: func(o *lab.Order, row, col int) {
 			text := strings.Repeat("note ", []int{40, 4}[col])
 			o.Scenario.Clients = [][]world.Step{
 				{{

@@ -44,7 +44,7 @@ func transactions() *Experiment {
 				},
 			},
 		},
-		Turn: func(o *lab.Order, row, col int) {
+		Configure: func(o *lab.Order, row, col int) {
 			o.Bug = []string{"", "successor-aborts", "successor-commits"}[row]
 			o.Scenario.Faults[0].Finish = col == 0
 		},

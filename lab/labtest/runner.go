@@ -23,14 +23,14 @@ type Runner struct {
 	err  error
 }
 
-func (r *Runner) program() string { return filepath.Join(r.dir, "runner") }
+func (r *Runner) binaryPath() string { return filepath.Join(r.dir, "runner") }
 
 // build compiles the simulator into a temporary directory, and stores any error in r.err. The
 // "mutants" build tag includes the known bugs that some experiments enable.
 func (r *Runner) build() {
 	r.dir, r.err = os.MkdirTemp("", "vegadb-lab-")
 	if r.err == nil {
-		r.err = seeded.Build(context.Background(), r.program(), lab.RunnerPackage, "mutants")
+		r.err = seeded.Build(context.Background(), r.binaryPath(), lab.RunnerPackage, "mutants")
 	}
 }
 
@@ -48,16 +48,16 @@ func (r *Runner) Run(t testing.TB, o *lab.Order) *lab.Story {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	var report bytes.Buffer
-	cmd := seeded.Command(ctx, 0, r.program(), string(order))
-	cmd.Stderr = &report
+	var stderr bytes.Buffer
+	cmd := seeded.Command(ctx, 0, r.binaryPath(), string(order))
+	cmd.Stderr = &stderr
 	story := new(lab.Story)
-	text, err := cmd.Output()
+	stdout, err := cmd.Output()
 	if err == nil {
-		err = json.Unmarshal(text, story)
+		err = json.Unmarshal(stdout, story)
 	}
 	if err != nil {
-		t.Fatalf("the simulator failed on the order %s: %v\n%s", order, err, &report)
+		t.Fatalf("the simulator failed on the order %s: %v\n%s", order, err, &stderr)
 	}
 	return story
 }

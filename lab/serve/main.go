@@ -53,12 +53,12 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	where := filepath.Join(cache, "vegadb-lab", "site")
-	if err := site.WritePage(where, experiments.Recorded()); err != nil {
+	siteDir := filepath.Join(cache, "vegadb-lab", "site")
+	if err := site.WritePage(siteDir, experiments.Recorded()); err != nil {
 		return err
 	}
 	fmt.Fprintf(out, "The laboratory is open: http://%s\n", l.Addr())
-	return serve(ctx, l, where, out)
+	return serve(ctx, l, siteDir, out)
 }
 
 // serve starts serving the page immediately, and builds the simulator while it does. Requests for

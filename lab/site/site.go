@@ -67,7 +67,7 @@ func WriteSimulator(ctx context.Context, dir string, progress io.Writer) error {
 	if err != nil {
 		return err
 	}
-	packed := filepath.Join(dir, simulatorFile)
+	gzipPath := filepath.Join(dir, simulatorFile)
 	if _, err := os.Stat(wasm); err != nil {
 		fmt.Fprintln(progress, "building the simulator for the browser; the first build takes a few minutes")
 	}
@@ -78,10 +78,10 @@ func WriteSimulator(ctx context.Context, dir string, progress io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if old, err := os.Stat(packed); err == nil && old.ModTime().After(built.ModTime()) {
+	if old, err := os.Stat(gzipPath); err == nil && old.ModTime().After(built.ModTime()) {
 		return nil
 	}
-	return pack(wasm, packed)
+	return gzipFile(wasm, gzipPath)
 }
 
 // wasmCachePath returns the path of the uncompressed WebAssembly binary. The file is kept in the
@@ -102,13 +102,13 @@ func wasmCachePath() (string, error) {
 }
 
 // gzipFile writes a gzip-compressed copy of the file src to dst.
-func pack(from, to string) error {
-	in, err := os.Open(from)
+func gzipFile(src, dst string) error {
+	in, err := os.Open(src)
 	if err != nil {
 		return err
 	}
 	defer in.Close()
-	out, err := os.Create(to)
+	out, err := os.Create(dst)
 	if err != nil {
 		return err
 	}

@@ -37,7 +37,7 @@ type clients struct {
 
 // recordReply records a successful reply to r. A reply that arrives after the client's timeout is
 // ignored, so the request counts as failed.
-func (c *clients) answer(r request, cart string) {
+func (c *clients) recordReply(r request, cart string) {
 	now := time.Duration(c.world.Now()-warmUp) * tick
 	if r == finalRead {
 		c.history.final = cart
@@ -128,11 +128,11 @@ func (s *raftCart) Request(id int, content any) {
 	case r.isWrite():
 		n.Write([]byte(r.item()), func(reply protocol.Reply) {
 			if reply.Executed() {
-				s.answer(r, "")
+				s.recordReply(r, "")
 			}
 		})
 	case n.Role == raft.Leader:
-		s.read(id, func(cart string) { s.answer(r, cart) })
+		s.read(id, func(cart string) { s.recordReply(r, cart) })
 	case n.Leader != 0:
 		s.world.Send(id, n.Leader, forwardedRead{r})
 	}
@@ -153,7 +153,7 @@ func (s *raftCart) Receive(from, id int, message any) {
 	case forwardedRead:
 		s.read(id, func(cart string) { s.world.Send(id, from, forwardedCart{m.request, cart}) })
 	case forwardedCart:
-		s.answer(m.request, m.cart)
+		s.recordReply(m.request, m.cart)
 	}
 }
 
@@ -190,7 +190,7 @@ func (s *gossipCart) Request(id int, content any) {
 	} else if r.isWrite() {
 		n.Put("cart", gossip.Union(cart, r.item()), seen)
 	}
-	s.answer(r, cart)
+	s.recordReply(r, cart)
 }
 
 // runCourseStores runs the workload on each of the course's stores, and returns their histories.

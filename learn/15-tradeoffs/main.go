@@ -33,7 +33,7 @@ func run() error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", predictionFile, err)
 	}
-	ours, err := runCourseStores()
+	course, err := runCourseStores()
 	if err != nil {
 		return err
 	}
@@ -42,7 +42,7 @@ func run() error {
 	if err != nil {
 		return err
 	}
-	histories := append(ours, product...)
+	histories := append(course, product...)
 	fmt.Print(table(histories, prediction))
 	if err := os.MkdirAll(filepath.Dir(pictureFile), 0o755); err != nil {
 		return err

@@ -72,10 +72,10 @@ func table(histories []*history, prediction map[string]string) string {
 
 // The layout of the picture, in pixels.
 const (
-	left, top  = 250, 56
-	cell, pace = 14, 8 // the size of a request's mark, and the spacing between marks
-	rowHeight  = 2*cell + 16
-	width      = left + requests*pace + 24
+	left, top     = 250, 56
+	cell, spacing = 14, 8 // the size of a request's mark, and the spacing between marks
+	rowHeight     = 2*cell + 16
+	width         = left + requests*spacing + 24
 )
 
 // shapes gives each outcome its own shape as well as its own color, for readers who cannot
@@ -98,9 +98,9 @@ func picture(histories []*history) string {
 <style>%[3]s text { font: 13px system-ui, sans-serif; fill: var(--ink); }</style>
 <rect width="100%%" height="100%%" fill="var(--paper)"/>`, width, bottom+40, theme.CSS)
 	fmt.Fprintf(&b, `<rect x="%d" y="16" width="%d" height="%d" fill="var(--bad)" opacity=".1"/>`,
-		left+cutAt*pace, (healAt-cutAt)*pace, bottom-16)
+		left+cutAt*spacing, (healAt-cutAt)*spacing, bottom-16)
 	text(left, 36, "time →")
-	text(left+cutAt*pace+8, 36, fmt.Sprint("Ana's node is isolated for ", (healAt-cutAt)*interval))
+	text(left+cutAt*spacing+8, 36, fmt.Sprint("Ana's node is isolated for ", (healAt-cutAt)*interval))
 	for i, h := range histories {
 		y := top + i*rowHeight
 		fmt.Fprintf(&b, `<path d="M12 %dH%d" stroke="var(--line)"/>`, y-8, width-12)
@@ -109,7 +109,7 @@ func picture(histories []*history) string {
 			text(left-32, y+client*cell+12, name)
 		}
 		for r := range request(requests) {
-			mark(left+int(r)*pace, y+r.client()*cell, h.outcome(r))
+			mark(left+int(r)*spacing, y+r.client()*cell, h.outcome(r))
 		}
 	}
 	for o, shape := range shapes {

@@ -112,14 +112,14 @@ func (s step) overlay(dir string) (replace map[string]string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	folder := filepath.Dir(s.path(s.File))
-	entries, err := os.ReadDir(filepath.Join(dir, folder))
+	pkgDir := filepath.Dir(s.path(s.File))
+	entries, err := os.ReadDir(filepath.Join(dir, pkgDir))
 	if err != nil {
 		return nil, err
 	}
 	replace = map[string]string{}
 	for _, entry := range entries {
-		path := filepath.Join(folder, entry.Name())
+		path := filepath.Join(pkgDir, entry.Name())
 		_, err := os.Stat(path)
 		isSource := strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go")
 		if isSource && (isExercise(path) || errors.Is(err, fs.ErrNotExist)) {

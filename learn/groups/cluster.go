@@ -136,7 +136,7 @@ func (c *Cluster[Op, Reply]) Tick(node int) {
 			c.world.Fail(RuleAddress, "%s sent \"%v\" to group %d.", c.Name(node), op, group)
 			return
 		}
-		repeated := c.repeats(node, group, op)
+		repeated := c.countCopy(node, group, op)
 		isSame := func(other outgoing) bool { return other.String() == op.String() }
 		if c.world.Tracing() && !bool(repeated) && !slices.ContainsFunc(outbox, isSame) {
 			c.world.Note("sends %v", op)
@@ -171,7 +171,7 @@ func (c *Cluster[Op, Reply]) Receive(from, to int, message any) {
 	switch m := message.(type) {
 	case call[Op, Reply]:
 		reply := c.commit(to, m.op)
-		repeated := c.repeats(to, from, m.op, reply) && m.redundant
+		repeated := c.countCopy(to, from, m.op, reply) && m.redundant
 		if !repeated {
 			c.world.Note("replies %v", reply)
 		}
@@ -205,7 +205,7 @@ func (c *Cluster[Op, Reply]) State(node int) simulator.State {
 
 // countCopy counts a message and reports whether it has been sent so many times that diagrams can
 // omit it. The copies in the calm period, the fault-free end of a run, are counted separately.
-func (c *Cluster[Op, Reply]) repeats(from, to int, content ...fmt.Stringer) redundant {
+func (c *Cluster[Op, Reply]) countCopy(from, to int, content ...fmt.Stringer) redundant {
 	if !c.world.Tracing() {
 		return false
 	}

@@ -90,7 +90,7 @@ func (w *watcher) run(buffer []byte) {
 		runtime.ReadMemStats(&memory)
 		goroutines := otherGoroutines(buffer)
 		if problem := w.sample(goroutines, cpu, memory.HeapAlloc); problem != "" {
-			fmt.Fprintf(os.Stderr, "\nYour code does not return. %s\n%s\n", problem, w.places(goroutines))
+			fmt.Fprintf(os.Stderr, "\nYour code does not return. %s\n%s\n", problem, w.locations(goroutines))
 			os.Exit(1)
 		}
 	}
@@ -123,8 +123,8 @@ func (w *watcher) sample(goroutines []goroutine, cpu time.Duration, heap uint64)
 		// A call is identified by its goroutine and its callers. Including the progress counter
 		// makes every call look new after Progress.
 		call := fmt.Sprintln(progress.Load(), g.id, g.frames[entry+1:])
-		u, continues := previous[call]
-		if !continues {
+		u, seen := previous[call]
+		if !seen {
 			u.heapAtStart = heap
 		}
 		u.cpu += cpu
@@ -154,31 +154,31 @@ func (w *watcher) sample(goroutines []goroutine, cpu time.Duration, heap uint64)
 // locations describes where the student's code is running or blocked. Goroutines that are waiting
 // for the network are listed last, because they are usually victims of the hang rather than its
 // cause.
-func (w *watcher) places(goroutines []goroutine) string {
-	var places []string
+func (w *watcher) locations(goroutines []goroutine) string {
+	var reports []string
 	for _, g := range goroutines {
 		entry := w.entry(g)
 		if entry < 0 {
 			continue
 		}
-		place := "\nIt is running here:\n"
+		report := "\nIt is running here:\n"
 		if !g.canRun() {
-			place = fmt.Sprintf("\nIt is waiting here (%s):\n", g.state)
+			report = fmt.Sprintf("\nIt is waiting here (%s):\n", g.state)
 		}
 		for _, f := range g.frames[:min(len(g.frames), entry+2)] { // include the exercise's caller
-			if i := strings.LastIndex(f.place, "learn/"); i >= 0 {
+			if i := strings.LastIndex(f.location, "learn/"); i >= 0 {
 				// The compiler may attribute an empty loop to line 1.
-				file := strings.TrimSuffix(f.place[i:], ":1")
-				place += fmt.Sprintf("  %s, in %s\n", file, f.function)
+				file := strings.TrimSuffix(f.location[i:], ":1")
+				report += fmt.Sprintf("  %s, in %s\n", file, f.function)
 			}
 		}
 		switch {
-		case slices.Contains(places, place):
+		case slices.Contains(reports, report):
 		case strings.HasPrefix(g.state, "IO wait"):
-			places = append(places, place)
+			reports = append(reports, report)
 		default:
-			places = slices.Insert(places, 0, place)
+			reports = slices.Insert(reports, 0, report)
 		}
 	}
-	return strings.Join(places, "")
+	return strings.Join(reports, "")
 }

@@ -78,7 +78,7 @@ func TestOtherGoroutines_ParsesTheStacksOfThisVersionOfGo(t *testing.T) {
 		i := slices.IndexFunc(all, func(g goroutine) bool {
 			return len(g.frames) > 0 && g.frames[0].function == "hang.receive"
 		})
-		if i < 0 || all[i].canRun() || !strings.Contains(all[i].frames[0].place, "learn/hang/hang_test.go:") {
+		if i < 0 || all[i].canRun() || !strings.Contains(all[i].frames[0].location, "learn/hang/hang_test.go:") {
 			t.Errorf("otherGoroutines() = %v, want a goroutine that is blocked in receive", all)
 		}
 	})

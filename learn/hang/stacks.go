@@ -18,7 +18,7 @@ type goroutine struct {
 // frame is one function call on a goroutine's stack.
 type frame struct {
 	function string // for example, "table.(*Table).Do"
-	place    string // in the form "path:line"
+	location string // in the form "path:line"
 }
 
 // otherGoroutines returns all goroutines except the calling one. Stacks that do not fit into buffer
@@ -34,8 +34,8 @@ func otherGoroutines(buffer []byte) (all []goroutine) {
 		for i, line := range lines[:len(lines)-1] {
 			if strings.HasPrefix(line, "github.com/") {
 				function := path.Base(line[:strings.LastIndex(line, "(")])
-				place, _, _ := strings.Cut(strings.TrimSpace(lines[i+1]), " +0x")
-				g.frames = append(g.frames, frame{function, place})
+				location, _, _ := strings.Cut(strings.TrimSpace(lines[i+1]), " +0x")
+				g.frames = append(g.frames, frame{function, location})
 			}
 		}
 		all = append(all, g)
@@ -53,7 +53,7 @@ func (g goroutine) canRun() bool {
 
 // isPartOf reports whether the frame's function is one that the student writes in step s.
 func (f frame) isPartOf(s syllabus.Step) bool {
-	_, file, inStep := strings.Cut(f.place, "learn/"+s.Folder+"/")
+	_, file, inStep := strings.Cut(f.location, "learn/"+s.Folder+"/")
 	if !inStep || strings.Contains(file, "_test.go:") {
 		return false
 	}

@@ -43,14 +43,14 @@ func Main(m *testing.M, main func()) {
 		io.Copy(io.Discard, os.Stdin)
 		os.Exit(1)
 	}()
-	log.SetOutput(withoutRequests{})
+	log.SetOutput(quietLogWriter{})
 	main()
 }
 
 // quietLogWriter is a log writer that filters out a node's messages about requests and connections.
-type withoutRequests struct{}
+type quietLogWriter struct{}
 
-func (withoutRequests) Write(line []byte) (int, error) {
+func (quietLogWriter) Write(line []byte) (int, error) {
 	text := string(line)
 	if strings.Contains(text, " -> ") || strings.HasPrefix(text, "listening") || strings.HasPrefix(text, "client") {
 		return len(line), nil
@@ -112,7 +112,7 @@ type testCluster struct {
 	nodes     []string
 	layout    *cluster.Layout
 	processes [3]*exec.Cmd
-	ended     [3]chan struct{} // closed when the process has exited
+	exited    [3]chan struct{} // closed when the process has exited
 	recorder  *history.Recorder
 	successes atomic.Int64 // the number of workload operations that were executed
 
@@ -151,13 +151,13 @@ func (c *testCluster) start(nodes ...int) {
 		if err := cmd.Start(); err != nil {
 			c.t.Fatal(err)
 		}
-		ended := make(chan struct{})
+		exited := make(chan struct{})
 		go func() {
 			cmd.Wait()
-			close(ended)
+			close(exited)
 		}()
 		c.processes[i] = cmd
-		c.ended[i] = ended
+		c.exited[i] = exited
 	}
 }
 
@@ -170,29 +170,29 @@ func (c *testCluster) kill(nodes ...int) {
 	}
 	for _, i := range nodes {
 		if cmd := c.processes[i]; cmd != nil {
-			<-c.ended[i]
+			<-c.exited[i]
 			// The exit code is -1 if the process was terminated by a signal.
 			if code := cmd.ProcessState.ExitCode(); code >= 0 && runtime.GOOS != "windows" {
 				c.t.Errorf("node %d exited with code %d before it was killed", i+1, code)
 			}
 			c.processes[i] = nil
-			c.ended[i] = nil
+			c.exited[i] = nil
 		}
 	}
 }
 
 // eventually waits until cond returns true. It fails the test early if a node exits on its own, for
 // example after a panic or a detected endless loop.
-func (c *testCluster) eventually(what string, holds func() bool) {
+func (c *testCluster) eventually(what string, cond func() bool) {
 	suite.Eventually(c.t, what, func() bool {
-		for i, ended := range c.ended {
+		for i, exited := range c.exited {
 			select {
-			case <-ended:
+			case <-exited:
 				c.t.Fatalf("node %d exited unexpectedly. See its output above.", i+1)
 			default:
 			}
 		}
-		return holds()
+		return cond()
 	})
 }
 
@@ -216,7 +216,7 @@ func (c *testCluster) startLoad() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() {
-		workload.Run(ctx, c.recorder, func(int) history.Store { return checked{c.newRouter(), &c.successes} })
+		workload.Run(ctx, c.recorder, func(int) history.Store { return historyStore{c.newRouter(), &c.successes} })
 	})
 	stop = func() {
 		cancel()
@@ -241,7 +241,7 @@ func (c *testCluster) writeOnce(store protocol.Store, partition int) bool {
 	key := c.newKey(partition)
 	call := c.recorder.Begin(history.Op{Client: 100, Kind: history.Put, Key: key, Value: key})
 	reply := store.Do(protocol.Request{Op: protocol.Put, Key: key, Value: key})
-	call.End(forChecker(reply))
+	call.End(toHistoryReply(reply))
 	if reply.Status == protocol.Invalid {
 		c.t.Fatalf("a valid Put returned %v.\nMake sure that the tests in package cluster pass first.", reply)
 	}
@@ -288,7 +288,7 @@ func (c *testCluster) check() (lost []string, report history.Report) {
 	r := c.newRouter()
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
-	if unread := history.ReadAll(ctx, c.recorder, checked{r, &c.successes}); unread > 0 {
+	if unread := history.ReadAll(ctx, c.recorder, historyStore{r, &c.successes}); unread > 0 {
 		c.t.Fatalf("%d keys could not be read", unread)
 	}
 	for _, key := range c.acknowledged {
@@ -306,12 +306,12 @@ func (c *testCluster) check() (lost []string, report history.Report) {
 
 // historyStore adapts a protocol.Store to the history.Store interface, and counts successful
 // operations.
-type checked struct {
+type historyStore struct {
 	store     protocol.Store
 	successes *atomic.Int64
 }
 
-func (c checked) Do(_ context.Context, op history.Op) history.Reply {
+func (c historyStore) Do(_ context.Context, op history.Op) history.Reply {
 	ops := map[history.Kind]protocol.Op{
 		history.Get: protocol.Get, history.Put: protocol.Put, history.Delete: protocol.Delete,
 	}
@@ -319,12 +319,12 @@ func (c checked) Do(_ context.Context, op history.Op) history.Reply {
 	if reply.Executed() {
 		c.successes.Add(1)
 	}
-	return forChecker(reply)
+	return toHistoryReply(reply)
 }
 
 // toHistoryReply converts a reply for the linearizability checker. It reports a rejected request as
 // Failed, so the checker verifies that such a write never takes effect.
-func forChecker(reply protocol.Reply) history.Reply {
+func toHistoryReply(reply protocol.Reply) history.Reply {
 	switch {
 	case reply.Executed():
 		return history.Reply{Outcome: history.OK, Found: reply.Status == protocol.OK, Got: reply.Value}

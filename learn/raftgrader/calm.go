@@ -38,35 +38,35 @@ func (c *cluster) all(condition func(*node) bool) bool {
 // checkCalm advances the checks of the calm period after each tick of a node. It stops the run once
 // they have all passed.
 func (c *cluster) checkCalm(n *node) {
-	p := &c.calm
+	progress := &c.calm
 	if c.Calm() < drainTicks {
 		return
 	}
-	if p.leader == 0 && c.all(func(other *node) bool { return other.Term == n.Term && other.Leader == n.ID }) {
-		*p = calm{leader: n.ID, term: n.Term, since: c.Now(), hasRead: c.parts.Reads == nil}
+	if progress.leader == 0 && c.all(func(other *node) bool { return other.Term == n.Term && other.Leader == n.ID }) {
+		*progress = calm{leader: n.ID, term: n.Term, since: c.Now(), hasRead: c.parts.Reads == nil}
 	}
-	if p.leader != 0 && (n.Term != p.term || n.Leader != p.leader) {
+	if progress.leader != 0 && (n.Term != progress.term || n.Leader != progress.leader) {
 		c.Fail(RuleKeepLeader, "All nodes were following node %d in term %d on a perfect network, but then "+
-			"node %d stopped following it.", p.leader, p.term, n.ID)
+			"node %d stopped following it.", progress.leader, progress.term, n.ID)
 	}
 	switch {
-	case n.ID != p.leader || p.reading:
-	case !p.hasRead:
+	case n.ID != progress.leader || progress.reading:
+	case !progress.hasRead:
 		c.Note("a client reads")
-		p.reading = true
+		progress.reading = true
 		c.read(n, func(err error) {
-			p.reading = false
-			p.hasRead = err == nil
+			progress.reading = false
+			progress.hasRead = err == nil
 		})
-	case c.parts.Replication != nil && p.index == 0:
+	case c.parts.Replication != nil && progress.index == 0:
 		c.Note(`a client writes "last"`)
 		if c.parts.Sessions == nil {
 			c.propose(n, "last")
 		} else {
 			c.write(n, "last")
 		}
-		p.index = n.LastIndex()
-	case c.Now()-p.since >= stableTicks && c.all(func(n *node) bool { return n.Commit >= p.index }):
+		progress.index = n.LastIndex()
+	case c.Now()-progress.since >= stableTicks && c.all(func(n *node) bool { return n.Commit >= progress.index }):
 		c.Stop()
 	}
 }

@@ -21,9 +21,9 @@ import (
 type cluster struct {
 	*simulator.World
 	scenario
-	parts raft.Parts
-	nodes []*node // by ID
-	steps int     // counts the events, which gives them a total order
+	parts  raft.Parts
+	nodes  []*node // by ID
+	events int     // counts the events, which gives them a total order
 
 	elections     int
 	leaders       map[int]int          // the leader of each term
@@ -80,7 +80,7 @@ type peerReplies struct {
 // envelope is a message on the network, tagged with the value of cluster.events when it was sent.
 type envelope struct {
 	raft.Message
-	step int
+	sentAt int
 }
 
 // The requests that a plan can send to a node.
@@ -151,7 +151,7 @@ func (c *cluster) Start(id int) {
 	// Before step 13, the grader preserves the state across crashes on the node's behalf.
 	state := n.seen.State
 	state.Log = slices.Clone(state.Log)
-	n.timer.mustRestart("started")
+	n.timer.mustReset("started")
 	n.hasSaved = false
 	n.executed = map[string]protocol.Reply{}
 	n.replies = map[int]*peerReplies{}
@@ -231,12 +231,12 @@ func (n *node) supporters(condition func(*peerReplies) bool) raft.Set {
 // against all rules that apply. The argument in is the message being handled, or the zero Message
 // for a tick or a request.
 func (c *cluster) observe(n *node, in raft.Message, step func()) {
-	c.steps++
+	c.events++
 	n.sent = n.sent[:0]
 	n.saves = 0
 	step()
 	for _, m := range n.sent {
-		c.Send(n.ID, m.To, envelope{m, c.steps})
+		c.Send(n.ID, m.To, envelope{m, c.events})
 	}
 	if n.Term != n.seen.Term {
 		clear(n.replies)
@@ -308,7 +308,7 @@ func (c *cluster) Receive(from, to int, message any) {
 	}
 	if m.Term == n.Term {
 		replies := n.repliesOf(from)
-		replies.lastSent = max(replies.lastSent, m.step)
+		replies.lastSent = max(replies.lastSent, m.sentAt)
 		if m.Kind == raft.VoteReply && m.OK {
 			replies.voted = true
 		}
@@ -348,7 +348,7 @@ func (c *cluster) Request(id int, request any) {
 			m.PrevIndex = min(request.prevIndex, leader.LastIndex())
 			m.PrevTerm = leader.Log[m.PrevIndex].Term
 			c.Note("%v", m)
-			c.Receive(leader.ID, id, envelope{m, c.steps})
+			c.Receive(leader.ID, id, envelope{m, c.events})
 		}
 	case distraction:
 		m := raft.Message{Kind: request.kind, From: request.from, To: id, Term: n.Term + request.termsAhead}
@@ -357,7 +357,7 @@ func (c *cluster) Request(id int, request any) {
 			m.Index = n.LastIndex()
 		}
 		c.Note("%v", m)
-		c.Receive(m.From, id, envelope{m, c.steps})
+		c.Receive(m.From, id, envelope{m, c.events})
 	case oneTick:
 		c.tick(n)
 	case probe:

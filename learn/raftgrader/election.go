@@ -71,13 +71,13 @@ func (c *cluster) checkVotes(n *node, in raft.Message) {
 	last := n.LastIndex()
 	lastTerm := n.Log[last].Term
 	upToDate := in.LastTerm > lastTerm || (in.LastTerm == lastTerm && in.LastIndex >= last)
-	logs := func(rule, verb string) {
+	failOnLogs := func(rule, verb string) {
 		c.Fail(rule, "Node %d %s node %d in term %d. Its own last entry has index %d and term %d, and the "+
 			"candidate's last entry has index %d and term %d. The log with the later term is more up to "+
 			"date, and the index only breaks a tie.",
 			n.ID, verb, in.From, n.Term, last, lastTerm, in.LastIndex, in.LastTerm)
 	}
-	vote := func(candidate int) {
+	recordVote := func(candidate int) {
 		if earlier := n.votes[n.Term]; earlier != 0 && earlier != candidate {
 			c.Fail(RuleOneVote, "In term %d, node %d voted for node %d and then for node %d.",
 				n.Term, n.ID, earlier, candidate)
@@ -87,30 +87,30 @@ func (c *cluster) checkVotes(n *node, in raft.Message) {
 	for _, m := range n.sent {
 		switch {
 		case m.Kind == raft.VoteRequest:
-			vote(n.ID)
+			recordVote(n.ID)
 			if n.Role != raft.Candidate || m.Term != n.Term || m.LastIndex != last || m.LastTerm != lastTerm {
 				c.Fail(RuleDescribeLog, "Node %d is a %v in term %d with the log %s, and sent %v.",
 					n.ID, n.Role, n.Term, show(n.Log), m)
 			}
 		case m.Kind == raft.VoteReply && m.OK:
-			vote(m.To)
+			recordVote(m.To)
 			if in.Kind == raft.VoteRequest && !upToDate {
-				logs(RuleUpToDate, "voted for")
+				failOnLogs(RuleUpToDate, "voted for")
 			}
 		}
 	}
-	voted := n.votes[n.Term]
-	if in.Kind == raft.VoteRequest && in.Term == n.Term && upToDate && voted == 0 && n.Leader == 0 {
+	votedFor := n.votes[n.Term]
+	if in.Kind == raft.VoteRequest && in.Term == n.Term && upToDate && votedFor == 0 && n.Leader == 0 {
 		if n.Vote != 0 && n.Vote != in.From {
 			c.Fail(RuleGrantVote, "Node %d rejected the vote request from node %d in term %d. Its Vote is "+
 				"still %d, which is left over from an earlier term.",
 				n.ID, in.From, n.Term, n.Vote)
 		}
-		logs(RuleGrantVote, "did not vote for")
+		failOnLogs(RuleGrantVote, "did not vote for")
 	}
-	if voted != 0 && n.Vote != voted {
+	if votedFor != 0 && n.Vote != votedFor {
 		c.Fail(RuleRecordVote, "Node %d has voted for node %d in term %d, but its Vote is %d. "+
-			"It could now vote a second time.", n.ID, voted, n.Term, n.Vote)
+			"It could now vote a second time.", n.ID, votedFor, n.Term, n.Vote)
 	}
 }
 

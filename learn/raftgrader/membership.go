@@ -76,7 +76,7 @@ func hasVote(config raft.Configuration, id int) bool {
 }
 
 // formsQuorum reports whether supporters form a quorum in config.
-func decides(config raft.Configuration, supporters raft.Set) bool {
+func formsQuorum(config raft.Configuration, supporters raft.Set) bool {
 	blocks := func(s raft.Set) bool { return (s &^ supporters).Len() >= (s & supporters).Len() }
 	return !slices.ContainsFunc(electorates(config), blocks)
 }
@@ -85,7 +85,7 @@ func decides(config raft.Configuration, supporters raft.Set) bool {
 // rely on the student's code.
 func (c *cluster) isQuorum(n *node, supporters raft.Set) bool {
 	config, _ := c.latest(n)
-	return decides(config, supporters)
+	return formsQuorum(config, supporters)
 }
 
 // blameQuorum is called when the code from the given course step has misjudged a quorum. In step
@@ -116,7 +116,7 @@ func (c *cluster) checkQuorum(n *node, symptom string) {
 	misjudged := func(config raft.Configuration) (raft.Set, bool) {
 		// Node IDs start at 1, so bit 0 is always clear.
 		for s := raft.Set(0); s < 1<<(c.Nodes()+1); s += 2 {
-			if n.membership.Quorum(s.Has) != decides(config, s) {
+			if n.membership.Quorum(s.Has) != formsQuorum(config, s) {
 				return s, true
 			}
 		}
@@ -134,14 +134,14 @@ func (c *cluster) checkQuorum(n *node, symptom string) {
 	committed, _ := c.lastConfiguration(n.Log[:min(n.Commit+1, len(n.Log))])
 	previous, _ := c.lastConfiguration(n.seen.Log)
 	hint := ""
-	for _, other := range []raft.Configuration{committed, previous} {
-		if _, differs := misjudged(other); differs {
+	for _, earlier := range []raft.Configuration{committed, previous} {
+		if _, differs := misjudged(earlier); differs {
 			continue
 		}
-		hint = fmt.Sprintf(" Its results would be correct for the earlier configuration %v.", other)
+		hint = fmt.Sprintf(" Its results would be correct for the earlier configuration %v.", earlier)
 		// In a joint configuration, simply ignoring Next would produce the same results.
 		if !config.Joint {
-			rule = c.ruleForConfiguration(n, n.LastIndex(), other)
+			rule = c.ruleForConfiguration(n, n.LastIndex(), earlier)
 		}
 	}
 	var shares []string
@@ -150,7 +150,7 @@ func (c *cluster) checkQuorum(n *node, symptom string) {
 	}
 	c.Fail(rule, "%sThe latest configuration of node %d is %v. When exactly the nodes %v agree, its Quorum "+
 		"returns %t, although they include %s.%s",
-		symptom, n.ID, config, supporters, !decides(config, supporters), strings.Join(shares, " and "), hint)
+		symptom, n.ID, config, supporters, !formsQuorum(config, supporters), strings.Join(shares, " and "), hint)
 }
 
 // ruleForConfiguration returns the rule that best explains why a node uses the wrong configuration at an index.
@@ -190,11 +190,11 @@ func (c *cluster) checkConfiguration(n *node) {
 			n.ID, config, got, want)
 	}
 	previous, _ := c.lastConfiguration(n.Log[:index])
-	isNeeded := hasVote(config, n.ID) || (index > n.Commit && hasVote(previous, n.ID))
-	if n.membership.MayCampaign() != isNeeded {
+	mayCampaign := hasVote(config, n.ID) || (index > n.Commit && hasVote(previous, n.ID))
+	if n.membership.MayCampaign() != mayCampaign {
 		c.Fail(RuleMayCampaign, "The latest configuration of node %d is %v, from index %d, and the "+
 			"previous one was %v. The node's commit index is %d. Its MayCampaign returns %t.",
-			n.ID, config, index, previous, n.Commit, !isNeeded)
+			n.ID, config, index, previous, n.Commit, !mayCampaign)
 	}
 	if !c.showHarm {
 		c.checkQuorum(n, "")
@@ -309,20 +309,20 @@ func (c *cluster) change(n *node, voters raft.Set) {
 	if err != nil {
 		c.Note("rejected: %v", err)
 	}
-	now, _ := c.latest(n)
+	after, _ := c.latest(n)
 	result := "nil"
 	if err != nil {
 		result = fmt.Sprintf("the error %q", err)
 	}
-	describe := func(rule string) {
+	fail := func(rule string) {
 		c.Fail(rule, "Node %d had the configuration %v, from index %d, and commit index %d. Change(%v) "+
 			"returned %s, and the latest configuration in the log is now %v.",
-			n.ID, config, index, n.Commit, voters, result, now)
+			n.ID, config, index, n.Commit, voters, result, after)
 	}
 	if isBusy && !errors.Is(err, raft.ErrChangeInProgress) {
-		describe(RuleOneChange)
-	} else if !isBusy && (err != nil || now == config) {
-		describe(RuleBeginChange)
+		fail(RuleOneChange)
+	} else if !isBusy && (err != nil || after == config) {
+		fail(RuleBeginChange)
 	}
 }
 

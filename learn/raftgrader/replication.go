@@ -74,8 +74,8 @@ func (c *cluster) checkReplication(n *node, in raft.Message) {
 		}
 	}
 	// Some Appends are handled by the snapshot part and never reach the replication part.
-	reachedStep12 := in.PrevIndex >= n.Snapshot.Index && !n.intercepted
-	if in.Kind == raft.Append && in.Term == n.Term && reachedStep12 {
+	reachedReplication := in.PrevIndex >= n.Snapshot.Index && !n.intercepted
+	if in.Kind == raft.Append && in.Term == n.Term && reachedReplication {
 		c.checkAcceptance(n, in)
 	}
 }
@@ -175,22 +175,22 @@ func (c *cluster) checkFollowerLog(n *node, in raft.Message) {
 	leaderLog := c.leaderLogs[n.Term]
 	kept := commonPrefix(n.seen.Log, n.Log)
 	matching := commonPrefix(n.Log, leaderLog)
-	describe := func(rule, problem string) {
+	fail := func(rule, problem string) {
 		c.Fail(rule, "Node %d had the log %s and received %v. Its log is now %s, and the leader's is %s. %s",
 			n.ID, show(n.seen.Log), in, show(n.Log), show(leaderLog), problem)
 	}
 	if kept < len(n.seen.Log) && commonPrefix(n.seen.Log, leaderLog) > matching {
-		describe(RuleTruncate, "It removed entries that it may already have confirmed. Remember that a "+
+		fail(RuleTruncate, "It removed entries that it may already have confirmed. Remember that a "+
 			"message can be delayed or duplicated.")
 	}
 	if kept < len(n.Log) && matching < len(n.Log) {
-		describe(RuleMatching, "The new entries are at the wrong index, or are next to entries that the "+
+		fail(RuleMatching, "The new entries are at the wrong index, or are next to entries that the "+
 			"leader does not have.")
 	}
 	for _, m := range n.sent {
 		if m.Kind == raft.AppendReply && m.OK && m.Index >= matching {
 			if in.PrevIndex >= matching {
-				describe(RuleMatching, "It replied with OK.")
+				fail(RuleMatching, "It replied with OK.")
 			}
 			c.Fail(RuleHonestAck, "Node %d replied to %v with %v, but its log %s matches the leader's log "+
 				"%s only up to index %d.", n.ID, in, m, show(n.Log), show(leaderLog), matching-1)

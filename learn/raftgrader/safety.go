@@ -115,7 +115,7 @@ func (c *cluster) write(n *node, data string) {
 // quorum has confirmed the node's leadership since the read arrived, and that the node has
 // committed an entry from its own term. finished is called when the read succeeds or fails.
 func (c *cluster) read(n *node, finished func(error)) {
-	arrived := c.steps + 1
+	arrived := c.events + 1
 	tick := c.Now()
 	c.unservedReads++
 	done := func(err error) {

@@ -100,7 +100,7 @@ func (c *cluster) deliverDelayed(n *node, d delayed) {
 		m.Entries = slices.Clone(leader.Log[m.PrevIndex+1:])
 	}
 	c.Note("%v", m)
-	c.Receive(leader.ID, n.ID, envelope{m, c.steps})
+	c.Receive(leader.ID, n.ID, envelope{m, c.events})
 }
 
 // watchedSnapshots wraps the student's snapshot part and checks its results before the framework
@@ -207,40 +207,40 @@ func (c *cluster) restore(n *node, table string) {
 // checkSnapshots checks one event against the rules of step 16 and updates the node's complete log.
 // It returns false if the node's state is too inconsistent for the other checks to run.
 func (c *cluster) checkSnapshots(n *node, in raft.Message) bool {
-	old, now := n.seen.Snapshot, n.Snapshot
+	old, current := n.seen.Snapshot, n.Snapshot
 	isSnapshot := in.Kind == raft.InstallSnapshot
 	startsInside := in.Kind == raft.Append && in.PrevIndex < old.Index
-	isIntact := now.Index <= n.LastIndex() && n.Core.Log[now.Index] == raft.Entry{Term: now.Term}
+	isIntact := current.Index <= n.LastIndex() && n.Core.Log[current.Index] == raft.Entry{Term: current.Term}
 	switch {
-	case in.Kind != 0 && in.Term < n.Term && now != old:
+	case in.Kind != 0 && in.Term < n.Term && current != old:
 		c.Fail(RuleOlderTerm, "Node %d is in term %d, but acted on %v.", n.ID, n.Term, in)
-	case now.Index < old.Index || (isSnapshot && n.Commit < n.seen.Commit):
+	case current.Index < old.Index || (isSnapshot && n.Commit < n.seen.Commit):
 		c.Fail(RuleForward, "Node %d had a snapshot up to index %d and commit index %d. It now has a "+
 			"snapshot up to index %d and commit index %d. Remember that a snapshot can be delayed or duplicated.",
-			n.ID, old.Index, n.seen.Commit, now.Index, n.Commit)
-	case now != old && isSnapshot && now != in.Snapshot:
+			n.ID, old.Index, n.seen.Commit, current.Index, n.Commit)
+	case current != old && isSnapshot && current != in.Snapshot:
 		c.Fail(RuleInstall, "Node %d received %v, but the snapshot that it stored differs in %s. Store the "+
 			"whole snapshot.",
-			n.ID, in, differingFields(in.Snapshot, now))
-	case now != old && !isSnapshot && now.Index > n.seen.Commit:
+			n.ID, in, differingFields(in.Snapshot, current))
+	case current != old && !isSnapshot && current.Index > n.seen.Commit:
 		c.Fail(RuleOnlyApplied, "Node %d had applied its log up to index %d, but now has a snapshot up to index %d.",
-			n.ID, n.seen.Commit, now.Index)
+			n.ID, n.seen.Commit, current.Index)
 	case !isIntact && startsInside:
 		c.Fail(RuleBelow, "Node %d has a snapshot up to index %d. It received %v and overwrote discarded "+
 			"entries. Step 12 mistakes their markers for conflicting entries, so it must not see such a message.",
 			n.ID, old.Index, in)
 	case !isIntact:
 		c.Fail(RuleForward, "Node %d has a snapshot up to index %d, but truncated its log to before that "+
-			"index. It may do so only when it installs a newer snapshot.", n.ID, now.Index)
+			"index. It may do so only when it installs a newer snapshot.", n.ID, current.Index)
 	default:
 		n.Log = n.seen.Log
-		if now != old || !slices.Equal(n.Log[now.Index+1:], n.Core.Log[now.Index+1:]) {
-			n.Log = c.completeLog(now.Index, n.Core.Log[now.Index:])
+		if current != old || !slices.Equal(n.Log[current.Index+1:], n.Core.Log[current.Index+1:]) {
+			n.Log = c.completeLog(current.Index, n.Core.Log[current.Index:])
 		}
-		if now != old {
-			n.snapshots = append(n.snapshots, now)
+		if current != old {
+			n.snapshots = append(n.snapshots, current)
 		}
-		if now != old && !isSnapshot {
+		if current != old && !isSnapshot {
 			c.checkCompaction(n)
 		}
 		if in.Term == n.Term && isSnapshot {
@@ -284,9 +284,9 @@ func (c *cluster) checkSessions(n *node) {
 		ID: n.ID%c.Nodes() + 1, Nodes: c.Nodes(), Rand: rand.New(rand.NewPCG(0, 0)),
 		State: raft.State{Log: []raft.Entry{{}}},
 	}
-	other := c.parts.Snapshots(core)
+	restored := c.parts.Snapshots(core)
 	apply := func(command raft.Command) (reply protocol.Reply, executed bool) {
-		reply = other.Apply(command, func() protocol.Reply {
+		reply = restored.Apply(command, func() protocol.Reply {
 			executed = true
 			return replyTo(command.Data)
 		})
@@ -306,7 +306,7 @@ func (c *cluster) checkSessions(n *node) {
 	core.Log = slices.Clone(n.Core.Log[:s.Index+1]) // as if the snapshot had been installed
 	core.Snapshot = s
 	core.Commit = s.Index
-	other.Restore(s.Sessions)
+	restored.Restore(s.Sessions)
 	fail := func(format string, args ...any) {
 		c.Fail(RuleKeepSessions, "Node %d took a snapshot up to index %d, and the grader passed its "+
 			"Sessions to Restore on another node. %s", n.ID, s.Index, fmt.Sprintf(format, args...))

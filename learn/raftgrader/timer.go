@@ -23,29 +23,29 @@ const (
 // after the last required reset, and overdue if it has not started long after the last allowed
 // reset.
 type timer struct {
-	required restart  // the last event at which the node had to reset the timer
-	allowed  restart  // the last event at which the node was allowed to reset it
-	suspects []string // the events since then that must not reset it
+	required timerReset // the last event at which the node had to reset the timer
+	allowed  timerReset // the last event at which the node was allowed to reset it
+	suspects []string   // the events since then that must not reset it
 
 	timeout, repeats int // the last timeout, and how many times in a row it has occurred
 }
 
 // timerReset describes an event that resets the timer.
-type restart struct {
+type timerReset struct {
 	age    int // in ticks
 	reason string
 }
 
 // mustReset records an event at which the node is required to reset its timer. Here and below, the
 // string completes the sentence "Node 1 ..." in a failure message.
-func (t *timer) mustRestart(reason string) {
-	t.required = restart{reason: reason}
-	t.mayRestart(reason)
+func (t *timer) mustReset(reason string) {
+	t.required = timerReset{reason: reason}
+	t.mayReset(reason)
 }
 
 // mayReset records an event at which the node is allowed to reset its timer.
-func (t *timer) mayRestart(reason string) {
-	t.allowed = restart{reason: reason}
+func (t *timer) mayReset(reason string) {
+	t.allowed = timerReset{reason: reason}
 	t.suspects = t.suspects[:0]
 }
 
@@ -64,17 +64,17 @@ func (n *node) followTimer(in raft.Message, leader int) {
 	repeatsVote := n.Term == n.seen.Term && n.Vote == n.seen.Vote
 	switch t := &n.timer; {
 	case n.seen.Role == raft.Leader && n.Role != raft.Leader:
-		t.mustRestart("stopped being the leader")
+		t.mustReset("stopped being the leader")
 	case in.Term < n.Term:
 		t.mustKeepRunning("received a message from an older term")
 	case in.Kind == raft.Heartbeat:
-		t.mustRestart("got a heartbeat")
+		t.mustReset("got a heartbeat")
 	case granted && repeatsVote:
-		t.mayRestart("granted the same vote again")
+		t.mayReset("granted the same vote again")
 	case granted:
-		t.mustRestart("granted a vote")
+		t.mustReset("granted a vote")
 	case in.From == leader:
-		t.mayRestart("heard from its leader")
+		t.mayReset("heard from its leader")
 	default:
 		if in.Term > n.seen.Term {
 			t.mustKeepRunning("adopted a newer term")
@@ -109,7 +109,7 @@ func (c *cluster) checkTimeout(n *node) {
 		c.Fail(RuleNewTimeout, "Node %d waited exactly %d ticks before each of its last %d elections. Two nodes "+
 			"with the same timeout can split the vote forever.", n.ID, t.timeout, t.repeats)
 	}
-	t.mustRestart("started its last election")
+	t.mustReset("started its last election")
 }
 
 // checkOverdue checks that a follower or candidate has not missed its election timeout. It is

@@ -154,7 +154,7 @@ func (r *Result) SVG() string {
 	}
 	rowY := map[int]int{}
 	// Track the dots and arrows drawn so far, so that later arrows can avoid them.
-	taken := obstacles{}
+	occupied := obstacles{}
 	next := 0
 	for row, i := range rows {
 		for ; next <= i; next++ {
@@ -186,14 +186,14 @@ func (r *Result) SVG() string {
 			continue
 		}
 		fmt.Fprintf(&texts, `<circle cx="%d" cy="%d" r="3.5"/>`, x, y)
-		taken[lane[s.node]] = append(taken[lane[s.node]], float64(y))
+		occupied[lane[s.node]] = append(occupied[lane[s.node]], float64(y))
 		if s.changed || row == len(rows)-1 {
 			text("", x+9, y-2, s.state.Text, 24)
 			text("soft", x+9, y+12, s.state.Detail, 24)
 		}
 		if s.kind == messageStep {
 			a := arrow{from: lane[s.from], to: lane[s.node], top: max(rowY[s.cause], firstRow-rowHeight/2), bottom: y}
-			fmt.Fprintf(&lines, `<path class="message" d="%s"/>`+"\n", taken.route(a).path())
+			fmt.Fprintf(&lines, `<path class="message" d="%s"/>`+"\n", occupied.route(a).path())
 		}
 		for _, p := range s.lost {
 			if !isRoutine(p.message) {

@@ -107,11 +107,11 @@ func TestSVG_KeepsTheArrowsOfABroadcastApart(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, node := range allNodes(5) {
-				part := (float64(laneX(node)) - x1) / (x2 - x1)
-				if part <= 0 || part > 1 {
+				fraction := (float64(laneX(node)) - x1) / (x2 - x1)
+				if fraction <= 0 || fraction > 1 {
 					continue
 				}
-				y := y1 + 2*part*(cy-y1) + part*part*(y1-2*cy+y2)
+				y := y1 + 2*fraction*(cy-y1) + fraction*fraction*(y1-2*cy+y2)
 				for _, other := range onLane[node] {
 					if gap := math.Abs(y - other); gap < 7 {
 						t.Errorf("two arrows from node %d are %.0f pixels apart at node %d, want at least 7",

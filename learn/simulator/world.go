@@ -283,9 +283,9 @@ func (w *World) Send(from, to int, message any) {
 	// the run.
 	link := [2]int{from, to}
 	w.sent[link]++
-	dice := mix(mix(w.plan.Seed) ^ uint64(w.now)<<32 ^ uint64(from)<<26 ^ uint64(to)<<20 ^ w.sent[link])
-	percent := dice % 100
-	longDelay := 2 + int(dice>>16%(maxDelay-1))
+	hash := mix(mix(w.plan.Seed) ^ uint64(w.now)<<32 ^ uint64(from)<<26 ^ uint64(to)<<20 ^ w.sent[link])
+	percent := hash % 100
+	longDelay := 2 + int(hash>>16%(maxDelay-1))
 	switch {
 	// An unreliable network loses 10% of the messages, delays 10% and duplicates 10%.
 	case !w.connected(from, to), w.unreliable && percent < 10:
@@ -298,7 +298,7 @@ func (w *World) Send(from, to int, message any) {
 		w.schedule(p, 1)
 		w.schedule(p, longDelay)
 	default:
-		w.schedule(p, 1+int(dice>>16%2))
+		w.schedule(p, 1+int(hash>>16%2))
 	}
 }
 

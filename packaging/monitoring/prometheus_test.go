@@ -115,7 +115,7 @@ type prometheus string
 
 // securityLines matches the TLS and authentication lines in prometheus.yml. This test removes them
 // because its nodes use neither. Package test/operations tests the file with these lines intact.
-var security = regexp.MustCompile(`(?m)^ *(scheme|tls_config|basic_auth):.*\n`)
+var securityLines = regexp.MustCompile(`(?m)^ *(scheme|tls_config|basic_auth):.*\n`)
 
 // startPrometheus starts Prometheus with this directory's configuration, modified to scrape the
 // cluster's nodes at a shorter interval.
@@ -136,7 +136,7 @@ func startPrometheus(t *testing.T, cluster *vegadb.DevCluster) prometheus {
 		"15s", "1s",
 		`"10.0.0.1:8343", "10.0.0.2:8343", "10.0.0.3:8343"`, strings.Join(targets, ", "),
 		"vegadb-rules.yml", rules,
-	).Replace(security.ReplaceAllString(string(config), ""))
+	).Replace(securityLines.ReplaceAllString(string(config), ""))
 	dir := t.TempDir()
 	file := filepath.Join(dir, "prometheus.yml")
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {

@@ -28,7 +28,7 @@ func load(t *testing.T) []*Mutant {
 
 // anyFileMatches reports whether any file that matches the glob pattern, relative to the module
 // root, contains a match for the regular expression.
-func contain(t *testing.T, pattern, expression string) bool {
+func anyFileMatches(t *testing.T, pattern, expression string) bool {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(root, pattern))
 	if err != nil {
@@ -45,21 +45,21 @@ func contain(t *testing.T, pattern, expression string) bool {
 
 // testExists reports whether the test named in a mutant's header exists, given the header's package
 // and build tag.
-func runsItsTest(t *testing.T, m *Mutant) bool {
+func testExists(t *testing.T, m *Mutant) bool {
 	t.Helper()
 	linux := build.Default
 	linux.GOOS = "linux"
 	linux.BuildTags = []string{m.Tag}
 	pkg, err := linux.ImportDir(filepath.Join(root, m.Package), 0)
 	return err == nil && slices.ContainsFunc(append(pkg.TestGoFiles, pkg.XTestGoFiles...), func(file string) bool {
-		return contain(t, m.Package+"/"+file, "func "+m.Test+`\(`)
+		return anyFileMatches(t, m.Package+"/"+file, "func "+m.Test+`\(`)
 	})
 }
 
 func TestPatches_ApplyAndNameATestThatExists(t *testing.T) {
 	for _, m := range load(t) {
 		patch := Dir + "/" + m.Name + ".patch"
-		if !runsItsTest(t, m) {
+		if !testExists(t, m) {
 			t.Errorf("%s: with the build tag %q, package %s has no test named %s. Update the header to "+
 				"name the test that now detects this bug.",
 				patch, m.Tag, m.Package, m.Test)
@@ -85,8 +85,8 @@ func TestSwitches_ExistOnlyForTheLaboratory(t *testing.T) {
 	all := load(t)
 	for _, bug := range mutant.All() {
 		name := bug.String()
-		inExperiment := contain(t, "lab/experiments/*.go", `o\.Bug = .*"`+name+`"`)
-		if !inExperiment && !contain(t, "lab/site/page/free.js", "'"+name+"':") {
+		inExperiment := anyFileMatches(t, "lab/experiments/*.go", `o\.Bug = .*"`+name+`"`)
+		if !inExperiment && !anyFileMatches(t, "lab/site/page/free.js", "'"+name+"':") {
 			t.Errorf("the laboratory does not use the switch %s; replace the switch with a patch in %s", name, Dir)
 		}
 		if !slices.ContainsFunc(all, func(m *Mutant) bool { return m.Name == name }) {
@@ -147,15 +147,15 @@ func TestApply_FindsHunksByTheirText(t *testing.T) {
 }
 
 func TestApply_RejectsInvalidPatches(t *testing.T) {
-	const fits = "a\none\ntwo\n\nfour\nfive\n"
+	const matching = "a\none\ntwo\n\nfour\nfive\n"
 	head, _, _ := strings.Cut(example, "diff")
 	for name, c := range map[string]struct{ patch, file, want string }{
 		"changed line":   {example, "a\none\nTWO\n\nfour\nfive\n", "0 times"},
 		"part of a line": {example, "a\nnone\ntwo\n\nfour\nfive\n", "0 times"},
-		"two places":     {example, fits + fits, "2 times"},
-		"wrong count":    {strings.Replace(example, "-90,3", "-90,4", 1), fits, "must count 3 lines before"},
-		"no test":        {strings.Replace(example, "Test:", "Try:", 1), fits, "header"},
-		"no diff":        {head, fits, "no unified diff"},
+		"two places":     {example, matching + matching, "2 times"},
+		"wrong count":    {strings.Replace(example, "-90,3", "-90,4", 1), matching, "must count 3 lines before"},
+		"no test":        {strings.Replace(example, "Test:", "Try:", 1), matching, "header"},
+		"no diff":        {head, matching, "no unified diff"},
 	} {
 		if _, err := apply(t, c.patch, c.file); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: got error %v, want an error containing %q", name, err, c.want)

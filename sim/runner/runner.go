@@ -130,14 +130,14 @@ func (p *Program) Runs(ctx context.Context, s Seeds, flags ...string) iter.Seq[*
 	return func(yield func(*Run) bool) {
 		ctx, stop := context.WithCancel(ctx)
 		defer stop()
-		began := time.Now()
+		start := time.Now()
 		runs := make(chan *Run)
-		var taken atomic.Uint64
+		var started atomic.Uint64
 		var workers sync.WaitGroup
 		for range max(s.Workers, 1) {
 			workers.Go(func() {
-				for ctx.Err() == nil && (s.Time == 0 || time.Since(began) < s.Time) {
-					n := taken.Add(1)
+				for ctx.Err() == nil && (s.Time == 0 || time.Since(start) < s.Time) {
+					n := started.Add(1)
 					if s.Count > 0 && n > uint64(s.Count) {
 						return
 					}

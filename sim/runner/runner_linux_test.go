@@ -30,7 +30,7 @@ func TestMain(m *testing.M) {
 // mustPass runs the given number of seeds, starting at 1, and fails the test if any of them fails.
 // It returns their combined statistics. flags are simulator flags, which select the faults and
 // features (see world.Config).
-func pass(t *testing.T, seeds int, flags string) (sum world.Figures) {
+func mustPass(t *testing.T, seeds int, flags string) (sum world.Figures) {
 	t.Helper()
 	for r := range program.Runs(t.Context(), Seeds{First: 1, Count: seeds, Workers: 2}, strings.Fields(flags)...) {
 		if sum.Add(&r.Figures); r.Failed() {
@@ -63,7 +63,7 @@ func passUntil(t *testing.T, maxSeeds int, flags string, events ...string) {
 }
 
 func TestSeeds_Pass(t *testing.T) {
-	if sum := pass(t, suite.Size(10, 20), ""); len(sum.Faults) < 10 || sum.Outcomes["ok"] < 1000 {
+	if sum := mustPass(t, suite.Size(10, 20), ""); len(sum.Faults) < 10 || sum.Outcomes["ok"] < 1000 {
 		t.Errorf("want at least 10 kinds of faults and 1000 successful operations, got:\n%v", &sum)
 	}
 }
@@ -76,7 +76,7 @@ func TestSeeds_PassWithMembership(t *testing.T) {
 // connected.
 func TestRelay_NodesWithoutACommonGroupAreNotConnected(t *testing.T) {
 	const nodes = 7
-	idle := pass(t, 1, fmt.Sprintf("-scale -nodes %d -partitions 1 -features relay", nodes)).Idle
+	idle := mustPass(t, 1, fmt.Sprintf("-scale -nodes %d -partitions 1 -features relay", nodes)).Idle
 	if idle.Peers == 0 || idle.Peers > nodes/2 {
 		t.Errorf("idle statistics for %d nodes: %v; want more than 0 and at most %d peers per node",
 			nodes, idle, nodes/2)
@@ -90,7 +90,7 @@ func TestSplit_TwoOfThreeNodesSufficeAfterOneMissesASplit(t *testing.T) {
 func TestSplit_EveryKindOfAutomaticSplitSurvivesFaults(t *testing.T) {
 	const flags = "-partitions 1 -faults kill,links -features auto-splits,zones "
 	passUntil(t, suite.Size(2, 5), flags+"-nodes 5", "split for balance")
-	busy := pass(t, suite.Size(1, 20), flags+"-nodes 4 -rate 200")
+	busy := mustPass(t, suite.Size(1, 20), flags+"-nodes 4 -rate 200")
 	for _, reason := range []string{"size", "load"}[:suite.Size(0, 2)] {
 		if busy.Events["split for "+reason] == 0 {
 			t.Errorf("no partition was split because of its %s, want at least one:\n%v", reason, &busy)
@@ -108,12 +108,12 @@ func TestSearch_StaysUpWhileAllNodesScanNewReplicas(t *testing.T) {
 }
 
 func TestSeeds_PassWithBackups(t *testing.T) {
-	pass(t, suite.Size(1, 2), "-features backups,queues,streams")
+	mustPass(t, suite.Size(1, 2), "-features backups,queues,streams")
 }
 
 func TestSeeds_AreDeterministicRegardlessOfLogging(t *testing.T) {
-	first := pass(t, suite.Size(1, 3), "")
-	again := pass(t, suite.Size(1, 3), "-v")
+	first := mustPass(t, suite.Size(1, 3), "")
+	again := mustPass(t, suite.Size(1, 3), "-v")
 	if first.Hash == 0 || first.String() != again.String() {
 		t.Errorf("running the same seeds with -v changed the results; without -v:\n%v\nwith -v:\n%v", &first, &again)
 	}

@@ -120,11 +120,11 @@ func (e goEnv) supported() bool { return strings.HasPrefix(e.GOVERSION, "go1.26"
 func readGoEnv(ctx context.Context, variables ...string) (env goEnv, err error) {
 	cmd := exec.CommandContext(ctx, "go", "env", "-json", "GOROOT", "GOVERSION", "GOMODCACHE", "GOTOOLCHAIN")
 	cmd.Env = append(os.Environ(), variables...)
-	var complaint bytes.Buffer
-	cmd.Stderr = &complaint
+	var stderr bytes.Buffer
+	cmd.Stderr = &stderr
 	text, err := cmd.Output()
 	if err != nil {
-		return env, fmt.Errorf("go env: %w\n%s", err, &complaint)
+		return env, fmt.Errorf("go env: %w\n%s", err, &stderr)
 	}
 	if err := json.Unmarshal(text, &env); err != nil {
 		return env, fmt.Errorf("go env: %w", err)
@@ -162,13 +162,13 @@ func goRoot(ctx context.Context, dir string) (string, error) {
 // writeOverlay writes the edited copies of the standard library files under src to dir. It then
 // writes a JSON file for go build's -overlay flag, which lists those copies and the replacements in
 // extra, and returns the path of that file.
-func writeOverlay(src, dir string, more map[string]string) (string, error) {
+func writeOverlay(src, dir string, extra map[string]string) (string, error) {
 	files, err := editRuntime(src)
 	if err != nil {
 		return "", fmt.Errorf("%w: %w", ErrUnsupported, err)
 	}
 	replace := map[string]string{}
-	maps.Copy(replace, more)
+	maps.Copy(replace, extra)
 	for name, text := range files {
 		copied := filepath.Join(dir, strings.ReplaceAll(name, "/", "_"))
 		replace[filepath.Join(src, name)] = copied

@@ -11,7 +11,7 @@ type history struct {
 	replies [nOps]values
 	// after[i] is the set of operations that had returned before operation i was called.
 	after            [nOps]set
-	called, answered set
+	called, returned set
 }
 
 // call records that operation i has been called. The model records each call as late as possible
@@ -19,14 +19,14 @@ type history struct {
 func (s *state) call(i int) {
 	if !s.called.has(i) {
 		s.called |= one(i)
-		s.after[i] = s.answered
+		s.after[i] = s.returned
 	}
 }
 
 // reply records the reply to operation i, unless the operation has already returned.
 func (m *model) reply(s *state, i int, reply values) {
-	if !s.answered.has(i) {
-		s.answered |= one(i)
+	if !s.returned.has(i) {
+		s.returned |= one(i)
 		s.replies[i] = reply
 		if m.trace != nil {
 			m.tracef("=> %d: %s returns %s", i+1, m.ops[i].name, cmp.Or(reply.show(m.ops[i].keys), "OK"))
@@ -96,21 +96,21 @@ func (m *model) check(original *state) violation {
 	if f := s.invariants(); f != none {
 		return f
 	}
-	var e finalState
+	var final finalState
 	for k := range nKeys {
-		e.data[k] = s.parts[s.owner(k)].data[k].list
+		final.data[k] = s.parts[s.owner(k)].data[k].list
 		for i := range s.parts[k].sessions.each { // a client that is still waiting retries its job
 			m.reply(s, i, s.storedReplies[i])
 		}
 	}
 	if m.trace != nil {
-		m.tracef("final data: %s", e.data.show(one(nKeys)-1))
+		m.tracef("final data: %s", final.data.show(one(nKeys)-1))
 	}
-	e.history = s.history
-	ok, known := m.verdicts[e]
+	final.history = s.history
+	ok, known := m.verdicts[final]
 	if !known {
-		ok = m.serializable(&e, 0, m.initial)
-		m.verdicts[e] = ok
+		ok = m.serializable(&final, 0, m.initial)
+		m.verdicts[final] = ok
 	}
 	if !ok {
 		return notSerializable
@@ -131,17 +131,17 @@ type finalState struct {
 //
 // The search is independent of the protocol. The order must respect real time, except that a key
 // may expire at any point.
-func (m *model) serializable(e *finalState, done set, data values) bool {
-	if done == e.answered {
-		return data == e.data
+func (m *model) serializable(final *finalState, done set, data values) bool {
+	if done == final.returned {
+		return data == final.data
 	}
-	for i := range (e.answered &^ done).each {
-		if m.ops[i].kind != expiry && e.after[i]&^done&^m.expiries != 0 {
+	for i := range (final.returned &^ done).each {
+		if m.ops[i].kind != expiry && final.after[i]&^done&^m.expiries != 0 {
 			continue
 		}
 		for _, coin := range m.coins() {
 			t := tx{data: data, present: one(nKeys) - 1, coin: coin}
-			if t.run(i, &m.ops[i]) == e.replies[i] && m.serializable(e, done|one(i), t.data) {
+			if t.run(i, &m.ops[i]) == final.replies[i] && m.serializable(final, done|one(i), t.data) {
 				return true
 			}
 		}

@@ -31,7 +31,7 @@ type jobBatch struct {
 	sessionsIn [nParts]set
 	slotsIn    [nParts]set // keys that the partition must still own
 
-	by [nEpochs + 1]tally // the state of each epoch's coordinator
+	tallies [nEpochs + 1]tally // the state of each epoch's coordinator
 
 	// The remaining fields are used only by the checker.
 	committedIn, abortedIn set
@@ -85,7 +85,7 @@ func (o outcome) String() string { return [...]string{"open", "commit", "abort"}
 func (i id) String() string { return fmt.Sprintf("%d.%d", i>>4, i&15) }
 
 // own returns the tally of the coordinator that created the batch.
-func (b *jobBatch) own() *tally { return &b.by[b.id.epoch()-1] }
+func (b *jobBatch) own() *tally { return &b.tallies[b.id.epoch()-1] }
 
 func (b *jobBatch) replyOf(i int) values {
 	if i == b.jobs.first() {
@@ -159,12 +159,12 @@ func (m *model) execute(batch *jobBatch) *tx {
 	for k := range nKeys {
 		t.data[k] = batch.copies[k].list
 	}
-	place := 0
+	slot := 0
 	for i := range batch.jobs.each {
 		if reply := t.run(i, &m.ops[i]); t.missing == 0 {
-			batch.replies[place] = reply
+			batch.replies[slot] = reply
 		}
-		place++
+		slot++
 	}
 	return t
 }
@@ -214,7 +214,7 @@ func (m *model) advance(s *state, n, lag int) bool {
 		return true
 	}
 	for i := range batch.jobs.each {
-		partitionOfOp := m.ops[i].partitionOfOp
+		partitionOfOp := m.ops[i].firstKey
 		if m.shortcut == sessionWithWrites {
 			partitionOfOp = t.keys.first()
 		}
@@ -273,9 +273,9 @@ func (m *model) deliverPrepare(s *state, n, p int, lost bool) bool {
 // abort it because of a timeout.
 func (m *model) giveUp(s *state, n, epoch int) bool {
 	batch := &s.batches[n]
-	o := &batch.by[epoch-1]
-	may := epoch == batch.id.epoch() || (o.fenceSent && m.shortcut == successorTimesOut)
-	if !may || !batch.sent || o.outcome != open {
+	o := &batch.tallies[epoch-1]
+	allowed := epoch == batch.id.epoch() || (o.fenceSent && m.shortcut == successorTimesOut)
+	if !allowed || !batch.sent || o.outcome != open {
 		return false
 	}
 	o.decide(abort)
@@ -287,7 +287,7 @@ func (m *model) giveUp(s *state, n, epoch int) bool {
 // decided the outcome of batch n.
 func (m *model) deliverFinish(s *state, n, p, epoch int) bool {
 	batch := &s.batches[n]
-	outcome := batch.by[epoch-1].outcome
+	outcome := batch.tallies[epoch-1].outcome
 	if outcome == open || !batch.parts.has(p) {
 		return false
 	}
@@ -303,7 +303,7 @@ func (m *model) deliverFinish(s *state, n, p, epoch int) bool {
 // epoch. Recovery can start as soon as the batch is pending in any partition.
 func (m *model) deliverFence(s *state, n, p, epoch int, lost bool) bool {
 	batch := &s.batches[n]
-	o := &batch.by[epoch-1]
+	o := &batch.tallies[epoch-1]
 	isSuccessor := s.won.has(epoch) && epoch > batch.id.epoch()
 	if !isSuccessor || !batch.parts.has(p) || !(o.fenceSent || s.isPending(n)) {
 		return false

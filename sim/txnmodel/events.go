@@ -45,14 +45,14 @@ func (m *model) tracef(format string, args ...any) {
 	}
 }
 
-var both = []bool{false, true}
+var bools = []bool{false, true}
 
 // coins returns the possible outcomes of a script's random choice in this scenario.
 func (m *model) coins() []bool {
 	if m.coin {
-		return both
+		return bools
 	}
-	return both[:1]
+	return bools[:1]
 }
 
 // newModel returns the model of a scenario. If short is not correct, the protocol has that
@@ -102,7 +102,7 @@ func (m *model) addRequest(i int) {
 	switch o.kind {
 	case job:
 		for _, coin := range m.coins() {
-			for _, lost := range both {
+			for _, lost := range bools {
 				m.add(func(s *state) bool { return m.local(s, i, coin, lost) })
 			}
 			begin(one(i), coin)
@@ -135,7 +135,7 @@ func (m *model) addBatch(n int) {
 		m.addStep(func(s *state) bool { return m.advance(s, n, lag) })
 	}
 	for p := range nParts {
-		for _, lost := range both {
+		for _, lost := range bools {
 			m.addStep(func(s *state) bool { return m.deliverPrepare(s, n, p, lost) })
 			for epoch := 2; epoch <= m.epochs; epoch++ {
 				m.add(func(s *state) bool { return m.deliverFence(s, n, p, epoch, lost) })

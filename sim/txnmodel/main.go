@@ -11,13 +11,13 @@ import (
 
 func main() {
 	only := flag.String("only", "", "run only the scenario or shortcut with this name")
-	wrong := flag.Bool("shortcuts", false, "print a counterexample for each shortcut")
+	showShortcuts := flag.Bool("shortcuts", false, "print a counterexample for each shortcut")
 	walks := flag.Int("random", 0, "run this many random scenarios instead of the exhaustive search")
 	limit := flag.Int("limit", 30_000_000, "maximum number of states to explore per scenario")
 	flag.Parse()
 	ok := true
 	switch {
-	case *wrong:
+	case *showShortcuts:
 		ok = refute(os.Stdout, *only, *walks, *limit)
 	case *walks > 0:
 		m, res := search("", correct, *walks, 0)
@@ -63,10 +63,10 @@ func search(name string, short shortcut, walks, limit int) (m *model, sum result
 // empty. It reports whether it found a counterexample for each of them.
 func refute(out io.Writer, only string, walks, limit int) (refuted bool) {
 	refuted = true
-	for _, w := range shortcuts {
-		if only == "" || only == w.name {
-			m, res := search(w.scenario, w.shortcut, walks, limit)
-			fmt.Fprintf(out, "%s: %s\n%s\n\n", w.name, w.text, describe(m, res))
+	for _, sc := range shortcuts {
+		if only == "" || only == sc.name {
+			m, res := search(sc.scenario, sc.shortcut, walks, limit)
+			fmt.Fprintf(out, "%s: %s\n%s\n\n", sc.name, sc.text, describe(m, res))
 			refuted = refuted && res.violation != none
 		}
 	}

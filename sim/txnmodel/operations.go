@@ -20,11 +20,11 @@ const (
 
 // An op is a client request.
 type op struct {
-	name          string
-	kind          kind
-	partitionOfOp int // the first key that it declares, which selects its partition
-	keys          set // the keys that may appear in its reply
-	script        func(*tx)
+	name     string
+	kind     kind
+	firstKey int // the first key that it declares, which selects its partition
+	keys     set // the keys that may appear in its reply
+	script   func(*tx)
 }
 
 func keyNames(keys []int) (names string, all set) {
@@ -36,7 +36,7 @@ func keyNames(keys []int) (names string, all set) {
 }
 
 // readOp returns an operation of the given kind that reads keys.
-func reading(name string, of kind, keys ...int) op {
+func readOp(name string, of kind, keys ...int) op {
 	names, all := keyNames(keys)
 	return op{name + names, of, keys[0], all, func(t *tx) {
 		for _, k := range keys {
@@ -45,9 +45,9 @@ func reading(name string, of kind, keys ...int) op {
 	}}
 }
 
-func get(keys ...int) op       { return reading("GET", read, keys...) }
-func getAcross(keys ...int) op { return reading("MGET", mget, keys...) }
-func snapshot() op             { return reading("BACKUP", backup, a, b, c, d) }
+func get(keys ...int) op       { return readOp("GET", read, keys...) }
+func getAcross(keys ...int) op { return readOp("MGET", mget, keys...) }
+func snapshot() op             { return readOp("BACKUP", backup, a, b, c, d) }
 
 // push returns an operation that appends to each of the keys.
 func push(keys ...int) op {
@@ -96,8 +96,8 @@ func choose(test, ifAbsent, otherwise int) op {
 
 // either returns a script that runs first or second, to model a script whose keys depend on the
 // time or on a random number.
-func either(partitionOfOp int, first, second op) op {
-	return op{"{" + first.name + " or " + second.name + "}", job, partitionOfOp, 0, func(t *tx) {
+func either(firstKey int, first, second op) op {
+	return op{"{" + first.name + " or " + second.name + "}", job, firstKey, 0, func(t *tx) {
 		if t.coin {
 			second.script(t)
 		} else {

@@ -122,17 +122,17 @@ func (m *model) prepare(s *state, n, p int) response {
 	}
 	// Vote yes only if no other batch is pending, no job has been executed already, the partition
 	// still owns the keys, and the keys are unchanged since they were copied.
-	holds := part.pending == 0 && part.sessions&batch.sessionsIn[p] == 0
+	valid := part.pending == 0 && part.sessions&batch.sessionsIn[p] == 0
 	if m.shortcut != noBorderCheck {
-		holds = holds && batch.slotsIn[p]&^part.owns == 0
+		valid = valid && batch.slotsIn[p]&^part.owns == 0
 	}
 	for k := range batch.keysIn[p].each {
-		holds = holds && part.data[k].version == batch.copies[k].version
+		valid = valid && part.data[k].version == batch.copies[k].version
 	}
-	if holds || m.shortcut != forgetNo {
+	if valid || m.shortcut != forgetNo {
 		part.high = batch.id
 	}
-	if !holds {
+	if !valid {
 		return no
 	}
 	part.pending = uint8(n + 1)
@@ -197,14 +197,14 @@ func (m *model) fence(s *state, n, p, epoch int) response {
 	if m.shortcut != askWithoutFence {
 		part.high = max(part.high, id(epoch<<4))
 	}
-	known := slices.Contains(part.shared[:], batch.id)
+	isCommitted := slices.Contains(part.shared[:], batch.id)
 	if m.shortcut == lastOutcomeOnly {
-		known = part.last == batch.id
+		isCommitted = part.last == batch.id
 	}
 	switch {
 	case int(part.pending) == n+1:
 		return prepared
-	case known:
+	case isCommitted:
 		return committed
 	}
 	return no

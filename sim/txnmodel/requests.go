@@ -9,10 +9,10 @@ package main
 // receive the reply.
 func (m *model) local(s *state, i int, coin, lost bool) bool {
 	o := &m.ops[i]
-	p := s.owner(o.partitionOfOp)
+	p := s.owner(o.firstKey)
 	part := &s.parts[p]
 	l := m.locks(s, p)
-	if (o.kind != job && s.answered.has(i)) || l.sessions.has(i) {
+	if (o.kind != job && s.returned.has(i)) || l.sessions.has(i) {
 		return false
 	}
 	if part.sessions.has(i) {
@@ -82,7 +82,7 @@ func (m *model) collect(s *state, i, k, lag int) bool {
 	r.collected |= one(k)
 	m.tracef("%d: %s collects %c=%v", i+1, m.ops[i].name, 'a'+k, r.found[k].list)
 	if single {
-		m.validated(s, i, k)
+		m.markValidated(s, i, k)
 	}
 	return true
 }
@@ -91,27 +91,27 @@ func (m *model) collect(s *state, i, k, lag int) bool {
 func (m *model) validate(s *state, i, k int) bool {
 	r := &s.reader
 	p := s.owner(k)
-	now := s.parts[p].data[k]
+	current := s.parts[p].data[k]
 	if m.shortcut == validateAtFollower {
-		now = s.parts[p].behind(1).data[k]
+		current = s.parts[p].behind(1).data[k]
 	}
-	changed := now.version
-	if now.version == 0 && m.shortcut != absentIsVersionZero {
-		changed = s.parts[p].removed
+	changedAt := current.version
+	if current.version == 0 && m.shortcut != absentIsVersionZero {
+		changedAt = s.parts[p].removed
 	}
 	locked := m.locks(s, p).written.has(k) && m.shortcut != validatePastLock
-	same := changed <= r.since[k] && now.version == r.found[k].version
+	same := changedAt <= r.since[k] && current.version == r.found[k].version
 	if r.collected != m.ops[i].keys || r.validated.has(k) || locked || !same {
 		return false // the read must wait or restart
 	}
 	m.tracef("%d: %s finds %c unchanged", i+1, m.ops[i].name, 'a'+k)
-	m.validated(s, i, k)
+	m.markValidated(s, i, k)
 	return true
 }
 
 // markValidated records that key k is unchanged, and replies once all keys of operation i have been
 // validated.
-func (m *model) validated(s *state, i, k int) {
+func (m *model) markValidated(s *state, i, k int) {
 	r := &s.reader
 	r.validated |= one(k)
 	if r.validated == m.ops[i].keys {

@@ -23,12 +23,12 @@ type result struct {
 // and reconstructs each state by replaying the events that lead to it.
 func (m *model) exhaust(limit int) result {
 	// Each state is stored as the index of its predecessor and the event that leads from there.
-	type way struct{ from, event int32 }
-	ways := []way{{}}
+	type edge struct{ from, event int32 }
+	edges := []edge{{}}
 	seed := maphash.MakeSeed()
 	pathTo := func(at int, path []int) []int {
-		for ; at != 0; at = int(ways[at].from) {
-			path = append(path, int(ways[at].event))
+		for ; at != 0; at = int(edges[at].from) {
+			path = append(path, int(edges[at].event))
 		}
 		slices.Reverse(path)
 		return path
@@ -38,31 +38,31 @@ func (m *model) exhaust(limit int) result {
 	*s = m.start()
 	seen := map[uint64]struct{}{maphash.Comparable(seed, *s): {}}
 	var path []int
-	for at := 0; at < len(ways); at++ {
-		if len(ways) > limit {
-			return result{states: len(ways), histories: len(m.verdicts)}
+	for at := 0; at < len(edges); at++ {
+		if len(edges) > limit {
+			return result{states: len(edges), histories: len(m.verdicts)}
 		}
 		*s, path = m.start(), pathTo(at, path[:0])
 		for _, e := range path {
 			m.events[e](s)
 		}
 		*next = *s
-		for e, happen := range m.events {
-			if !happen(next) || *next == *s {
+		for e, apply := range m.events {
+			if !apply(next) || *next == *s {
 				continue
 			}
 			h := maphash.Comparable(seed, *next)
 			if _, ok := seen[h]; !ok {
 				seen[h] = struct{}{}
-				ways = append(ways, way{int32(at), int32(e)})
+				edges = append(edges, edge{int32(at), int32(e)})
 				if f := m.check(next); f != none {
-					return result{states: len(ways), violation: f, path: append(path, e)}
+					return result{states: len(edges), violation: f, path: append(path, e)}
 				}
 			}
 			*next = *s
 		}
 	}
-	return result{states: len(ways), histories: len(m.verdicts), complete: true}
+	return result{states: len(edges), histories: len(m.verdicts), complete: true}
 }
 
 // walk executes one random sequence of events. Each walk draws its own event weights, so that some

@@ -60,36 +60,36 @@ const missedByte = 'm'
 func (d drill) catchUp() error {
 	c := pick(d.faultRand, catchUpCases)
 	voters := d.placed.Partitions[0].Voters
-	behind := d.machineOf(voters[0])
-	if behind == d.leader {
-		behind = d.machineOf(voters[1])
+	follower := d.machineOf(voters[0])
+	if follower == d.leader {
+		follower = d.machineOf(voters[1])
 	}
-	d.announce("catch-up "+c.name, behind)
-	behind.kill()
+	d.announce("catch-up "+c.name, follower)
+	follower.kill()
 	if err := d.writeBytes(max(c.missed, retainedLog/4), missedByte); err != nil {
 		return err
 	}
 	if c.before != nil {
-		if err := c.before(d, behind); err != nil {
+		if err := c.before(d, follower); err != nil {
 			return err
 		}
 	}
 	// Slow down the link, so that c.during can act while the follower is still catching up.
-	d.net.SetPath(d.leader.address, behind.address, simnet.Path{Latency: 5 * time.Millisecond, Bandwidth: 64 << 10})
+	d.net.SetPath(d.leader.address, follower.address, simnet.Path{Latency: 5 * time.Millisecond, Bandwidth: 64 << 10})
 	defer d.setLinksOf(d.leader, normal)
-	behind.start()
+	follower.start()
 	if c.during != nil {
 		sent := func() uint64 { return d.leader.running.node.Facts().Cluster.Raft.CatchUpBytes }
-		for before := sent(); sent() == before && !behind.passesReadiness(); {
+		for before := sent(); sent() == before && !follower.passesReadiness(); {
 			time.Sleep(5 * time.Millisecond)
 		}
-		if err := c.during(d, behind); err != nil {
+		if err := c.during(d, follower); err != nil {
 			return err
 		}
 	}
-	for !behind.passesReadiness() {
+	for !follower.passesReadiness() {
 		if !sleepAbout(d.ctx, d.faultRand, 50) {
-			return fmt.Errorf("%s: node %d did not catch up in time", c.name, behind.number)
+			return fmt.Errorf("%s: node %d did not catch up in time", c.name, follower.number)
 		}
 	}
 	if d.diskBytes() != unlimited {
@@ -100,9 +100,9 @@ func (d drill) catchUp() error {
 		// all the missed writes.
 		return nil
 	}
-	if installed := behind.running.node.Facts().Cluster.Snapshots.Installed; (installed > 0) != c.snapshot {
+	if installed := follower.running.node.Facts().Cluster.Snapshots.Installed; (installed > 0) != c.snapshot {
 		return fmt.Errorf("%s: node %d installed an unexpected number of snapshots (%d)",
-			c.name, behind.number, installed)
+			c.name, follower.number, installed)
 	}
 	d.countEvent("catch-up " + c.name)
 	return nil
@@ -124,7 +124,7 @@ func (d drill) writeBytes(total int, fill byte) error {
 // corruptLog corrupts the first missed value in the leader's log while the leader is running. It
 // repairs the file once the follower has caught up, because otherwise the leader would not be able
 // to restart.
-func (d drill) corruptLog(behind *machine) error {
+func (d drill) corruptLog(follower *machine) error {
 	disk := d.leader.disk.mem
 	value := bytes.Repeat([]byte{missedByte}, 1000)
 	name := fileWith(disk, logDir, string(value))
@@ -133,7 +133,7 @@ func (d drill) corruptLog(behind *machine) error {
 		return err
 	}
 	d.outside.Go(func() {
-		for !behind.passesReadiness() && sleepAbout(d.ctx, d.faultRand, 5) {
+		for !follower.passesReadiness() && sleepAbout(d.ctx, d.faultRand, 5) {
 		}
 		// The leader may have appended to the file in the meantime, or deleted it.
 		if current, err := contentOf(disk, name); err == nil {

@@ -56,28 +56,28 @@ func (s *subscription) indexOf(m *message) int {
 	return slices.IndexFunc(s.got, func(d delivery) bool { return d.message == m })
 }
 
-// check checks all published messages and subscriptions against the rules at the top of this file.
+// judge checks all published messages and subscriptions against the rules at the top of this file.
 func (l *messages) judge() {
 	for _, s := range l.subscriptions {
 		for _, m := range l.sent {
-			if violation := s.judge(m); violation != "" {
+			if violation := s.violation(m); violation != "" {
 				l.w.fail("pubsub rule %s: %s, confirmed at %v", violation, s.name, s.confirmedAt)
 				break
 			}
 		}
 	}
 	for _, m := range l.sent {
-		least, most := 0, 0 // these differ if a SUBSCRIBE was in flight
+		minCount, maxCount := 0, 0 // these differ if a SUBSCRIBE was in flight
 		for _, s := range l.subscriptions {
 			if s.isOwed(m) {
-				least++
+				minCount++
 			}
 			if s.sharded == m.sharded && s.beganAt < m.ackedAt {
-				most++
+				maxCount++
 			}
 		}
-		if m.exactCount && (m.count < least || m.count > most) {
-			l.w.fail("pubsub rule 7, exact count: %v returned %d, want %d to %d", m, m.count, least, most)
+		if m.exactCount && (m.count < minCount || m.count > maxCount) {
+			l.w.fail("pubsub rule 7, exact count: %v returned %d, want %d to %d", m, m.count, minCount, maxCount)
 			return
 		}
 	}
@@ -85,7 +85,7 @@ func (l *messages) judge() {
 
 // violation describes the rule that the delivery of m to s violates. It returns "" if there is no
 // violation.
-func (s *subscription) judge(m *message) string {
+func (s *subscription) violation(m *message) string {
 	i := s.indexOf(m)
 	earlier := s.got
 	if i >= 0 {

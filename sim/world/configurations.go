@@ -19,33 +19,33 @@ type configHistory struct {
 // checkReconfiguration is called whenever a replica applies a configuration. It validates each
 // configuration the first time it is applied.
 func (w *World) checkReconfiguration(group uint32, next *raftgroup.Configuration) {
-	l := w.configHistories[group]
-	if l == nil {
-		l = &configHistory{nodes: map[uint64]ring.NodeID{}}
-		w.configHistories[group] = l
-	} else if next.Index <= l.last.Index {
+	h := w.configHistories[group]
+	if h == nil {
+		h = &configHistory{nodes: map[uint64]ring.NodeID{}}
+		w.configHistories[group] = h
+	} else if next.Index <= h.last.Index {
 		return
-	} else if wrong := l.violation(next); wrong != "" {
-		w.fail("group %d, index %d: %s: %v after %v", group, next.Index, wrong, next.Replicas(), l.last.Replicas())
+	} else if problem := h.violation(next); problem != "" {
+		w.fail("group %d, index %d: %s: %v after %v", group, next.Index, problem, next.Replicas(), h.last.Replicas())
 	}
 	w.countEvent("configuration")
-	l.last = next
+	h.last = next
 	for _, r := range next.Replicas() {
-		l.nodes[r.ID] = r.Node
+		h.nodes[r.ID] = r.Node
 	}
 }
 
 // violation describes the rule that a change to the next configuration would violate. It returns ""
 // if the change is valid.
-func (l *configHistory) violation(next *raftgroup.Configuration) string {
-	if len(next.Voters) == 0 || !majoritiesOverlap(l.last, next) {
+func (h *configHistory) violation(next *raftgroup.Configuration) string {
+	if len(next.Voters) == 0 || !majoritiesOverlap(h.last, next) {
 		return "the old and new majorities may not have a replica in common"
 	}
-	if len(except(next.Voters, slices.Concat(l.last.Voters, l.last.Learners, l.last.Outgoing))) > 0 {
+	if len(except(next.Voters, slices.Concat(h.last.Voters, h.last.Learners, h.last.Outgoing))) > 0 {
 		return "a replica became a voter without first being a learner"
 	}
 	for _, r := range next.Replicas() {
-		if node, known := l.nodes[r.ID]; known && (node != r.Node || !l.last.Has(r.ID)) {
+		if node, known := h.nodes[r.ID]; known && (node != r.Node || !h.last.Has(r.ID)) {
 			return "a replica ID was reused"
 		}
 	}

@@ -61,7 +61,7 @@ func (d *disk) anyFile() []string {
 }
 
 // snapshotsOfRandomPartition selects all snapshots of one random partition.
-func (d *disk) snapshotsOfOne() []string {
+func (d *disk) snapshotsOfRandomPartition() []string {
 	name := snapshot.FileName(uint32(1+d.rng.IntN(d.w.cfg.Partitions)), 0)
 	prefix := name[:strings.LastIndex(name, "-")+1]
 	return slices.DeleteFunc(d.filesIn(snapshotDir), func(file string) bool {
@@ -91,8 +91,8 @@ func (d *disk) corruptFile(name string) error {
 		return err
 	}
 	before := d.logBatches()
-	spoiled, how := d.corrupt(slices.Clone(content))
-	if err := overwrite(d.mem, name, spoiled); err != nil {
+	corrupted, how := d.corrupt(slices.Clone(content))
+	if err := overwrite(d.mem, name, corrupted); err != nil {
 		return err
 	}
 	if after := d.logBatches(); after >= 0 && after < before {
@@ -105,7 +105,7 @@ func (d *disk) corruptFile(name string) error {
 }
 
 // corrupt modifies b in place, and returns it with a description of the change.
-func (d *disk) corrupt(b []byte) (spoiled []byte, how string) {
+func (d *disk) corrupt(b []byte) (corrupted []byte, how string) {
 	if sectors := len(b) / sectorBytes; sectors > 1 && d.rng.IntN(3) == 0 {
 		from := d.rng.IntN(sectors) * sectorBytes
 		to := d.rng.IntN(sectors) * sectorBytes

@@ -26,19 +26,19 @@ type disk struct {
 	locks []io.Closer // file locks held by the running process
 	boots int         // number of power failures so far
 
-	slow   time.Duration // maximum additional latency of a sync
-	stall  time.Time     // syncs block until this time
-	frozen bool          // whether a stall blocks all modifications, not just syncs
-	fails  vfs.Kind      // the kind of operation that will fail with EIO
-	failAt int           // countdown to the operation that fails; 0 if disabled
-	failed bool          // whether an operation has failed, which allows the process to exit
-	cutAt  int           // countdown to the modification that triggers cut; 0 if disabled
-	cut    func()        // cuts the machine's power
+	slow       time.Duration // maximum additional latency of a sync
+	stallUntil time.Time     // syncs block until this time
+	frozen     bool          // whether a stall blocks all modifications, not just syncs
+	failKind   vfs.Kind      // the kind of operation that will fail with EIO
+	failAt     int           // countdown to the operation that fails; 0 if disabled
+	failed     bool          // whether an operation has failed, which allows the process to exit
+	cutAt      int           // countdown to the modification that triggers cut; 0 if disabled
+	cut        func()        // cuts the machine's power
 
 	snapshotted map[int]bool // groups for which the running process has started a snapshot
 
-	shortage  bool // whether the process is out of file descriptors
-	corrupted bool // whether a file was corrupted, so that startup may fail
+	noDescriptors bool // whether the process is out of file descriptors
+	corrupted     bool // whether a file was corrupted, so that startup may fail
 }
 
 func newDisk(w *World, number int) *disk {
@@ -67,9 +67,9 @@ func (w *World) diskBytes() int64 {
 }
 
 // mount returns the file system for a newly started process.
-func (d *disk) use() vfs.FS {
+func (d *disk) mount() vfs.FS {
 	d.failed = false
-	d.shortage = false
+	d.noDescriptors = false
 	d.snapshotted = map[int]bool{}
 	return process{vfs.Inject(d.mem, d.before), d}
 }
@@ -111,7 +111,7 @@ func (d *disk) processExited() {
 // cutPower simulates a power failure, in which unsynced data may be lost.
 func (d *disk) cutPower() {
 	d.unlock()
-	if d.w.mayForget(d) {
+	if d.w.mayDiscard(d) {
 		d.mem = d.mem.CutPower(oldRand(d.rng.Int64()))
 	}
 	d.boots++
@@ -123,7 +123,7 @@ func (d *disk) cutPower() {
 func (d *disk) before(op vfs.Op) error {
 	switch op.Kind {
 	case vfs.OpCreate, vfs.OpOpen, vfs.OpList, vfs.OpSyncDir: // these operations need a file descriptor
-		if d.shortage {
+		if d.noDescriptors {
 			return syscall.EMFILE
 		}
 	}
@@ -142,7 +142,7 @@ func (d *disk) before(op vfs.Op) error {
 			d.cut()
 		}
 	}
-	if d.failAt > 0 && op.Kind == d.fails {
+	if d.failAt > 0 && op.Kind == d.failKind {
 		d.failAt--
 		if d.failAt == 0 {
 			d.failed = true
@@ -163,7 +163,7 @@ func (d *disk) sync() {
 }
 
 func (d *disk) awaitEndOfStall() {
-	for left := time.Until(d.stall); left > 0; left = time.Until(d.stall) {
+	for left := time.Until(d.stallUntil); left > 0; left = time.Until(d.stallUntil) {
 		time.Sleep(min(left, 10*time.Millisecond)) // poll, because a stall can be ended early
 	}
 }
@@ -171,7 +171,7 @@ func (d *disk) awaitEndOfStall() {
 // hang blocks all syncs until end is called. If frozen is true, it blocks all other modifications
 // as well.
 func (d *disk) hang(frozen bool) (end func()) {
-	d.stall = time.Now().Add(time.Hour)
+	d.stallUntil = time.Now().Add(time.Hour)
 	d.frozen = frozen
 	return d.heal
 }
@@ -190,7 +190,7 @@ func (d *disk) fill(full bool) {
 func (d *disk) heal() {
 	d.slow = 0
 	d.frozen = false
-	d.stall = time.Time{}
+	d.stallUntil = time.Time{}
 	d.failAt = 0
 	d.cutAt = 0
 	d.fill(false)

@@ -62,7 +62,7 @@ func (w *World) runDrills() bool {
 			return false
 		}
 		first := &w.placed.Partitions[0]
-		err := w.operator.with(time.Minute, func(ctx context.Context, db *client.Client) error {
+		err := w.operator.withClient(time.Minute, func(ctx context.Context, db *client.Client) error {
 			return d.run(drill{w, ctx, db, w.machineOf(first.Leader), keyIn(first)})
 		})
 		if err != nil {

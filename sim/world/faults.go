@@ -80,18 +80,18 @@ var faults = []fault{
 	}},
 	{kindLinks, "client isolated", func(w *World, m *machine) { w.route(w.anyClient(), m.address, cutPath) }},
 	{kindCorruption, "damage", func(w *World, m *machine) { w.corruptFiles(m, (*disk).anyFile) }},
-	{kindCorruption, "snapshots corrupted", func(w *World, m *machine) { w.corruptFiles(m, (*disk).snapshotsOfOne) }},
+	{kindCorruption, "snapshots corrupted", func(w *World, m *machine) { w.corruptFiles(m, (*disk).snapshotsOfRandomPartition) }},
 	{kindDescriptors, "no descriptors", (*World).exhaustDescriptors},
 	{kindDisk, "disk about to fail", func(w *World, m *machine) {
 		kinds := []vfs.Kind{vfs.OpWrite, vfs.OpSync, vfs.OpSync, vfs.OpRename, vfs.OpSyncDir, vfs.OpCreate}
-		m.disk.fails = pick(w.faultRand, kinds)
+		m.disk.failKind = pick(w.faultRand, kinds)
 		m.disk.failAt = 1 + w.faultRand.IntN(20)
 	}},
 	{kindFull, "disk full", func(w *World, m *machine) {
 		m.disk.fill(true)
 		w.later(w.long(), func() { m.disk.fill(false) })
 	}},
-	{kindStalls, "disk stall", func(w *World, m *machine) { m.disk.stall = time.Now().Add(w.long()) }},
+	{kindStalls, "disk stall", func(w *World, m *machine) { m.disk.stallUntil = time.Now().Add(w.long()) }},
 	{kindStalls, "disk slow", func(w *World, m *machine) { m.disk.slow = w.short() / 3 }},
 	{kindPauses, "pause", func(w *World, m *machine) { m.pause(w.short() * time.Duration(1+9*w.faultRand.IntN(2))) }},
 	{kindPauses, "suspend", func(w *World, m *machine) { m.suspend(w.long()) }},
@@ -172,10 +172,10 @@ func (w *World) exhaustDescriptors(m *machine) {
 		return
 	}
 	network := m.running.network
-	m.disk.shortage = true
+	m.disk.noDescriptors = true
 	network.SetDescriptors(1)
 	end := func() {
-		m.disk.shortage = false
+		m.disk.noDescriptors = false
 		network.SetDescriptors(0)
 	}
 	w.later(w.long(), end)
@@ -213,11 +213,11 @@ func (w *World) changePath(from, to string, p simnet.Path) (end func()) {
 
 // cut drops all traffic from a to b if forward is true, and from b to a if backward is true, for a
 // random duration.
-func (w *World) cut(a, b *machine, there, back bool) {
-	if there {
+func (w *World) cut(a, b *machine, forward, backward bool) {
+	if forward {
 		w.link(a, b, cutPath)
 	}
-	if back {
+	if backward {
 		w.link(b, a, cutPath)
 	}
 }

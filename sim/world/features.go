@@ -10,9 +10,9 @@ import (
 
 // A feature is an optional part of a run, such as a workload, a node setting or an operator action.
 type feature struct {
-	name    string
-	oneIn   int    // the feature is selected with probability 1/oneIn
-	without string // comma-separated list of earlier features that exclude this one
+	name       string
+	oneIn      int    // the feature is selected with probability 1/oneIn
+	excludedBy string // comma-separated list of earlier features that exclude this one
 }
 
 // features lists all features in the order in which they are considered for selection.
@@ -36,7 +36,7 @@ func hashOf(b []byte) uint64 {
 func (c *Config) drawFeatures() string {
 	var drawn []string
 	for _, f := range features {
-		excluded := slices.ContainsFunc(drawn, func(name string) bool { return listed(f.without, name) })
+		excluded := slices.ContainsFunc(drawn, func(name string) bool { return listed(f.excludedBy, name) })
 		isPolicy := f.name == featureEverySec || f.name == featureNever
 		if isPolicy && slices.Contains(drawn, featureLasting) {
 			f.oneIn = 3 // each fsync policy reacts differently to a hung disk

@@ -36,10 +36,10 @@ type TimedPhase struct {
 // Idle describes the cost of running a cluster that has no clients, per node and per simulated
 // second.
 type Idle struct {
-	Messages     float64 `json:"messages"` // socket writes, including keepalives
-	MostMessages float64 `json:"most_messages"`
-	Bytes        float64 `json:"bytes"`
-	Peers        float64 `json:"peers"` // number of other nodes that a node sends data to
+	Messages    float64 `json:"messages"` // socket writes, including keepalives
+	MaxMessages float64 `json:"most_messages"`
+	Bytes       float64 `json:"bytes"`
+	Peers       float64 `json:"peers"` // number of other nodes that a node sends data to
 	// CPUMs is real CPU time, including the simulator's overhead. Unlike the other fields, it
 	// varies between runs with the same seed.
 	CPUMs float64 `json:"cpu_ms"`
@@ -48,7 +48,7 @@ type Idle struct {
 // String returns a human-readable summary.
 func (i Idle) String() string {
 	return fmt.Sprintf("per node per second: %.0f messages (%.0f on the busiest node), %.0f bytes, %.1f "+
-		"peers, %.2f ms of CPU time", i.Messages, i.MostMessages, i.Bytes, i.Peers, i.CPUMs)
+		"peers, %.2f ms of CPU time", i.Messages, i.MaxMessages, i.Bytes, i.Peers, i.CPUMs)
 }
 
 // Counts maps the name of an event to the number of times it occurred.

@@ -52,11 +52,11 @@ func (d drill) shortMemory() error {
 	if err := d.put(nil); err != nil {
 		return err
 	}
-	short := d.machineOf(pick(d.faultRand, d.placed.Partitions[0].Voters))
-	process := short.running
+	target := d.machineOf(pick(d.faultRand, d.placed.Partitions[0].Voters))
+	process := target.running
 	limit := func() int64 { return process.node.Facts().Memory.LimitBytes }
 	normalLimit := limit()
-	d.announce("short memory", short)
+	d.announce("short memory", target)
 	process.memory.heap = machineMemory
 	defer func() { process.memory.heap = 0 }()
 	time.Sleep(failoverTime)

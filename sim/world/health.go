@@ -57,15 +57,15 @@ func (w *World) drillForming() error {
 		return nil // the failure has already been reported
 	}
 	w.wipe(pick(w.faultRand, append(w.present(), founder, founder)))
-	return w.checkKept(key)
+	return w.checkSurvived(key)
 }
 
 // checkSurvived returns an error if the cluster has lost key or cannot serve it in time.
-func (w *World) checkKept(key string) (err error) {
+func (w *World) checkSurvived(key string) (err error) {
 	ctx, cancel := w.liveness()
 	defer cancel()
 	w.eventually(ctx, "reading "+key, func() error {
-		err = w.operator.with(operatorTimeout, func(ctx context.Context, db *client.Client) error {
+		err = w.operator.withClient(operatorTimeout, func(ctx context.Context, db *client.Client) error {
 			_, err := db.TTL(ctx, key)
 			return err
 		})
@@ -85,10 +85,10 @@ func (d drill) emptyVolumes() error {
 	}
 	// The simulated data set is so small that it would be copied before a bug could show. Pause
 	// replica moves to imitate the time that copying real data would take.
-	if err := d.operator.order(wire.AdminPause); err != nil {
+	if err := d.operator.requestOp(wire.AdminPause); err != nil {
 		return err
 	}
-	d.later(12*time.Second, func() { _ = d.operator.order(wire.AdminResume) })
+	d.later(12*time.Second, func() { _ = d.operator.requestOp(wire.AdminResume) })
 	for _, old := range d.present()[:3] {
 		successor := d.wipe(old)
 		for !successor.passesReadiness() {
@@ -98,7 +98,7 @@ func (d drill) emptyVolumes() error {
 			time.Sleep(5 * time.Millisecond)
 		}
 	}
-	return d.checkKept(d.key)
+	return d.checkSurvived(d.key)
 }
 
 // passesReadiness reports whether the node's /readyz endpoint would return status 200.
@@ -112,12 +112,12 @@ func (d drill) longOutage() error {
 	if err := d.operator.set("replace-after", "1s"); err != nil {
 		return err
 	}
-	away := d.leader
-	away.kill()
+	absent := d.leader
+	absent.kill()
 	time.Sleep(15 * time.Second)
 	err := d.operator.set("replace-after", "10m")
-	d.wipe(d.other(away))
-	away.start()
+	d.wipe(d.other(absent))
+	absent.start()
 	return err
 }
 
@@ -127,8 +127,8 @@ func (d drill) longOutage() error {
 func (d drill) bridge() error {
 	voters := slices.Clone(d.placed.Partitions[0].Voters)
 	followers := slices.DeleteFunc(voters, func(id string) bool { return id == d.leader.id })
-	far := d.machineOf(pick(d.faultRand, followers))
-	repair := d.changePath(d.leader.address, far.address, cutPath)
+	follower := d.machineOf(pick(d.faultRand, followers))
+	repair := d.changePath(d.leader.address, follower.address, cutPath)
 	defer repair()
 	time.Sleep(15 * time.Second)
 	before, err := d.operator.status()
@@ -138,7 +138,7 @@ func (d drill) bridge() error {
 		return err
 	}
 	for i, p := range before.Partitions {
-		if p.Leader == d.leader.id || p.Leader == far.id || p.Term != after.Partitions[i].Term {
+		if p.Leader == d.leader.id || p.Leader == follower.id || p.Term != after.Partitions[i].Term {
 			return fmt.Errorf("partition %d is led by a node at one end of the broken link, or its leader "+
 				"is still changing", i)
 		}

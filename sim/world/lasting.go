@@ -85,21 +85,21 @@ func (d drill) lasting() error {
 		}
 	}
 	fault := pick(d.faultRand, lastingFaults)
-	sick := pick(d.faultRand, []*machine{d.leader, d.other(d.leader)})
+	faulty := pick(d.faultRand, []*machine{d.leader, d.other(d.leader)})
 	ctx, cancel := context.WithTimeout(d.ctx, time.Second+lastingTime)
 	defer cancel()
 	var clients sync.WaitGroup
 	for _, m := range d.present() {
 		clients.Go(func() {
-			if err := d.checkService(ctx, m, m == sick); err != nil {
+			if err := d.checkService(ctx, m, m == faulty); err != nil {
 				d.fail("during a persistent fault (%s) on node %d: node %d %v",
-					fault.name, sick.number, m.number, err)
+					fault.name, faulty.number, m.number, err)
 			}
 		})
 	}
 	time.Sleep(upTo(d.faultRand, time.Second))
-	d.announce("lasting "+fault.name, sick)
-	end := fault.inject(d.World, sick)
+	d.announce("lasting "+fault.name, faulty)
+	end := fault.inject(d.World, faulty)
 	clients.Wait()
 	end()
 	return nil
@@ -108,13 +108,13 @@ func (d drill) lasting() error {
 // clientOf returns a Redis client that connects only to m.
 func (d drill) clientOf(m *machine, name string) *user {
 	u := &user{worker: &worker{w: d.World, network: d.operator.network}, rng: d.cfg.random(name)}
-	u.speakRedis(clientPort).redis.only = m
+	u.useRedis(clientPort).redis.only = m
 	return u
 }
 
 // checkService sends commands to m until ctx is done, and returns an error for the first
 // availability rule that m violates. isFaulty is true if m is the faulty machine.
-func (d drill) checkService(ctx context.Context, m *machine, isSick bool) error {
+func (d drill) checkService(ctx context.Context, m *machine, isFaulty bool) error {
 	u := d.clientOf(m, fmt.Sprint("client of node ", m.number))
 	defer u.redis.close()
 	for settled := time.Now().Add(time.Second + failoverTime); sleepAbout(ctx, u.rng, 200); {
@@ -126,7 +126,7 @@ func (d drill) checkService(ctx context.Context, m *machine, isSick bool) error 
 		err := errorOf(u.redis.do(request, command...))
 		cancel()
 		switch ready := wasReady && m.passesReadiness(); {
-		case !ready && !isSick:
+		case !ready && !isFaulty:
 			return errors.New("belongs to the majority, but is not ready")
 		case ready && mustSucceed && err != nil:
 			return fmt.Errorf("is ready, but %s failed: %w", command[0], err)

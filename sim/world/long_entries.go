@@ -30,11 +30,11 @@ func (w *World) slowEntries() {
 // longCommand writes an entry that takes several seconds to apply on every replica. This must not
 // trigger an election or delay other partitions.
 func (d drill) longCommand() error {
-	const takes, promised = 3 * time.Second, 250 * time.Millisecond
+	const applyTime, maxLatency = 3 * time.Second, 250 * time.Millisecond
 	value := []byte("a long command")
 	d.replicaChecker.duration = func(entry []byte) time.Duration {
 		if bytes.Contains(entry, value) {
-			return takes
+			return applyTime
 		}
 		return 0
 	}
@@ -42,15 +42,15 @@ func (d drill) longCommand() error {
 	done := make(chan error, 1)
 	go func() { done <- d.put(value) }()
 	others := d.placed.Partitions[1:]
-	for began, i := time.Now(), 0; time.Since(began) < takes && len(others) > 0; i++ {
+	for began, i := time.Now(), 0; time.Since(began) < applyTime && len(others) > 0; i++ {
 		sent := time.Now()
 		if _, err := d.db.Put(d.ctx, keyIn(&others[i%len(others)]), nil); err != nil {
 			return err
 		}
-		if took := time.Since(sent); took > promised {
+		if took := time.Since(sent); took > maxLatency {
 			return fmt.Errorf("a write waited %v for a long command in another partition", took)
 		}
-		time.Sleep(promised)
+		time.Sleep(maxLatency)
 	}
 	if err := <-done; err != nil {
 		return err

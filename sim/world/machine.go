@@ -73,26 +73,26 @@ func (m *machine) start() {
 	}
 	m.clock.wake()
 	m.w.result.Figures.NodeStarts++
-	l := &processRun{goroutines: seeded.NewMachine(), network: m.w.net.Start(m.address)}
-	l.standalone = m.startsStandalone()
-	m.running = l
+	proc := &processRun{goroutines: seeded.NewMachine(), network: m.w.net.Start(m.address)}
+	proc.standalone = m.startsStandalone()
+	m.running = proc
 	m.w.workloads.logins.tryAtStart(m)
-	l.goroutines.Go(func() {
-		cfg := m.w.scenario.configure(m, m.config(l))
-		cfg.Budget = footprint.NewBudget(machineMemory, &l.memory)
+	proc.goroutines.Go(func() {
+		cfg := m.w.scenario.configure(m, m.config(proc))
+		cfg.Budget = footprint.NewBudget(machineMemory, &proc.memory)
 		cfg.Budget.Start(cfg.HeapBytes) // stops along with the machine's other goroutines
 		n, err := vegadb.Launch(cfg)
 		if err != nil {
-			m.fatal(l, fmt.Errorf("start: %w", err))
+			m.fatal(proc, fmt.Errorf("start: %w", err))
 			return
 		}
-		l.node = n
+		proc.node = n
 		m.id = n.Facts().Node.NodeID
 		if err := n.WaitReady(context.Background()); err != nil {
-			m.fatal(l, fmt.Errorf("load: %w", err))
+			m.fatal(proc, fmt.Errorf("load: %w", err))
 			return
 		}
-		l.ready = true
+		proc.ready = true
 		if !m.joined {
 			m.joined = true
 			m.joinedAt = n.Facts().Cluster.Epoch
@@ -113,8 +113,8 @@ func (m *machine) ready() bool { return m.running != nil && m.running.ready }
 // fatal handles a fatal error in proc. It kills the process and restarts it, as a service manager
 // would, except that a node that cannot start from its corrupt disk stays down. If no injected
 // fault explains the error, the run fails.
-func (m *machine) fatal(l *processRun, err error) {
-	if m.running != l {
+func (m *machine) fatal(proc *processRun, err error) {
+	if m.running != proc {
 		return
 	}
 	m.w.log.Warn("the process is exiting", "node", m.number, "err", err)
@@ -124,9 +124,9 @@ func (m *machine) fatal(l *processRun, err error) {
 	}
 	diskFull := errors.Is(err, syscall.ENOSPC) || errors.Is(err, wal.ErrNoSpace)
 	switch {
-	case m.disk.failed, !l.ready && diskFull, vfs.OutOfDescriptors(err) && !l.ready:
+	case m.disk.failed, !proc.ready && diskFull, vfs.OutOfDescriptors(err) && !proc.ready:
 	case errors.Is(err, node.ErrPendingTransaction): // resolved by a later start with a peer address
-	case m.disk.corrupted && !l.ready:
+	case m.disk.corrupted && !proc.ready:
 		m.w.countEvent("corrupt disk rejected")
 		m.gone = true
 	default:
@@ -148,15 +148,15 @@ func (m *machine) startSoon() {
 
 // restart gracefully shuts down a ready node, as SIGTERM would, and then starts it again.
 func (m *machine) restart() {
-	l := m.running
+	proc := m.running
 	if !m.ready() {
 		return
 	}
-	l.ready = false
-	l.goroutines.Go(func() {
+	proc.ready = false
+	proc.goroutines.Go(func() {
 		ctx, cancel := timeLimit(5 * time.Second)
 		defer cancel()
-		if err := l.node.Close(ctx); err != nil {
+		if err := proc.node.Close(ctx); err != nil {
 			m.w.log.Warn("the node did not shut down gracefully", "node", m.number, "err", err)
 		}
 		m.startSoon()
@@ -173,25 +173,25 @@ func (m *machine) decommission() {
 // kill terminates the process immediately. Data that the process has written remains in the page
 // cache. If kill is called from one of the machine's own goroutines, it never returns.
 func (m *machine) kill() {
-	l := m.running
-	if l == nil {
+	proc := m.running
+	if proc == nil {
 		return
 	}
 	m.running = nil
 	m.disk.processExited()
-	l.network.Kill()
-	l.goroutines.Stop()
+	proc.network.Kill()
+	proc.goroutines.Stop()
 }
 
 // cutPower terminates the process and discards unsynced data. If it is called from one of the
 // machine's own goroutines, it never returns.
 func (m *machine) cutPower() {
-	l := m.running
+	proc := m.running
 	m.running = nil
 	m.disk.cutPower()
 	m.w.net.PowerOff(m.address)
-	if l != nil {
-		l.goroutines.Stop()
+	if proc != nil {
+		proc.goroutines.Stop()
 	}
 }
 

@@ -116,7 +116,7 @@ func (o *operator) readdress(m *machine) {
 // moves, forcibly removes lost nodes, and powers off nodes that have been removed.
 func (o *operator) cleanUp(st *wire.ClusterStatus) {
 	if st.Paused {
-		_ = o.order(wire.AdminResume)
+		_ = o.requestOp(wire.AdminResume)
 	}
 	for _, n := range st.Nodes {
 		if m := o.w.machineOf(n.ID); n.State == wire.NodeDown && (m == nil || m.gone) {

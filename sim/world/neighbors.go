@@ -101,11 +101,11 @@ func (n *neighbors) run(ctx context.Context, m *machine) {
 func (n *neighbors) use(ctx context.Context, db *client.Client, m *machine) {
 	ctx, cancel := context.WithTimeout(ctx, neighborTimeout)
 	defer cancel()
-	least := n.highest
+	minValue := n.highest
 	var value int64
 	var err error
 	if n.rng.IntN(3) == 0 {
-		least++
+		minValue++
 		value, err = db.Increment(ctx, n.key, 1)
 	} else {
 		value, err = n.read(ctx, db)
@@ -113,9 +113,9 @@ func (n *neighbors) use(ctx context.Context, db *client.Client, m *machine) {
 	if err != nil {
 		return
 	}
-	if value < least {
+	if value < minValue {
 		n.w.fail("counter %s is %d on node %d, want at least %d given earlier replies",
-			n.key, value, m.number, least)
+			n.key, value, m.number, minValue)
 	}
 	n.highest = max(n.highest, value)
 	n.leader = m

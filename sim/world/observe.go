@@ -28,7 +28,7 @@ type observer struct {
 
 	w           *World
 	events      []Event
-	nodes       []*observed             // parallel to World.machines
+	nodes       []*observedNode         // parallel to World.machines
 	places      map[ring.NodeID]int     // maps each node to its Event.Place
 	frames      map[frameID][]sentFrame // frames that have been sent but have not arrived
 	members     map[uint32]uint64       // log index of each group's newest configuration
@@ -72,7 +72,7 @@ func (o *observer) add(place int, what any) {
 func (o *observer) processes() {
 	for i, m := range o.w.machines {
 		if i == len(o.nodes) {
-			o.nodes = append(o.nodes, &observed{})
+			o.nodes = append(o.nodes, &observedNode{})
 		}
 		n := o.nodes[i]
 		if n.run == m.running {
@@ -88,14 +88,14 @@ func (o *observer) processes() {
 		if m.running != nil {
 			o.add(m.number, Process{Up: true})
 		}
-		*n = observed{place: m.number, run: m.running}
+		*n = observedNode{place: m.number, run: m.running}
 	}
 }
 
 // caller returns the node that the calling goroutine belongs to, or nil if there is none.
-func (o *observer) caller() *observed {
+func (o *observer) caller() *observedNode {
 	o.processes()
-	if m := o.w.running(); m != nil {
+	if m := o.w.currentMachine(); m != nil {
 		return o.nodes[m.number-1]
 	}
 	return nil

@@ -22,7 +22,7 @@ type exchangeObserver struct {
 type exchangeID struct {
 	from, to int
 	call     uint64
-	answers  bool
+	isReply  bool
 }
 
 // Sends implements exchange.Observer.
@@ -34,11 +34,11 @@ func (o exchangeObserver) Sends(to ring.NodeID, f exchange.Frame) {
 	e := &Exchange{Message: Message{To: o.places[to]}, Partition: f.Partition}
 	switch request := o.sent[exchangeID{e.To, n.place, f.Call, false}]; {
 	case f.IsReply && request != nil:
-		answer, err := txn.DecodeReply(f.Body)
+		reply, err := txn.DecodeReply(f.Body)
 		if err != nil {
 			return // the request was rejected
 		}
-		*e = Exchange{e.Message, request.Partition, request.Request, &answer}
+		*e = Exchange{e.Message, request.Partition, request.Request, &reply}
 	case !f.IsReply && f.Kind <= exchange.Fence:
 		encoded := f.Body
 		if f.Kind == exchange.Prepare {
@@ -51,7 +51,7 @@ func (o exchangeObserver) Sends(to ring.NodeID, f exchange.Frame) {
 	default:
 		return
 	}
-	if _, finishes := e.Request.(*txn.Finish); finishes && o.w.scenario != nil {
+	if _, isFinish := e.Request.(*txn.Finish); isFinish && o.w.scenario != nil {
 		o.w.scenario.beforeFinish()
 	}
 	o.sent[exchangeID{n.place, e.To, f.Call, f.IsReply}] = e
@@ -68,7 +68,7 @@ func (o exchangeObserver) Receives(from ring.NodeID, f exchange.Frame) {
 }
 
 // participated records that a replica has applied a message from a coordinator.
-func (o *observer) participated(n *observed, g *statemachine.Group, t *store.Table, m txn.Message) {
+func (o *observer) participated(n *observedNode, g *statemachine.Group, t *store.Table, m txn.Message) {
 	e := Participated{Partition: int(g.ID()) - 1, Message: m, Locked: g.Locks() != nil}
 	if o.w.scenario != nil {
 		for _, account := range o.w.scenario.Accounts {

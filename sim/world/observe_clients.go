@@ -33,15 +33,15 @@ type openRequest struct {
 
 // flow is one direction of a clientConn.
 type flow struct {
-	rest             []byte // bytes sent that do not yet form a complete frame
+	partial          []byte // bytes sent that do not yet form a complete frame
 	foreign          bool   // whether the traffic is not the native protocol
 	decoded, arrived int    // in bytes
-	underWay         []underWay
+	inFlight         []inFlightMessage
 }
 
 // inFlightMessage is a message that has been sent. It has arrived once the first end bytes of its
 // flow have arrived.
-type underWay struct {
+type inFlightMessage struct {
 	*Message
 	end int
 }
@@ -77,96 +77,96 @@ func (o *observer) clientConnOf(client, node netip.AddrPort) *clientConn {
 func (o *observer) advance(f *flow, s simnet.Segment, decode func(frame []byte) *Message) {
 	if s.Arrived {
 		f.arrived += len(s.Data)
-		for len(f.underWay) > 0 && f.underWay[0].end <= f.arrived {
-			f.underWay[0].Arrived = o.now()
-			f.underWay = f.underWay[1:]
+		for len(f.inFlight) > 0 && f.inFlight[0].end <= f.arrived {
+			f.inFlight[0].Arrived = o.now()
+			f.inFlight = f.inFlight[1:]
 		}
 		return
 	}
 	if f.foreign {
 		return
 	}
-	for f.rest = append(f.rest, s.Data...); ; {
+	for f.partial = append(f.partial, s.Data...); ; {
 		hello := f.decoded == 0
-		frame, n, err := wire.ParseFrame(f.rest, math.MaxUint32)
+		frame, n, err := wire.ParseFrame(f.partial, math.MaxUint32)
 		if hello {
-			_, n, err = wire.ParseHello(f.rest)
+			_, n, err = wire.ParseHello(f.partial)
 		}
 		f.foreign = err != nil
 		if f.foreign || n == 0 {
 			return
 		}
-		f.rest = f.rest[n:]
+		f.partial = f.partial[n:]
 		f.decoded += n
 		if hello {
 			continue
 		}
 		if m := decode(frame); m != nil {
-			f.underWay = append(f.underWay, underWay{m, f.decoded})
+			f.inFlight = append(f.inFlight, inFlightMessage{m, f.decoded})
 		}
 	}
 }
 
 // request decodes a request frame and records it as an event. It returns nil for operations that
 // diagrams do not show.
-func (o *observer) request(t *clientConn, frame []byte) *Message {
-	var q wire.Request
-	if q.Decode(frame) != nil {
+func (o *observer) request(conn *clientConn, frame []byte) *Message {
+	var req wire.Request
+	if req.Decode(frame) != nil {
 		return nil
 	}
-	ofAccounts := q.Op == wire.OpCommand && o.w.scenario != nil
-	ofOneKey := slices.Contains([]wire.Op{wire.OpGet, wire.OpPut, wire.OpDelete, wire.OpIncrement}, q.Op)
-	if !ofAccounts && !ofOneKey {
+	isAccountOp := req.Op == wire.OpCommand && o.w.scenario != nil
+	isSingleKeyOp := slices.Contains([]wire.Op{wire.OpGet, wire.OpPut, wire.OpDelete, wire.OpIncrement}, req.Op)
+	if !isAccountOp && !isSingleKeyOp {
 		return nil
 	}
 	r := &Request{
-		Message: Message{To: t.node},
-		Op:      q.Op,
-		Key:     string(wire.KeyOf(q.Op, q.OpFlags, q.Body)),
-		Write:   Write{q.Session, q.Sequence},
+		Message: Message{To: conn.node},
+		Op:      req.Op,
+		Key:     string(wire.KeyOf(req.Op, req.OpFlags, req.Body)),
+		Write:   Write{req.Session, req.Sequence},
 	}
-	if ofAccounts {
+	if isAccountOp {
 		r.Key = ""
 	}
-	if put := (wire.PutBody{}); q.Op == wire.OpPut && put.Decode(q.OpFlags, q.Body, new(wire.DefaultLimits())) == nil {
+	if put := (wire.PutBody{}); req.Op == wire.OpPut && put.Decode(req.OpFlags, req.Body, new(wire.DefaultLimits())) == nil {
 		r.Value = excerpt(put.Value)
 	}
-	t.open[q.ID] = openRequest{r, q.OpFlags}
-	o.add(t.client, r)
+	conn.open[req.ID] = openRequest{r, req.OpFlags}
+	o.add(conn.client, r)
 	if o.w.scenario != nil {
-		o.w.scenario.clients[t.client-FirstClient].requestSent(r)
+		o.w.scenario.clients[conn.client-FirstClient].requestSent(r)
 	}
 	return &r.Message
 }
 
 // response decodes a response frame and records it as an event. It returns nil unless the frame is
 // the reply to a recorded request.
-func (o *observer) response(t *clientConn, frame []byte) *Message {
-	var a wire.Response
-	if a.Decode(frame) != nil || a.Kind != wire.KindReply || t.open[a.ID].Request == nil {
+func (o *observer) response(conn *clientConn, frame []byte) *Message {
+	var reply wire.Response
+	if reply.Decode(frame) != nil || reply.Kind != wire.KindReply || conn.open[reply.ID].Request == nil {
 		return nil
 	}
-	q := t.open[a.ID]
-	delete(t.open, a.ID)
-	r := &Response{Message: Message{To: t.client}, Request: q.Request, Status: a.Status}
+	req := conn.open[reply.ID]
+	delete(conn.open, reply.ID)
+	r := &Response{Message: Message{To: conn.client}, Request: req.Request, Status: reply.Status}
 	switch {
-	case a.Status != wire.OK:
-	case q.Op == wire.OpIncrement:
-		sum, _ := wire.DecodeInt(a.Body)
+	case reply.Status != wire.OK:
+	case req.Op == wire.OpIncrement:
+		sum, _ := wire.DecodeInt(reply.Body)
 		r.Value = strconv.FormatInt(sum, 10)
-	case q.Op == wire.OpCommand:
-		if text, _ := readPlain(resp.NewReplyReader(bytes.NewReader(a.Body))); strings.HasPrefix(text, "[") {
+	case req.Op == wire.OpCommand:
+		if text, _ := readPlain(resp.NewReplyReader(bytes.NewReader(reply.Body))); strings.HasPrefix(text, "[") {
 			r.Value = strings.ReplaceAll(strings.Trim(text, "[]"), " ", " + ")
 		}
-	case q.Op == wire.OpGet:
-		if q.flags&wire.GetMeta != 0 {
-			a.Body, _ = new(wire.EntryMeta).Decode(a.Body)
+	case req.Op == wire.OpGet:
+		if req.flags&wire.GetMeta != 0 {
+			reply.Body, _ = new(wire.EntryMeta).Decode(reply.Body)
 		}
-		r.Value = excerpt(a.Body)
+		r.Value = excerpt(reply.Body)
 	}
-	o.add(t.node, r)
+	o.add(conn.node, r)
 	if o.w.scenario != nil {
-		o.w.scenario.clients[t.client-FirstClient].reply = r
+		o.w.scenario.clients[conn.client-FirstClient].reply = r
 	}
 	return &r.Message
 }

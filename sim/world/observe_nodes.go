@@ -21,7 +21,7 @@ import (
 // group, whose entries are not recorded.
 
 // observedNode holds the state that the observer tracks for one process of a node.
-type observed struct {
+type observedNode struct {
 	place    int
 	run      *processRun
 	ready    bool
@@ -94,15 +94,15 @@ func (o *observer) Worked(h *raftgroup.Host, records []wal.Record, log raftgroup
 			n.replicas = append(n.replicas, Replica{Group: uint32(len(n.replicas))})
 		}
 	})
-	for group, was := range n.replicas {
-		st, here := h.Status(was.Group)
-		if here {
+	for group, previous := range n.replicas {
+		st, hosted := h.Status(previous.Group)
+		if hosted {
 			if id, ok := st.Conf.Node(st.Replica); ok {
 				o.places[id] = n.place
 			}
 		}
-		n.replicas[group] = n.state(was.Group, &st)
-		if n.replicas[group] != was && group > 0 {
+		n.replicas[group] = n.state(previous.Group, &st)
+		if n.replicas[group] != previous && group > 0 {
 			o.add(n.place, n.replicas[group])
 		}
 	}
@@ -110,7 +110,7 @@ func (o *observer) Worked(h *raftgroup.Host, records []wal.Record, log raftgroup
 
 // append returns the partition log entries in records, and updates the list of entries that are not
 // yet durable.
-func (n *observed) append(records []wal.Record, log raftgroup.Log) (entries Appended) {
+func (n *observedNode) append(records []wal.Record, log raftgroup.Log) (entries Appended) {
 	for i := range n.unsynced {
 		if n.unsynced[i].end == 0 {
 			n.unsynced[i].end = log.AppendedPos()
@@ -131,7 +131,7 @@ func (n *observed) append(records []wal.Record, log raftgroup.Log) (entries Appe
 	return entries
 }
 
-func (n *observed) state(group uint32, st *raftgroup.Status) Replica {
+func (n *observedNode) state(group uint32, st *raftgroup.Status) Replica {
 	r := Replica{
 		Group:     group,
 		Leads:     st.Leads,

@@ -77,7 +77,7 @@ func (o *operator) connect(ctx context.Context, m *machine) (*client.Client, err
 }
 
 // withClient calls do with a new client that is connected to a random ready member.
-func (o *operator) with(timeout time.Duration, do func(context.Context, *client.Client) error) error {
+func (o *operator) withClient(timeout time.Duration, do func(context.Context, *client.Client) error) error {
 	running := slices.DeleteFunc(o.w.present(), func(m *machine) bool { return !m.ready() || m.leaving })
 	if len(running) == 0 {
 		return errors.New("no node is ready")
@@ -96,7 +96,7 @@ func (o *operator) with(timeout time.Duration, do func(context.Context, *client.
 // returned.
 func (o *operator) request(r wire.AdminRequest) error {
 	request := r.Append(nil)
-	err := o.with(operatorTimeout, func(ctx context.Context, db *client.Client) error {
+	err := o.withClient(operatorTimeout, func(ctx context.Context, db *client.Client) error {
 		_, err := db.Admin(ctx, request)
 		return err
 	})
@@ -108,11 +108,11 @@ func (o *operator) request(r wire.AdminRequest) error {
 }
 
 // requestOp sends an administrative request that has no arguments.
-func (o *operator) order(op wire.AdminOp) error { return o.request(wire.AdminRequest{Op: op}) }
+func (o *operator) requestOp(op wire.AdminOp) error { return o.request(wire.AdminRequest{Op: op}) }
 
 // put writes a key through a random ready member.
 func (o *operator) put(key string, value []byte) error {
-	return o.with(operatorTimeout, func(ctx context.Context, db *client.Client) error {
+	return o.withClient(operatorTimeout, func(ctx context.Context, db *client.Client) error {
 		_, err := db.Put(ctx, key, value)
 		return err
 	})
@@ -121,7 +121,7 @@ func (o *operator) put(key string, value []byte) error {
 // status returns the status of the cluster.
 func (o *operator) status() (*wire.ClusterStatus, error) {
 	st := new(wire.ClusterStatus)
-	return st, o.with(operatorTimeout, func(ctx context.Context, db *client.Client) error {
+	return st, o.withClient(operatorTimeout, func(ctx context.Context, db *client.Client) error {
 		return adminQuery(ctx, db, wire.AdminStatus, st)
 	})
 }

@@ -28,19 +28,19 @@ func (w *World) awaitConvergence() bool {
 	pause := func(since time.Duration) time.Duration { return 250*time.Millisecond + min(since/4, 5*time.Second) }
 	for began := time.Now(); len(w.result.Broken) == 0; time.Sleep(pause(time.Since(began))) {
 		st, err := w.operator.status()
-		wrong := fmt.Sprint("cannot get the status: ", err)
+		problem := fmt.Sprint("cannot get the status: ", err)
 		if err == nil {
 			w.operator.cleanUp(st)
 			w.ignoreCorruptUsers(st)
-			wrong = w.misplaced(st)
+			problem = w.placementProblem(st)
 		}
-		if wrong == "" {
+		if problem == "" {
 			w.placed = st
 			return true
 		}
-		w.log.Debug("not converged: " + wrong)
+		w.log.Debug("not converged: " + problem)
 		if time.Since(began) > timeout {
-			w.fail("the cluster did not converge within %v: %s\n%+v", timeout, wrong, *st)
+			w.fail("the cluster did not converge within %v: %s\n%+v", timeout, problem, *st)
 		}
 	}
 	return false
@@ -61,7 +61,7 @@ func (w *World) ignoreCorruptUsers(st *wire.ClusterStatus) {
 
 // placementProblem describes one difference between the cluster and its target placement. It
 // returns "" if there is none.
-func (w *World) misplaced(st *wire.ClusterStatus) string {
+func (w *World) placementProblem(st *wire.ClusterStatus) string {
 	if h := status.Evaluate(st); h.Verdict != status.Healthy || st.Paused {
 		return h.Line()
 	}
@@ -71,11 +71,11 @@ func (w *World) misplaced(st *wire.ClusterStatus) string {
 		return err.Error()
 	}
 	v := status.New(st)
-	wrong := cmp.Or(w.wrongMembers(v), wrongMetaVoters(v))
+	problem := cmp.Or(w.wrongMembers(v), wrongMetaVoters(v))
 	for i := range st.Partitions {
-		wrong = cmp.Or(wrong, wrongZones(v, &st.Partitions[i]))
+		problem = cmp.Or(problem, wrongZones(v, &st.Partitions[i]))
 	}
-	return wrong
+	return problem
 }
 
 // wrongMembers describes a mismatch between the cluster's membership and the machines that exist,
@@ -106,17 +106,17 @@ func wrongMetaVoters(v *status.View) string {
 	want := min(v.Members(), 5)
 	// A group of five voters survives the loss of a zone only if no zone has more than two of them.
 	inZone := map[string]int{}
-	places := 0
+	eligible := 0
 	for _, n := range v.Status.Nodes {
 		if !status.MayHold(&n) {
 			continue
 		}
 		inZone[n.Zone]++
 		if inZone[n.Zone] <= 2 {
-			places++
+			eligible++
 		}
 	}
-	if want == 4 || (len(inZone) >= 3 && places < 5) {
+	if want == 4 || (len(inZone) >= 3 && eligible < 5) {
 		want = 3
 	}
 	if have := len(v.Status.Meta.Voters); have != want {

@@ -39,7 +39,7 @@ func (w *World) losesUnsyncedWrites() bool {
 // mayDiscard reports whether d may discard its unsynced data in a power failure. Under a weak fsync
 // policy, only one disk may do so before the blackouts phase, and the first disk that is approved
 // becomes the only candidate.
-func (w *World) mayForget(d *disk) bool {
+func (w *World) mayDiscard(d *disk) bool {
 	if !w.losesUnsyncedWrites() || w.rewound {
 		return true
 	}
@@ -115,7 +115,7 @@ func (u *user) blackout(name string, count int) {
 		machines[i].start()
 		time.Sleep(w.long())
 	}
-	if w.awaitConvergence() && w.serves() {
+	if w.awaitConvergence() && w.awaitWritable() {
 		writes.check(safeUntil)
 		w.verifyAll()
 	}
@@ -189,12 +189,12 @@ func (s *sequences) check(safeUntil time.Time) {
 			if err != nil && !errors.Is(err, client.ErrNotFound) {
 				return err
 			}
-			kept, _ := strconv.Atoi(string(value)) // 0 if the key does not exist
-			if times := s.acknowledged[key]; kept < len(times) {
+			survived, _ := strconv.Atoi(string(value)) // 0 if the key does not exist
+			if times := s.acknowledged[key]; survived < len(times) {
 				s.w.countEvent("newest writes lost in a blackout")
-				if !times[kept].After(safeUntil) {
+				if !times[survived].After(safeUntil) {
 					s.w.fail("%s lost write %d of %d, which should have survived the power failure",
-						key, kept+1, len(times))
+						key, survived+1, len(times))
 				}
 			}
 			return nil

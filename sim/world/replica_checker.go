@@ -22,16 +22,16 @@ import (
 // replicas of a group apply different entries at the same index, or compute different results for
 // the same entry.
 type replicaChecker struct {
-	w       *World
-	entries map[logPlace]*seenEntry
-	open    map[*statemachine.Group]*hashingSink // the entry that each replica is currently applying
-	txns    txnChecker
-	splitAt time.Time // when a replica last applied a split
+	w        *World
+	entries  map[logPosition]*seenEntry
+	applying map[*statemachine.Group]*hashingSink // the entry that each replica is currently applying
+	txns     txnChecker
+	splitAt  time.Time // when a replica last applied a split
 	// duringBatch holds the writes that were applied between the PREPARE and the FINISH of a
 	// cross-partition transaction batch. Their versions may appear to be out of order, because the
 	// batch's writes use the index of its FINISH as their version, even though the batch's client
 	// may have received its reply earlier.
-	besideBatch []string
+	duringBatch []string
 	// duration returns how long a replica takes to apply an entry. If it is nil, entries are
 	// applied instantly. See long_entries.go.
 	duration func(entry []byte) time.Duration
@@ -49,10 +49,10 @@ type seenEntry struct {
 
 func newReplicaChecker(w *World) *replicaChecker {
 	return &replicaChecker{
-		w:       w,
-		entries: map[logPlace]*seenEntry{},
-		open:    map[*statemachine.Group]*hashingSink{},
-		txns:    txnChecker{w: w, byID: map[txn.ID]*txnBatch{}, early: map[txn.ID][]int{}},
+		w:        w,
+		entries:  map[logPosition]*seenEntry{},
+		applying: map[*statemachine.Group]*hashingSink{},
+		txns:     txnChecker{w: w, byID: map[txn.ID]*txnBatch{}, early: map[txn.ID][]int{}},
 	}
 }
 
@@ -81,14 +81,14 @@ func (v *replicaChecker) Applies(
 	}
 	// Group 1 is partition 0, whose leader coordinates transactions.
 	if g.ID() == 1 && sink != nil {
-		v.txns.coordinator = v.w.running()
+		v.txns.coordinator = v.w.currentMachine()
 	}
-	v.open[g] = o
+	v.applying[g] = o
 	v.reachSplitSteps(g, entry)
 	m := messageOf(entry)
 	if m == nil {
 		if g.Locks() != nil {
-			v.besideBatch = append(v.besideBatch, string(entry))
+			v.duringBatch = append(v.duringBatch, string(entry))
 		}
 		return o
 	}
@@ -123,12 +123,12 @@ func (v *replicaChecker) checkUnknownOutcome(g *statemachine.Group, index uint64
 // recordEntry records an entry that g is applying, and compares it with the entry that other
 // replicas applied at the same index.
 func (v *replicaChecker) recordEntry(g *statemachine.Group, index, term, hash uint64) *seenEntry {
-	place := logPlace{g.ID(), index}
-	e := v.entries[place]
+	pos := logPosition{g.ID(), index}
+	e := v.entries[pos]
 	if e == nil || e.early {
 		conf := g.Configuration()
 		e = &seenEntry{term: term, entry: hash, early: conf == nil || len(conf.Voters)+len(conf.Learners) < 2}
-		v.entries[place] = e
+		v.entries[pos] = e
 	}
 	if e.entry != hash || e.term != term {
 		v.w.fail("two replicas of group %d applied different entries at index %d, in terms %d and %d",
@@ -143,11 +143,11 @@ func (v *replicaChecker) Advances(g *statemachine.Group, index, _ uint64, conf *
 	if conf != nil && !v.ignores() {
 		v.w.checkReconfiguration(g.ID(), conf)
 	}
-	o := v.open[g]
+	o := v.applying[g]
 	if o == nil {
 		return
 	}
-	delete(v.open, g)
+	delete(v.applying, g)
 	if o.applied != nil {
 		o.applied()
 	}
@@ -194,7 +194,7 @@ func valueOf(e *store.Entry) []byte {
 	return types.Table().Dump(e)
 }
 
-type logPlace struct {
+type logPosition struct {
 	group uint32
 	index uint64
 }

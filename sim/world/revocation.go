@@ -41,16 +41,16 @@ func usersStored(reply history.Reply) bool {
 // five seconds later, and until well after the faults have ended, the user tries to run commands on
 // that node. None of them may succeed.
 func (d drill) revocation() error {
-	sick := pick(d.faultRand, []*machine{d.leader, d.other(d.leader)})
-	admin := d.clientOf(d.other(sick), "administrator").redis
+	faulty := pick(d.faultRand, []*machine{d.leader, d.other(d.leader)})
+	admin := d.clientOf(d.other(faulty), "administrator").redis
 	defer admin.close()
-	if err := d.insist(admin, "acl setuser thief on >old ~* &* +@all"); err != nil {
+	if err := d.retryCommand(admin, "acl setuser thief on >old ~* &* +@all"); err != nil {
 		return err
 	}
 	change := pick(d.faultRand, revocations)
 	thieves := make([]*user, 4)
 	for i := range thieves {
-		thief := d.clientOf(sick, fmt.Sprint("thief ", i))
+		thief := d.clientOf(faulty, fmt.Sprint("thief ", i))
 		defer thief.redis.close()
 		if !change.keepsConnections && !d.trySteal(thief) {
 			return errors.New("a command failed before its permission was revoked")
@@ -58,14 +58,14 @@ func (d drill) revocation() error {
 		thieves[i] = thief
 	}
 
-	heal := sync.OnceFunc(d.injectLasting(sick))
+	heal := sync.OnceFunc(d.injectLasting(faulty))
 	defer heal()
 	time.Sleep(d.long())
-	if err := d.insist(admin, change.command); err != nil {
+	if err := d.retryCommand(admin, change.command); err != nil {
 		return err
 	}
 	time.Sleep(revocationTime)
-	if err := d.insist(admin, "del stolen{a} stolen{b}"); err != nil {
+	if err := d.retryCommand(admin, "del stolen{a} stolen{b}"); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(d.ctx, 7*time.Second)
@@ -75,7 +75,7 @@ func (d drill) revocation() error {
 		attempts.Go(func() {
 			for sleepAbout(ctx, thief.rng, 200) {
 				if d.trySteal(thief) {
-					d.fail("node %d served the user more than five seconds after %q", sick.number, change.command)
+					d.fail("node %d served the user more than five seconds after %q", faulty.number, change.command)
 				}
 			}
 		})
@@ -84,9 +84,9 @@ func (d drill) revocation() error {
 	heal()
 	attempts.Wait()
 	if reply := admin.do(d.ctx, "exists", "stolen{a}", "stolen{b}"); reply.Outcome == history.OK && reply.Got != "0" {
-		return fmt.Errorf("a write through node %d took effect after %q", sick.number, change.command)
+		return fmt.Errorf("a write through node %d took effect after %q", faulty.number, change.command)
 	}
-	return d.insist(admin, "acl deluser thief")
+	return d.retryCommand(admin, "acl deluser thief")
 }
 
 // injectLasting injects a random persistent fault into m. One time in three, it also hangs the
@@ -105,7 +105,7 @@ func (d drill) injectLasting(m *machine) (end func()) {
 }
 
 // retryCommand retries a command until it is acknowledged.
-func (d drill) insist(c *redisConn, command string) error {
+func (d drill) retryCommand(c *redisConn, command string) error {
 	for {
 		reply := c.do(d.ctx, strings.Fields(command)...)
 		if usersStored(reply) {

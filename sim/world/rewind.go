@@ -38,7 +38,7 @@ func (w *World) rewind() {
 	for _, m := range w.present() {
 		copies[m] = m.disk.mem.CrashClone(oldRand(u.rng.Int64()))
 	}
-	lost, err := u.readCounts(ctx, before, u.count(ctx, 1+u.rng.IntN(4)))
+	lostPosition, err := u.readCounts(ctx, before, u.incrementKey(ctx, 1+u.rng.IntN(4)))
 	if err != nil {
 		w.fail("reading a feed before the rewind: %v", err)
 		return
@@ -56,11 +56,11 @@ func (w *World) rewind() {
 	if !w.ready() {
 		return
 	}
-	last := u.count(ctx, 1+u.rng.IntN(8))
+	last := u.incrementKey(ctx, 1+u.rng.IntN(8))
 	if _, err := u.readCounts(ctx, before, last); err != nil {
 		w.fail("resuming a feed from before the disks were copied: %v", err)
 	}
-	if _, err := u.readCounts(ctx, lost, -1); !errors.Is(err, client.ErrOtherTimeline) {
+	if _, err := u.readCounts(ctx, lostPosition, -1); !errors.Is(err, client.ErrOtherTimeline) {
 		w.fail("resuming a feed that has seen lost writes returned %v, want ErrOtherTimeline", err)
 	}
 	if archived {
@@ -70,7 +70,7 @@ func (w *World) rewind() {
 }
 
 // incrementKey increments rewoundKey the given number of times, and returns the final value.
-func (u *user) count(ctx context.Context, times int) (value int64) {
+func (u *user) incrementKey(ctx context.Context, times int) (value int64) {
 	for range times {
 		u.w.eventually(ctx, "a write", func() (err error) {
 			value, err = u.client.Increment(ctx, rewoundKey, 1)

@@ -45,7 +45,7 @@ func (w *World) scale() {
 	}
 	w.phase("idle")
 	w.measureIdle()
-	if w.cfg.Clusters > 1 || !w.serves() {
+	if w.cfg.Clusters > 1 || !w.awaitWritable() {
 		return
 	}
 	load, stop := context.WithCancel(context.Background())
@@ -56,7 +56,7 @@ func (w *World) scale() {
 	if w.timed("joins", w.joinTenth) && w.loseZone() && w.timed("removals", w.removeFifth) {
 		stop()
 		working.Wait()
-		w.end()
+		w.runFinalChecks()
 	}
 }
 
@@ -117,7 +117,7 @@ func (w *World) measureIdle() {
 	w.net.Tap(nil)
 	idle.Peers = float64(len(pairs)) / float64(len(w.machines))
 	for _, messages := range byNode {
-		idle.MostMessages = max(idle.MostMessages, messages)
+		idle.MaxMessages = max(idle.MaxMessages, messages)
 	}
 }
 
@@ -135,21 +135,21 @@ func (w *World) joinTenth() bool {
 // zones keep serving, and then restarts the zone.
 func (w *World) loseZone() bool {
 	zone := w.machineOf(w.placed.Meta.Leader).zone()
-	var lost, left []*machine
+	var lost, survivors []*machine
 	for _, m := range w.present() {
 		if m.zone() == zone {
 			lost = append(lost, m)
 			m.cutPower()
 		} else {
-			left = append(left, m)
+			survivors = append(survivors, m)
 		}
 	}
 	w.countFault("zone lost")
 	began := time.Now()
-	countsDown := func(m *machine) bool { return m.countsDown() == len(lost) }
-	failover := func() bool { return w.within(began, zoneFailover, "learn the new leaders", left, knowsLeaders) }
+	seesZoneDown := func(m *machine) bool { return m.downCount() == len(lost) }
+	failover := func() bool { return w.within(began, zoneFailover, "learn the new leaders", survivors, knowsLeaders) }
 	return w.timed("zone outage, until all nodes know the new leaders", failover) &&
-		w.within(began, zoneDetection, "learn which nodes are down", left, countsDown) && w.serves() &&
+		w.within(began, zoneDetection, "learn which nodes are down", survivors, seesZoneDown) && w.awaitWritable() &&
 		w.timed("zone recovery", w.startAll)
 }
 
@@ -181,7 +181,7 @@ func knowsLeaders(m *machine) bool {
 }
 
 // downCount returns the number of members that m considers to be down.
-func (m *machine) countsDown() (down int) {
+func (m *machine) downCount() (down int) {
 	for _, member := range m.running.node.Facts().Cluster.Members {
 		if member.State == wire.NodeDown {
 			down++
@@ -204,5 +204,5 @@ func (w *World) removeFifth() bool {
 	}
 	return w.awaitConvergence() &&
 		w.within(time.Now(), zoneFailover, "learn all leaders", w.machines[:stay], knowsLeaders) &&
-		w.serves()
+		w.awaitWritable()
 }

@@ -96,7 +96,7 @@ const ClientTimeout = 400 * time.Millisecond
 
 // nodeNumber returns the number of the node that name refers to, or 0 if there is none. The names
 // "leader" and "follower" refer to the roles at the start of the scenario.
-func placeOf(name string) int {
+func nodeNumber(name string) int {
 	switch name {
 	case "leader":
 		return 1
@@ -180,7 +180,9 @@ func (sc *Scenario) Check(nodes int) error {
 }
 
 // isNode reports whether name refers to a node, given the number of machines.
-func isNode(name string, machines int) bool { return placeOf(name) >= 1 && placeOf(name) <= machines }
+func isNode(name string, machines int) bool {
+	return nodeNumber(name) >= 1 && nodeNumber(name) <= machines
+}
 
 func (st *Step) check(machines int, accounts []Account) error {
 	switch {

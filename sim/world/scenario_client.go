@@ -23,10 +23,10 @@ type scenarioClient struct {
 	client   *client.Client
 	versions map[string]uint64 // the last version seen for each key
 
-	step    Step               // the current step
-	attempt *Request           // the latest attempt of the current step, or nil
-	reply   *Response          // the latest response that a node has sent
-	giveUp  context.CancelFunc // cancels the current step
+	step       Step               // the current step
+	attempt    *Request           // the latest attempt of the current step, or nil
+	reply      *Response          // the latest response that a node has sent
+	cancelStep context.CancelFunc // cancels the current step
 }
 
 func newScenarioClient(ctx context.Context, s *scenarioRun, index int) (p *scenarioClient, err error) {
@@ -110,7 +110,7 @@ func (p *scenarioClient) operation() history.Op {
 func (p *scenarioClient) execute(op history.Op) history.Reply {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	p.giveUp = cancel
+	p.cancelStep = cancel
 	store := checker.Store(p.client)
 	switch {
 	case p.step.usesAccounts():
@@ -147,14 +147,14 @@ func (p *scenarioClient) lock(ctx context.Context) history.Reply {
 func (p *scenarioClient) requestSent(r *Request) {
 	p.attempt = r
 	time.AfterFunc(ClientTimeout, func() {
-		answered := p.reply != nil && p.reply.Request == r && p.reply.Arrived != 0
-		if p.attempt != r || answered {
+		replied := p.reply != nil && p.reply.Request == r && p.reply.Arrived != 0
+		if p.attempt != r || replied {
 			return
 		}
 		w := p.s.w
 		w.observer.add(FirstClient+p.index, Timeout(r.To))
 		if p.s.NoRetry && !p.step.Reads() {
-			p.giveUp()
+			p.cancelStep()
 		}
 		w.net.Reset(p.address, w.machines[r.To-1].address)
 	})

@@ -21,14 +21,14 @@ func (s *scenarioRun) begin(f ScheduledFault) {
 	o := s.w.observer
 	for _, m := range s.machines(f.Node) {
 		s.w.log.Info("scheduled fault", "what", f.What, "machine", m.number)
-		o.add(m.number, Fault{Name: f.What, Peer: placeOf(f.Peer)})
+		o.add(m.number, Fault{Name: f.What, Peer: nodeNumber(f.Peer)})
 		end := s.injectFault(f, m)
 		o.processes()
 		if f.ForMs == 0 {
 			continue
 		}
 		time.AfterFunc(milliseconds(f.ForMs), func() {
-			o.add(m.number, Fault{Name: f.What, Peer: placeOf(f.Peer), Ends: true})
+			o.add(m.number, Fault{Name: f.What, Peer: nodeNumber(f.Peer), Ends: true})
 			end()
 			o.processes()
 		})
@@ -37,7 +37,7 @@ func (s *scenarioRun) begin(f ScheduledFault) {
 
 // injectFault injects f into one machine, and returns a function that ends the fault.
 func (s *scenarioRun) injectFault(f ScheduledFault, m *machine) (end func()) {
-	lasts := milliseconds(cmp.Or(f.ForMs, s.EndMs))
+	duration := milliseconds(cmp.Or(f.ForMs, s.EndMs))
 	switch f.What {
 	case "replies", "requests":
 		return s.cutClients(m, f.What == "requests")
@@ -52,7 +52,7 @@ func (s *scenarioRun) injectFault(f ScheduledFault, m *machine) (end func()) {
 		m.cutPower()
 		return func() {
 			s.w.net.Start(m.address) // the machine's network comes up before its node starts
-			time.Sleep(time.Duration(m.number) * startsApart)
+			time.Sleep(time.Duration(m.number) * startInterval)
 			m.start()
 			for _, p := range s.clients { // otherwise their next request would use the dead connection
 				s.w.net.Reset(p.address, m.address)
@@ -68,9 +68,9 @@ func (s *scenarioRun) injectFault(f ScheduledFault, m *machine) (end func()) {
 		}
 		return m.start
 	case "pause":
-		m.pause(lasts)
+		m.pause(duration)
 	case "stall":
-		m.disk.stall = time.Now().Add(lasts)
+		m.disk.stallUntil = time.Now().Add(duration)
 	case "join":
 		m.start()
 	case "remove":

@@ -21,7 +21,7 @@ const (
 	setupTime = 2000 * time.Millisecond
 	// startInterval is the delay between starting one node and the next, which staggers their
 	// ticks. Nodes that tick in lockstep would split their votes more often than real nodes do.
-	startsApart = 11 * time.Millisecond
+	startInterval = 11 * time.Millisecond
 	// settleTime is how long to wait after a scenario ends, so that messages in flight can arrive.
 	settleTime = 60 * time.Millisecond
 )
@@ -62,7 +62,7 @@ func (s *scenarioRun) prepare() error {
 	w := s.w
 	for _, m := range w.machines {
 		m.start()
-		time.Sleep(startsApart)
+		time.Sleep(startInterval)
 	}
 	if err := s.spreadLeaders(); err != nil {
 		return err
@@ -198,7 +198,7 @@ func (s *scenarioRun) fatal(m *machine, err error) {
 
 // machines returns the machines that a node name in the scenario refers to.
 func (s *scenarioRun) machines(name string) []*machine {
-	switch at := placeOf(name); {
+	switch at := nodeNumber(name); {
 	case name == "all":
 		return s.w.machines
 	case at > 0:

@@ -21,7 +21,7 @@ const (
 // config returns the node's configuration. It uses small sizes, so that even a short run writes
 // snapshots, truncates the log and sends snapshots to followers.
 func (m *machine) config(l *processRun) vegadb.Config {
-	run := &m.w.cfg
+	cfg := &m.w.cfg
 	c := vegadb.DefaultConfig()
 	c.Addr = m.at(clientPort)
 	c.PeerAddr = m.at(peerPort)
@@ -30,7 +30,7 @@ func (m *machine) config(l *processRun) vegadb.Config {
 	c.AllowNoAuth = true
 	c.DataDir = dataDir
 	c.Join = m.w.seeds()
-	c.Partitions = run.Partitions
+	c.Partitions = cfg.Partitions
 	if m.withoutJoin {
 		c.Join = ""
 	}
@@ -43,21 +43,21 @@ func (m *machine) config(l *processRun) vegadb.Config {
 	c.SnapshotLogBytes = 32 << 10
 	c.MaxValueBytes = m.valueLimit()
 	for _, policy := range []string{featureEverySec, featureNever} {
-		if run.uses(policy) {
+		if cfg.uses(policy) {
 			c.Fsync = policy
 		}
 	}
 	c.MemoryLimit = m.memoryLimit
-	if run.uses(featureCache) {
+	if cfg.uses(featureCache) {
 		c.MemoryLimit = cacheLimit
 		c.Eviction = "volatile-lru"
 	}
-	c.Compression = run.uses(featureCompression) && run.random(fmt.Sprint("compression ", m.number)).IntN(3) > 0
-	if run.uses(featureZones) {
+	c.Compression = cfg.uses(featureCompression) && cfg.random(fmt.Sprint("compression ", m.number)).IntN(3) > 0
+	if cfg.uses(featureZones) {
 		c.Zone = m.zone()
 		c.Capacity = 1 + m.number%2
 	}
-	if run.Scale { // each node hosts many groups, and meta group entries are large
+	if cfg.Scale { // each node hosts many groups, and meta group entries are large
 		c.Zone = m.zone()
 		c.LogSegmentBytes = 1 << 20
 		c.LogQueueBytes = 1 << 20
@@ -69,7 +69,7 @@ func (m *machine) config(l *processRun) vegadb.Config {
 	c.Logger = m.w.log.With(slog.Int("node", m.number))
 	c.OnFatal = func(err error) { m.fatal(l, err) }
 	c.Machine = &node.Machine{
-		FS:      m.disk.use(),
+		FS:      m.disk.mount(),
 		Network: l.network,
 		Clock:   m.clock.now,
 		Elapsed: m.clock.elapsed,
@@ -77,7 +77,7 @@ func (m *machine) config(l *processRun) vegadb.Config {
 	}
 	c.ACLPasswordHash = "sha256"
 	c.AuthFailuresPerMinute = 0
-	if run.uses(featureLogins) {
+	if cfg.uses(featureLogins) {
 		c.UsersFile = usersFile
 		c.Machine.SettingsFS = m.w.settingsFiles()
 	}

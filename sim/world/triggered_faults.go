@@ -41,7 +41,7 @@ var triggeredFaults = []fault{
 		end := w.changePath(m.address, w.other(m).address, simnet.Path{Latency: w.short()})
 		w.later(w.short(), end)
 	}},
-	{kindStalls, "short disk stall", func(w *World, m *machine) { m.disk.stall = time.Now().Add(w.short()) }},
+	{kindStalls, "short disk stall", func(w *World, m *machine) { m.disk.stallUntil = time.Now().Add(w.short()) }},
 	{kindPauses, "long pause", func(w *World, m *machine) { m.pause(time.Second + w.short()) }},
 	{kindClocks, "small clock jump", func(w *World, m *machine) { // transactions tolerate this much
 		m.clock.jumped = upTo(w.faultRand, 8*time.Second) - 4*time.Second
@@ -54,9 +54,9 @@ var triggeredFaults = []fault{
 
 // armTriggeredFaults periodically arms a random fault for a random step, until ctx is done.
 func (w *World) armTriggeredFaults(ctx context.Context) {
-	notNow := func(f fault) bool { return !w.has(f.kind) || f.kind == kindCorruption }
-	usual := slices.DeleteFunc(slices.Clone(faults), notNow)
-	special := slices.DeleteFunc(slices.Clone(triggeredFaults), notNow)
+	excluded := func(f fault) bool { return !w.has(f.kind) || f.kind == kindCorruption }
+	usual := slices.DeleteFunc(slices.Clone(faults), excluded)
+	special := slices.DeleteFunc(slices.Clone(triggeredFaults), excluded)
 	if !w.cfg.uses(featureTraps) || len(usual) == 0 {
 		return
 	}
@@ -84,7 +84,7 @@ func (v *txnChecker) reached(step triggerStep) {
 		return
 	}
 	t := v.triggers[i]
-	victim := w.running()
+	victim := w.currentMachine()
 	v.triggers = slices.Delete(v.triggers, i, i+1)
 	if victim == nil || w.faultRand.IntN(2) == 0 {
 		victim = v.coordinator
@@ -103,7 +103,7 @@ func (v *txnChecker) reached(step triggerStep) {
 
 // currentMachine returns the machine that the calling goroutine belongs to, or nil if there is
 // none.
-func (w *World) running() *machine {
+func (w *World) currentMachine() *machine {
 	for _, m := range w.machines {
 		if m.running != nil && m.running.goroutines == seeded.Current() {
 			return m

@@ -18,7 +18,7 @@ import (
 
 // verify starts a round of the consistency check. checkComparison picks up the results from the
 // nodes' logs.
-func (o *operator) verify(*machine) { _ = o.order(wire.AdminVerify) }
+func (o *operator) verify(*machine) { _ = o.requestOp(wire.AdminVerify) }
 
 // replaceReplica replaces the replica of a random partition on m. This discards m's data, so it is
 // subject to the limit of one lost machine.
@@ -49,7 +49,7 @@ func (w *World) verifyAll() {
 	limit := time.Duration(w.cfg.LivenessMs+200*len(w.placed.Partitions)) * time.Millisecond
 	ctx, cancel := timeLimit(limit)
 	defer cancel()
-	w.eventually(ctx, "the consistency check", func() error { return w.operator.with(limit, verifyRound) })
+	w.eventually(ctx, "the consistency check", func() error { return w.operator.withClient(limit, verifyRound) })
 }
 
 // verifyRound runs one round of the consistency check, and returns an error if any replica was not

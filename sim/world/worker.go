@@ -43,7 +43,7 @@ func (c *worker) open(ctx context.Context) error {
 
 // awaitWritable waits until every partition accepts writes. It fails the run and returns false if
 // that takes too long.
-func (w *World) serves() bool {
+func (w *World) awaitWritable() bool {
 	ctx, cancel := w.liveness()
 	defer cancel()
 	for _, c := range w.clients {

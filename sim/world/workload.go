@@ -43,7 +43,7 @@ func (w *World) startWorkloads(ctx context.Context) {
 		w.workloads.all = append(w.workloads.all, l)
 		w.workloads.running.Go(func() { l.run(ctx) })
 	}
-	book := sync.OnceValue(func() *ledger {
+	sharedLedger := sync.OnceValue(func() *ledger {
 		l := newLedger(w)
 		start(l)
 		return l
@@ -83,13 +83,13 @@ func (w *World) startWorkloads(ctx context.Context) {
 		case featureCache:
 			start(&cache{user: w.newUser(name, 2)})
 		case featureBatches:
-			book()
+			sharedLedger()
 		case featureScans:
-			start(&scans{w.newUser(name, 1), book()})
+			start(&scans{w.newUser(name, 1), sharedLedger()})
 		case featureSearch:
 			start(newSearches(w))
 		case featureWatches:
-			start(&watches{ledger: book()})
+			start(&watches{ledger: sharedLedger()})
 		case featureFeed:
 			replayed := newReplay(w)
 			start(replayed)
@@ -109,7 +109,7 @@ func (w *World) startWorkloads(ctx context.Context) {
 				start(w.workloads.archives)
 			}
 		case featureBackups:
-			w.workloads.backups = &backups{ledger: book(), user: w.newUser(featureBackups, 2), disk: vfs.NewMem()}
+			w.workloads.backups = &backups{ledger: sharedLedger(), user: w.newUser(featureBackups, 2), disk: vfs.NewMem()}
 			start(w.workloads.backups)
 		}
 	}

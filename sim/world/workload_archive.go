@@ -36,7 +36,7 @@ type archives struct {
 const (
 	archiveDir = "/archive"
 	// lossDetectionTime is the time within which the nodes must detect a lost object.
-	noticeLoss = 10 * time.Second
+	lossDetectionTime = 10 * time.Second
 )
 
 // openStore returns the value of Config.ObjectStore for m.
@@ -53,12 +53,12 @@ func (l *archives) openStore(m *machine) func(context.Context, string) (backup.F
 
 func (l *archives) folder() backup.Folder { return backup.Local(l.store, archiveDir) }
 
-func (l *archives) switchOn() error {
+func (l *archives) enable() error {
 	return l.w.operator.set("archive", "s3://archive")
 }
 
 func (l *archives) run(ctx context.Context) {
-	for l.switchOn() != nil && sleepAbout(ctx, l.rng, 200) {
+	for l.enable() != nil && sleepAbout(ctx, l.rng, 200) {
 	}
 	for sleepAbout(ctx, l.rng, 500) {
 		switch l.rng.IntN(12) {
@@ -102,7 +102,7 @@ func (l *archives) remove(name string) {
 // usableUntil returns the time up to which the archive contains all writes, according to the
 // cluster status. It returns an error if the status does not consider the archive usable.
 func (l *archives) usableUntil() (time.Duration, error) {
-	asked := l.w.rec.Now()
+	requestedAt := l.w.rec.Now()
 	s, err := l.w.operator.status()
 	if err != nil {
 		return 0, err
@@ -110,7 +110,7 @@ func (l *archives) usableUntil() (time.Duration, error) {
 	if a := s.Archive; a == nil || !a.Complete || a.Problem+a.Error != "" {
 		return 0, fmt.Errorf("the archive status is %+v", a)
 	}
-	return asked - time.Duration(s.Archive.LagMs)*time.Millisecond, nil
+	return requestedAt - time.Duration(s.Archive.LagMs)*time.Millisecond, nil
 }
 
 // restore restores the latest state from the archive. verified is true if verification found no
@@ -140,7 +140,7 @@ func (l *archives) restore() (c claim, verified bool, err error) {
 // sample restores the archive, and records the resulting state together with the time up to which
 // it is claimed to be complete. The claims are verified later, by check.
 func (l *archives) sample() {
-	lossNoticed := time.Since(l.lostAt) > noticeLoss
+	lossNoticed := time.Since(l.lostAt) > lossDetectionTime
 	until, unusable := l.usableUntil()
 	trusted := lossNoticed && unusable == nil
 	c, verified, err := l.restore()
@@ -170,7 +170,7 @@ func (l *archives) sample() {
 // awaitUploads waits until the status reports that the archive contains all writes made so far.
 func (l *archives) awaitUploads() bool {
 	since := l.w.rec.Now() + time.Second // a slow clock makes the reported lag too small
-	ctx, cancel := timeLimit(3 * noticeLoss)
+	ctx, cancel := timeLimit(3 * lossDetectionTime)
 	defer cancel()
 	return l.w.eventually(ctx, "uploading the archive", func() error {
 		until, err := l.usableUntil()
@@ -183,10 +183,10 @@ func (l *archives) awaitUploads() bool {
 
 func (l *archives) check(ctx context.Context) {
 	w := l.w
-	w.eventually(ctx, "enabling the archive", l.switchOn)
+	w.eventually(ctx, "enabling the archive", l.enable)
 	if l.awaitUploads() {
 		l.lose()
-		time.Sleep(noticeLoss + time.Millisecond)
+		time.Sleep(lossDetectionTime + time.Millisecond)
 	}
 	if l.awaitUploads() {
 		l.sample()
@@ -203,7 +203,7 @@ func (l *archives) check(ctx context.Context) {
 // have the value want.
 func (l *archives) checkRewind(want int64) {
 	w := l.w
-	ctx, cancel := timeLimit(2 * noticeLoss)
+	ctx, cancel := timeLimit(2 * lossDetectionTime)
 	defer cancel()
 	var timeline string
 	forked := w.eventually(ctx, "detecting the archive's fork", func() error {

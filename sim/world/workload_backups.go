@@ -69,9 +69,9 @@ func (l *backups) take(ctx context.Context, cutAt int) error {
 		}
 		return nil
 	})
-	options := backup.Options{Resume: resume, RetryTimeout: requestTime}
-	_, failed := backup.Take(ctx, l.client, backup.Local(disk, l.dir), options)
-	l.w.log.Info("BACKUP", "dir", l.dir, "resumed", resume, "err", failed)
+	options := backup.Options{Resume: resume, RetryTimeout: requestTimeout}
+	_, takeErr := backup.Take(ctx, l.client, backup.Local(disk, l.dir), options)
+	l.w.log.Info("BACKUP", "dir", l.dir, "resumed", resume, "err", takeErr)
 	l.disk = l.disk.CutPower(oldRand(l.rng.Int64()))
 	switch b, err := backup.Open(backup.Local(l.disk, l.dir)); {
 	case err == nil:
@@ -79,12 +79,12 @@ func (l *backups) take(ctx context.Context, cutAt int) error {
 		l.checkComplete(b)
 		l.newest = l.dir
 		l.dir = ""
-	case failed == nil, !errors.Is(err, backup.ErrIncomplete) && !errors.Is(err, backup.ErrNoBackup):
-		l.w.fail("%s finished with the error %v and cannot be opened: %v", l.dir, failed, err)
+	case takeErr == nil, !errors.Is(err, backup.ErrIncomplete) && !errors.Is(err, backup.ErrNoBackup):
+		l.w.fail("%s finished with the error %v and cannot be opened: %v", l.dir, takeErr, err)
 	default:
 		l.w.countEvent("backups: interrupted")
 	}
-	return failed
+	return takeErr
 }
 
 func (l *backups) checkComplete(b *backup.Backup) {
@@ -102,15 +102,15 @@ func (l *backups) checkComplete(b *backup.Backup) {
 		serial.txns.AddSnapshot(l.dir, l.since.time, state)
 	}
 	for _, p := range l.ledger.pairs {
-		one := got[p.keys[0]]
-		other := got[p.keys[1]]
-		if !bytes.Equal(one.Value, other.Value) {
-			l.w.fail("%s contains half of a write batch: %v are %s and %s", l.dir, p.keys, one.Value, other.Value)
+		first := got[p.keys[0]]
+		second := got[p.keys[1]]
+		if !bytes.Equal(first.Value, second.Value) {
+			l.w.fail("%s contains half of a write batch: %v are %s and %s", l.dir, p.keys, first.Value, second.Value)
 		}
 		for _, r := range p.acked {
-			if index := indexes[one.Key]; r.Version <= index && r.Int > counted(one.Value) {
+			if index := indexes[first.Key]; r.Version <= index && r.Int > counterValue(first.Value) {
 				l.w.fail("%s contains %s for %s at index %d, but the value was already %d at index %d",
-					l.dir, one.Value, one.Key, index, r.Int, r.Version)
+					l.dir, first.Value, first.Key, index, r.Int, r.Version)
 			}
 		}
 	}
@@ -130,9 +130,9 @@ func (l *backups) read(b *backup.Backup) (entries map[string]client.Entry, index
 		file := b.Files[slices.IndexFunc(b.Files, func(f backup.File) bool {
 			return strings.HasSuffix(e.File, f.Name)
 		})]
-		if _, twice := entries[key]; twice || e.Version > file.Index {
+		if _, duplicate := entries[key]; duplicate || e.Version > file.Index {
 			l.w.fail("backup file %s, taken at index %d, contains version %d of %s (key also in another file: %v)",
-				file.Name, file.Index, e.Version, key, twice)
+				file.Name, file.Index, e.Version, key, duplicate)
 		}
 		entry := client.Entry{Key: key, Value: bytes.Clone(e.Value), Typed: e.Typed}
 		if e.ExpireAt != 0 {

@@ -76,22 +76,22 @@ func (l *cache) check(ctx context.Context) {
 	if !ok {
 		return
 	}
-	left, ok := l.count(ctx, 0, l.written)
+	remaining, ok := l.count(ctx, 0, l.written)
 	newest, _ := l.count(ctx, l.written-newestKeys, l.written)
-	mayLose := 0
+	tolerance := 0
 	// A leader can compare key ages only among the partitions that it shares with the full node, so
 	// a few new keys may be evicted.
 	if len(l.w.present()) > 3 {
-		mayLose = newestKeys / 16
+		tolerance = newestKeys / 16
 	}
 	switch {
 	case !ok:
-	case left*cacheValue > capacity+capacity/16:
+	case remaining*cacheValue > capacity+capacity/16:
 		l.w.fail("the cache holds %d bytes of values, but only %d would fit after a restart",
-			left*cacheValue, capacity)
-	case newestKeys-newest > mayLose:
+			remaining*cacheValue, capacity)
+	case newestKeys-newest > tolerance:
 		l.w.fail("%d of the %d newest keys were evicted, although %d older keys remain",
-			newestKeys-newest, newestKeys, left-newest)
+			newestKeys-newest, newestKeys, remaining-newest)
 	case fullest < cacheLimit/10*9:
 		l.w.fail("eviction left only %d bytes on the fullest node, although the limit is %d", fullest, cacheLimit)
 	}
@@ -124,11 +124,11 @@ func (l *cache) count(ctx context.Context, from, to int) (n int, ok bool) {
 		if !ok {
 			return 0, false
 		}
-		some, err := strconv.Atoi(got)
+		found, err := strconv.Atoi(got)
 		if err != nil {
 			l.w.fail("EXISTS on the cache's keys returned %s, want an integer", got)
 		}
-		n += some
+		n += found
 	}
 	return n, true
 }

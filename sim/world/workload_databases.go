@@ -27,7 +27,7 @@ type databases struct {
 const (
 	ownDatabase, spareDatabase = "5", "6"
 	databaseKeys               = "a b c d"
-	databaseUnknown            = 4
+	maxDatabaseUnknown         = 4
 )
 
 func (l *databases) run(ctx context.Context) {
@@ -42,7 +42,7 @@ func (l *databases) run(ctx context.Context) {
 
 func (l *databases) write(ctx context.Context, u *user) {
 	switch n := u.rng.IntN(8); {
-	case l.unknown >= databaseUnknown:
+	case l.unknown >= maxDatabaseUnknown:
 	case n == 0:
 		l.send(ctx, u, history.Do, "flushdb", "flushdb")
 	case n == 1:

@@ -43,7 +43,7 @@ func (l *expiry) run(ctx context.Context) {
 			return
 		}
 		recent := l.entries[max(0, len(l.entries)-8):]
-		_ = l.look(ctx, pick(l.rng, recent), l.rng.IntN(2) == 0) // may fail during faults
+		_ = l.checkEntry(ctx, pick(l.rng, recent), l.rng.IntN(2) == 0) // may fail during faults
 	})
 }
 
@@ -57,7 +57,7 @@ func (l *expiry) put(ctx context.Context) {
 
 // checkEntry reads or conditionally writes e, and checks that its presence or absence is consistent
 // with its expiry time.
-func (l *expiry) look(ctx context.Context, e *expiring, write bool) (err error) {
+func (l *expiry) checkEntry(ctx context.Context, e *expiring, write bool) (err error) {
 	const rounding = 3 * time.Millisecond
 	began := time.Now()
 	if write {
@@ -88,6 +88,6 @@ func (l *expiry) look(ctx context.Context, e *expiring, write bool) (err error) 
 
 func (l *expiry) check(ctx context.Context) {
 	for _, e := range l.entries {
-		l.w.eventually(ctx, "reading "+e.key, func() error { return l.look(ctx, e, false) })
+		l.w.eventually(ctx, "reading "+e.key, func() error { return l.checkEntry(ctx, e, false) })
 	}
 }

@@ -35,7 +35,7 @@ const (
 
 func (l lanes) run(ctx context.Context) {
 	for i, port := range []string{clusterPort, clientPort} {
-		l.start(ctx, l.w.newUser(l.name, i).speakRedis(port), func(v visit) { v.sendScripts(i) })
+		l.start(ctx, l.w.newUser(l.name, i).useRedis(port), func(v visit) { v.sendScripts(i) })
 	}
 	l.start(ctx, l.w.newUser(l.name, 2), disturbLanes)
 }

@@ -90,7 +90,7 @@ func (l *ledger) increment(ctx context.Context, _ *user) {
 	l.w.countEvent("batches: " + string(outcome))
 	switch outcome {
 	case history.OK:
-		l.checkCounter("a batch", p, r[0].Int, p.least()+1)
+		l.checkCounter("a batch", p, r[0].Int, p.lowerBound()+1)
 		p.acked = append(p.acked, r[0])
 	case history.Failed:
 		p.sent--
@@ -98,7 +98,7 @@ func (l *ledger) increment(ctx context.Context, _ *user) {
 }
 
 // lowerBound returns the most recently acknowledged value, which is a lower bound for later reads.
-func (p *pair) least() int64 {
+func (p *pair) lowerBound() int64 {
 	if len(p.acked) == 0 {
 		return 0
 	}
@@ -107,15 +107,15 @@ func (p *pair) least() int64 {
 
 // checkCounter fails the run unless got is at least minValue and at most the number of increments
 // sent. reader names the operation in the failure message.
-func (l *ledger) checkCounter(reader string, p *pair, got, least int64) {
-	if got < least || got > p.sent {
-		l.w.fail("%s returned %d for %v, want between %d and %d", reader, got, p.keys, least, p.sent)
+func (l *ledger) checkCounter(reader string, p *pair, got, minValue int64) {
+	if got < minValue || got > p.sent {
+		l.w.fail("%s returned %d for %v, want between %d and %d", reader, got, p.keys, minValue, p.sent)
 	}
 }
 
 // readPair reads and checks both counters.
 func (l *ledger) readPair(ctx context.Context, p *pair) (int64, error) {
-	least := p.least()
+	minValue := p.lowerBound()
 	r, err := l.client.GetBatch(ctx, p.keys[:])
 	if err != nil {
 		return 0, err
@@ -128,11 +128,11 @@ func (l *ledger) readPair(ctx context.Context, p *pair) (int64, error) {
 	if !bytes.Equal(r[0].Value, r[1].Value) {
 		l.w.fail("a read saw half of a write batch: %v are %s and %s", p.keys, r[0].Value, r[1].Value)
 	}
-	l.checkCounter("a read", p, counted(r[0].Value), least)
-	return counted(r[0].Value), nil
+	l.checkCounter("a read", p, counterValue(r[0].Value), minValue)
+	return counterValue(r[0].Value), nil
 }
 
-func counted(value []byte) int64 { return int64(integer(string(value))) }
+func counterValue(value []byte) int64 { return int64(integer(string(value))) }
 
 // changeItems creates several items and possibly deletes one.
 func (l *ledger) changeItems(ctx context.Context) {
@@ -160,14 +160,14 @@ func (l *ledger) changeItems(ctx context.Context) {
 
 // A mark records the state of the ledger at the start of a scan or backup.
 type mark struct {
-	time  time.Duration
-	least []int64 // the lower bound for each pair
+	time        time.Duration
+	lowerBounds []int64 // the lower bound for each pair
 }
 
 func (l *ledger) mark() mark {
 	m := mark{time: l.w.rec.Now()}
 	for i := range l.pairs {
-		m.least = append(m.least, l.pairs[i].least())
+		m.lowerBounds = append(m.lowerBounds, l.pairs[i].lowerBound())
 	}
 	return m
 }
@@ -178,7 +178,7 @@ func (l *ledger) mark() mark {
 func (l *ledger) checkCopy(reader string, since mark, got map[string]client.Entry) {
 	for i := range l.pairs {
 		for _, key := range l.pairs[i].keys {
-			l.checkCounter(reader, &l.pairs[i], counted(got[key].Value), since.least[i])
+			l.checkCounter(reader, &l.pairs[i], counterValue(got[key].Value), since.lowerBounds[i])
 		}
 	}
 	for i, it := range l.items {

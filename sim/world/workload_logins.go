@@ -20,9 +20,9 @@ import (
 // users file always contains the password 0. The default user does not need a password, so the
 // other workloads can run alongside this one.
 type logins struct {
-	admin   *user
-	begun   int   // number of the last change that was sent
-	applied []int // acknowledged changes in order, starting with the users file's 0
+	admin    *user
+	lastSent int   // number of the last change that was sent
+	applied  []int // acknowledged changes in order, starting with the users file's 0
 	// unknown is set once a change has gone without a reply. That change may still take effect at
 	// any later time.
 	unknown bool
@@ -47,15 +47,15 @@ func (l *logins) run(ctx context.Context) {
 }
 
 func (l *logins) change(ctx context.Context) error {
-	l.begun++
-	command := []string{"acl", "setuser", "app", "on", "resetpass", fmt.Sprint(">", l.begun)}
-	if deletesUser(l.begun) {
+	l.lastSent++
+	command := []string{"acl", "setuser", "app", "on", "resetpass", fmt.Sprint(">", l.lastSent)}
+	if deletesUser(l.lastSent) {
 		command = []string{"acl", "deluser", "app"}
 	}
 	reply := l.admin.redis.do(ctx, command...)
 	switch {
 	case usersStored(reply):
-		l.applied = append(l.applied, l.begun)
+		l.applied = append(l.applied, l.lastSent)
 	case reply.Outcome == history.Unknown:
 		l.unknown = true
 	}
@@ -68,10 +68,10 @@ func (l *logins) tryAtStart(m *machine) {
 	if l == nil || len(l.applied) == 0 {
 		return
 	}
-	life := m.running
+	proc := m.running
 	applied := l.applied
 	m.w.outside.Go(func() {
-		for pause := time.Millisecond; m.running == life && !l.try(m, applied); pause = min(pause*3/2, beat) {
+		for pause := time.Millisecond; m.running == proc && !l.try(m, applied); pause = min(pause*3/2, beat) {
 			time.Sleep(pause)
 		}
 	})
@@ -79,8 +79,8 @@ func (l *logins) tryAtStart(m *machine) {
 
 // try attempts to log in with the password of each change that was acknowledged before the node
 // started. It reports whether the node definitely accepted or rejected every password.
-func (l *logins) try(m *machine, applied []int) (judged bool) {
-	ctx, cancel := timeLimit(requestTime)
+func (l *logins) try(m *machine, applied []int) (conclusive bool) {
+	ctx, cancel := timeLimit(requestTimeout)
 	defer cancel()
 	conn, err := l.admin.network.DialContext(ctx, "tcp", m.at(clientPort))
 	if err != nil {
@@ -95,14 +95,14 @@ func (l *logins) try(m *machine, applied []int) (judged bool) {
 	}
 	for _, password := range applied {
 		reply := c.receive(deadline)
-		wrong := strings.Contains(reply.Got+reply.Error, "WRONGPASS")
+		rejected := strings.Contains(reply.Got+reply.Error, "WRONGPASS")
 		switch {
 		case reply.Got == "OK" && password != last:
 			m.w.fail("node %d accepted the old password %d, although it started after change %d",
 				m.number, password, last)
-		case wrong && password == l.begun && !deletesUser(password) && !l.unknown:
+		case rejected && password == l.lastSent && !deletesUser(password) && !l.unknown:
 			m.w.fail("node %d rejected the current password %d", m.number, password)
-		case !wrong && reply.Got != "OK":
+		case !rejected && reply.Got != "OK":
 			return false
 		}
 	}
@@ -113,7 +113,7 @@ func (l *logins) try(m *machine, applied []int) (judged bool) {
 // check verifies that users can be changed again after the faults have ended.
 func (l *logins) check(ctx context.Context) {
 	change := func() error {
-		ctx, cancel := timeLimit(requestTime)
+		ctx, cancel := timeLimit(requestTimeout)
 		defer cancel()
 		return l.change(ctx)
 	}
@@ -123,7 +123,7 @@ func (l *logins) check(ctx context.Context) {
 		return
 	} else if l.admin.w.has(kindKill) && strings.Contains(err.Error(), "until they do: router") {
 		var cancel context.CancelFunc
-		ctx, cancel = timeLimit(time.Minute + requestTime)
+		ctx, cancel = timeLimit(time.Minute + requestTimeout)
 		defer cancel()
 	}
 	l.admin.w.eventually(ctx, "changing a user", change)

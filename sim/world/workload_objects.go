@@ -14,12 +14,12 @@ import (
 // Two of them use the Go client, and the third sends Redis commands to a client port. Their history
 // must be linearizable with respect to a sequential model of the object.
 type objects struct {
-	w     *World
-	name  string
-	model history.Object
-	step  func(visit)               // executes a random request
-	whole func(visit) history.Reply // reads the entire object
-	all   []*object
+	w       *World
+	name    string
+	model   history.Object
+	step    func(visit)               // executes a random request
+	readAll func(visit) history.Reply // reads the entire object
+	all     []*object
 }
 
 // An object is a single key, or several keys with the same hash tag, together with its history.
@@ -40,9 +40,9 @@ const (
 )
 
 func newObjects(
-	w *World, name string, model history.Object, step func(visit), whole func(visit) history.Reply,
+	w *World, name string, model history.Object, step func(visit), readAll func(visit) history.Reply,
 ) *objects {
-	return &objects{w: w, name: name, model: model, step: step, whole: whole}
+	return &objects{w: w, name: name, model: model, step: step, readAll: readAll}
 }
 
 // current returns the object that the next request should use.
@@ -68,7 +68,7 @@ func (l *objects) start(ctx context.Context, u *user, step func(visit)) {
 func (l *objects) check(ctx context.Context) {
 	u := l.w.newUser(l.name, 0)
 	for _, o := range l.all {
-		l.w.eventually(ctx, "reading "+o.key, func() error { return errorOf(l.whole(visit{u, o, ctx})) })
+		l.w.eventually(ctx, "reading "+o.key, func() error { return errorOf(l.readAll(visit{u, o, ctx})) })
 		h := o.rec.History()
 		for _, op := range h {
 			l.w.result.addToHash(op.String())

@@ -114,7 +114,7 @@ func (l *pipelines) measure(ctx context.Context, u *user) {
 		return
 	}
 	list := pick(u.rng, l.lists[max(len(l.lists)-8, 0):])
-	least := list.length
+	minLength := list.length
 	deadline, _ := ctx.Deadline()
 	const reads = 6
 	for range reads {
@@ -127,13 +127,13 @@ func (l *pipelines) measure(ctx context.Context, u *user) {
 		case strings.HasPrefix(reply.Error, "!MOVED"):
 			l.w.fail("a client port redirected a read: %s", reply.Error)
 		case reply.Outcome != history.OK:
-		case integer(reply.Got) < least:
-			l.w.fail("the length of %s is %s, want at least %d", list.key, reply.Got, least)
+		case integer(reply.Got) < minLength:
+			l.w.fail("the length of %s is %s, want at least %d", list.key, reply.Got, minLength)
 		default:
-			least = integer(reply.Got)
+			minLength = integer(reply.Got)
 		}
 	}
-	list.length = max(list.length, least)
+	list.length = max(list.length, minLength)
 }
 
 // fill sends all the pushes for a new list, and then reads their replies.
@@ -143,13 +143,13 @@ func (l *pipelines) fill(ctx context.Context, u *user, style int) {
 		return
 	}
 	list := &pushedList{key: fmt.Sprintf("pushed-%d-%s", l.w.cfg.Seed%100, u.value())}
-	ways := [][]string{{"rpush"}}
+	prefixes := [][]string{{"rpush"}}
 	if style == scriptedPushes { // only the proxy knows the script that EVALSHA refers to
 		digest := c.do(ctx, "script", "load", pushScript+" -- "+list.key)
 		if digest.Outcome != history.OK {
 			return
 		}
-		ways = [][]string{{"eval", pushScript, "1"}, {"evalsha", digest.Got, "1"}}
+		prefixes = [][]string{{"eval", pushScript, "1"}, {"evalsha", digest.Got, "1"}}
 	}
 	l.lists = append(l.lists, list)
 	isolates := len(l.lists) == 3 && l.w.has(kindLinks) && u.rng.IntN(3) == 0 // only early in the run
@@ -160,7 +160,7 @@ func (l *pipelines) fill(ctx context.Context, u *user, style int) {
 		}
 		var commands []byte
 		for range 1 + u.rng.IntN(4) {
-			for _, args := range list.addPush(u, style, group, ways) {
+			for _, args := range list.addPush(u, style, group, prefixes) {
 				commands = resp.AppendCommand(commands, args)
 			}
 		}
@@ -172,9 +172,9 @@ func (l *pipelines) fill(ctx context.Context, u *user, style int) {
 
 // addPush adds a push to the list and returns the commands to send for it. prefixes lists the
 // possible command prefixes for a push.
-func (list *pushedList) addPush(u *user, style, group int, ways [][]string) [][]string {
+func (list *pushedList) addPush(u *user, style, group int, prefixes [][]string) [][]string {
 	element := fmt.Sprint(len(list.pushes))
-	commands := [][]string{append(pick(u.rng, ways), list.key, element)}
+	commands := [][]string{append(pick(u.rng, prefixes), list.key, element)}
 	if style == mixedPushes {
 		commands = mixedPush(u, list.key, element)
 	}
@@ -255,7 +255,7 @@ func (l *pipelines) check(ctx context.Context) {
 				return
 			}
 			version := integer(strings.Trim(got, "[]"))
-			passedBatch := slices.ContainsFunc(l.w.replicaChecker.besideBatch, func(entry string) bool {
+			passedBatch := slices.ContainsFunc(l.w.replicaChecker.duringBatch, func(entry string) bool {
 				return strings.Contains(entry, p.marker)
 			})
 			if version == 0 || (version < newest && !passedBatch) {
@@ -277,35 +277,35 @@ func (l *pipelines) check(ctx context.Context) {
 // problem explains why the given elements are inconsistent with the list's pushes and their
 // replies. It returns "" if they are consistent.
 func (list *pushedList) problem(elements []string) string {
-	places := map[int]int{} // position of each element, starting at 1
+	positions := map[int]int{} // position of each element, starting at 1
 	for i, element := range elements {
-		if places[integer(element)] != 0 {
+		if positions[integer(element)] != 0 {
 			return element + " was pushed twice"
 		}
-		places[integer(element)] = i + 1
+		positions[integer(element)] = i + 1
 	}
 	acknowledged := 0 // position of the latest acknowledged push
 	for n, p := range list.pushes {
-		place := places[n]
+		position := positions[n]
 		switch {
-		case p.reply.Outcome == history.OK && p.reply.Got != fmt.Sprint(place):
+		case p.reply.Outcome == history.OK && p.reply.Got != fmt.Sprint(position):
 			return fmt.Sprintf("the push of %d returned %s, which is not its position", n, p.reply.Got)
-		case p.reply.Outcome == history.Failed && place != 0:
+		case p.reply.Outcome == history.Failed && position != 0:
 			return fmt.Sprintf("the push of %d took effect although it failed with %s", n, p.reply.Error)
-		case place != 0 && place < acknowledged:
+		case position != 0 && position < acknowledged:
 			return fmt.Sprintf("%d overtook an earlier push", n)
 		case p.reply.Outcome == history.OK:
-			acknowledged = place
+			acknowledged = position
 		}
 		// Compare only within a group. A later group may have reached the proxy after the failure,
 		// in which case it counts as a new pipeline.
-		if n == 0 || place == 0 || list.pushes[n-1].group != p.group {
+		if n == 0 || position == 0 || list.pushes[n-1].group != p.group {
 			continue
 		}
-		before := places[n-1]
-		why := list.pushes[n-1].reply.Error
-		if before > place || (before == 0 && strings.Contains(why, "may or may not have taken effect")) {
-			return fmt.Sprintf("%d was pushed without its predecessor %d, which returned %q", n, n-1, why)
+		before := positions[n-1]
+		previousErr := list.pushes[n-1].reply.Error
+		if before > position || (before == 0 && strings.Contains(previousErr, "may or may not have taken effect")) {
+			return fmt.Sprintf("%d was pushed without its predecessor %d, which returned %q", n, n-1, previousErr)
 		}
 	}
 	return ""

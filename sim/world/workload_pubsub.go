@@ -87,7 +87,7 @@ func newMessages(w *World) *messages {
 	l.faultsBefore = l.faults()
 	l.publishers = []*user{w.newUser(featurePubSub, 0)}
 	for i, port := range []string{routerPort, clientPort, clientPort, clusterPort} {
-		l.publishers = append(l.publishers, w.newUser(featurePubSub, i+1).speakRedis(port))
+		l.publishers = append(l.publishers, w.newUser(featurePubSub, i+1).useRedis(port))
 	}
 	l.publishers[1].redis.only = l.router
 	return l
@@ -296,7 +296,7 @@ func (l *messages) check(ctx context.Context) {
 	}
 	for _, u := range l.publishers {
 		w.eventually(ctx, "publishing", func() error {
-			request, cancel := timeLimit(requestTime)
+			request, cancel := timeLimit(requestTimeout)
 			defer cancel()
 			next := len(l.sent)
 			l.publish(request, u)

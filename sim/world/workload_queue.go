@@ -55,7 +55,7 @@ func (u *user) blockingPop(key string, wait time.Duration) history.Reply {
 		element, err := u.client.List(key).PopLeft(ctx, client.WithWait())
 		return replyOf(array(key, element), err)
 	}
-	ctx, cancel := timeLimit(wait + requestTime)
+	ctx, cancel := timeLimit(wait + requestTimeout)
 	defer cancel()
 	reply := u.redis.do(ctx, "blpop", key, fmt.Sprint(wait.Seconds()))
 	if reply.Got == "nil" {
@@ -100,32 +100,32 @@ func queueModel(state, request string) (reply, next string) {
 // blockedPops is a workload that detects lost wakeups. Two users block on empty lists throughout
 // the fault phase, and each must receive an element that is pushed at the end.
 type blockedPops struct {
-	w      *World
-	asleep [2]*user // nil once the user has received an element
+	w       *World
+	blocked [2]*user // nil once the user has received an element
 }
 
 func (l *blockedPops) key(i int) string { return fmt.Sprintf("wake-%d-%d", l.w.cfg.Seed%100, i) }
 
 func (l *blockedPops) run(context.Context) {
-	l.asleep = [2]*user{l.w.newUser("sleeper", 0), l.w.newRedisUser("sleeper", 1)}
-	for i, u := range l.asleep {
+	l.blocked = [2]*user{l.w.newUser("sleeper", 0), l.w.newRedisUser("sleeper", 1)}
+	for i, u := range l.blocked {
 		go func() {
 			for u.blockingPop(l.key(i), time.Hour).Outcome != history.OK {
 				time.Sleep(beat)
 			}
-			l.asleep[i] = nil
+			l.blocked[i] = nil
 		}()
 	}
 }
 
 func (l *blockedPops) check(ctx context.Context) {
-	if u := l.asleep[1]; u != nil && u.redis.orphaned() {
+	if u := l.blocked[1]; u != nil && u.redis.orphaned() {
 		u.redis.close()
 	}
-	for i := range l.asleep {
+	for i := range l.blocked {
 		list := l.w.clients[0].client.List(l.key(i))
 		l.w.eventually(ctx, "waking the client that is blocked on "+l.key(i), func() error {
-			if l.asleep[i] == nil {
+			if l.blocked[i] == nil {
 				return nil
 			}
 			n, err := list.Len(ctx)

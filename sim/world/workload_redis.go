@@ -30,14 +30,14 @@ type redisConn struct {
 }
 
 // useRedis makes u send its commands to the given port using the Redis protocol. It returns u.
-func (u *user) speakRedis(port string) *user {
+func (u *user) useRedis(port string) *user {
 	u.redis = &redisConn{u: u, port: port}
 	return u
 }
 
 // newRedisUser returns a user that sends Redis commands to the nodes' client ports.
 func (w *World) newRedisUser(workload string, i int) *user {
-	return w.newUser(workload, i).speakRedis(clientPort)
+	return w.newUser(workload, i).useRedis(clientPort)
 }
 
 func (c *redisConn) connect(ctx context.Context) error {

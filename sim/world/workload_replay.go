@@ -118,9 +118,9 @@ func withEntry(t *store.Table, key []byte, f func(s *store.Stripe, h uint64, e *
 func keysOf(t *store.Table) (keys [][]byte) {
 	view := t.NewView()
 	defer view.Close()
-	for some := view.Next(nil); len(some) > 0; some = view.Next(some[:0]) {
-		for i := range some {
-			keys = append(keys, bytes.Clone(some[i].Key))
+	for page := view.Next(nil); len(page) > 0; page = view.Next(page[:0]) {
+		for i := range page {
+			keys = append(keys, bytes.Clone(page[i].Key))
 		}
 	}
 	return keys

@@ -104,18 +104,18 @@ func (w *World) restore(from *backup.Backup, large []backup.Entry, rng *rand.Ran
 		w.fail("a backup of cluster %s was accepted as a backup of cluster %s (error: %v)",
 			from.ClusterID, t.ClusterID, err)
 	}
-	var others sync.WaitGroup
-	defer others.Wait()
+	var background sync.WaitGroup
+	defer background.Wait()
 	defer cancel()
-	others.Go(func() {
+	background.Go(func() {
 		safety, cancel := timeLimit(500 * time.Millisecond)
 		defer cancel()
 		w.injectFaults(safety)
 		w.heal()
 	})
-	others.Go(w.operator.splitFirst)
+	background.Go(w.operator.splitFirst)
 	for _, e := range large {
-		others.Go(func() { w.seesWholeOrNothing(ctx, string(e.Key)) })
+		background.Go(func() { w.checkAllOrNothing(ctx, string(e.Key)) })
 	}
 	load := func(ctx context.Context) error {
 		if _, err := loader.Announce(ctx, db, "backup", from.NextVersionOffset(time.Now())); err != nil {
@@ -138,7 +138,7 @@ func (w *World) restore(from *backup.Backup, large []backup.Entry, rng *rand.Ran
 
 // checkAllOrNothing reads one of the lists from largeEntries repeatedly until ctx is done, and
 // fails the run if it sees a partially restored list.
-func (w *World) seesWholeOrNothing(ctx context.Context, key string) {
+func (w *World) checkAllOrNothing(ctx context.Context, key string) {
 	const script = "return redis.call('LLEN', KEYS[1]) .. ' ' .. math.min(redis.call('TTL', KEYS[1]), 1)"
 	for timeutil.Sleep(ctx, 5*time.Millisecond) {
 		seen, err := w.clients[0].client.Do(ctx, "EVAL_RO", script, 1, key)

@@ -100,7 +100,7 @@ func (l *retention) restoreOldest(ctx context.Context) error {
 	}
 	// A write that received no reply may take effect after later writes. In addition, another
 	// workload's transaction can exclude a partition's most recent writes from the restore.
-	const slack = requestTime
+	const slack = requestTimeout
 	mayBeLate := restored >= 0 && l.writes[restored].acknowledged.IsZero()
 	for number, write := range l.writes {
 		tooNew := number == restored && write.sent.After(target.Add(2*time.Millisecond))

@@ -185,13 +185,13 @@ func (l *searches) checkPairs(found map[string]int, from int, before [3]document
 	for i, t := range l.pairs {
 		first := found[t.keys[0]]
 		second := found[t.keys[1]]
-		least := before[i].acked
+		minValue := before[i].acked
 		switch {
 		case first != second:
 			return fmt.Errorf("the result shows half of a transaction: %v are %d and %d (0 means missing)",
 				t.keys, first, second)
-		case first < least && (first != 0 || least >= from):
-			return fmt.Errorf("%v are %d (0 means missing), but %d was acknowledged earlier", t.keys, first, least)
+		case first < minValue && (first != 0 || minValue >= from):
+			return fmt.Errorf("%v are %d (0 means missing), but %d was acknowledged earlier", t.keys, first, minValue)
 		case first > t.sent:
 			return fmt.Errorf("%v are %d after only %d increments", t.keys, first, t.sent)
 		}
@@ -202,14 +202,14 @@ func (l *searches) checkPairs(found map[string]int, from int, before [3]document
 func (l *searches) checkNotes(found map[string]int, since time.Duration, started time.Time) error {
 	const rounding = 3 * time.Millisecond
 	for _, n := range l.notes {
-		_, has := found[n.key]
+		_, present := found[n.key]
 		mayHaveExpired := time.Until(n.expireAt) <= l.w.skew.ahead+rounding
 		switch late := started.Sub(n.expireAt); {
-		case !has && n.mustExist(since) && !mayHaveExpired:
+		case !present && n.mustExist(since) && !mayHaveExpired:
 			return fmt.Errorf("the result is missing %s, which was created at %v", n.key, n.created)
-		case has && n.mustBeGone(since):
+		case present && n.mustBeGone(since):
 			return fmt.Errorf("the result contains %s, which was deleted at %v", n.key, n.deleted)
-		case has && late > l.w.skew.behind+rounding:
+		case present && late > l.w.skew.behind+rounding:
 			return fmt.Errorf("the result contains %s, which expired %v ago", n.key, late)
 		}
 	}
@@ -223,7 +223,7 @@ func (l *searches) check(ctx context.Context) {
 	for range 2 * len(l.w.machines) {
 		l.w.eventually(ctx, "a search", func() error {
 			u.redis.close()
-			request, cancel := timeLimit(requestTime)
+			request, cancel := timeLimit(requestTimeout)
 			defer cancel()
 			if err := l.createIndex(request, u); err != nil {
 				return err

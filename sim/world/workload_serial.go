@@ -75,9 +75,9 @@ func (l *serial) run(ctx context.Context) {
 	routing, stopRouter := context.WithCancel(context.Background())
 	defer stopRouter()
 	go l.w.runRouter(routing, routerHost)
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	for i, u := range l.users {
-		all.Go(func() {
+		wg.Go(func() {
 			defer l.callers[i].Close()
 			u.repeat(ctx, func(ctx context.Context) {
 				for range serialBurst {
@@ -88,7 +88,7 @@ func (l *serial) run(ctx context.Context) {
 			})
 		})
 	}
-	all.Wait()
+	wg.Wait()
 }
 
 // check runs after the faults have ended. It verifies that every form of transaction succeeds again
@@ -97,7 +97,7 @@ func (l *serial) check(ctx context.Context) {
 	l.w.correctClocks()
 	for _, c := range l.callers[:2] {
 		l.w.eventually(ctx, "a transaction", func() error {
-			request, cancel := timeLimit(requestTime)
+			request, cancel := timeLimit(requestTimeout)
 			defer cancel()
 			return c.TryEachForm(request)
 		})

@@ -49,9 +49,9 @@ func (w *World) startStandby() {
 	}
 	l := &standbyWorkload{user: w.newUser(featureStandby, 1)}
 	// Creating a world replaces the global observer, so save and restore the first cluster's.
-	observed := statemachine.SimObserver
+	observer := statemachine.SimObserver
 	l.second = w.secondWorld(pick(l.rng, []int{1, 3}), 1+l.rng.IntN(3))
-	statemachine.SimObserver = observed
+	statemachine.SimObserver = observer
 	w.workloads.standby = l
 	ctx, stop := context.WithCancel(context.Background())
 	l.stop = stop
@@ -66,7 +66,7 @@ func (w *World) startStandby() {
 // copy whenever the follower needs one.
 func (l *standbyWorkload) follow(ctx context.Context) {
 	w := l.w
-	for { // Replace also deletes the keys that World.serves wrote
+	for { // Replace also deletes the keys that World.awaitWritable wrote
 		err := (&standby.Follower{Source: l.client, Target: l.target, Replace: true}).Run(ctx)
 		switch {
 		case err == nil, ctx.Err() != nil:
@@ -163,4 +163,4 @@ func (l *standbyWorkload) promote() {
 
 // runsHere reports whether the calling goroutine belongs to one of the standby's nodes. l may be
 // nil.
-func (l *standbyWorkload) runsHere() bool { return l != nil && l.second.running() != nil }
+func (l *standbyWorkload) runsHere() bool { return l != nil && l.second.currentMachine() != nil }

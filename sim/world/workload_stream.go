@@ -68,10 +68,10 @@ func (v visit) consume() {
 
 // streamState is the state of a stream with one consumer group. The model stores it as JSON.
 type streamState struct {
-	Added   int           // number of entries; the first has the ID 1-0
-	Waiting []streamEntry `json:",omitempty"` // not delivered yet
-	Pending []streamEntry `json:",omitempty"` // delivered but not acknowledged, in ID order
-	Group   bool
+	Added       int           // number of entries; the first has the ID 1-0
+	Undelivered []streamEntry `json:",omitempty"` // not delivered yet
+	Pending     []streamEntry `json:",omitempty"` // delivered but not acknowledged, in ID order
+	Group       bool
 }
 
 type streamEntry struct{ ID, Value, Consumer string }
@@ -102,7 +102,7 @@ func (s *streamState) execute(args []string) (reply string) {
 	case "xadd":
 		id := fmt.Sprint("1-", s.Added)
 		s.Added++
-		s.Waiting = append(s.Waiting, streamEntry{ID: id, Value: args[4]})
+		s.Undelivered = append(s.Undelivered, streamEntry{ID: id, Value: args[4]})
 		return id
 	case "xlen":
 		return strconv.Itoa(s.Added)
@@ -128,15 +128,15 @@ func (s *streamState) execute(args []string) (reply string) {
 
 // deliver delivers all new entries to a consumer, and returns the reply to XREADGROUP.
 func (s *streamState) deliver(consumer, key string) string {
-	if len(s.Waiting) == 0 {
+	if len(s.Undelivered) == 0 {
 		return "nil"
 	}
-	for _, e := range s.Waiting {
+	for _, e := range s.Undelivered {
 		e.Consumer = consumer
 		s.Pending = append(s.Pending, e)
 	}
-	reply := fmt.Sprintf("[[%s %v]]", key, s.Waiting)
-	s.Waiting = nil
+	reply := fmt.Sprintf("[[%s %v]]", key, s.Undelivered)
+	s.Undelivered = nil
 	return reply
 }
 

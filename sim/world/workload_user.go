@@ -23,14 +23,14 @@ type user struct {
 	rng   *rand.Rand
 	redis *redisConn // nil if the user uses the Go client
 	// lastValue is the number most recently returned by value. Each user has its own range.
-	values int
+	lastValue int
 }
 
 func (w *World) newUser(workload string, i int) *user {
 	return &user{
-		worker: w.clients[i%len(w.clients)],
-		rng:    w.cfg.random(fmt.Sprint(workload, " user ", i)),
-		values: i * 100_000,
+		worker:    w.clients[i%len(w.clients)],
+		rng:       w.cfg.random(fmt.Sprint(workload, " user ", i)),
+		lastValue: i * 100_000,
 	}
 }
 
@@ -40,7 +40,7 @@ const (
 	beat = 150 * time.Millisecond
 	// requestTimeout limits each request. Some faults last longer, so some requests end with an
 	// unknown outcome.
-	requestTime = 4 * time.Second
+	requestTimeout = 4 * time.Second
 )
 
 // repeat calls step once per beat until ctx is done. Each call gets its own timeout, so a request
@@ -55,7 +55,7 @@ func (u *user) repeat(ctx context.Context, step func(context.Context)) {
 		if u.w.has(kindLinks) && u.rng.IntN(20) == 0 {
 			u.w.later(u.upTo(2*time.Millisecond), u.disconnect)
 		}
-		request, cancel := timeLimit(requestTime)
+		request, cancel := timeLimit(requestTimeout)
 		step(request)
 		cancel()
 	}
@@ -77,8 +77,8 @@ func (u *user) disconnect() {
 
 // value returns a number that no user of this workload has written before.
 func (u *user) value() string {
-	u.values++
-	return strconv.Itoa(u.values)
+	u.lastValue++
+	return strconv.Itoa(u.lastValue)
 }
 
 // send executes a Redis command in the partition that owns key. It uses the user's Redis connection

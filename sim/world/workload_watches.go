@@ -15,9 +15,9 @@ import (
 // and another follows all counters by prefix. Each watcher must see every increment exactly once
 // and in order.
 type watches struct {
-	ledger *ledger
-	all    []*watcher
-	stop   context.CancelFunc
+	ledger   *ledger
+	watchers []*watcher
+	stop     context.CancelFunc
 }
 
 // A watcher follows one key or prefix, and tracks the values that its changes imply.
@@ -27,7 +27,7 @@ type watcher struct {
 	// pairs lists the watched pairs. A watch by key covers only the first key of its pair.
 	pairs    []pair
 	watch    func(context.Context, string, ...client.Option) (*client.Watcher, error)
-	first    map[string]client.Entry // entries read just after the watch was established
+	initial  map[string]client.Entry // entries read just after the watch was established
 	values   map[string]int64        // current values, according to the changes seen
 	versions map[string]uint64       // version of each key's last change
 }
@@ -36,21 +36,21 @@ type watcher struct {
 // them, because they must catch up with the last writes.
 func (l *watches) run(context.Context) {
 	ctx, stop := context.WithCancel(context.Background())
-	one := l.ledger.w.newUser("watches", 1)
-	many := l.ledger.w.newUser("watches", 2)
+	keyUser := l.ledger.w.newUser("watches", 1)
+	prefixUser := l.ledger.w.newUser("watches", 2)
 	pairs := l.ledger.pairs[:]
 	l.stop = stop
-	l.all = []*watcher{
-		{user: one, key: pairs[0].keys[0], pairs: pairs[:1], watch: one.client.Watch},
-		{user: many, key: pairPrefix, pairs: pairs, watch: many.client.WatchPrefix},
+	l.watchers = []*watcher{
+		{user: keyUser, key: pairs[0].keys[0], pairs: pairs[:1], watch: keyUser.client.Watch},
+		{user: prefixUser, key: pairPrefix, pairs: pairs, watch: prefixUser.client.WatchPrefix},
 	}
-	for _, f := range l.all {
+	for _, f := range l.watchers {
 		go func() {
 			for sleepAbout(ctx, f.rng, 100) {
 				watch, err := f.begin(ctx)
 				f.w.log.Debug("WATCH", "key", f.key, "err", err)
 				if err == nil {
-					f.ended(ctx, f.follow(ctx, watch))
+					f.checkError(ctx, f.follow(ctx, watch))
 				}
 			}
 		}()
@@ -60,7 +60,7 @@ func (l *watches) run(context.Context) {
 // begin starts the watch and then reads the initial values, in the order that docs/watch.md
 // recommends.
 func (f *watcher) begin(ctx context.Context) (*client.Watcher, error) {
-	f.first = map[string]client.Entry{}
+	f.initial = map[string]client.Entry{}
 	f.values = map[string]int64{}
 	f.versions = map[string]uint64{}
 	watch, err := f.watch(ctx, f.key)
@@ -73,8 +73,8 @@ func (f *watcher) begin(ctx context.Context) (*client.Watcher, error) {
 			if err != nil && !errors.Is(err, client.ErrNotFound) {
 				return nil, err
 			}
-			f.first[key] = e
-			f.values[key] = counted(e.Value)
+			f.initial[key] = e
+			f.values[key] = counterValue(e.Value)
 		}
 	}
 	return watch, nil
@@ -88,7 +88,7 @@ func (f *watcher) follow(ctx context.Context, watch *client.Watcher) error {
 			if err != nil {
 				return err
 			}
-			f.see(c)
+			f.checkChange(c)
 			if f.rng.IntN(20) == 0 {
 				break
 			}
@@ -102,7 +102,7 @@ func (f *watcher) follow(ctx context.Context, watch *client.Watcher) error {
 
 // checkChange verifies that c is newer than the key's previous change and increments the counter by
 // exactly one. It then records the new value.
-func (f *watcher) see(c client.Change) {
+func (f *watcher) checkChange(c client.Change) {
 	f.w.countEvent("watches: changes")
 	if c.Version <= f.versions[c.Key] {
 		f.w.fail("the watch on %s reported version %d of %s after version %d",
@@ -110,19 +110,19 @@ func (f *watcher) see(c client.Change) {
 	}
 	f.versions[c.Key] = c.Version
 	// Skip changes that the initial read already reflects.
-	if c.Version <= f.first[c.Key].Version {
+	if c.Version <= f.initial[c.Key].Version {
 		return
 	}
-	if last := f.values[c.Key]; counted(c.Previous.Value) != last || counted(c.Value) != last+1 {
+	if last := f.values[c.Key]; counterValue(c.Previous.Value) != last || counterValue(c.Value) != last+1 {
 		f.w.fail("the watch on %s reported that %s was %v from %q to %q, but its last reported value was %d",
 			f.key, c.Key, c.Type, c.Previous.Value, c.Value, last)
 	}
-	f.values[c.Key] = counted(c.Value)
+	f.values[c.Key] = counterValue(c.Value)
 }
 
 // checkError checks the error that stopped a watch, and fails the run if the error is unexpected.
 // Runs are so short that the cluster discards old changes only if a clock is wrong.
-func (f *watcher) ended(ctx context.Context, err error) {
+func (f *watcher) checkError(ctx context.Context, err error) {
 	switch {
 	case ctx.Err() != nil, errors.Is(err, client.ErrClosed):
 	case errors.Is(err, client.ErrCompacted) && f.w.skew != skew{}:
@@ -136,13 +136,13 @@ func (f *watcher) ended(ctx context.Context, err error) {
 // watchers.
 func (l *watches) check(ctx context.Context) {
 	defer l.stop()
-	for _, f := range l.all {
+	for _, f := range l.watchers {
 		for i := range f.pairs {
 			p := &f.pairs[i]
 			f.w.eventually(ctx, "the watch on "+f.key, func() error {
 				want, err := l.ledger.readPair(ctx, p)
 				if got := f.values[p.keys[0]]; got != want || err != nil {
-					return errors.Join(fmt.Errorf("the watch reported %d for %s, want %d", got, p.keys[0], p.least()),
+					return errors.Join(fmt.Errorf("the watch reported %d for %s, want %d", got, p.keys[0], p.lowerBound()),
 						err)
 				}
 				return nil

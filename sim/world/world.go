@@ -136,7 +136,7 @@ func (w *World) startCluster() bool {
 	if len(w.machines) > 1 && !w.cfg.uses(featureTogether) {
 		_ = w.operator.set("leaders", "spread") // the run is valid with either placement
 	}
-	return w.awaitConvergence() && w.runDrills() && w.serves()
+	return w.awaitConvergence() && w.runDrills() && w.awaitWritable()
 }
 
 // runPhases executes all phases of a regular run, as described in the package documentation. In the
@@ -161,15 +161,15 @@ func (w *World) runPhases() {
 	w.startWorkloads(safety)
 	w.work(safety)
 	<-safety.Done()
-	if !w.serves() {
+	if !w.awaitWritable() {
 		return
 	}
 	w.phase("placement")
 	w.operator.busy.Wait()
-	if !w.finishAutoSplits() || !w.awaitConvergence() || !w.serves() {
+	if !w.finishAutoSplits() || !w.awaitConvergence() || !w.awaitWritable() {
 		return
 	}
-	w.end()
+	w.runFinalChecks()
 	w.rewind()
 	w.rollBackOneNode()
 	w.blackouts()
@@ -177,12 +177,12 @@ func (w *World) runPhases() {
 }
 
 // runFinalChecks checks the workloads and the replicas after the cluster has converged.
-func (w *World) end() {
+func (w *World) runFinalChecks() {
 	w.phase("end")
 	w.checkWorkloads()
 	w.readAll()
 	w.replicaChecker.txns.awaitFinished()
-	if w.serves() {
+	if w.awaitWritable() {
 		w.verifyAll()
 	}
 }
@@ -286,11 +286,11 @@ func (l *logHandler) Handle(_ context.Context, r slog.Record) error {
 }
 
 func (l *logHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
-	more := *l
+	clone := *l
 	for _, a := range attrs {
-		more.attrs += " " + a.String()
+		clone.attrs += " " + a.String()
 	}
-	return &more
+	return &clone
 }
 
 func (l *logHandler) WithGroup(string) slog.Handler { return l }

@@ -102,15 +102,15 @@ func TestPackages_EveryMultiFilePackageHasADocFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	product := map[string]int{}
+	fileCounts := map[string]int{}
 	documented := map[string]bool{}
 	for _, f := range files {
 		if !f.Test {
-			product[f.Package]++
+			fileCounts[f.Package]++
 			documented[f.Package] = documented[f.Package] || strings.HasSuffix(f.Path, "doc.go")
 		}
 	}
-	for pkg, files := range product {
+	for pkg, files := range fileCounts {
 		// A single-file package may keep its package comment in that file. Staticcheck verifies
 		// that the comment exists.
 		if !documented[pkg] && files > 1 {

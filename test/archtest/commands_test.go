@@ -70,12 +70,12 @@ func (f nameFinder) visit(n ast.Node) (compares bool) {
 		f.visit(n.Init)
 		return f.isName(n.Tag)
 	case *ast.BinaryExpr:
-		both := []ast.Expr{n.X, n.Y}
-		return n.Op != token.ADD && slices.ContainsFunc(both, f.isName) && slices.ContainsFunc(both, isStringLiteral)
+		operands := []ast.Expr{n.X, n.Y}
+		return n.Op != token.ADD && slices.ContainsFunc(operands, f.isName) && slices.ContainsFunc(operands, isStringLiteral)
 	case *ast.CallExpr:
 		called := types.ExprString(n.Fun)
-		hasTexts := strings.HasPrefix(called, "slices.") || slices.ContainsFunc(n.Args, isStringLiteral)
-		return comparingCall.MatchString(called) && hasTexts && slices.ContainsFunc(n.Args, f.isName)
+		hasStrings := strings.HasPrefix(called, "slices.") || slices.ContainsFunc(n.Args, isStringLiteral)
+		return comparingCall.MatchString(called) && hasStrings && slices.ContainsFunc(n.Args, f.isName)
 	}
 	return false
 }

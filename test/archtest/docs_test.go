@@ -39,11 +39,11 @@ func TestLinks_PointToExistingFilesAndHeadings(t *testing.T) {
 			if strings.Contains(target, "://") || strings.HasPrefix(target, "mailto:") {
 				continue
 			}
-			where := page
+			targetPath := page
 			if target != "" {
-				where = filepath.Join(filepath.Dir(page), target)
+				targetPath = filepath.Join(filepath.Dir(page), target)
 			}
-			if !hasAnchor(where, anchor) {
+			if !hasAnchor(targetPath, anchor) {
 				t.Errorf("%s: the target of the link %q does not exist", page, match[1])
 			}
 		}
@@ -59,7 +59,7 @@ func TestDecisions_EachHasANumberADateAndAStatusAndIsListed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	taken := map[string]string{}
+	nameByNumber := map[string]string{}
 	for _, page := range pages {
 		name := filepath.Base(page)
 		if name == "README.md" {
@@ -69,10 +69,10 @@ func TestDecisions_EachHasANumberADateAndAStatusAndIsListed(t *testing.T) {
 		if !ok || len(number) != 4 {
 			t.Errorf("%s: the file name of a decision must have the form NNNN-title.md", name)
 		}
-		if other := taken[number]; other != "" {
+		if other := nameByNumber[number]; other != "" {
 			t.Errorf("%s and %s have the same number", other, name)
 		}
-		taken[number] = name
+		nameByNumber[number] = name
 		if !strings.Contains(string(index), "("+name+")") {
 			t.Errorf("docs/decisions/README.md does not list %s", name)
 		}

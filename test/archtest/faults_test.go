@@ -16,7 +16,7 @@ import (
 // row must name its tests and give a command that really runs them.
 
 // faultCount is the number of faults in the tables in docs/reliability.md.
-const faults = 34
+const faultCount = 34
 
 var (
 	testFunc = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz)[A-Z0-9]\w*)\(`)
@@ -26,7 +26,7 @@ var (
 	runTests = regexp.MustCompile("(\\w+) `([^`]+)`")
 	// packageDirs resolves the short package names that are not the last element of a nested
 	// directory.
-	elsewhere = map[string]string{"test": "test/faults", "client": "client"}
+	packageDirs = map[string]string{"test": "test/faults", "client": "client"}
 )
 
 // moduleTests maps the name of each test and fuzz function to the packages that declare it.
@@ -85,8 +85,8 @@ func TestFaults_EachFaultHasTestsAndACommandThatRunsThem(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, wrong := range faultProblems(string(text), moduleTests(t)) {
-		t.Errorf("problem in the fault table in %s: %s", page, wrong)
+	for _, problem := range faultProblems(string(text), moduleTests(t)) {
+		t.Errorf("problem in the fault table in %s: %s", page, problem)
 	}
 }
 
@@ -95,16 +95,16 @@ func TestFaults_MissingOrUntestedFaultIsReported(t *testing.T) {
 	packages := map[string][]string{"TestTorn": {"internal/node"}, "TestLost": {"test/faults"}}
 	var rows strings.Builder
 	rows.WriteString("| fault | guarantee | test | command |\n| --- | --- | --- | --- |\n")
-	for i := range faults {
+	for i := range faultCount {
 		fmt.Fprintf(&rows, "| **%d** a fault | holds | `TestTorn`, `TestLost` | node `Torn`, test `Lo\\|st` |\n", i+1)
 	}
-	sound := rows.String()
-	if wrong := faultProblems(sound, packages); len(wrong) > 0 {
-		t.Fatalf("faultProblems(valid table) = %v, want none", wrong)
+	valid := rows.String()
+	if problems := faultProblems(valid, packages); len(problems) > 0 {
+		t.Fatalf("faultProblems(valid table) = %v, want none", problems)
 	}
 	const row = "| **7** a fault | holds | `TestTorn`, `TestLost` | node `Torn`, test `Lo\\|st` |"
 	const tests = "`TestTorn`, `TestLost`"
-	for name, instead := range map[string]string{
+	for name, replacement := range map[string]string{
 		"missing":           "",
 		"twice":             row + "\n" + row,
 		"out of order":      strings.Replace(row, "**7**", "**9**", 1),
@@ -114,8 +114,8 @@ func TestFaults_MissingOrUntestedFaultIsReported(t *testing.T) {
 		"invalid pattern":   strings.Replace(row, "`Torn`", "`(Torn`", 1),
 		"missing column":    strings.Replace(row, " holds |", "", 1),
 	} {
-		changed := strings.Replace(sound, row+"\n", strings.TrimLeft(instead+"\n", "\n"), 1)
-		if wrong := faultProblems(changed, packages); len(wrong) == 0 {
+		changed := strings.Replace(valid, row+"\n", strings.TrimLeft(replacement+"\n", "\n"), 1)
+		if problems := faultProblems(changed, packages); len(problems) == 0 {
 			t.Errorf("%s: faultProblems found nothing, want a problem", name)
 		}
 	}
@@ -124,55 +124,55 @@ func TestFaults_MissingOrUntestedFaultIsReported(t *testing.T) {
 // faultProblems returns the problems in the fault tables of docs/reliability.md. Each row has four
 // columns: the fault, the guarantee, the tests, and the command that runs them. A fault may span
 // several rows, and its first row carries its number.
-func faultProblems(page string, packages map[string][]string) (wrong []string) {
+func faultProblems(page string, packages map[string][]string) (problems []string) {
 	next := 1
-	within := false
+	inTable := false
 	for line := range strings.Lines(page) {
 		if strings.HasPrefix(line, "| fault | guarantee | test | command |") {
-			within = true
+			inTable = true
 			continue
 		}
-		if within = within && strings.HasPrefix(line, "|"); !within || strings.HasPrefix(line, "| ---") {
+		if inTable = inTable && strings.HasPrefix(line, "|"); !inTable || strings.HasPrefix(line, "| ---") {
 			continue
 		}
 		// Hide escaped pipes while splitting. Four columns yield six cells, because the line begins
 		// and ends with a pipe.
 		cells := strings.Split(strings.ReplaceAll(strings.TrimSpace(line), `\|`, "\x00"), "|")
 		if len(cells) != 6 {
-			wrong = append(wrong, "row does not have four columns: "+line)
+			problems = append(problems, "row does not have four columns: "+line)
 			continue
 		}
 		if m := faultRow.FindStringSubmatch(line); m != nil {
 			if m[1] != fmt.Sprint(next) {
-				wrong = append(wrong, fmt.Sprintf("found fault %s, want fault %d", m[1], next))
+				problems = append(problems, fmt.Sprintf("found fault %s, want fault %d", m[1], next))
 			}
 			next++
 		}
 		row := strings.TrimSpace(cells[1] + ":" + cells[2])
 		names := testName.FindAllStringSubmatch(cells[3], -1)
 		if len(names) == 0 {
-			wrong = append(wrong, row+": no test")
+			problems = append(problems, row+": no test")
 		}
 		commands := runTests.FindAllStringSubmatch(strings.ReplaceAll(cells[4], "\x00", "|"), -1)
 		for _, m := range names {
-			if !slices.ContainsFunc(commands, func(c []string) bool { return runs(c[1], c[2], m[1], packages) }) {
-				wrong = append(wrong, fmt.Sprintf("%s: no command runs %s", row, m[1]))
+			if !slices.ContainsFunc(commands, func(c []string) bool { return selectsTest(c[1], c[2], m[1], packages) }) {
+				problems = append(problems, fmt.Sprintf("%s: no command runs %s", row, m[1]))
 			}
 		}
 	}
-	if next != faults+1 {
-		wrong = append(wrong, fmt.Sprintf("found %d faults, want %d", next-1, faults))
+	if next != faultCount+1 {
+		problems = append(problems, fmt.Sprintf("found %d faults, want %d", next-1, faultCount))
 	}
-	return wrong
+	return problems
 }
 
 // selectsTest reports whether `go test -run pattern` selects test when run in the package with the
 // short name pkg.
-func runs(where, pattern, test string, packages map[string][]string) bool {
-	is := func(dir string) bool { return strings.Contains(dir, "/") && path.Base(dir) == where }
-	if d, ok := elsewhere[where]; ok {
-		is = func(dir string) bool { return dir == d }
+func selectsTest(pkg, pattern, test string, packages map[string][]string) bool {
+	isPackage := func(dir string) bool { return strings.Contains(dir, "/") && path.Base(dir) == pkg }
+	if d, ok := packageDirs[pkg]; ok {
+		isPackage = func(dir string) bool { return dir == d }
 	}
 	re, err := regexp.Compile(pattern)
-	return err == nil && re.MatchString(test) && slices.ContainsFunc(packages[test], is)
+	return err == nil && re.MatchString(test) && slices.ContainsFunc(packages[test], isPackage)
 }

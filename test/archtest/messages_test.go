@@ -42,7 +42,7 @@ var messages = []struct{ dir, names string }{
 	{"internal/node/verifier", `^(hashRequest|hashReply)$`},
 	{"internal/node/snapshots", `^(transferHeader|MemoryRequest|memoryReply)$`},
 	{"internal/cluster/raftgroup", `^(isPeerMessage$|msg[A-Z]|type[A-Z]|Record[A-Z][a-z]+$|roundEntry$)`},
-	{"internal/cluster/meta", `^(newOps|envelope|CommandVersion|StateVersion|Describe|Join|UpdateMember|MarkDown|MarkUp|Drain|Undrain|Remove|Forget|SetTargets|GroupTarget|Report|GroupReport|SetSetting|SetUsers|SetLibraries|Library|SetReplicas|Replica|StartVerification|RecordHashes|ReplicaHash|ReplaceReplica|AddScript|FlushScripts)$`},
+	{"internal/cluster/meta", `^(newOps|envelope|CommandVersion|StateVersion|NodeInfo|Join|UpdateMember|MarkDown|MarkUp|Drain|Undrain|Remove|Forget|SetTargets|GroupTarget|Report|GroupReport|SetSetting|SetUsers|SetLibraries|Library|SetReplicas|Replica|StartVerification|RecordHashes|ReplicaHash|ReplaceReplica|AddScript|FlushScripts)$`},
 	{"internal/protocol/wire", `^(UsersUpdate|ReplacedUsers)$`},
 	{"internal/cluster/statemachine", `^stateFormat$`},
 	{"internal/storage/snapshot", `^formatVersion$`},
@@ -56,7 +56,7 @@ var messages = []struct{ dir, names string }{
 }
 
 func TestMessagesBetweenNodes_ChangeOnlyWithThePeerProtocolVersion(t *testing.T) {
-	now := declaredMessages(t)
+	current := declaredMessages(t)
 	old, err := os.ReadFile(messagesFile)
 	if err != nil && !*updateMessages {
 		t.Fatal(err)
@@ -64,14 +64,14 @@ func TestMessagesBetweenNodes_ChangeOnlyWithThePeerProtocolVersion(t *testing.T)
 	first, list, _ := strings.Cut(string(old), "\n")
 	recorded, _ := strconv.Atoi(strings.TrimPrefix(first, "version "))
 	switch {
-	case list == now && recorded == int(clusterversion.Newest):
+	case list == current && recorded == int(clusterversion.Newest):
 		return
 	case clusterversion.Newest == clusterversion.Released:
 		t.Errorf("the messages between nodes have changed:\n"+
 			"%sThe current version has been released, so add a new one to package clusterversion",
-			difference(list, now))
+			difference(list, current))
 	case *updateMessages:
-		if err := os.WriteFile(messagesFile, fmt.Appendf(nil, "version %d\n%s", clusterversion.Newest, now),
+		if err := os.WriteFile(messagesFile, fmt.Appendf(nil, "version %d\n%s", clusterversion.Newest, current),
 			0o644); err != nil {
 			t.Fatal(err)
 		}
@@ -79,7 +79,7 @@ func TestMessagesBetweenNodes_ChangeOnlyWithThePeerProtocolVersion(t *testing.T)
 		t.Errorf("the messages between nodes have changed:\n"+
 			"%sUse the new form only at cluster version %d, and record it with: go test ./test/archtest "+
 			"-run MessagesBetweenNodes -update-messages",
-			difference(list, now), clusterversion.Newest)
+			difference(list, current), clusterversion.Newest)
 	}
 }
 
@@ -161,9 +161,9 @@ func source(t *testing.T, node ast.Node) string {
 
 // difference lists the lines that were removed from old or added in current, marked with "-" and
 // "+".
-func difference(old, now string) string {
+func difference(old, current string) string {
 	var out strings.Builder
-	for _, side := range []struct{ mark, text, other string }{{"-", old, now}, {"+", now, old}} {
+	for _, side := range []struct{ mark, text, other string }{{"-", old, current}, {"+", current, old}} {
 		others := strings.Split(side.other, "\n")
 		for _, line := range strings.Split(side.text, "\n") {
 			if !slices.Contains(others, line) {

@@ -10,15 +10,15 @@ import (
 )
 
 var (
-	testDeclaration   = regexp.MustCompile(`(?m)^func (Test\w*)\(\w+ \*testing\.T\)`)
-	subjectAndPromise = regexp.MustCompile(`^Test[A-Z][A-Za-z0-9]*_[A-Z0-9][A-Za-z0-9]*$`)
-	beginsWithArticle = regexp.MustCompile(`^Test(A|An|The)[A-Z][a-z]`)
+	testDeclaration     = regexp.MustCompile(`(?m)^func (Test\w*)\(\w+ \*testing\.T\)`)
+	subjectAndGuarantee = regexp.MustCompile(`^Test[A-Z][A-Za-z0-9]*_[A-Z0-9][A-Za-z0-9]*$`)
+	beginsWithArticle   = regexp.MustCompile(`^Test(A|An|The)[A-Z][a-z]`)
 )
 
 // wellNamed reports whether a test's name has the form Test<Subject>_<Guarantee>, with a subject
 // that does not begin with an article.
 func wellNamed(test string) bool {
-	return subjectAndPromise.MatchString(test) && !beginsWithArticle.MatchString(test)
+	return subjectAndGuarantee.MatchString(test) && !beginsWithArticle.MatchString(test)
 }
 
 // Every test must be named for its subject and the guarantee that it checks, so that a -run pattern

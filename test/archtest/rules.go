@@ -14,8 +14,8 @@ func violations(files []sourceFile) []string {
 	var out []string
 	for _, f := range files {
 		for _, imported := range f.Imports {
-			if why := checkImport(f, imported); why != "" {
-				out = append(out, fmt.Sprintf("%s: imports %s: %s", f.Path, imported, why))
+			if reason := checkImport(f, imported); reason != "" {
+				out = append(out, fmt.Sprintf("%s: imports %s: %s", f.Path, imported, reason))
 			}
 		}
 		if f.Test || !matches(noDirectFiles, f.Package) {
@@ -33,16 +33,16 @@ func violations(files []sourceFile) []string {
 // checkImport returns the reason why f must not import the given package, or "" if the import is
 // allowed.
 func checkImport(f sourceFile, imported string) string {
-	target, ours := relative(imported)
+	target, inModule := relative(imported)
 	if f.Test {
 		// A test may import a package from a higher layer. For example, the client's tests need a
 		// server.
-		if ours && strings.HasPrefix(target, "cmd/") && strings.Count(target, "/") == 1 {
+		if inModule && strings.HasPrefix(target, "cmd/") && strings.Count(target, "/") == 1 {
 			return "tests must run commands as processes instead of importing them"
 		}
 		return ""
 	}
-	if !ours {
+	if !inModule {
 		for packages, banned := range mustNotImport {
 			if matches(packages, f.Package) && matches(banned, imported) {
 				return "this package is required to do without it (see mustNotImport in test/archtest/folders.go)"
@@ -79,8 +79,8 @@ func allowedImports(pkg string) (allowed string, ok bool) {
 // specificity ranks the patterns that match a package. Longer paths rank higher, and "node" ranks
 // higher than "node/...".
 func specificity(pattern string) int {
-	if folder, ok := strings.CutSuffix(pattern, "/..."); ok {
-		return 2*len(folder) - 1
+	if dir, ok := strings.CutSuffix(pattern, "/..."); ok {
+		return 2*len(dir) - 1
 	}
 	return 2 * len(pattern)
 }
@@ -89,8 +89,8 @@ func specificity(pattern string) int {
 func matches(patterns, pkg string) bool {
 	pkg = strings.TrimPrefix(pkg, "internal/")
 	for pattern := range strings.FieldsSeq(patterns) {
-		folder, below := strings.CutSuffix(pattern, "/...")
-		if pkg == folder || (below && strings.HasPrefix(pkg, folder+"/")) {
+		dir, isTree := strings.CutSuffix(pattern, "/...")
+		if pkg == dir || (isTree && strings.HasPrefix(pkg, dir+"/")) {
 			return true
 		}
 	}

@@ -22,7 +22,7 @@ const (
 	tabColumns = 4
 
 	// strictDirs lists the directories in which no line may exceed maxColumns.
-	strictFolders = "auth command/... engine/... learn/... request server/... types/..."
+	strictDirs = "auth command/... engine/... learn/... request server/... types/..."
 
 	// maxLongLines limits the total number of longer lines in all other directories. The allowance
 	// is meant for table rows, diagrams and long strings.
@@ -88,7 +88,7 @@ func TestStyle_LinesAreShortAndStatementsHaveOneEffect(t *testing.T) {
 	}
 	var longLines []string
 	for _, f := range files {
-		strict := matches(strictFolders, f.Package)
+		strict := matches(strictDirs, f.Package)
 		if f.Test {
 			continue
 		}

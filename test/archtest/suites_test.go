@@ -21,13 +21,13 @@ const mayLinkAServer = ". vegadbtest test/sixways cli/clientcmd cli/servercmd le
 
 // defaultImports returns the imports of each package's code and of its tests, considering only the
 // files that are built without tags.
-func defaultImports(t *testing.T) (ofCode, ofTests map[string][]string) {
+func defaultImports(t *testing.T) (codeImports, testImports map[string][]string) {
 	files, err := moduleFiles()
 	if err != nil {
 		t.Fatal(err)
 	}
-	ofCode = map[string][]string{}
-	ofTests = map[string][]string{}
+	codeImports = map[string][]string{}
+	testImports = map[string][]string{}
 	for _, f := range files {
 		included, err := build.Default.MatchFile(filepath.Split(filepath.Join(root, f.Path)))
 		if err != nil {
@@ -36,28 +36,28 @@ func defaultImports(t *testing.T) (ofCode, ofTests map[string][]string) {
 		if !included {
 			continue
 		}
-		imports := ofCode
+		imports := codeImports
 		if f.Test {
-			imports = ofTests
+			imports = testImports
 		}
 		for _, path := range f.Imports {
 			name, _ := relative(path)
 			imports[f.Package] = append(imports[f.Package], name)
 		}
 	}
-	return ofCode, ofTests
+	return codeImports, testImports
 }
 
 // The test follows the imports of each package's untagged tests transitively. A test binary that
 // reaches package app contains a complete server.
 func TestDefaultTests_LinkFewServersAndNoGoRedis(t *testing.T) {
-	ofCode, ofTests := defaultImports(t)
-	for pkg, imports := range ofTests {
+	codeImports, testImports := defaultImports(t)
+	for pkg, imports := range testImports {
 		linked := map[string]bool{}
 		for queue := append(imports, pkg); len(queue) > 0; queue = queue[1:] {
 			if next := queue[0]; !linked[next] {
 				linked[next] = true
-				queue = append(queue, ofCode[next]...)
+				queue = append(queue, codeImports[next]...)
 			}
 		}
 		if linked["github.com/redis/go-redis/v9"] {

@@ -66,7 +66,7 @@ func TestMain(m *testing.M) {
 
 // runResult is the result that the page stores in window.lab.ended once a run has been played to
 // its end.
-type ended struct {
+type runResult struct {
 	Number int    `json:"number"`
 	Dial   string `json:"dial"`
 	Found  string `json:"found"`
@@ -77,13 +77,13 @@ type ended struct {
 // skipToEnd waits until the page shows a run of the experiment with the given number, uses the
 // keyboard to skip to its end, and returns its result. dial identifies the run's table cell as
 // "row,column".
-func toTheEnd(p *Page, number int, dial string) ended {
+func skipToEnd(p *Page, number int, dial string) runResult {
 	p.t.Helper()
 	p.Wait(fmt.Sprintf("window.lab.shows === '%d/%s'", number, dial))
 	Value[any](p, "document.getElementById('slider').focus()")
 	p.Press(kb.End)
 	p.Wait(fmt.Sprintf("window.lab.ended?.number === %d && window.lab.ended.dial === %q", number, dial))
-	return Value[ended](p, "window.lab.ended")
+	return Value[runResult](p, "window.lab.ended")
 }
 
 // The test clicks through every cell of every experiment's table, as a reader would. Package
@@ -102,7 +102,7 @@ func TestLab_EveryExperimentRunsToItsVerdict(t *testing.T) {
 					if r+c > 0 {
 						p.Click(fmt.Sprintf("[data-dial='[%d,%d]']", r, c))
 					}
-					got := toTheEnd(p, e.Number, fmt.Sprintf("%d,%d", r, c))
+					got := skipToEnd(p, e.Number, fmt.Sprintf("%d,%d", r, c))
 					if want := e.Findings[r][c]; !want.Fits(got.Found) || got.Legal != want.Legal {
 						t.Errorf("cell %d,%d: got %+v, want %+v", r, c, got, want)
 					}
@@ -114,7 +114,7 @@ func TestLab_EveryExperimentRunsToItsVerdict(t *testing.T) {
 						p.Wait("window.lab.simulated !== null")
 						got.Hash = Value[string](p, "window.lab.simulated")
 					}
-					sameWithoutBrowser(t, e.Order(r, c), got.Hash)
+					checkSameOutsideBrowser(t, e.Order(r, c), got.Hash)
 				}
 			}
 			if !Value[bool](p, "!!document.querySelector('.moral')") {
@@ -135,7 +135,7 @@ func TestLab_FirstVerdictDoesNotWaitForTheSimulator(t *testing.T) {
 	go func() { _ = site.Serve(t.Context(), l, siteDir, built) }()
 	p := Open(t, "http://"+l.Addr().String()+"/#/3")
 	p.Click("[data-guess=yes]")
-	toTheEnd(p, 3, "0,0")
+	skipToEnd(p, 3, "0,0")
 	p.Wait("document.querySelector('.said').textContent.endsWith('The answer is: no.')")
 	p.Click("[data-dial='[2,0]']")
 	p.Wait("!!document.querySelector('#verdict progress') && !!document.querySelector('header progress')")
@@ -176,7 +176,7 @@ func TestLab_FormPreservesTheFaultsOfAnExperiment(t *testing.T) {
 	for _, number := range []int{8, 10} {
 		p.Go(fmt.Sprintf("%s#/%d", laboratory, number))
 		p.Click("[data-guess]")
-		first := toTheEnd(p, number, "0,0")
+		first := skipToEnd(p, number, "0,0")
 		p.Click("#own[href]")
 		p.Wait("!window.lab.shows.includes('/')")
 		Value[any](p, "window.lab.shows = window.lab.ended = null")
@@ -194,14 +194,14 @@ func TestLab_RingShowsTheMoves(t *testing.T) {
 	const counts = "['.part', '.part.moved', '.point'].map(s => document.querySelectorAll(s).length).join()"
 	p.Wait(counts + " === '12,0,12'")
 	p.Click("[data-guess]")
-	p.Wait(fmt.Sprintf("%s === '12,%s,16'", counts, toTheEnd(p, 11, "0,0").Found))
+	p.Wait(fmt.Sprintf("%s === '12,%s,16'", counts, skipToEnd(p, 11, "0,0").Found))
 }
 
 func TestLab_PhoneShowsLabelsAndScrollsToTheTitle(t *testing.T) {
 	p := Open(t, laboratory+"#/1")
 	p.Resize(390, 844)
 	p.Click("[data-guess]")
-	toTheEnd(p, 1, "0,0")
+	skipToEnd(p, 1, "0,0")
 	p.Wait("scrollY > 0 && [...document.querySelectorAll('.label.raft')].some(e => e.textContent === 'still leader?')")
 	Value[any](p, `document.querySelector(".ways a[href='#/2']").click()`)
 	p.Wait("document.title.startsWith('How stale') && scrollY === 0")
@@ -215,7 +215,7 @@ func TestLab_PhoneKeepsThePictureInViewAtTheVerdict(t *testing.T) {
 	p.Resize(390, 844)
 	p.Click("[data-guess]")
 	p.Wait("window.lab.shows && " + inView)
-	toTheEnd(p, 3, "0,0")
+	skipToEnd(p, 3, "0,0")
 	p.Wait(inView)
 }
 
@@ -245,7 +245,7 @@ func TestLab_LabelsFitOnALaptop(t *testing.T) {
 		p.Go(fmt.Sprintf("%s#/%d", laboratory, e.Number))
 		p.Wait(fmt.Sprintf("document.querySelector('#notes h1')?.textContent === %q", e.Title))
 		p.Click("[data-guess]")
-		toTheEnd(p, e.Number, "0,0")
+		skipToEnd(p, e.Number, "0,0")
 		for _, problem := range Value[[]string](p, layoutProblems) {
 			t.Errorf("experiment %d: %s", e.Number, problem)
 		}
@@ -255,7 +255,7 @@ func TestLab_LabelsFitOnALaptop(t *testing.T) {
 func TestLab_WrongGuessIsNotGreen(t *testing.T) {
 	p := Open(t, laboratory+"#/4")
 	p.Click("[data-guess='10']")
-	toTheEnd(p, 4, "0,0")
+	skipToEnd(p, 4, "0,0")
 	p.Wait("!!document.querySelector('.said.wrong') && !document.querySelector('#verdict.good')")
 }
 
@@ -263,7 +263,7 @@ func TestLab_PhoneShowsNoLabelOverAMark(t *testing.T) {
 	p := Open(t, laboratory+"#/13")
 	p.Resize(390, 3000)
 	p.Click("[data-guess]")
-	toTheEnd(p, 13, "0,0")
+	skipToEnd(p, 13, "0,0")
 	p.Wait("[...document.querySelectorAll('.label')].some(e => e.textContent === 'FENCE')")
 	const overlaps = `[...document.querySelectorAll('#diagram .label text')].flatMap(label =>
 		[...document.querySelectorAll('#diagram .mark:has(.in)')].filter(mark => {
@@ -278,7 +278,7 @@ func TestLab_PhoneShowsNoLabelOverAMark(t *testing.T) {
 func TestLab_LinksShowTheCodeOfTheCheckout(t *testing.T) {
 	p := Open(t, laboratory+"#/1")
 	p.Click("[data-guess]")
-	toTheEnd(p, 1, "0,0")
+	skipToEnd(p, 1, "0,0")
 	p = Open(t, Value[string](p, "document.querySelector('.links a').href")) // the link opens a new tab
 	p.Wait("document.querySelector('#source .here')?.textContent.includes(' Propose(')")
 }
@@ -293,7 +293,7 @@ func TestLab_LinkReplaysTheSameRun(t *testing.T) {
 	Value[any](p, "document.getElementById('slider').focus()")
 	p.Press(kb.End)
 	p.Wait("!!window.lab.ended")
-	first := Value[ended](p, "window.lab.ended")
+	first := Value[runResult](p, "window.lab.ended")
 	link := Value[string](p, "location.href")
 
 	other := Open(t, link)
@@ -308,7 +308,7 @@ func TestLab_KeyCanBeFollowed(t *testing.T) {
 	p := Open(t, laboratory+"#/10")
 	p.Wait("!!document.querySelector('[data-guess]')")
 	p.Click("[data-guess]")
-	toTheEnd(p, 10, "0,0")
+	skipToEnd(p, 10, "0,0")
 	const marks = "[...document.querySelectorAll('#diagram .mark, #diagram .label')].map(e => e.textContent).join()"
 	p.Wait(marks + ".includes('list?')")
 	p.Click("[data-key=weather]")
@@ -324,19 +324,19 @@ func TestLab_FailureLinkOpensTheFailingRun(t *testing.T) {
 		_, order, _ := strings.Cut(world.Link(flags), "#")
 		p := Open(t, laboratory+"#"+order)
 		p.Wait("!!window.lab.shows")
-		sameWithoutBrowser(t, &lab.Order{Flags: flags}, Value[string](p, "window.lab.shows"))
+		checkSameOutsideBrowser(t, &lab.Order{Flags: flags}, Value[string](p, "window.lab.shows"))
 	}
 }
 
 // checkSameOutsideBrowser checks that a run in the browser has the same hash as the same run in a
 // separate process. The check is skipped except on Linux, the only system where both are available.
-func sameWithoutBrowser(t *testing.T, o *lab.Order, hash string) {
+func checkSameOutsideBrowser(t *testing.T, o *lab.Order, hash string) {
 	t.Helper()
 	if runtime.GOOS != "linux" {
 		return
 	}
-	if here := simulator.Run(t, o); here.Hash != hash {
-		t.Errorf("%+v: hash is %s in a process but %s in the browser", o, here.Hash, hash)
+	if native := simulator.Run(t, o); native.Hash != hash {
+		t.Errorf("%+v: hash is %s in a process but %s in the browser", o, native.Hash, hash)
 	}
 }
 

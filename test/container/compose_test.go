@@ -72,16 +72,16 @@ func (p project) up() {
 		slices.Concat(p.command[1:], []string{"up", "--detach", "--wait"})...)
 	up.Stdout = &output
 	up.Stderr = &output
-	ended := make(chan error, 1)
-	go func() { ended <- up.Run() }()
+	done := make(chan error, 1)
+	go func() { done <- up.Run() }()
 	suite.Eventually(p.t, "docker-compose up has exited", func() bool {
 		for _, id := range strings.Fields(podman(p.t, "ps", "--quiet", "--filter",
 			"label=com.docker.compose.project")) {
 			execute(p.t, *podmanPath, "healthcheck", "run", id)
 		}
-		return len(ended) > 0
+		return len(done) > 0
 	})
-	if err := <-ended; err != nil {
+	if err := <-done; err != nil {
 		p.t.Fatalf("docker-compose up: %v\n%s", err, &output)
 	}
 }

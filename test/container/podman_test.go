@@ -153,16 +153,16 @@ func (c container) stop() {
 
 // wantFailure checks that the container exits with code 1 and that its log contains all of the
 // given phrases.
-func (c container) wantFailure(words ...string) {
+func (c container) wantFailure(phrases ...string) {
 	c.t.Helper()
 	if code := podman(c.t, "wait", c.id); code != "1" {
 		c.t.Errorf("exit code = %s, want 1", code)
 	}
 	log := c.log()
 	c.t.Logf("the container failed with: %s", log)
-	for _, word := range words {
-		if !strings.Contains(log, word) {
-			c.t.Errorf("the container's log does not contain %q", word)
+	for _, phrase := range phrases {
+		if !strings.Contains(log, phrase) {
+			c.t.Errorf("the container's log does not contain %q", phrase)
 		}
 	}
 }

@@ -40,7 +40,7 @@ type startFile struct {
 const (
 	password = "open-sesame"
 	withEnv  = "--env PASSWORD=" + password + " "
-	locked   = "--read-only --cap-drop ALL --security-opt no-new-privileges "
+	hardened = "--read-only --cap-drop ALL --security-opt no-new-privileges "
 )
 
 var startFiles = []startFile{
@@ -63,7 +63,7 @@ var startFiles = []startFile{
 	},
 	{
 		project:  "argo-cd",
-		options:  locked + "--user 999",
+		options:  hardened + "--user 999",
 		command:  []string{"--save", "", "--appendonly", "no", "--requirepass " + password},
 		password: password, inMemory: true, noVolume: true,
 	},
@@ -79,7 +79,7 @@ var startFiles = []startFile{
 	{
 		// The Helm chart disables snapshots, so a used volume contains only an append-only file.
 		project: "bitnami",
-		options: withEnv + locked + "--user 1001:1001 --tmpfs /tmp --entrypoint /bin/bash",
+		options: withEnv + hardened + "--user 1001:1001 --tmpfs /tmp --entrypoint /bin/bash",
 		command: []string{"-c", "/start"},
 		script: `#!/bin/bash
 			printf '%s\n' 'appendonly yes' 'save ""' >/tmp/common.conf
@@ -193,7 +193,7 @@ func TestStartFiles_KeepRedisDataOrFailToStart(t *testing.T) {
 			must(t, err)
 			f.check(t, c)
 			wantValue(t, c.client(f.password), "old", "from Redis")
-			if now, err := os.ReadFile(filepath.Join(volume, "dump.rdb")); string(now) != string(dump) {
+			if after, err := os.ReadFile(filepath.Join(volume, "dump.rdb")); string(after) != string(dump) {
 				t.Errorf("dump.rdb was modified (read error: %v), want it unchanged", err)
 			}
 		})

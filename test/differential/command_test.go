@@ -121,13 +121,13 @@ func TestCommandGetKeysAndFlags_MatchesRedis(t *testing.T) {
 				continue
 			}
 			compared++
-			differs := func(word string) bool { return mayDiffer(name, word) }
-			wanted, _ := values([]byte(want), 1)
+			ignored := func(word string) bool { return mayDiffer(name, word) }
+			wantWords, _ := values([]byte(want), 1)
 			got, _ := values([]byte(vega.Do(request)), 1)
-			if !slices.Equal(slices.DeleteFunc(got, differs), slices.DeleteFunc(wanted, differs)) {
+			if !slices.Equal(slices.DeleteFunc(got, ignored), slices.DeleteFunc(wantWords, ignored)) {
 				reported[name] = true
 				t.Errorf("COMMAND GETKEYSANDFLAGS %.200q differs\nVegaDB: %.200q\nRedis:  %.200q",
-					step.args, got, wanted)
+					step.args, got, wantWords)
 			}
 		}
 	}

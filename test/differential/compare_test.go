@@ -84,13 +84,13 @@ func (r reply) String() string {
 //	idle        like time, but only for idle times; also ignore statistics on Redis's internal data structures
 //	claimed     compare literally, ignoring the idle times of entries that XREADGROUP has claimed
 //	claims      like claimed, but in any order
-func same(s step, a, b reply) bool { return equal(s.how, a, b) }
+func same(s step, a, b reply) bool { return equal(s.mode, a, b) }
 
 // equal compares two replies in the given mode. See same for the list of modes.
-func equal(how string, a, b reply) bool {
-	switch how {
+func equal(mode string, a, b reply) bool {
+	switch mode {
 	case "unordered", "pairs":
-		return canonical(how, a) == canonical(how, b)
+		return canonical(mode, a) == canonical(mode, b)
 	case "claimed":
 		return equal("", withoutIdle(a), withoutIdle(b))
 	case "claims":
@@ -105,8 +105,8 @@ func equal(how string, a, b reply) bool {
 			return false
 		}
 		for i := range a.items {
-			inner := how
-			if how == "idle" && a.items[i].kind == ':' && !isTime(a.items, i) {
+			inner := mode
+			if mode == "idle" && a.items[i].kind == ':' && !isTime(a.items, i) {
 				inner = ""
 			}
 			if !equal(inner, a.items[i], b.items[i]) && !(i > 0 && strings.HasPrefix(a.items[i-1].text, "radix-tree-")) {
@@ -115,7 +115,7 @@ func equal(how string, a, b reply) bool {
 		}
 		return true
 	}
-	return a.kind == b.kind && sameText(a.text, b.text) && slices.EqualFunc(a.items, b.items, func(x, y reply) bool { return equal(how, x, y) })
+	return a.kind == b.kind && sameText(a.text, b.text) && slices.EqualFunc(a.items, b.items, func(x, y reply) bool { return equal(mode, x, y) })
 }
 
 // withoutIdle removes the idle time from each claimed entry. Such an entry has four elements: the
@@ -162,20 +162,20 @@ func near(a, b string) bool {
 
 // canonical formats a reply with the elements of every array sorted, so that replies can be
 // compared regardless of order.
-func canonical(how string, r reply) string {
+func canonical(mode string, r reply) string {
 	if r.items == nil {
 		return r.String()
 	}
 	var list []string
 	// Sort flat lists of fields and values in pairs, so that each value stays with its field.
 	size := 1
-	if (how == "pairs" || r.kind == '%') && len(r.items)%2 == 0 && r.items[0].items == nil && r.items[len(r.items)-1].items == nil {
+	if (mode == "pairs" || r.kind == '%') && len(r.items)%2 == 0 && r.items[0].items == nil && r.items[len(r.items)-1].items == nil {
 		size = 2
 	}
 	for pair := range slices.Chunk(r.items, size) {
 		text := ""
 		for _, item := range pair {
-			text += " " + canonical(how, item)
+			text += " " + canonical(mode, item)
 		}
 		list = append(list, text)
 	}

@@ -72,15 +72,15 @@ func TestPipelines_MatchRedisAtAnyClusterSize(t *testing.T) {
 	seed := cmp.Or(*firstSeed, uint64(time.Now().UnixMilli()))
 	for _, size := range []struct{ nodes, partitions int }{{1, 1}, {1, 12}, {3, 1}, {3, 12}} {
 		t.Run(fmt.Sprintf("%d nodes, %d partitions", size.nodes, size.partitions), func(t *testing.T) {
-			divide := func(c *vegadb.Config) {
+			configure := func(c *vegadb.Config) {
 				c.Partitions = size.partitions
 				c.Compression = size.partitions > 1
 			}
 			var addresses []string
 			if size.nodes == 1 {
-				addresses = []string{vegadbtest.Start(t, divide).Addr()}
+				addresses = []string{vegadbtest.Start(t, configure).Addr()}
 			} else {
-				addresses = vegadbtest.StartCluster(t, size.nodes, divide).Addrs()
+				addresses = vegadbtest.StartCluster(t, size.nodes, configure).Addrs()
 			}
 			var comparisons []*comparison
 			g := readGrammar(t)
@@ -133,7 +133,7 @@ func compareWith(t *testing.T, address string) *comparison {
 	}
 	for line := range strings.Lines(string(data)) {
 		if columns := strings.Split(strings.TrimSpace(line), " ~ "); len(columns) == 4 {
-			c.allowed = append(c.allowed, allowance{whole(columns[0]), whole(columns[1]), whole(columns[2])})
+			c.allowed = append(c.allowed, allowance{compileAnchored(columns[0]), compileAnchored(columns[1]), compileAnchored(columns[2])})
 		} else if line[0] != '#' && line != "\n" {
 			t.Fatalf("line in testdata/differences.txt does not have four columns: %s", line)
 		}
@@ -154,7 +154,9 @@ func (c *comparison) connect(version int) {
 }
 
 // compileAnchored compiles a case-insensitive pattern that must match the whole input.
-func whole(pattern string) *regexp.Regexp { return regexp.MustCompile("(?is)^(?:" + pattern + ")$") }
+func compileAnchored(pattern string) *regexp.Regexp {
+	return regexp.MustCompile("(?is)^(?:" + pattern + ")$")
+}
 
 // skipUnknown removes from g the commands that either server does not support.
 func (c *comparison) skipUnknown(g *grammar) {
@@ -191,7 +193,7 @@ var quoted = regexp.MustCompile(`'[^']*'|: .*`)
 
 // signature classifies the difference. It is used to recognize the same difference while shrinking
 // a sequence, and to avoid reporting it twice.
-func (d *difference) kind() string {
+func (d *difference) signature() string {
 	class := func(r reply) string {
 		if r.kind == '-' {
 			return quoted.ReplaceAllString(r.text, "")
@@ -211,12 +213,12 @@ func (c *comparison) examine(seed uint64, steps []step) {
 		if d == nil {
 			return
 		}
-		if kind := d.kind(); !c.seen[kind] && !c.allows(d.command, d.redis, d.vega) {
-			c.seen[kind] = true
+		if sig := d.signature(); !c.seen[sig] && !c.allows(d.command, d.redis, d.vega) {
+			c.seen[sig] = true
 			shortest := d
 			steps := shrink(steps, func(shorter []step) bool {
 				e := c.run(version, shorter)
-				if e == nil || e.kind() != kind {
+				if e == nil || e.signature() != sig {
 					return false
 				}
 				shortest = e
@@ -287,17 +289,17 @@ func (c *comparison) compare(redis, vega *resptest.Client, steps []step, same fu
 			queued = append(queued, s)
 			continue
 		}
-		ends := want.kind == '*' && strings.EqualFold(s.args[0], "EXEC")
-		if ends && len(want.items) == len(queued) && len(got.items) == len(queued) {
+		isExec := want.kind == '*' && strings.EqualFold(s.args[0], "EXEC")
+		if isExec && len(want.items) == len(queued) && len(got.items) == len(queued) {
 			for j, q := range queued {
 				if !same(q, want.items[j], got.items[j]) {
-					return &difference{i, step{append([]string{"EXEC"}, q.wrapper...), q.args, q.how}, want.items[j], got.items[j]}
+					return &difference{i, step{append([]string{"EXEC"}, q.wrapper...), q.args, q.mode}, want.items[j], got.items[j]}
 				}
 			}
 		} else if !same(s, want, got) {
 			return &difference{i, s, want, got}
 		}
-		if ends || got.text == "OK" { // OK covers DISCARD
+		if isExec || got.text == "OK" { // OK covers DISCARD
 			queued = nil
 		}
 	}
@@ -314,10 +316,10 @@ func (c *comparison) allows(s step, redis, vega reply) bool {
 // dump returns the commands needed to read back all the data in Redis.
 func (c *comparison) dump(redis *resptest.Client) []step {
 	all, _ := parse(redis.Do("KEYS", "*"))
-	steps := []step{{args: []string{"KEYS", "*"}, how: "unordered"}}
+	steps := []step{{args: []string{"KEYS", "*"}, mode: "unordered"}}
 	for _, item := range all.items {
 		key := item.text
-		steps = append(steps, step{args: []string{"TYPE", key}}, step{args: []string{"PEXPIRETIME", key}, how: "time"})
+		steps = append(steps, step{args: []string{"TYPE", key}}, step{args: []string{"PEXPIRETIME", key}, mode: "time"})
 		if !slices.Contains(c.missing["VegaDB"], "OBJECT|ENCODING") {
 			steps = append(steps, step{args: []string{"OBJECT", "ENCODING", key}})
 		}
@@ -325,10 +327,10 @@ func (c *comparison) dump(redis *resptest.Client) []step {
 		steps = append(steps, map[string]step{
 			"string": {args: []string{"GET", key}},
 			"list":   {args: []string{"LRANGE", key, "0", "-1"}},
-			"hash":   {args: []string{"HGETALL", key}, how: "pairs"},
-			"set":    {args: []string{"SMEMBERS", key}, how: "unordered"},
+			"hash":   {args: []string{"HGETALL", key}, mode: "pairs"},
+			"set":    {args: []string{"SMEMBERS", key}, mode: "unordered"},
 			"zset":   {args: []string{"ZRANGE", key, "0", "-1", "WITHSCORES"}},
-			"stream": {args: []string{"XINFO", "STREAM", key, "FULL"}, how: "idle"},
+			"stream": {args: []string{"XINFO", "STREAM", key, "FULL"}, mode: "idle"},
 		}[kind.text])
 	}
 	return steps
@@ -347,7 +349,7 @@ func shrink(steps []step, fails func([]step) bool) []step {
 		}
 	}
 	for i := range steps {
-		for j := len(steps[i].args) - 1; j > 0 && steps[i].how != "fixed"; j-- {
+		for j := len(steps[i].args) - 1; j > 0 && steps[i].mode != "fixed"; j-- {
 			shorter := slices.Clone(steps)
 			shorter[i].args = slices.Delete(slices.Clone(steps[i].args), j, j+1)
 			if fails(shorter) {

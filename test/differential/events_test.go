@@ -54,12 +54,12 @@ func TestEvents_MatchRedisOnEveryPath(t *testing.T) {
 	for seed := first; seed < first+uint64(*sequences); seed++ {
 		steps := g.sequence(seed, *only)
 		for i := range steps {
-			if seed%5 == 0 && steps[i].how != "fixed" {
+			if seed%5 == 0 && steps[i].mode != "fixed" {
 				steps[i].wrapper = []string{"EVAL", asJob, "0"}
 			}
 		}
 		if seed%7 < 2 {
-			steps = slices.Insert(steps, 0, step{args: []string{"EVAL", fillLarge, "0"}, how: "fixed"})
+			steps = slices.Insert(steps, 0, step{args: []string{"EVAL", fillLarge, "0"}, mode: "fixed"})
 		}
 		c := comparisons[seed/2%2] // the lowest bit selects the RESP version
 		c.seen = comparisons[0].seen
@@ -74,20 +74,20 @@ func (c *comparison) compareEvents(redis, vega *resptest.Client, steps []step) *
 	for i, s := range steps {
 		marked = append(marked, s, step{args: []string{"SET", "marker:" + strconv.Itoa(i), ""}})
 	}
-	comparable := len(steps)
+	limit := len(steps)
 	// Once the replies differ, the data may differ too, so later events cannot be compared.
 	if d := c.compare(redis, vega, marked, same); d != nil {
-		comparable = d.at / 2
+		limit = d.at / 2
 		// The difference may have affected a whole transaction.
-		for i := range comparable {
+		for i := range limit {
 			if steps[i].args[0] == "MULTI" {
-				comparable = min(comparable, i)
+				limit = min(limit, i)
 			}
 		}
 	}
 	want := receiveEvents(redis, c.listeners[0], len(steps))
 	got := receiveEvents(vega, c.listeners[1], len(steps))
-	for i := range comparable {
+	for i := range limit {
 		if !equal("", want[i], got[i]) {
 			return &difference{i, steps[i], want[i], got[i]}
 		}

@@ -95,7 +95,7 @@ func compareAll(t *testing.T, what, from, to string) int64 {
 
 // dataSetsPerFile is the number of data sets that are stored together on one server, and so end up
 // in the same files. A data set is the keys that one generated command sequence leaves behind.
-const setsInAFile = 500
+const dataSetsPerFile = 500
 
 // TestFiles_RandomDataSurvivesARoundTrip has a real server write a snapshot of generated data sets,
 // loads the snapshot into VegaDB, and then starts another real server on VegaDB's dump. The data
@@ -105,9 +105,9 @@ func TestFiles_RandomDataSurvivesARoundTrip(t *testing.T) {
 		g := readGrammar(t)
 		first := cmp.Or(*firstSeed, uint64(time.Now().UnixMilli()))
 		keys := int64(0)
-		for seed := first; seed < first+uint64(*sequences) && !t.Failed(); seed += setsInAFile {
+		for seed := first; seed < first+uint64(*sequences) && !t.Failed(); seed += dataSetsPerFile {
 			t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-				old := startOld(t, program, t.TempDir(), encodings(seed/setsInAFile)...)
+				old := startOld(t, program, t.TempDir(), encodings(seed/dataSetsPerFile)...)
 				generateSets(t, g, old, seed)
 				keys += moveByFiles(t, program, old)
 			})
@@ -159,7 +159,7 @@ func serversAgree(s step) bool {
 // file halfway through, so that the first half ends up in the base file and the second half in the
 // command log.
 func generateSets(t *testing.T, g *grammar, old oldServer, first uint64) {
-	for seed := first; seed < first+setsInAFile; seed++ {
+	for seed := first; seed < first+dataSetsPerFile; seed++ {
 		var commands [][]string
 		for _, s := range g.sequence(seed, *only) {
 			// Skip FLUSHALL and FUNCTION, which would delete earlier data.
@@ -172,7 +172,7 @@ func generateSets(t *testing.T, g *grammar, old oldServer, first uint64) {
 		if reply := replies[len(replies)-1]; reply != "$-1\r\n" {
 			t.Fatalf("seed %d: moving the data set to database 9 returned %s, want nil", seed, reply)
 		}
-		if seed == first+setsInAFile/2 {
+		if seed == first+dataSetsPerFile/2 {
 			old.Do("FUNCTION", "LOAD", "#!lua name=moved\nredis.register_function('seven', function() return 7 end)")
 			for old.Do("BGREWRITEAOF"); strings.Contains(old.Do("INFO", "persistence"), "aof_rewrite_in_progress:1"); {
 				time.Sleep(10 * time.Millisecond)

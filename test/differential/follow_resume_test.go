@@ -41,12 +41,12 @@ func TestFollow_NewFollowerContinuesInTheSameDatabase(t *testing.T) {
 			vega.Do("SELECT", "3")
 			for _, value := range []string{"first", "second", "third"} {
 				f := follow.New(follow.Options{
-					Source: source, Target: target, Client: db, Tell: t.Logf,
+					Source: source, Target: target, Client: db, Logf: t.Logf,
 					Load: loader.LoadOptions{Store: loader.StoreIn(db, false)},
 				})
 				ctx, cancel := context.WithCancel(t.Context())
-				ended := make(chan error)
-				go func() { ended <- f.Run(ctx) }()
+				done := make(chan error)
+				go func() { done <- f.Run(ctx) }()
 				for f.Status().Phase != follow.Following {
 					time.Sleep(time.Millisecond)
 				}
@@ -54,14 +54,14 @@ func TestFollow_NewFollowerContinuesInTheSameDatabase(t *testing.T) {
 				// the previous Follower may already have executed.
 				time.Sleep(300 * time.Millisecond)
 				old.Do("SET", "k", value)
-				for end := time.Now().Add(10 * time.Second); !strings.Contains(string(vega.Do("GET", "k")), value); time.Sleep(time.Millisecond) {
-					if time.Now().After(end) {
+				for deadline := time.Now().Add(10 * time.Second); !strings.Contains(string(vega.Do("GET", "k")), value); time.Sleep(time.Millisecond) {
+					if time.Now().After(deadline) {
 						t.Errorf("GET k in database 3 = %q, want %q", vega.Do("GET", "k"), value)
 						break
 					}
 				}
 				cancel()
-				<-ended
+				<-done
 			}
 		})
 	}

@@ -26,14 +26,14 @@ type slotMove func(ctx context.Context, from, to *goredis.Client, slot int64, ke
 
 // moveKeyByKey moves a slot with CLUSTER SETSLOT and MIGRATE.
 func moveKeyByKey(ctx context.Context, from, to *goredis.Client, slot int64, key string) error {
-	giver := from.ClusterMyID(ctx).Val()
-	receiver := to.ClusterMyID(ctx).Val()
+	fromID := from.ClusterMyID(ctx).Val()
+	toID := to.ClusterMyID(ctx).Val()
 	host, port, _ := net.SplitHostPort(to.Options().Addr)
-	to.Do(ctx, "CLUSTER", "SETSLOT", slot, "IMPORTING", giver)
-	from.Do(ctx, "CLUSTER", "SETSLOT", slot, "MIGRATING", receiver)
+	to.Do(ctx, "CLUSTER", "SETSLOT", slot, "IMPORTING", fromID)
+	from.Do(ctx, "CLUSTER", "SETSLOT", slot, "MIGRATING", toID)
 	from.Do(ctx, "MIGRATE", host, port, key, 0, 60_000)
-	to.Do(ctx, "CLUSTER", "SETSLOT", slot, "NODE", receiver)
-	return from.Do(ctx, "CLUSTER", "SETSLOT", slot, "NODE", receiver).Err()
+	to.Do(ctx, "CLUSTER", "SETSLOT", slot, "NODE", toID)
+	return from.Do(ctx, "CLUSTER", "SETSLOT", slot, "NODE", toID).Err()
 }
 
 // moveAtomically moves a slot with atomic slot migration. Redis and Valkey use different commands
@@ -58,10 +58,10 @@ func followMovingSlots(t *testing.T, program string) {
 			t.Fatal(err)
 		}
 	}
-	world := oldWorlds["cluster"](t, program)
-	old := world.client(t)
+	deployment := deployments["cluster"](t, program)
+	old := deployment.client(t)
 	defer old.Close()
-	source, err := redis.ParseURL(world.URL)
+	source, err := redis.ParseURL(deployment.URL)
 	must(err)
 	shards, err := follow.Shards(ctx, source)
 	must(err)
@@ -77,12 +77,12 @@ func followMovingSlots(t *testing.T, program string) {
 	must(err)
 	defer db.Close()
 	m := follow.Migration{Options: follow.Options{
-		Source: source, Target: target, Client: db, Tell: t.Logf, Load: loader.LoadOptions{Store: loader.StoreIn(db, false)},
+		Source: source, Target: target, Client: db, Logf: t.Logf, Load: loader.LoadOptions{Store: loader.StoreIn(db, false)},
 	}}
-	var running sync.WaitGroup
-	defer running.Wait()
+	var wg sync.WaitGroup
+	defer wg.Wait()
 	defer cancel()
-	running.Go(func() { t.Log("Migration.Run returned:", m.Run(ctx, shards)) })
+	wg.Go(func() { t.Log("Migration.Run returned:", m.Run(ctx, shards)) })
 	write := func() {
 		for key := range strings.FieldsSeq("a b c d e f") { // the first node owns b and f
 			must(old.RPush(ctx, key, fmt.Sprint(time.Now())).Err())
@@ -90,7 +90,7 @@ func followMovingSlots(t *testing.T, program string) {
 		time.Sleep(10 * time.Millisecond)
 	}
 	for key, move := range map[string]slotMove{"b": moveKeyByKey, "f": moveAtomically} {
-		for all := m.Followers(); len(all) == 0 || all[0].Status().Commands == 0; all = m.Followers() {
+		for followers := m.Followers(); len(followers) == 0 || followers[0].Status().Commands == 0; followers = m.Followers() {
 			write()
 		}
 		if err := move(ctx, nodes[0], nodes[1], nodes[0].ClusterKeySlot(ctx, key).Val(), key); err != nil {
@@ -103,12 +103,12 @@ func followMovingSlots(t *testing.T, program string) {
 	}
 	for {
 		write()
-		now, err := follow.Shards(ctx, source)
+		current, err := follow.Shards(ctx, source)
 		must(err)
-		if _, err := follow.Switch(ctx, now, target, follow.SwitchOptions{Pause: time.Second}); err != nil {
+		if _, err := follow.Switch(ctx, current, target, follow.SwitchOptions{Pause: time.Second}); err != nil {
 			continue
 		}
-		r, err := follow.Compare(ctx, now, target, 0, func(int64) {})
+		r, err := follow.Compare(ctx, current, target, 0, func(int64) {})
 		if err != nil || len(r.Differences) > 0 || r.Keys != 6 {
 			t.Errorf("Compare = %+v, %v; want 6 keys without differences", r, err)
 		}

@@ -69,19 +69,19 @@ func followGenerated(t *testing.T, program string) {
 	}
 	run(100)
 	f := follow.New(follow.Options{
-		Source: source, Target: target, Client: db, Tell: t.Logf,
+		Source: source, Target: target, Client: db, Logf: t.Logf,
 		Load: loader.LoadOptions{Store: loader.StoreIn(db, false)},
 	})
 	ctx, cancel := context.WithCancel(t.Context())
-	ended := make(chan error)
+	done := make(chan error)
 	go func() {
 		err := f.Run(ctx)
 		if ctx.Err() == nil {
 			t.Errorf("the Follower stopped unexpectedly: %v", err)
 		}
-		ended <- err
+		done <- err
 	}()
-	defer func() { cancel(); <-ended }()
+	defer func() { cancel(); <-done }()
 	for followed := false; !followed; followed = f.Status().Phase == follow.Following {
 		run(1)
 	}

@@ -16,7 +16,7 @@ import (
 type step struct {
 	wrapper []string // optional prefix, such as an EVAL that executes the command
 	args    []string
-	how     string // comparison mode; see the function same
+	mode    string // comparison mode; see the function same
 }
 
 func (s step) words() []string { return slices.Concat(s.wrapper, s.args) }
@@ -36,32 +36,32 @@ func (s step) String() string {
 // commands are wrapped in a script, and some are grouped into transactions.
 func (g *grammar) sequence(seed uint64, section string) []step {
 	r := rand.New(rand.NewPCG(seed, 0))
-	if any := g.forms[r.IntN(len(g.forms))].section; section == "" {
-		section = any
+	if randomSection := g.forms[r.IntN(len(g.forms))].section; section == "" {
+		section = randomSection
 	}
-	own := slices.DeleteFunc(slices.Clone(g.forms), func(f form) bool { return f.section != section })
+	sectionForms := slices.DeleteFunc(slices.Clone(g.forms), func(f form) bool { return f.section != section })
 	var steps []step
-	multi := false
+	inMulti := false
 	for range 2 + r.IntN(40) {
-		forms := own
+		forms := sectionForms
 		if r.IntN(4) == 0 {
 			forms = g.forms
 		}
 		s := g.command(r, forms[r.IntN(len(forms))])
-		if r.IntN(20) == 0 && s.how != "fixed" {
+		if r.IntN(20) == 0 && s.mode != "fixed" {
 			s.wrapper = []string{"EVAL", "return redis.pcall(unpack(ARGV))", "0"}
 		}
 		if r.IntN(12) == 0 {
 			word := "MULTI"
-			if multi {
+			if inMulti {
 				word = []string{"EXEC", "EXEC", "EXEC", "EXEC", "DISCARD", "MULTI"}[r.IntN(6)]
 			}
-			multi = word == "MULTI"
+			inMulti = word == "MULTI"
 			steps = append(steps, step{args: []string{word}})
 		}
 		steps = append(steps, s)
 	}
-	if multi {
+	if inMulti {
 		steps = append(steps, step{args: []string{"EXEC"}})
 	}
 	return steps
@@ -72,9 +72,9 @@ func (g *grammar) sequence(seed uint64, section string) []step {
 // lost its count.
 func (g *grammar) command(r *rand.Rand, f form) step {
 	args := g.expand(r, strings.Split(f.name, "|"), f.parts)
-	if n := len(args); n > 1 && f.how != "fixed" && f.name != "SPOP" && r.IntN(25) == 0 {
+	if n := len(args); n > 1 && f.mode != "fixed" && f.name != "SPOP" && r.IntN(25) == 0 {
 		if strings.Contains(f.name, "RAND") {
-			f.how = "shape"
+			f.mode = "shape"
 		}
 		i := 1 + r.IntN(n-1)
 		switch r.IntN(4) {
@@ -88,5 +88,5 @@ func (g *grammar) command(r *rand.Rand, f form) step {
 			args[i] = []string{"", "abc", "-1", "0", "1.5", "$"}[r.IntN(6)]
 		}
 	}
-	return step{args: args, how: f.how}
+	return step{args: args, mode: f.mode}
 }

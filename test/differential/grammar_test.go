@@ -30,7 +30,7 @@ type form struct {
 	name    string // for example, "XINFO|STREAM"
 	section string
 	parts   []node
-	how     string // comparison mode; see the function same
+	mode    string // comparison mode; see the function same
 }
 
 // A grammar is the parsed form of testdata/commands.txt. The package comment describes the syntax.
@@ -54,18 +54,18 @@ func readGrammar(t *testing.T) *grammar {
 		case len(p.words) == 1 && p.words[0][0] == '[':
 			section = strings.Trim(p.words[0], "[]")
 		case len(p.words) > 2 && p.words[1] == "=":
-			p.at = 2
+			p.pos = 2
 			g.rules[p.words[0]] = p.alternatives("")
 		case len(p.words) > 2 && p.words[1] == "!":
-			p.at = 2
+			p.pos = 2
 			g.odd[p.words[0]] = p.alternatives("")
 		default:
 			f := form{name: p.words[0], section: section}
 			if n := len(p.words); n > 2 && p.words[n-2] == "=>" {
-				f.how = p.words[n-1]
+				f.mode = p.words[n-1]
 				p.words = p.words[:n-2]
 			}
-			p.at = 1
+			p.pos = 1
 			f.parts = p.alternatives("")[0]
 			g.forms = append(g.forms, f)
 		}
@@ -91,7 +91,7 @@ func split(line string) []string {
 // A parser parses the words of one line of the grammar.
 type parser struct {
 	words []string
-	at    int
+	pos   int
 	line  string
 	t     *testing.T
 }
@@ -101,14 +101,14 @@ type parser struct {
 func (p *parser) alternatives(closing string) [][]node {
 	list := [][]node{nil}
 	add := func(n node) { list[len(list)-1] = append(list[len(list)-1], n) }
-	for ; p.at < len(p.words); p.at++ {
-		switch word := p.words[p.at]; word {
+	for ; p.pos < len(p.words); p.pos++ {
+		switch word := p.words[p.pos]; word {
 		case "|":
 			list = append(list, nil)
 		case "(":
-			p.at++
+			p.pos++
 			n := node{group: p.alternatives(")"), minCount: 1, maxCount: 1}
-			switch p.words[p.at] {
+			switch p.words[p.pos] {
 			case ")+":
 				n.maxCount = 3
 			case ")*":
@@ -117,7 +117,7 @@ func (p *parser) alternatives(closing string) [][]node {
 			}
 			add(n)
 		case "[":
-			p.at++
+			p.pos++
 			add(node{group: p.alternatives("]"), maxCount: 1})
 		case ")", ")+", ")*", "]":
 			if closing != word[:1] {
@@ -125,7 +125,7 @@ func (p *parser) alternatives(closing string) [][]node {
 			}
 			return list
 		default:
-			add(word2node(word))
+			add(parseWord(word))
 		}
 	}
 	if closing != "" {
@@ -136,7 +136,7 @@ func (p *parser) alternatives(closing string) [][]node {
 
 // parseWord returns a literal for a quoted word, and a rule reference for any other word. If no
 // rule has that name, expand emits the word itself.
-func word2node(word string) node {
+func parseWord(word string) node {
 	if text, err := strconv.Unquote(word); err == nil {
 		return node{literal: text}
 	}

@@ -41,11 +41,11 @@ func leadGenerated(t *testing.T, program string) {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
-	ended := make(chan error)
+	done := make(chan error)
 	go func() {
-		ended <- lead.Serve(ctx, l, lead.Options{Client: db, Tell: t.Logf})
+		done <- lead.Serve(ctx, l, lead.Options{Client: db, Logf: t.Logf})
 	}()
-	defer func() { cancel(); <-ended }()
+	defer func() { cancel(); <-done }()
 
 	g := readGrammar(t)
 	seed := *firstSeed
@@ -72,8 +72,8 @@ func leadGenerated(t *testing.T, program string) {
 	}
 	run(50)
 	vega.Do("FUNCTION", "LOAD", "#!lua name=led\nredis.register_function{function_name='seven', callback=function() return 7 end, flags={'no-writes'}}")
-	_, from, _ := net.SplitHostPort(l.Addr().String())
-	if reply := old.Do("REPLICAOF", "127.0.0.1", from); reply != "+OK\r\n" {
+	_, leadPort, _ := net.SplitHostPort(l.Addr().String())
+	if reply := old.Do("REPLICAOF", "127.0.0.1", leadPort); reply != "+OK\r\n" {
 		t.Fatalf("REPLICAOF = %q, want OK", reply)
 	}
 	for begin := time.Now(); !strings.Contains(old.Do("INFO", "replication"), "master_link_status:up"); run(1) {

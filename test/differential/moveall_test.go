@@ -41,7 +41,7 @@ func TestMove_EveryKeyMovesInAndOut(t *testing.T) {
 func moveAll(t *testing.T, program string) {
 	began := time.Now()
 	// logStage logs a completed stage and the time that it took.
-	done := func(what string, args ...any) {
+	logStage := func(what string, args ...any) {
 		t.Logf("%6.1f s  %s", time.Since(began).Seconds(), fmt.Sprintf(what, args...))
 		began = time.Now()
 	}
@@ -56,43 +56,43 @@ func moveAll(t *testing.T, program string) {
 				t.Fatalf("the fill script returned %q, want nil", reply)
 			}
 		}
-		done("%d keys created", *moveKeys)
+		logStage("%d keys created", *moveKeys)
 	}
 	old := resptest.Dial(t, from)
 	file := save(t, old)
-	done("saved to a file")
+	logStage("saved to a file")
 
 	data := filepath.Join(t.TempDir(), "data")
 	node := vegadbtest.Start(t, func(cfg *vegadb.Config) { cfg.InMemory, cfg.DataDir, cfg.Import = false, data, file })
 	// Delete the file, so that the disk does not have to hold three copies of the data.
 	if *moveFrom == "" {
-		free(t, file)
+		removeAll(t, file)
 	}
 	size := old.Do("DBSIZE")
 	if got := resptest.Dial(t, node.Addr()).Do("DBSIZE"); got != size {
 		t.Errorf("VegaDB has %s keys, want %s", strings.TrimSpace(got), strings.TrimSpace(size))
 	}
-	done("imported by VegaDB")
+	logStage("imported by VegaDB")
 
 	dir := dumpFor(t, program, node.Addr())
-	done("dumped by VegaDB")
+	logStage("dumped by VegaDB")
 	if err := node.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	free(t, data)
+	removeAll(t, data)
 
 	back := startOld(t, program, dir)
 	loaded := back.Do("DBSIZE")
-	done("loaded by a new server")
+	logStage("loaded by a new server")
 
-	done("%d keys compared", compareAll(t, "after the round trip", from, back.address))
+	logStage("%d keys compared", compareAll(t, "after the round trip", from, back.address))
 	if loaded != size {
 		t.Errorf("the new server has %s keys, want %s", strings.TrimSpace(loaded), strings.TrimSpace(size))
 	}
 }
 
 // removeAll deletes a file or directory that is no longer needed.
-func free(t *testing.T, path string) {
+func removeAll(t *testing.T, path string) {
 	if err := os.RemoveAll(path); err != nil {
 		t.Error(err)
 	}

@@ -29,7 +29,7 @@ import (
 
 // deployment describes how to connect to the Redis or Valkey deployment being migrated, which is a
 // single server or a cluster. It is passed to the ioredis writer as JSON.
-type oldWorld struct {
+type deployment struct {
 	URL     string `json:"url"`
 	CA      string `json:"ca,omitempty"` // CA, Cert and Key are paths of PEM files
 	Cert    string `json:"cert,omitempty"`
@@ -44,24 +44,24 @@ type oldWorld struct {
 const followPermissions = "+psync +replconf +ping +info +select +multi +exec +dump +pexpiretime +command +cluster +scan +randomkey +pttl +client +config"
 
 // deployments holds a start function for each kind of deployment that a migration must support.
-var oldWorlds = map[string]func(t *testing.T, program string) oldWorld{
-	"plain": func(t *testing.T, program string) oldWorld {
+var deployments = map[string]func(t *testing.T, program string) deployment{
+	"plain": func(t *testing.T, program string) deployment {
 		port := freePort(t)
 		realredis.StartProgram(t, program, "--port", port)
-		return followed(oldWorld{URL: "redis://127.0.0.1:" + port})
+		return withFollowURL(deployment{URL: "redis://127.0.0.1:" + port})
 	},
-	"password": func(t *testing.T, program string) oldWorld {
+	"password": func(t *testing.T, program string) deployment {
 		port := freePort(t)
 		realredis.StartProgram(t, program, "--port", port, "--requirepass", "secret")
-		return followed(oldWorld{URL: "redis://:secret@127.0.0.1:" + port})
+		return withFollowURL(deployment{URL: "redis://:secret@127.0.0.1:" + port})
 	},
-	"user": func(t *testing.T, program string) oldWorld {
+	"user": func(t *testing.T, program string) deployment {
 		port := freePort(t)
 		users := "--user mover on >moves ~* " + followPermissions + " --user app on >writes ~* +@all --user default off"
 		realredis.StartProgram(t, program, append([]string{"--port", port}, strings.Fields(users)...)...)
-		return oldWorld{URL: "redis://app:writes@127.0.0.1:" + port, follow: []string{"redis://mover:moves@127.0.0.1:" + port}}
+		return deployment{URL: "redis://app:writes@127.0.0.1:" + port, follow: []string{"redis://mover:moves@127.0.0.1:" + port}}
 	},
-	"tls": func(t *testing.T, program string) oldWorld {
+	"tls": func(t *testing.T, program string) deployment {
 		port := freePort(t)
 		dir := t.TempDir()
 		a, err := authority.Open(dir, time.Now())
@@ -74,13 +74,13 @@ var oldWorlds = map[string]func(t *testing.T, program string) oldWorld{
 		if err != nil {
 			t.Fatal(err)
 		}
-		w := oldWorld{URL: "rediss://127.0.0.1:" + port, CA: filepath.Join(dir, "ca.crt"), Cert: filepath.Join(dir, "clients/mover.crt"), Key: filepath.Join(dir, "clients/mover.key")}
+		w := deployment{URL: "rediss://127.0.0.1:" + port, CA: filepath.Join(dir, "ca.crt"), Cert: filepath.Join(dir, "clients/mover.crt"), Key: filepath.Join(dir, "clients/mover.key")}
 		realredis.StartProgram(t, program, "--tls-port", port, "--tls-cert-file", filepath.Join(dir, "old/server.crt"), "--tls-key-file", filepath.Join(dir, "old/server.key"),
 			"--tls-ca-cert-file", w.CA, "--tls-auth-clients", "yes")
 		w.follow = []string{w.URL, "--source-ca", w.CA, "--source-cert", w.Cert, "--source-key", w.Key}
 		return w
 	},
-	"cluster": func(t *testing.T, program string) oldWorld {
+	"cluster": func(t *testing.T, program string) deployment {
 		const primaries = 3
 		var ports [primaries]string
 		var nodes [primaries]*resptest.Client
@@ -105,18 +105,18 @@ var oldWorlds = map[string]func(t *testing.T, program string) oldWorld{
 				info = n.Do("CLUSTER", "INFO")
 			}
 		}
-		return followed(oldWorld{URL: "redis://127.0.0.1:" + ports[0], Cluster: true})
+		return withFollowURL(deployment{URL: "redis://127.0.0.1:" + ports[0], Cluster: true})
 	},
 }
 
 // withFollowURL configures "vega-client follow" to use the same URL as the applications.
-func followed(w oldWorld) oldWorld {
+func withFollowURL(w deployment) deployment {
 	w.follow = []string{w.URL}
 	return w
 }
 
 // client connects with go-redis, as an application would.
-func (w *oldWorld) client(t *testing.T) goredis.UniversalClient {
+func (w *deployment) client(t *testing.T) goredis.UniversalClient {
 	o, err := goredis.ParseURL(w.URL)
 	if err != nil {
 		t.Fatal(err)
@@ -150,7 +150,7 @@ func (w *oldWorld) client(t *testing.T) goredis.UniversalClient {
 // second.
 func TestSwitch_UnderLoadLosesNoWrite(t *testing.T) {
 	for _, program := range servers() {
-		for name, start := range oldWorlds {
+		for name, start := range deployments {
 			t.Run(filepath.Base(filepath.Dir(filepath.Dir(program)))+"/"+name, func(t *testing.T) { switchUnderLoad(t, start(t, program)) })
 		}
 	}
@@ -158,7 +158,7 @@ func TestSwitch_UnderLoadLosesNoWrite(t *testing.T) {
 
 // writerReport is a writer's final report: the number of acknowledged increments, and whether and
 // how quickly the writer moved to VegaDB.
-type written struct {
+type writerReport struct {
 	Written int64 `json:"written"`
 	// Gap is the time, in milliseconds, between the first write acknowledged by the new server and
 	// the write acknowledged before it.
@@ -166,7 +166,7 @@ type written struct {
 	Moved bool  `json:"moved"`
 }
 
-func switchUnderLoad(t *testing.T, old oldWorld) {
+func switchUnderLoad(t *testing.T, old deployment) {
 	ctx := t.Context()
 	node := vegadbtest.Start(t)
 	vega := goredis.NewClient(&goredis.Options{Addr: node.Addr(), MaxRetries: -1})
@@ -177,7 +177,7 @@ func switchUnderLoad(t *testing.T, old oldWorld) {
 	var out, errs bytes.Buffer
 	js.Stdout = &out
 	js.Stderr = &errs
-	until, err := js.StdinPipe()
+	stdin, err := js.StdinPipe()
 	if err == nil {
 		err = js.Start()
 	}
@@ -185,13 +185,13 @@ func switchUnderLoad(t *testing.T, old oldWorld) {
 		t.Fatal(err)
 	}
 	var stop atomic.Bool
-	counted := make(chan written, 1)
+	counted := make(chan writerReport, 1)
 	go func() { counted <- increment(t, old.client(t), vega, &stop) }()
 
-	var following bytes.Buffer
+	var followOutput bytes.Buffer
 	follow := exec.CommandContext(ctx, clustertest.Client(t), append([]string{"follow", "--addr", node.Addr()}, old.follow...)...)
-	follow.Stdout = &following
-	follow.Stderr = &following
+	follow.Stdout = &followOutput
+	follow.Stderr = &followOutput
 	if err := follow.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -202,23 +202,23 @@ func switchUnderLoad(t *testing.T, old oldWorld) {
 	}
 	for begin := time.Now(); len(vega.Keys(ctx, "vegadb:follow:*").Val()) < states; time.Sleep(50 * time.Millisecond) {
 		if time.Since(begin) > time.Minute {
-			t.Fatalf("the initial copy did not finish within a minute: %s", following.String())
+			t.Fatalf("the initial copy did not finish within a minute: %s", followOutput.String())
 		}
 	}
 	time.Sleep(2 * time.Second) // let the follower replicate some writes
-	change, err := exec.CommandContext(ctx, clustertest.Client(t), append([]string{"follow", "--switch", "--addr", node.Addr()}, old.follow...)...).CombinedOutput()
+	switchOutput, err := exec.CommandContext(ctx, clustertest.Client(t), append([]string{"follow", "--switch", "--addr", node.Addr()}, old.follow...)...).CombinedOutput()
 	if err != nil {
-		t.Fatalf("follow --switch failed with %v: %s\nthe follower printed:\n%s", err, change, following.String())
+		t.Fatalf("follow --switch failed with %v: %s\nthe follower printed:\n%s", err, switchOutput, followOutput.String())
 	}
-	t.Logf("%s", strings.SplitN(string(change), "\n", 2)[0])
+	t.Logf("%s", strings.SplitN(string(switchOutput), "\n", 2)[0])
 	time.Sleep(time.Second) // let the clients write to VegaDB
 	stop.Store(true)
-	until.Close()
-	all := []written{<-counted, {}}
+	stdin.Close()
+	reports := []writerReport{<-counted, {}}
 	if err := js.Wait(); err != nil {
 		t.Fatalf("the ioredis writer failed: %v: %s", err, errs.String())
 	}
-	if err := json.Unmarshal(out.Bytes(), &all[1]); err != nil {
+	if err := json.Unmarshal(out.Bytes(), &reports[1]); err != nil {
 		t.Fatal(err)
 	}
 	for i, prefix := range []string{"go-redis", "ioredis"} {
@@ -230,7 +230,7 @@ func switchUnderLoad(t *testing.T, old oldWorld) {
 			}
 			sum += n
 		}
-		w := all[i]
+		w := reports[i]
 		t.Logf("%s: %d increments, the switch took %d ms", prefix, w.Written, w.Gap)
 		if sum != w.Written || !w.Moved || w.Gap >= 1000 {
 			t.Errorf("%s: the counters add up to %d and the writer reported %+v; want equal counts and a "+
@@ -249,14 +249,14 @@ func marshal(t *testing.T, v any) string {
 
 // increment increments counters with go-redis until stop is set. It writes to the old server until
 // that server rejects writes, and then switches to next.
-func increment(t *testing.T, old, next goredis.UniversalClient, stop *atomic.Bool) (w written) {
+func increment(t *testing.T, old, next goredis.UniversalClient, stop *atomic.Bool) (w writerReport) {
 	defer old.Close()
 	var mu sync.Mutex // guards w, last and arrived
 	last := time.Now()
 	arrived := false
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	for loop := range 8 {
-		all.Go(func() {
+		wg.Go(func() {
 			client := old
 			for i := 0; !stop.Load(); i++ {
 				err := client.Incr(context.Background(), fmt.Sprintf("go-redis:%d:%d", loop, i%100)).Err()
@@ -280,6 +280,6 @@ func increment(t *testing.T, old, next goredis.UniversalClient, stop *atomic.Boo
 			}
 		})
 	}
-	all.Wait()
+	wg.Wait()
 	return w
 }

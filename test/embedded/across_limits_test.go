@@ -84,7 +84,7 @@ func dialWithLongTimeout(t *testing.T, addr string) *redis.Client {
 
 // tag returns the hash tag for the node at the given offset from the coordinator. Offset 0 is the
 // coordinator itself.
-func (c *sharded) tag(after int) string { return c.tags[(c.coordinator+after)%len(c.tags)] }
+func (c *sharded) tag(offset int) string { return c.tags[(c.coordinator+offset)%len(c.tags)] }
 
 // The test runs the same scripts on a cluster and on a single node, and compares the replies and
 // the final data. In the command templates, "@" is replaced by the coordinator's hash tag, "%" and
@@ -94,10 +94,10 @@ func TestAcrossPartitions_LargeValuesWithoutAReplicaBehaveAsOnOneNode(t *testing
 	bubble.Test(t, func(t *testing.T) {
 		ctx := t.Context()
 		c := startSharded(t, 3)
-		one := startSharded(t, 1).proxy
-		both := func(args ...any) any {
+		single := startSharded(t, 1).proxy
+		doOnBoth := func(args ...any) any {
 			t.Helper()
-			want, wantErr := one.Do(ctx, args...).Result()
+			want, wantErr := single.Do(ctx, args...).Result()
 			got, gotErr := c.proxy.Do(ctx, args...).Result()
 			if !reflect.DeepEqual(got, want) || fmt.Sprint(gotErr) != fmt.Sprint(wantErr) {
 				t.Fatalf("%.60q = %.2000s, %v; want %.2000s, %v", args, fmt.Sprint(got), gotErr, fmt.Sprint(want), wantErr)
@@ -117,7 +117,7 @@ func TestAcrossPartitions_LargeValuesWithoutAReplicaBehaveAsOnOneNode(t *testing
 		for _, tag := range []string{c.tag(1), c.tag(2)} {
 			own := []string{tag + "list", tag + "zset", tag + "hash", tag + "set", tag + "text"}
 			for from := 0; from < 2500; from += 500 {
-				if both("EVAL", fill, 5, own[0], own[1], own[2], own[3], own[4], from) != int64(900003) {
+				if doOnBoth("EVAL", fill, 5, own[0], own[1], own[2], own[3], own[4], from) != int64(900003) {
 					t.Fatal("the fill script did not return the expected length 900003")
 				}
 			}
@@ -159,20 +159,20 @@ func TestAcrossPartitions_LargeValuesWithoutAReplicaBehaveAsOnOneNode(t *testing
 				}
 				args = append(args, names.Replace(line))
 			}
-			both(args...)
+			doOnBoth(args...)
 		}
 		for _, key := range append(keys, names.Replace("@small"), names.Replace("%little")) {
-			switch kind := one.Type(ctx, key).Val(); kind {
+			switch kind := single.Type(ctx, key).Val(); kind {
 			case "list":
-				both("LRANGE", key, 0, -1)
+				doOnBoth("LRANGE", key, 0, -1)
 			case "zset":
-				both("ZRANGE", key, 0, -1, "WITHSCORES")
+				doOnBoth("ZRANGE", key, 0, -1, "WITHSCORES")
 			case "hash":
-				both("HGETALL", key)
+				doOnBoth("HGETALL", key)
 			case "set":
-				both("SMEMBERS", key)
+				doOnBoth("SMEMBERS", key)
 			default:
-				both("GET", key)
+				doOnBoth("GET", key)
 			}
 		}
 	})
@@ -208,33 +208,33 @@ func TestAcrossPartitions_APartitionWithoutALeaderFailsOnlyItsRequests(t *testin
 	bubble.Test(t, func(t *testing.T) {
 		ctx := t.Context()
 		c := startSharded(t, 3)
-		here := c.tag(0) + "k"
-		there := c.tag(1) + "k"
-		lost := c.tag(2) + "k"
-		if err := c.proxy.MSet(ctx, here, 1, there, 1, lost, 1).Err(); err != nil {
+		localKey := c.tag(0) + "k"
+		remoteKey := c.tag(1) + "k"
+		lostKey := c.tag(2) + "k"
+		if err := c.proxy.MSet(ctx, localKey, 1, remoteKey, 1, lostKey, 1).Err(); err != nil {
 			t.Fatal(err)
 		}
-		c.proxy.MGet(ctx, here, there, lost) // waits until the MSET has finished on all partitions
+		c.proxy.MGet(ctx, localKey, remoteKey, lostKey) // waits until the MSET has finished on all partitions
 		other := dialWithLongTimeout(t, c.Addrs()[(c.coordinator+1)%3])
 		if err := c.Stop(ctx, (c.coordinator+2)%3); err != nil {
 			t.Fatal(err)
 		}
-		name := regexp.MustCompile(fmt.Sprintf(`^CLUSTERDOWN .*partition %d\b`, ring.Even(6).Of([]byte(lost))))
+		wantErr := regexp.MustCompile(fmt.Sprintf(`^CLUSTERDOWN .*partition %d\b`, ring.Even(6).Of([]byte(lostKey))))
 		var rejected sync.WaitGroup
 		for _, port := range []*redis.Client{c.proxy, other} {
-			for _, args := range [][]any{{"MSET", here + "2", 2, lost, 2}, {"MGET", here + "2", lost}} {
+			for _, args := range [][]any{{"MSET", localKey + "2", 2, lostKey, 2}, {"MGET", localKey + "2", lostKey}} {
 				rejected.Go(func() {
 					// On a stalling machine, the deadline can expire before the rejection arrives,
 					// so retry.
 					var err error
 					for range 10 {
 						err = port.Do(ctx, args...).Err()
-						if err == nil || name.MatchString(err.Error()) {
+						if err == nil || wantErr.MatchString(err.Error()) {
 							break
 						}
 						t.Logf("%q: %v", args, err)
 					}
-					if err == nil || !name.MatchString(err.Error()) {
+					if err == nil || !wantErr.MatchString(err.Error()) {
 						t.Errorf("%q returned %v, want CLUSTERDOWN naming the leaderless partition", args, err)
 					}
 				})
@@ -242,12 +242,12 @@ func TestAcrossPartitions_APartitionWithoutALeaderFailsOnlyItsRequests(t *testin
 		}
 		defer rejected.Wait()
 		for served := range 10 {
-			if err := c.proxy.MSet(ctx, here, served, there, served).Err(); err != nil {
+			if err := c.proxy.MSet(ctx, localKey, served, remoteKey, served).Err(); err != nil {
 				t.Fatal(err)
 			}
 		}
 		rejected.Wait()
-		if n, err := c.proxy.Exists(ctx, here+"2").Result(); n != 0 || err != nil {
+		if n, err := c.proxy.Exists(ctx, localKey+"2").Result(); n != 0 || err != nil {
 			t.Fatalf("EXISTS after the rejected MSET = %d, %v; want 0", n, err)
 		}
 	})
@@ -311,11 +311,11 @@ func TestAcrossPartitions_AnEndlessScriptDelaysOnlyItsKeys(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		ctx := t.Context()
 		c := startSharded(t, 2, withSlowScriptLog)
-		ended := make(chan error, 1)
+		done := make(chan error, 1)
 		go func() {
 			const endless = `redis.call('SET', KEYS[1], 1) redis.call('SET', KEYS[2], 1)
 				while true do redis.log(redis.LOG_WARNING, 'working') end`
-			ended <- c.proxy.Eval(ctx, endless, []string{c.tag(0) + "a", c.tag(1) + "a"}).Err()
+			done <- c.proxy.Eval(ctx, endless, []string{c.tag(0) + "a", c.tag(1) + "a"}).Err()
 		}()
 		for began := time.Now(); ; {
 			if err := c.proxy.MSet(ctx, c.tag(0)+"b", 1, c.tag(1)+"b", 1).Err(); err != nil {
@@ -324,12 +324,12 @@ func TestAcrossPartitions_AnEndlessScriptDelaysOnlyItsKeys(t *testing.T) {
 			if time.Since(began) > 300*time.Millisecond && c.proxy.ScriptKill(ctx).Err() == nil {
 				break // the script was still running during the last MSET
 			}
-			if len(ended) > 0 {
+			if len(done) > 0 {
 				t.Fatalf("the script finished before it was killed, so it must have blocked the "+
-					"other requests: %v", <-ended)
+					"other requests: %v", <-done)
 			}
 		}
-		if err := <-ended; err == nil || c.proxy.Exists(ctx, c.tag(0)+"a", c.tag(1)+"a").Val() != 0 {
+		if err := <-done; err == nil || c.proxy.Exists(ctx, c.tag(0)+"a", c.tag(1)+"a").Val() != 0 {
 			t.Errorf("the killed script returned %v, want an error and no keys written", err)
 		}
 	})

@@ -31,7 +31,7 @@ import (
 // inEachPlacement runs test in three configurations: with all leaders on one node, with leaders
 // spread across the nodes, and with two replicas per partition, so that no node holds every
 // partition.
-func inEachPlacement(t *testing.T, test func(t *testing.T, z *zones)) {
+func inEachPlacement(t *testing.T, test func(t *testing.T, z *zonedCluster)) {
 	t.Parallel()
 	for _, placement := range []struct {
 		leaders  string
@@ -40,7 +40,7 @@ func inEachPlacement(t *testing.T, test func(t *testing.T, z *zones)) {
 		t.Run(fmt.Sprint("leaders ", placement.leaders, ", replicas ", placement.replicas), func(t *testing.T) {
 			onMachines(t, func(t *testing.T, m *machines) {
 				m.adjust = func(_ int, c *vegadb.Config) { c.Replicas = placement.replicas }
-				z := newZones(m)
+				z := newZonedCluster(m)
 				m.placeLeaders(placement.leaders)
 				test(t, z)
 			})
@@ -66,7 +66,7 @@ func (m *machines) placeLeaders(value string) {
 
 func TestReadAcross_NeitherRetriesNorBlocksWritersOfOneBusyPartition(t *testing.T) {
 	const getUndeclared = `EVAL_RO "return {redis.call('GET', KEYS[1]), redis.call('GET', ARGV[1])}" 1 $a $x`
-	inEachPlacement(t, func(t *testing.T, z *zones) {
+	inEachPlacement(t, func(t *testing.T, z *zonedCluster) {
 		for write, reads := range map[string][]string{
 			"INCR $x":                    {"MGET $a $x $y $y:absent", "MULTI; GET $a; GET $x; EXEC", getUndeclared},
 			"SET $x 1 EX 100":            {"EXISTS $a $x"},
@@ -84,7 +84,7 @@ func TestReadAcross_NeitherRetriesNorBlocksWritersOfOneBusyPartition(t *testing.
 					}
 				}
 			}
-			if got := tripsIn(stop()); got > 2 {
+			if got := toRoundTrips(stop()); got > 2 {
 				t.Errorf("%s took %d round trips with concurrent readers, want at most 2", write, got)
 			}
 		}
@@ -94,14 +94,14 @@ func TestReadAcross_NeitherRetriesNorBlocksWritersOfOneBusyPartition(t *testing.
 func TestReadAcross_NeedsNoReservationIfOneNodeLeadsAllBusyPartitions(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		m.adjust = func(_ int, c *vegadb.Config) { c.ReadConsistency = "lease" }
-		z := newZones(m)
+		z := newZonedCluster(m)
 		stop := z.repeat("INCR $a; INCR $x; INCR $y")
 		for _, server := range z.servers {
 			if got := z.measure(server, []string{"MGET $a $x $y"}); got > 3 {
 				t.Errorf("MGET at %s took %d round trips, want at most 3", server, got)
 			}
 		}
-		if got := tripsIn(stop()); got > 1 {
+		if got := toRoundTrips(stop()); got > 1 {
 			t.Errorf("INCR took %d round trips with concurrent readers, want 1", got)
 		}
 	})
@@ -111,7 +111,7 @@ func TestReadAcross_NeedsNoReservationIfOneNodeLeadsAllBusyPartitions(t *testing
 // read must return a state that could have been current while the read was running. The link
 // latencies keep changing, so that the replicas on a node lag by different amounts.
 func TestReadAcross_ReturnsAConsistentSnapshot(t *testing.T) {
-	inEachPlacement(t, func(t *testing.T, z *zones) {
+	inEachPlacement(t, func(t *testing.T, z *zonedCluster) {
 		rng := rand.New(rand.NewPCG(suite.Seed(t), 0))
 		keys := strings.Fields(z.keys.Replace("$a $b $x $y"))
 		z.send(resptest.Dial(t, z.servers[0]), "DEL $a $b $x $y")

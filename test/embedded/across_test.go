@@ -56,13 +56,13 @@ func keyInPartition(prefix string, partition int) string {
 // expand replaces the key placeholders in line. $a through $d are keys in four different
 // partitions, and $A is in the same partition as $a but in a different slot. $* is a pattern that
 // matches all of these keys.
-func (s *spread) with(line string) string { return s.keys.Replace(line) }
+func (s *spread) expand(line string) string { return s.keys.Replace(line) }
 
 // expect takes alternating commands and expected replies, and checks each pair on c.
 func (s *spread) expect(c *resptest.Client, steps ...string) {
 	s.Helper()
 	for step := range slices.Chunk(steps, 2) {
-		c.WantWords(s.with(step[1]), s.with(step[0]))
+		c.WantWords(s.expand(step[1]), s.expand(step[0]))
 	}
 }
 
@@ -213,7 +213,7 @@ func testScriptOrderAcross(s *spread) {
 		if i%10 == 3 {
 			first = "redis.call('INCR', ARGV[2])"
 		}
-		lines = append(lines, s.with(fmt.Sprintf(push, first, "$*", i)))
+		lines = append(lines, s.expand(fmt.Sprintf(push, first, "$*", i)))
 	}
 	s.c.SendAll(lines...)
 	for i := range lines {
@@ -244,39 +244,39 @@ func testBlockingAcross(s *spread) {
 		{"XREAD BLOCK 0 STREAMS $a $b $ $", 2, "XADD $b 1-1 f v", "1-1", "$b 1-1 f v"},
 	} {
 		s.awaitWaiters(0)
-		s.c.Send(s.with(test.waits))
+		s.c.Send(s.expand(test.waits))
 		s.awaitWaiters(test.keys)
 		s.expect(s.other, test.then, test.thenReply)
-		s.c.WantMessages(s.with(test.want))
+		s.c.WantMessages(s.expand(test.want))
 	}
 	s.expect(s.other, "XGROUP CREATE $a g $ MKSTREAM", "OK", "XGROUP CREATE $b g $", "OK")
 	s.awaitWaiters(0)
-	s.c.Send(s.with("XREADGROUP GROUP g me BLOCK 0 STREAMS $a $b > >"))
+	s.c.Send(s.expand("XREADGROUP GROUP g me BLOCK 0 STREAMS $a $b > >"))
 	s.awaitWaiters(2)
 	s.expect(s.other, "XADD $b 2-1 f v", "2-1")
-	s.c.WantMessages(s.with("$b 2-1 f v"))
+	s.c.WantMessages(s.expand("$b 2-1 f v"))
 }
 
 // Several workers pop from three lists with a timeout. Every pushed element must be received
 // exactly once.
 func testNoElementLostAcross(s *spread) {
-	const workers, each = 4, 10
+	const workers, perWorker = 4, 10
 	popped := make([][]string, workers)
 	var work sync.WaitGroup
 	for i := range workers {
 		worker := dialRESP3(s.T, s.addr)
 		work.Go(func() {
-			for len(popped[i]) < each {
+			for len(popped[i]) < perWorker {
 				// The short timeout makes timeouts race with arriving elements.
-				if reply := worker.Words(s.with("BLPOP $a $b $c 0.005")); reply != "nil" {
+				if reply := worker.Words(s.expand("BLPOP $a $b $c 0.005")); reply != "nil" {
 					popped[i] = append(popped[i], reply)
 				}
 			}
 		})
 	}
 	var want []string
-	for i := range workers * each {
-		want = append(want, s.with(fmt.Sprintf("$%c %d", 'a'+i%3, i)))
+	for i := range workers * perWorker {
+		want = append(want, s.expand(fmt.Sprintf("$%c %d", 'a'+i%3, i)))
 		s.other.Words("RPUSH " + want[i])
 	}
 	work.Wait()
@@ -291,7 +291,7 @@ func testTrackingAcross(s *spread) {
 	s.expect(s.other, "MSET $d 1 $b 1", "OK")
 	suite.EventuallySucceeds(s.T, func() error {
 		s.c.Words("PING")
-		if !slices.Contains(s.c.Pushes, s.with("invalidate $b")) && !slices.Contains(s.c.Pushes, "invalidate nil") {
+		if !slices.Contains(s.c.Pushes, s.expand("invalidate $b")) && !slices.Contains(s.c.Pushes, "invalidate nil") {
 			return fmt.Errorf("pushes = %q, want an invalidation", s.c.Pushes)
 		}
 		return nil
@@ -306,11 +306,11 @@ func testAtomicReadsAcross(s *spread) {
 	defer work.Wait()
 	work.Go(func() {
 		for i := 1; i <= writes; i++ {
-			s.other.Words(s.with(fmt.Sprintf("MSET $a %d $b %[1]d $d %[1]d", i)))
+			s.other.Words(s.expand(fmt.Sprintf("MSET $a %d $b %[1]d $d %[1]d", i)))
 		}
 	})
 	for last := ""; last != strconv.Itoa(writes); {
-		values := strings.Fields(s.c.Words(s.with("MGET $a $b $d")))
+		values := strings.Fields(s.c.Words(s.expand("MGET $a $b $d")))
 		if last = values[0]; len(values) != 3 || len(slices.Compact(slices.Clone(values))) != 1 {
 			s.Fatalf("MGET = %q, want three equal values", values)
 		}
@@ -324,10 +324,10 @@ func testGoClientAcross(s *spread) {
 		s.Fatal(err)
 	}
 	defer db.Close()
-	a := s.with("$a")
-	b := s.with("$b")
-	c := s.with("$c")
-	d := s.with("$d")
+	a := s.expand("$a")
+	b := s.expand("$b")
+	c := s.expand("$c")
+	d := s.expand("$d")
 	check := func(got any, err error) func(want string) {
 		return func(want string) {
 			s.Helper()

@@ -73,7 +73,7 @@ type breakable struct {
 
 type breakableListener struct {
 	net.Listener
-	of *breakable
+	owner *breakable
 }
 
 func (b *breakable) Listen(address string, keepAlive net.KeepAliveConfig) (net.Listener, error) {
@@ -84,15 +84,15 @@ func (b *breakable) Listen(address string, keepAlive net.KeepAliveConfig) (net.L
 func (l breakableListener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
 	if err == nil {
-		l.of.mu.Lock()
-		defer l.of.mu.Unlock()
-		l.of.accepted = append(l.of.accepted, conn)
+		l.owner.mu.Lock()
+		defer l.owner.mu.Unlock()
+		l.owner.accepted = append(l.owner.accepted, conn)
 	}
 	return conn, err
 }
 
 // closeConns closes all connections that were accepted on addr.
-func (b *breakable) cut(addr string) {
+func (b *breakable) closeConns(addr string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, conn := range b.accepted {
@@ -109,10 +109,10 @@ func TestClientTracking_CachesAreNotStaleAfterAFault(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		const keys = 24
-		wires := &breakable{Network: bubble.Network(t)}
+		faultyNet := &breakable{Network: bubble.Network(t)}
 		cluster := vegadbtest.StartCluster(t, 3, func(cfg *vegadb.Config) {
 			cfg.Partitions = 3
-			cfg.Machine = &node.Machine{Network: wires}
+			cfg.Machine = &node.Machine{Network: faultyNet}
 		})
 		db := inprocess.Open(t, client.Options{Addresses: cluster.Addrs()})
 		var caches []*cache
@@ -141,9 +141,9 @@ func TestClientTracking_CachesAreNotStaleAfterAFault(t *testing.T) {
 			{"lost connections", func() {
 				for i, n := range cluster.Nodes() {
 					if i > 0 { // the caches are connected to the first node
-						wires.cut(n.Addr())
+						faultyNet.closeConns(n.Addr())
 					}
-					wires.cut(n.PeerAddr())
+					faultyNet.closeConns(n.PeerAddr())
 				}
 			}},
 			{"a failover", func() { cluster.Stop(context.Background(), 1) }},

@@ -229,24 +229,24 @@ func TestClientTracking_OwnWriteIsInvalidatedOnceBeforeTheNextReply(t *testing.T
 			for mode, want := range map[string]int{"": 1, "OPTIN": 1, "BCAST PREFIX @k": 1, "NOLOOP": 0} {
 				for _, write := range ownWrites {
 					round++
-					named := strings.NewReplacer("@", fmt.Sprint("own", round)).Replace
-					writer.Words(named("RPUSH @k a"))
-					writer.Words(named("RPUSH @source b"))
+					expand := strings.NewReplacer("@", fmt.Sprint("own", round)).Replace
+					writer.Words(expand("RPUSH @k a"))
+					writer.Words(expand("RPUSH @source b"))
 					// Let the writes reach all nodes. The clock is simulated.
 					time.Sleep(50 * time.Millisecond)
-					c := dialRESP3(t, addr, named("CLIENT TRACKING ON "+mode))
+					c := dialRESP3(t, addr, expand("CLIENT TRACKING ON "+mode))
 					if mode == "OPTIN" {
 						c.Words("CLIENT CACHING YES")
 					}
-					c.Words(named("EXISTS @k"))
-					c.Send(named(write + "\r\nGET @other\r\nGET @last\r\nECHO end"))
+					c.Words(expand("EXISTS @k"))
+					c.Send(expand(write + "\r\nGET @other\r\nGET @last\r\nECHO end"))
 					got := c.Until("end")
-					own := named("invalidate @k")
-					if at := slices.Index(got, own); want > 0 && (at < 1 || at != len(got)-3) {
+					invalidation := expand("invalidate @k")
+					if at := slices.Index(got, invalidation); want > 0 && (at < 1 || at != len(got)-3) {
 						t.Errorf("%s, mode %q: received %q, want the invalidation between the write's "+
 							"reply and the next reply", write, mode, got)
 					}
-					c.Words(named("EXISTS @k"))
+					c.Words(expand("EXISTS @k"))
 					// Let the change itself arrive, in case it causes a second invalidation.
 					time.Sleep(50 * time.Millisecond)
 					c.Words("PING")

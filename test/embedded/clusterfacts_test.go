@@ -35,8 +35,8 @@ func TestFacts_ReflectClientActivityInACluster(t *testing.T) {
 				}
 			}
 		}
-		const each = 20
-		for range each {
+		const readsPerLevel = 20
+		for range readsPerLevel {
 			for _, option := range []client.Option{
 				client.WithConsistency(client.Linearizable), client.WithConsistency(client.Lease), client.WithConsistency(client.SessionReads),
 				client.WithMaxStaleness(time.Minute), client.WithConsistency(client.LocalReads),
@@ -48,7 +48,7 @@ func TestFacts_ReflectClientActivityInACluster(t *testing.T) {
 		}
 		var problem string
 		for deadline := time.Now().Add(30 * time.Second); ; {
-			problem = cmp.Or(statsMismatch(c, each), missingInInfo(redisInfo(t, c.Addrs()[0])))
+			problem = cmp.Or(statsMismatch(c, readsPerLevel), missingInInfo(redisInfo(t, c.Addrs()[0])))
 			if problem == "" || time.Now().After(deadline) {
 				break
 			}
@@ -78,7 +78,7 @@ func missingInInfo(info string) string {
 // statsMismatch describes the first statistic that does not have its expected value after minReads
 // reads at each consistency level, or returns "". The caller must retry, because the statistics lag
 // slightly.
-func statsMismatch(c *vegadb.DevCluster, each uint64) string {
+func statsMismatch(c *vegadb.DevCluster, minReads uint64) string {
 	reads := map[string]uint64{}
 	hits := uint64(0)
 	sessions := int64(0)
@@ -98,8 +98,8 @@ func statsMismatch(c *vegadb.DevCluster, each uint64) string {
 		leaders += f.Cluster.Raft.Leaders
 	}
 	for level, n := range reads {
-		if n < each { // retried reads can make n larger
-			return fmt.Sprintf("%d reads at level %s, want %d", n, level, each)
+		if n < minReads { // retried reads can make n larger
+			return fmt.Sprintf("%d reads at level %s, want %d", n, level, minReads)
 		}
 	}
 	// There is one Raft leader for each partition, plus one for the meta group.

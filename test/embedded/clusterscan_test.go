@@ -57,7 +57,7 @@ func TestClusterScan_FindsEveryKeyEvenDuringASplit(t *testing.T) {
 		}); err != nil {
 			t.Fatal(err)
 		}
-		nothing := func(int) {}
+		noop := func(int) {}
 		for _, test := range []struct {
 			options []any
 			want    int
@@ -65,7 +65,7 @@ func TestClusterScan_FindsEveryKeyEvenDuringASplit(t *testing.T) {
 			{[]any{"COUNT", 50}, keys}, {[]any{"SLOT", 15495, "MATCH", "*}*"}, 2}, {[]any{"MATCH", "{a}*"}, 2},
 			{[]any{"TYPE", "set", "COUNT", 1000}, 1}, {[]any{"SLOT", 1, "MATCH", "{a}*"}, 0},
 		} {
-			if found := clusterScan(t, c, nothing, test.options...); len(found) != test.want {
+			if found := clusterScan(t, c, noop, test.options...); len(found) != test.want {
 				t.Errorf("CLUSTERSCAN %v found %d keys, want %d", test.options, len(found), test.want)
 			}
 		}

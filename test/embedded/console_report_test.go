@@ -36,7 +36,7 @@ import (
 // and "shop" may read only the keys shop:*.
 
 // pollUntil polls path until the decoded JSON response satisfies done, and returns that response.
-func until[T any](b *browser, path string, done func(reply T) bool) T {
+func pollUntil[T any](b *browser, path string, done func(reply T) bool) T {
 	b.t.Helper()
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
@@ -80,7 +80,7 @@ func TestConsole_NodeReportsCountEachClientCallOnce(t *testing.T) {
 			t.Fatal("INCR on a non-numeric value succeeded, want an error")
 		}
 		done := time.Now().UnixMilli() + 1
-		live := until(b, "/console/live", func(live console.Live) bool {
+		live := pollUntil(b, "/console/live", func(live console.Live) bool {
 			fresh := 0
 			for _, r := range live.Reports {
 				if len(r.Samples) > 0 && r.Samples[len(r.Samples)-1].At > done {
@@ -122,7 +122,7 @@ func TestConsole_OnlyAdministratorsSeeWhoHasSentACommand(t *testing.T) {
 	b.run("CONFIG SET slowlog-max-len 7")
 	// Each expected value is the event's subject, its user, and whether it has a client address.
 	for user, want := range map[string]string{"ann": "slowlog-max-len ann true", "wes": "  false"} {
-		live := until(b.as(user), "/console/live", func(console.Live) bool { return true })
+		live := pollUntil(b.as(user), "/console/live", func(console.Live) bool { return true })
 		events := live.Reports[live.Facts.Node.NodeID].Events
 		i := slices.IndexFunc(events, func(e metrics.Event) bool { return e.Text == "config|set" })
 		if i < 0 || fmt.Sprintf("%s %s %t", events[i].Subject, events[i].User, events[i].Remote != "") != want {
@@ -133,7 +133,7 @@ func TestConsole_OnlyAdministratorsSeeWhoHasSentACommand(t *testing.T) {
 
 // slowKeys returns the keys of the slow log entries for the given command, newest first.
 func (b *browser) slowKeys(command string) (keys []string) {
-	for _, r := range until(b, "/console/slow", func(wire.SlowRequests) bool { return true }).Requests {
+	for _, r := range pollUntil(b, "/console/slow", func(wire.SlowRequests) bool { return true }).Requests {
 		names := ""
 		for _, key := range r.Keys {
 			names += key.Name
@@ -162,8 +162,8 @@ func TestConsole_SlowLogShowsOnlyKeysThatTheUserMayRead(t *testing.T) {
 		}
 	}
 	b.run(fmt.Sprintf("EVAL %q 1 own %d", script, steps))
-	cut := long[:128] + "…"
-	for user, want := range map[string][]string{"ann": {"", "secret", cut}, "shop": {"", "", cut}, "rea": nil} {
+	truncated := long[:128] + "…"
+	for user, want := range map[string][]string{"ann": {"", "secret", truncated}, "shop": {"", "", truncated}, "rea": nil} {
 		if keys := b.as(user).slowKeys("eval"); !slices.Equal(keys, want) {
 			t.Errorf("%s sees %q, want %q", user, keys, want)
 		}
@@ -215,14 +215,14 @@ func TestConsole_IsServedOverHTTPSWithoutAClientCertificate(t *testing.T) {
 		t.Fatal(err)
 	}
 	secure := http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true}}
-	for start, want := range map[string]int{"https://rea:rea@": 200, "https://": 401, "http://rea:rea@": 400} {
-		response, err := secure.Get(start + b.node.AdminAddr() + "/console/live")
+	for urlPrefix, want := range map[string]int{"https://rea:rea@": 200, "https://": 401, "http://rea:rea@": 400} {
+		response, err := secure.Get(urlPrefix + b.node.AdminAddr() + "/console/live")
 		if err != nil {
 			t.Fatal(err)
 		}
 		response.Body.Close()
 		if response.StatusCode != want {
-			t.Errorf("GET with the URL prefix %s: status %d, want %d", start, response.StatusCode, want)
+			t.Errorf("GET with the URL prefix %s: status %d, want %d", urlPrefix, response.StatusCode, want)
 		}
 	}
 }

@@ -248,7 +248,7 @@ func TestConsole_KeysAreFoundByPatternWithTheirExpiryAndSize(t *testing.T) {
 		}
 		return reply.Keys, reply.Cursor
 	}
-	all := func(b *browser, pattern string) map[string]console.Key {
+	findAll := func(b *browser, pattern string) map[string]console.Key {
 		t.Helper()
 		found := map[string]console.Key{}
 		cursor := ""
@@ -263,21 +263,21 @@ func TestConsole_KeysAreFoundByPatternWithTheirExpiryAndSize(t *testing.T) {
 		}
 		return found
 	}
-	shop := all(b, "shop:*")
+	shop := findAll(b, "shop:*")
 	if k := shop["shop:1"]; len(shop) != 2 || k.Type != "string" || k.Size != 5 || k.TTL <= 0 || k.TTL > 100_000 {
 		t.Errorf("the keys shop:* are %+v, want two, and shop:1 as a string of 5 bytes with an expiry", shop)
 	}
 	if k := shop["shop:\x00\xff"]; k.Name != `"shop:\x00\xff"` || k.TTL != -1 {
 		t.Errorf("the binary key is listed as %+v, want a quoted name and no expiry", k)
 	}
-	if some := all(b, "o*:1?"); len(some) != 10 {
-		t.Errorf("the keys o*:1? are %+v, want ten", some)
+	if matched := findAll(b, "o*:1?"); len(matched) != 10 {
+		t.Errorf("the keys o*:1? are %+v, want ten", matched)
 	}
-	if every := all(b, ""); len(every) != 303 {
-		t.Errorf("an empty pattern found %d keys, want 303", len(every))
+	if allKeys := findAll(b, ""); len(allKeys) != 303 {
+		t.Errorf("an empty pattern found %d keys, want 303", len(allKeys))
 	}
-	if own := all(b.as("shop"), ""); len(own) != 2 {
-		t.Errorf("the user restricted to shop:* sees %+v, want two keys", own)
+	if visible := findAll(b.as("shop"), ""); len(visible) != 2 {
+		t.Errorf("the user restricted to shop:* sees %+v, want two keys", visible)
 	}
 }
 

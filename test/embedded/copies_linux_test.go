@@ -91,9 +91,9 @@ func TestSmallChange_CostsTheSameForALargeValueOfEveryType(t *testing.T) {
 			}
 		}
 	}
-	roomy := func(c *vegadb.Config) { c.MaxValueBytes = 2 << 20 }
+	allowLargeValues := func(c *vegadb.Config) { c.MaxValueBytes = 2 << 20 }
 	bubble.Run(t, "one node", func(t *testing.T) {
-		addr := vegadbtest.Start(t, durable(t.TempDir(), "never"), roomy, withSlowKeys(t)).Addr()
+		addr := vegadbtest.Start(t, durable(t.TempDir(), "never"), allowLargeValues, withSlowKeys(t)).Addr()
 		c := dialRESP3(t, addr)
 		reader := dialRESP3(t, addr)
 		testSmallChanges(t, c, "{a}", "{b}", map[string]copyRoute{
@@ -113,7 +113,7 @@ func TestSmallChange_CostsTheSameForALargeValueOfEveryType(t *testing.T) {
 		})
 	})
 	bubble.Run(t, "three replicas", func(t *testing.T) {
-		nodes := vegadbtest.StartCluster(t, 3, roomy).Nodes()
+		nodes := vegadbtest.StartCluster(t, 3, allowLargeValues).Nodes()
 		c := dialRESP3(t, nodes[0].Addr())
 		testSmallChanges(t, c, "{a}", "{b}", map[string]copyRoute{
 			"plain":                         plainRoute(c),
@@ -124,7 +124,7 @@ func TestSmallChange_CostsTheSameForALargeValueOfEveryType(t *testing.T) {
 		})
 	})
 	bubble.Run(t, "no replica at the coordinator", func(t *testing.T) {
-		cluster := startSharded(t, 2, roomy)
+		cluster := startSharded(t, 2, allowLargeValues)
 		c := dialRESP3(t, cluster.Nodes()[cluster.coordinator].Addr())
 		other := cluster.tag(0) + "n"
 		testSmallChanges(t, c, cluster.tag(1), cluster.tag(0), map[string]copyRoute{
@@ -169,10 +169,10 @@ func testSmallChanges(t *testing.T, c *resptest.Client, tag, otherTag string, ro
 	const large, allowed = 1000, 750_000
 	number := 0
 	send := func(route copyRoute, key, lines string, numbers ...int) {
-		with := strings.NewReplacer("$k", key, "$other", otherTag+key, "$pad", strings.Repeat("x", 1000))
+		replacer := strings.NewReplacer("$k", key, "$other", otherTag+key, "$pad", strings.Repeat("x", 1000))
 		var commands [][]string
 		for _, n := range numbers {
-			numbered := strings.ReplaceAll(with.Replace(lines), "$n", fmt.Sprint(n))
+			numbered := strings.ReplaceAll(replacer.Replace(lines), "$n", fmt.Sprint(n))
 			for line := range strings.SplitSeq(numbered, ";") {
 				commands = append(commands, strings.Fields(line))
 			}
@@ -202,14 +202,14 @@ func testSmallChanges(t *testing.T, c *resptest.Client, tag, otherTag string, ro
 			}
 			// Take the minimum over several runs. A copy would show up in every run, whereas
 			// unrelated work in the process shows up only in some.
-			ofSmall := min(cost(1), cost(1))
-			ofLarge := cost(large)
-			for round := 0; round < 10 && ofLarge > ofSmall+allowed; round++ {
-				ofLarge = min(ofLarge, cost(large))
+			smallCost := min(cost(1), cost(1))
+			largeCost := cost(large)
+			for round := 0; round < 10 && largeCost > smallCost+allowed; round++ {
+				largeCost = min(largeCost, cost(large))
 			}
-			if ofLarge > ofSmall+allowed {
+			if largeCost > smallCost+allowed {
 				t.Errorf("%s, %s: large value cost %d kB, small %d kB; want similar costs",
-					group, name, ofLarge/1000, ofSmall/1000)
+					group, name, largeCost/1000, smallCost/1000)
 			}
 		}
 		for name, route := range routes {

@@ -95,12 +95,12 @@ func TestRollingRestart_CausesNoFailedRequests(t *testing.T) {
 		c := startDevCluster(t, 3)
 		db := inprocess.Open(t, client.Options{Addresses: c.Addrs()})
 		var stop atomic.Bool
-		var done atomic.Int64
-		var all sync.WaitGroup
+		var acked atomic.Int64
+		var wg sync.WaitGroup
 		for w := range suite.Size(4, 8) {
-			all.Add(1)
+			wg.Add(1)
 			go func() {
-				defer all.Done()
+				defer wg.Done()
 				for i := 0; !stop.Load(); i++ {
 					key := fmt.Sprintf("key-%d-%d", w, i%100)
 					ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -110,7 +110,7 @@ func TestRollingRestart_CausesNoFailedRequests(t *testing.T) {
 						t.Errorf("Increment(%s) failed: %v", key, err)
 						return
 					}
-					done.Add(1)
+					acked.Add(1)
 				}
 			}()
 		}
@@ -128,7 +128,7 @@ func TestRollingRestart_CausesNoFailedRequests(t *testing.T) {
 			cancel()
 		}
 		stop.Store(true)
-		all.Wait()
+		wg.Wait()
 		var sum int64
 		for w := range suite.Size(4, 8) {
 			for i := range 100 {
@@ -139,8 +139,8 @@ func TestRollingRestart_CausesNoFailedRequests(t *testing.T) {
 				sum += n
 			}
 		}
-		if sum != done.Load() {
-			t.Errorf("%d increments were acknowledged, but the counters add up to %d", done.Load(), sum)
+		if sum != acked.Load() {
+			t.Errorf("%d increments were acknowledged, but the counters add up to %d", acked.Load(), sum)
 		}
 	})
 }

@@ -54,23 +54,23 @@ func keepWriting(t *testing.T, addr string, args ...any) *atomic.Int64 {
 		cancel()
 		writers.Wait()
 	})
-	done := new(atomic.Int64)
+	succeeded := new(atomic.Int64)
 	for range 4 {
 		writers.Go(func() {
 			for ctx.Err() == nil {
 				if c.Do(ctx, args...).Err() == nil {
-					done.Add(1)
+					succeeded.Add(1)
 				}
 			}
 		})
 	}
 	suite.EventuallySucceeds(t, func() error {
-		if done.Load() < 20 {
-			return fmt.Errorf("only %d writes have succeeded, want 20", done.Load())
+		if succeeded.Load() < 20 {
+			return fmt.Errorf("only %d writes have succeeded, want 20", succeeded.Load())
 		}
 		return nil
 	})
-	return done
+	return succeeded
 }
 
 // spin is a Lua fragment that busy-waits for ARGV[1] seconds.
@@ -82,15 +82,15 @@ func TestEval_CompletesDespiteContinuousWritesToItsKeys(t *testing.T) {
 		c := longTimeoutClient(t, addr)
 		keepWriting(t, addr, "INCR", "count")
 		// The script's write is correct only if no INCR runs between its GET and its SET.
-		copies := "local n = redis.call('GET', KEYS[1]) " + spin +
+		rewriteScript := "local n = redis.call('GET', KEYS[1]) " + spin +
 			"redis.call('SET', KEYS[1], n) return redis.call('INCR', 'runs')"
 		for want := int64(1); want <= 3; want++ {
-			if runs, err := c.Eval(t.Context(), copies, []string{"count"}, 0.03).Int64(); runs != want {
+			if runs, err := c.Eval(t.Context(), rewriteScript, []string{"count"}, 0.03).Int64(); runs != want {
 				t.Fatalf("run %d of the script returned the run count %d, %v", want, runs, err)
 			}
 		}
-		reads := "local n = redis.call('GET', KEYS[1]) " + spin + "return n"
-		if err := c.EvalRO(t.Context(), reads, []string{"count"}, 0.03).Err(); err != nil {
+		readScript := "local n = redis.call('GET', KEYS[1]) " + spin + "return n"
+		if err := c.EvalRO(t.Context(), readScript, []string{"count"}, 0.03).Err(); err != nil {
 			t.Errorf("the read-only script failed: %v", err)
 		}
 	})
@@ -99,29 +99,29 @@ func TestEval_CompletesDespiteContinuousWritesToItsKeys(t *testing.T) {
 func TestEval_TakesTurnsWithOtherSlowScriptsOnABusyKey(t *testing.T) {
 	t.Parallel()
 	forNodeAndCluster(t, func(t *testing.T, addr string) {
-		const clients, most = 3, 5
+		const clients, maxRuns = 3, 5
 		c := longTimeoutClient(t, addr)
 		writes := keepWriting(t, addr, "INCR", "count")
 		source := "redis.call('GET', 'count') " + spin + "redis.call('INCR', 'count') return redis.call('INCR', KEYS[1])"
 		// Each client continues until every client has run its script twice. If scheduling is fair,
 		// no client gets far ahead.
-		var turns [clients]atomic.Int64
-		least := func() int64 { return min(turns[0].Load(), turns[1].Load(), turns[2].Load()) }
-		var all sync.WaitGroup
+		var runs [clients]atomic.Int64
+		minRuns := func() int64 { return min(runs[0].Load(), runs[1].Load(), runs[2].Load()) }
+		var wg sync.WaitGroup
 		for i := range clients {
-			all.Go(func() {
-				for least() < 2 && !t.Failed() {
+			wg.Go(func() {
+				for minRuns() < 2 && !t.Failed() {
 					n, err := c.Eval(t.Context(), source, []string{fmt.Sprint("turns:", i)}, 0.04).Int64()
-					if err != nil || n > most {
+					if err != nil || n > maxRuns {
 						t.Errorf("run %d of client %d, slowest client at %d, error %v; want no error "+
-							"and at most 5 runs", n, i, least(), err)
+							"and at most 5 runs", n, i, minRuns(), err)
 					}
-					turns[i].Store(n)
+					runs[i].Store(n)
 				}
 			})
 		}
 		before := writes.Load()
-		all.Wait()
+		wg.Wait()
 		if writes.Load() == before {
 			t.Error("the plain INCR writers made no progress while the scripts ran")
 		}
@@ -189,8 +189,8 @@ func TestEval_SlowScriptDelaysOnlyRequestsOnItsKeys(t *testing.T) {
 	t.Parallel()
 	forNodeAndCluster(t, func(t *testing.T, addr string) {
 		c := longTimeoutClient(t, addr)
-		ended := make(chan error, 1)
-		go func() { ended <- c.Eval(t.Context(), "while true do end", []string{"{lane}slow"}).Err() }()
+		done := make(chan error, 1)
+		go func() { done <- c.Eval(t.Context(), "while true do end", []string{"{lane}slow"}).Err() }()
 		// These keys share the slow script's lane, the queue in which it is executed: on a single
 		// node because of their hash tag, and in a cluster because of their partition.
 		for began := time.Now(); time.Since(began) < 300*time.Millisecond; {
@@ -215,13 +215,13 @@ func TestEval_SlowScriptDelaysOnlyRequestsOnItsKeys(t *testing.T) {
 		// blocking them.
 		suite.EventuallySucceeds(t, func() error {
 			select {
-			case err := <-ended:
+			case err := <-done:
 				t.Fatalf("the slow script finished before SCRIPT KILL: %v", err)
 			default:
 			}
 			return c.ScriptKill(t.Context()).Err()
 		})
-		if err := <-ended; err == nil || !strings.Contains(err.Error(), "killed") {
+		if err := <-done; err == nil || !strings.Contains(err.Error(), "killed") {
 			t.Errorf("the slow script returned %v, want an error that it was killed", err)
 		}
 	})

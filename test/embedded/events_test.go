@@ -97,8 +97,8 @@ func TestConfigSet_KeyspaceEventsReachANodeThatIsDown(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		there := dialRESP3(t, restarted.Addr())
-		soon(t, "notify-keyspace-events lE", func() string { return there.Words("CONFIG GET notify-keyspace-events") })
+		restartedConn := dialRESP3(t, restarted.Addr())
+		soon(t, "notify-keyspace-events lE", func() string { return restartedConn.Words("CONFIG GET notify-keyspace-events") })
 	})
 }
 

@@ -30,12 +30,12 @@ func onEachTopology(t *testing.T, test func(t *testing.T, addrs []string)) {
 		t.Run(fmt.Sprintf("%d nodes, %d partitions", size[0], size[1]), func(t *testing.T) {
 			t.Parallel()
 			bubble.Test(t, func(t *testing.T) {
-				divide := func(c *vegadb.Config) { c.Partitions = size[1] }
+				setPartitions := func(c *vegadb.Config) { c.Partitions = size[1] }
 				var addrs []string
 				if size[0] == 1 {
-					addrs = []string{vegadbtest.Start(t, divide).Addr()}
+					addrs = []string{vegadbtest.Start(t, setPartitions).Addr()}
 				} else {
-					addrs = vegadbtest.StartCluster(t, size[0], divide).Addrs()
+					addrs = vegadbtest.StartCluster(t, size[0], setPartitions).Addrs()
 				}
 				test(t, append(addrs, inprocess.StartRouter(t, addrs).Addr()))
 			})

@@ -65,16 +65,16 @@ func TestFunctions_ReachAllNodes(t *testing.T) {
 			}
 			return epoch
 		}
-		const repeats = 30
+		const reloads = 30
 		before := epoch()
-		for i := range repeats {
+		for i := range reloads {
 			if err := ports[i%len(ports)].FunctionLoadReplace(ctx, answerLibrary(n)).Err(); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if changes := epoch() - before; changes >= repeats { // leader transfers also advance the epoch
+		if changes := epoch() - before; changes >= reloads { // leader transfers also advance the epoch
 			t.Errorf("reloading an unchanged library %d times advanced the cluster epoch by %d, want no "+
-				"change per load", repeats, changes)
+				"change per load", reloads, changes)
 		}
 		if err := ports[1].FunctionLoad(ctx, "#!lua name=writes\nredis.register_function('count', function(keys) return redis.call('INCR', keys[1]) end)").Err(); err != nil {
 			t.Fatal(err)

@@ -96,15 +96,15 @@ func TestGrowth_MoreNodesThanReplicasShareTheKeys(t *testing.T) {
 		g.settle()
 		suite.EventuallySucceeds(t, func() error {
 			st := g.status()
-			all := int64(0)
+			total := int64(0)
 			for _, n := range st.Nodes {
-				if all += n.Keys; n.Leads == 0 || n.Keys < 2*keys/3*3/4 || n.Keys > 2*keys/3*5/4 {
+				if total += n.Keys; n.Leads == 0 || n.Keys < 2*keys/3*3/4 || n.Keys > 2*keys/3*5/4 {
 					return fmt.Errorf("a node leads %d partitions and holds %d keys, want an even share",
 						n.Leads, n.Keys)
 				}
 			}
-			if len(st.Partitions) != 8 || all != 2*keys {
-				return fmt.Errorf("%d partitions hold %d copies of keys, want 8 and 1600", len(st.Partitions), all)
+			if len(st.Partitions) != 8 || total != 2*keys {
+				return fmt.Errorf("%d partitions hold %d copies of keys, want 8 and 1600", len(st.Partitions), total)
 			}
 			return nil
 		})
@@ -163,11 +163,11 @@ func TestGrowth_ConnectionSurvivesNewNodesASplitAndADrain(t *testing.T) {
 		rounds := 0
 		countUntil := func(done func(wire.ClusterStatus) bool) {
 			suite.Eventually(t, "the cluster change has completed", func() bool {
-				ended := done(g.status())
+				finished := done(g.status())
 				rounds++
 				c.WantWords(fmt.Sprint(rounds), "INCR a")
 				c.WantWords(fmt.Sprint(2*rounds), `EVAL "return redis.call('GET', 'a') + redis.call('INCR', 'b')" 0`)
-				return ended
+				return finished
 			})
 		}
 		for nodes := 2; nodes <= 3; nodes++ {

@@ -54,7 +54,7 @@ func TestPush_DoesNotOvertakeEarlierWritesOfOtherKinds(t *testing.T) {
 	t.Parallel()
 	// In these templates, "#" stands for the job number and "%" for one of five queues. The last
 	// argument of each write identifies the job.
-	shapes := []string{
+	templates := []string{
 		"HSET job:# f a#;LPUSH queue a#",
 		"HSET job:# f b#;XADD stream% * f b#",
 		"ZADD index% 1 c#;LPUSH queue c#",
@@ -73,10 +73,10 @@ func TestPush_DoesNotOvertakeEarlierWritesOfOtherKinds(t *testing.T) {
 			}, "hset", "zadd", "lpush", "xadd")
 			c := dialRESP3(t, startPort(t, port, "queue", withCommands(t, table)))
 			c.Want("+OK", "SET", "large", strings.Repeat("v", 300<<10))
-			for _, shape := range shapes {
+			for _, template := range templates {
 				var lines []string
 				for i := range 60 {
-					job := strings.NewReplacer("#", fmt.Sprint(i), "%", fmt.Sprint(i%5)).Replace(shape)
+					job := strings.NewReplacer("#", fmt.Sprint(i), "%", fmt.Sprint(i%5)).Replace(template)
 					lines = append(lines, strings.Split(job, ";")...)
 				}
 				wantSuccess(t, c, lines...)

@@ -335,12 +335,12 @@ func TestReady_NewNodeStaysNewWhenItRestartsBeforeItHasItsReplicas(t *testing.T)
 	onMachines(t, func(t *testing.T, m *machines) {
 		m.form()
 		admin := inprocess.Open(t, client.Options{Addresses: []string{addrOf(0)}})
-		ask := func(op wire.AdminOp) {
+		sendAdmin := func(op wire.AdminOp) {
 			if _, err := admin.Admin(t.Context(), (&wire.AdminRequest{Op: op}).Append(nil)); err != nil {
 				t.Fatal(err)
 			}
 		}
-		ask(wire.AdminPause)
+		sendAdmin(wire.AdminPause)
 		m.wipe(2)
 		for range 2 {
 			time.Sleep(20 * time.Second)
@@ -352,7 +352,7 @@ func TestReady_NewNodeStaysNewWhenItRestartsBeforeItHasItsReplicas(t *testing.T)
 				t.Fatal(err)
 			}
 		}
-		ask(wire.AdminResume)
+		sendAdmin(wire.AdminResume)
 		m.awaitReady(2)
 	})
 }
@@ -481,19 +481,19 @@ func TestReady_RouterThatCannotReachALeaderIsNotReady(t *testing.T) {
 // PUBSUB NUMPAT is broadcast to all nodes. It must succeed on a connected node even if another node
 // is isolated, while the isolated node must close the client's connection.
 func TestBroadcast_ReadsSucceedDespiteAnUnreachableNode(t *testing.T) {
-	for silent := range 3 {
-		t.Run(fmt.Sprint(silent), func(t *testing.T) {
+	for isolated := range 3 {
+		t.Run(fmt.Sprint(isolated), func(t *testing.T) {
 			onMachines(t, func(t *testing.T, m *machines) {
 				m.form()
-				conn := resptest.Dial(t, addrOf((silent+1)%3))
+				conn := resptest.Dial(t, addrOf((isolated+1)%3))
 				conn.Do("PUBSUB", "NUMPAT") // opens the connections between the nodes
 				for other := range 3 {
-					m.setLink(hostOf(silent), hostOf(other), simnet.Path{Cut: other != silent})
+					m.setLink(hostOf(isolated), hostOf(other), simnet.Path{Cut: other != isolated})
 				}
 				if got := conn.Do("PUBSUB", "NUMPAT"); got != ":0\r\n" {
 					t.Errorf("PUBSUB NUMPAT = %q, want 0", got)
 				}
-				got := resptest.Dial(t, addrOf(silent)).Do("PUBSUB", "NUMPAT")
+				got := resptest.Dial(t, addrOf(isolated)).Do("PUBSUB", "NUMPAT")
 				if !strings.Contains(got, "closed the connection") {
 					t.Errorf("PUBSUB NUMPAT on the isolated node = %q, want a closed connection", got)
 				}

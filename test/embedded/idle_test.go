@@ -162,7 +162,7 @@ func TestIdleTime_CountsTheReadsAtEveryNodeAndRouter(t *testing.T) {
 			c.Want(resptest.Contains("idle-time on"), "EVAL", listingScript, 0, "OBJECT", "IDLETIME", "one")
 		}
 		p.setIdleTime("on")
-		askers := p.dialAll("VEGA CONSISTENCY local")
+		observers := p.dialAll("VEGA CONSISTENCY local")
 		for _, level := range []string{"linearizable", "lease", "session", "bounded 5000"} {
 			for _, c := range p.dialAll("VEGA CONSISTENCY " + level) {
 				for way := range waysToSend {
@@ -172,8 +172,8 @@ func TestIdleTime_CountsTheReadsAtEveryNodeAndRouter(t *testing.T) {
 				for way, send := range waysToSend {
 					send(c, []string{"OBJECT", "IDLETIME", way})
 					send(c, []string{"TTL", way})
-					for _, asker := range askers {
-						wantIdle(p.t, asker, way, true, "TTL", level)
+					for _, observer := range observers {
+						wantIdle(p.t, observer, way, true, "TTL", level)
 					}
 					send(c, []string{"GET", way})
 					wantIdle(p.t, c, way, false, "GET", level)
@@ -195,7 +195,7 @@ func TestIdleTime_RestartsWhenALeaderMayHaveMissedReads(t *testing.T) {
 		keepLeadersSpread(p.t, p.DevCluster)
 		keys := []string{"a", "b", "c"} // one in each partition
 		c := dialRESP3(p.t, p.addrs[0], "MSET a 1 b 1 c 1")
-		check := func(event string, least int, do func()) {
+		check := func(event string, minIdle int, do func()) {
 			time.Sleep(time.Minute)
 			readAt := time.Now()
 			for _, key := range keys {
@@ -205,8 +205,8 @@ func TestIdleTime_RestartsWhenALeaderMayHaveMissedReads(t *testing.T) {
 			time.Sleep(10 * time.Second)
 			for _, key := range keys {
 				got := c.Int("OBJECT IDLETIME", key)
-				if most := int(time.Since(readAt).Seconds()); got < least || got > most {
-					p.t.Errorf("after %s, OBJECT IDLETIME %s = %d, want %d to %d", event, key, got, least, most)
+				if maxIdle := int(time.Since(readAt).Seconds()); got < minIdle || got > maxIdle {
+					p.t.Errorf("after %s, OBJECT IDLETIME %s = %d, want %d to %d", event, key, got, minIdle, maxIdle)
 				}
 			}
 		}

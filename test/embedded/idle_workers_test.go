@@ -49,7 +49,7 @@ func onQueueServers(t *testing.T, test func(*testing.T, *queueServer)) {
 }
 
 // entriesDuring returns the number of log entries that the nodes write while work runs.
-func (s *queueServer) entriesOf(work func()) uint64 {
+func (s *queueServer) entriesDuring(work func()) uint64 {
 	count := func() (n uint64) {
 		for _, node := range s.nodes {
 			if facts := node.Facts(); facts.Cluster != nil {
@@ -92,7 +92,7 @@ func TestBlockingPop_IsNotLoggedIfItFindsNothing(t *testing.T) {
 				"XREAD BLOCK 100 STREAMS @s @t $ $", "XREADGROUP GROUP g c BLOCK 100 STREAMS @s >",
 				"XREADGROUP GROUP g c BLOCK 100 STREAMS @s @t > >",
 			} {
-				n := s.entriesOf(func() {
+				n := s.entriesDuring(func() {
 					for range 3 {
 						c.Want(nil, keys.Replace(pop))
 					}
@@ -102,7 +102,7 @@ func TestBlockingPop_IsNotLoggedIfItFindsNothing(t *testing.T) {
 				}
 			}
 			db := inprocess.Open(t, client.Options{Addresses: []string{addr}})
-			n := s.entriesOf(func() {
+			n := s.entriesDuring(func() {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 				defer cancel()
 				if element, err := db.List("jobs").PopLeft(ctx, client.WithWait()); err == nil {
@@ -162,7 +162,7 @@ func TestXAdd_WakesOnlyTheConsumersThatGetItsEntries(t *testing.T) {
 				}
 			}
 		}
-		n := s.entriesOf(func() {
+		n := s.entriesDuring(func() {
 			producer.Want("1-1", "XADD s 1-1 f v")
 			wantEntry("1-1", append(readers, inG[0], inH[0])...)
 			time.Sleep(time.Second)

@@ -153,7 +153,7 @@ func wantClientsToFailOver(t *testing.T, address string, cut func()) {
 	c.Want("-ERR No such master...", "SENTINEL MASTER mymaster")
 }
 
-func TestCutOff_NodeIsUnreadyAndDisconnectsItsClients(t *testing.T) {
+func TestIsolation_NodeIsUnreadyAndDisconnectsItsClients(t *testing.T) {
 	firewall := simnet.Path{Latency: workingLink.Latency, NoDial: true}
 	for name, c := range map[string]struct{ outgoing, incoming simnet.Path }{
 		"all packets":          {simnet.Path{Cut: true}, simnet.Path{Cut: true}},
@@ -163,43 +163,43 @@ func TestCutOff_NodeIsUnreadyAndDisconnectsItsClients(t *testing.T) {
 			onMachines(t, func(t *testing.T, m *machines) {
 				m.form()
 				m.placeLeaders("spread") // so that DBSIZE needs another node
-				sick := m.leaderOfB()
-				idle := resptest.Dial(t, addrOf(sick), "SET b 1", "VEGA CONSISTENCY local")
-				wantClientsToFailOver(t, addrOf(sick), func() { m.setLinksOf(hostOf(sick), c.outgoing, c.incoming) })
-				wantReadyFor(t, 6*time.Second, m.nodes[(sick+1)%3].State, m.nodes[(sick+2)%3].State)
-				wantUnready(t, m.nodes[sick].State(), "is isolated")
-				resptest.Dial(t, addrOf(sick), "CLIENT SETINFO LIB-NAME vega-client").Want("-...", "GET b")
+				victim := m.leaderOfB()
+				idle := resptest.Dial(t, addrOf(victim), "SET b 1", "VEGA CONSISTENCY local")
+				wantClientsToFailOver(t, addrOf(victim), func() { m.setLinksOf(hostOf(victim), c.outgoing, c.incoming) })
+				wantReadyFor(t, 6*time.Second, m.nodes[(victim+1)%3].State, m.nodes[(victim+2)%3].State)
+				wantUnready(t, m.nodes[victim].State(), "is isolated")
+				resptest.Dial(t, addrOf(victim), "CLIENT SETINFO LIB-NAME vega-client").Want("-...", "GET b")
 				idle.Want("1", "GET b")
 				idle.Want("-WRONGTYPE...", "LLEN b")
 				idle.Want("-NOQUORUM 1 usable...", "SENTINEL CKQUORUM mymaster")
 				idle.Want(resptest.Contains("is isolated"), "INFO")
 				idle.Want("-CLUSTERDOWN...", "ACL SETUSER someone")
 
-				m.setLinksOf(hostOf(sick), workingLink, workingLink)
-				m.awaitReady(sick)
+				m.setLinksOf(hostOf(victim), workingLink, workingLink)
+				m.awaitReady(victim)
 				idle.Want("+OK", "SET b 3")
 			})
 		})
 	}
 }
 
-func TestCutOff_WriteWithAnUnknownOutcomeGetsItsError(t *testing.T) {
+func TestIsolation_WriteWithAnUnknownOutcomeGetsItsError(t *testing.T) {
 	for name, distanceFromLeader := range map[string]int{"leader": 0, "follower": 1} {
 		t.Run(name, func(t *testing.T) {
 			onMachines(t, func(t *testing.T, m *machines) {
 				m.form()
-				sick := (m.leaderOfB() + distanceFromLeader) % 3
-				resptest.Dial(t, addrOf(sick), "RPUSH {b}jobs 1", "LLEN {b}jobs")
+				victim := (m.leaderOfB() + distanceFromLeader) % 3
+				resptest.Dial(t, addrOf(victim), "RPUSH {b}jobs 1", "LLEN {b}jobs")
 				time.Sleep(time.Second)
 				clients := map[string]*resptest.Client{}
 				for _, command := range []string{"INCR b", "BRPOP {b}jobs 1", "BRPOP {b}empty 1"} {
-					clients[command] = resptest.Dial(t, addrOf(sick), "GET b")
+					clients[command] = resptest.Dial(t, addrOf(victim), "GET b")
 				}
 				for i := range m.nodes {
 					// The connections stay open, so the node cannot tell which of its messages
 					// arrived.
-					if i != sick {
-						m.setLink(hostOf(sick), hostOf(i), simnet.Path{Cut: true})
+					if i != victim {
+						m.setLink(hostOf(victim), hostOf(i), simnet.Path{Cut: true})
 					}
 				}
 				for command, c := range clients {
@@ -216,7 +216,7 @@ func TestCutOff_WriteWithAnUnknownOutcomeGetsItsError(t *testing.T) {
 	}
 }
 
-func TestCutOff_RouterDisconnectsItsClients(t *testing.T) {
+func TestIsolation_RouterDisconnectsItsClients(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		m.form()
 		router := m.startRouter()
@@ -238,20 +238,20 @@ func TestReady_OtherServersStayReadyWhenOneIsUnreachable(t *testing.T) {
 		m.form()
 		router := m.startRouter()
 		for round := range 6 {
-			sick := round % 3
-			others := []string{hostOf((sick + 1) % 3), hostOf((sick + 2) % 3)}
+			victim := round % 3
+			others := []string{hostOf((victim + 1) % 3), hostOf((victim + 2) % 3)}
 			// In the later rounds, the router stays connected and still receives the isolated
 			// node's view of the cluster.
 			if round < 3 {
 				others = append(others, routerHost)
 			}
 			for _, host := range others {
-				m.setLink(hostOf(sick), host, simnet.Path{Cut: true})
+				m.setLink(hostOf(victim), host, simnet.Path{Cut: true})
 			}
-			wantReadyFor(t, 12*time.Second, m.nodes[(sick+1)%3].State, m.nodes[(sick+2)%3].State, router.State)
+			wantReadyFor(t, 12*time.Second, m.nodes[(victim+1)%3].State, m.nodes[(victim+2)%3].State, router.State)
 			resptest.Dial(t, routerAddr, "MSET a 1 b 1")
 			for _, host := range others {
-				m.setLink(hostOf(sick), host, workingLink)
+				m.setLink(hostOf(victim), host, workingLink)
 			}
 			time.Sleep(10 * time.Second)
 		}
@@ -290,22 +290,22 @@ func TestHungDisk_LeaderRepliesInTimeAndBecomesUnready(t *testing.T) {
 					c.Machine.FS = hangingDisk(&hangs[i])
 				}
 				m.form()
-				sick := m.leaderOfB()
-				hangs[sick].Store(true)
-				defer hangs[sick].Store(false)
-				c := resptest.Dial(t, addrOf(sick))
+				victim := m.leaderOfB()
+				hangs[victim].Store(true)
+				defer hangs[victim].Store(false)
+				c := resptest.Dial(t, addrOf(victim))
 				for i := range 10 {
 					c.Want(i+1, "INCR b") // the write that hits the hang is retried on the new leader
 					time.Sleep(time.Second)
 				}
 				c.SendAll("GET b", "INCR b", "PUBLISH news 1")
 				c.WantNext("10", 11, 0)
-				wantUnready(t, m.nodes[sick].State(), "disk has not responded")
-				if line := m.health(sick); !strings.HasPrefix(line, "degraded") {
+				wantUnready(t, m.nodes[victim].State(), "disk has not responded")
+				if line := m.health(victim); !strings.HasPrefix(line, "degraded") {
 					t.Errorf("status reported by the node with the hung disk = %q, want degraded", line)
 				}
-				hangs[sick].Store(false)
-				m.awaitReady(sick)
+				hangs[victim].Store(false)
+				m.awaitReady(victim)
 			})
 		})
 	}

@@ -69,11 +69,11 @@ func startError(t *testing.T, options ...func(*vegadb.Config)) string {
 
 // wantErrorText checks that the error message msg contains all of the given phrases. what describes
 // the rejected node.
-func wantErrorText(t *testing.T, what, said string, words ...string) {
+func wantErrorText(t *testing.T, what, msg string, phrases ...string) {
 	t.Helper()
-	for _, word := range words {
-		if !strings.Contains(said, word) {
-			t.Errorf("%s was rejected with %q, want the error to contain %q", what, said, word)
+	for _, phrase := range phrases {
+		if !strings.Contains(msg, phrase) {
+			t.Errorf("%s was rejected with %q, want the error to contain %q", what, msg, phrase)
 		}
 	}
 }
@@ -185,9 +185,9 @@ func TestPeers_AuthenticateWithCertificates(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		ca := t.TempDir()
 		cert, key, _ := writeCertificate(t, ca, "peers")
-		strange := t.TempDir()
-		strangeCert, strangeKey, _ := writeCertificate(t, strange, "strangers")
-		with := func(cert, key, ca string) func(*vegadb.Config) {
+		otherCA := t.TempDir()
+		otherCert, otherKey, _ := writeCertificate(t, otherCA, "strangers")
+		withTLS := func(cert, key, ca string) func(*vegadb.Config) {
 			return func(c *vegadb.Config) {
 				c.PeerTLSCert = cert
 				c.PeerTLSKey = key
@@ -195,12 +195,12 @@ func TestPeers_AuthenticateWithCertificates(t *testing.T) {
 				c.ClusterSecretFile = ""
 			}
 		}
-		first := vegadbtest.Start(t, onDisk(t.TempDir(), ""), with(cert, key, cert))
-		second := vegadbtest.Start(t, onDisk(t.TempDir(), first.PeerAddr()), with(cert, key, cert))
+		first := vegadbtest.Start(t, onDisk(t.TempDir(), ""), withTLS(cert, key, cert))
+		second := vegadbtest.Start(t, onDisk(t.TempDir(), first.PeerAddr()), withTLS(cert, key, cert))
 		if second.Facts().Node.ClusterID != first.Facts().Node.ClusterID {
 			t.Error("the second node has a different cluster ID, want it to join the first node's cluster")
 		}
-		wantErrorText(t, "an untrusted certificate", startError(t, onDisk(t.TempDir(), first.PeerAddr()), with(strangeCert, strangeKey, strangeCert)),
+		wantErrorText(t, "an untrusted certificate", startError(t, onDisk(t.TempDir(), first.PeerAddr()), withTLS(otherCert, otherKey, otherCert)),
 			"cannot join a cluster", "certificate")
 	})
 }
@@ -275,14 +275,14 @@ func awaitHealthy(t *testing.T, nodes []*vegadb.Node) {
 
 // everyMemberAt reports whether the cluster lists an active member at each node's peer address.
 func everyMemberAt(c *stats.Cluster, nodes []*vegadb.Node) bool {
-	at := map[string]bool{}
+	active := map[string]bool{}
 	for i := range c.Members {
 		if c.Members[i].State == "active" {
-			at[c.Members[i].PeerAddr] = true
+			active[c.Members[i].PeerAddr] = true
 		}
 	}
 	for _, node := range nodes {
-		if !at[node.PeerAddr()] {
+		if !active[node.PeerAddr()] {
 			return false
 		}
 	}

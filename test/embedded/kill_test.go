@@ -89,7 +89,7 @@ func (s *serverProcess) kill() { s.cmd.Process.Kill() }
 // progress tracks what one worker has sent and what the server has acknowledged. After a restart,
 // the worker's data must be between these two bounds. Each worker has a register (a key that it
 // overwrites), a counter, and a pair of keys that it writes with one MSET.
-type promise struct {
+type progress struct {
 	acked, sent       atomic.Int64 // latest values for the register and the pair of keys
 	increments, tried atomic.Int64 // acknowledged and attempted increments of the counter
 }
@@ -104,19 +104,19 @@ func TestKill_LosesNothingAcknowledged(t *testing.T) {
 		t.Run(policy, func(t *testing.T) {
 			t.Parallel()
 			dir := t.TempDir()
-			promises := make([]promise, 12)
+			workers := make([]progress, 12)
 			rng := rand.New(rand.NewPCG(suite.Seed(t), 0))
 			for round := range kills {
 				server := startServer(t, dir, policy)
-				checkPromises(t, server.addr, promises, round)
-				load(t, server, promises, time.Duration(50+rng.IntN(200))*time.Millisecond)
+				checkRecovered(t, server.addr, workers, round)
+				load(t, server, workers, time.Duration(50+rng.IntN(200))*time.Millisecond)
 			}
 			server := startServer(t, dir, policy)
 			defer func() { server.kill(); server.cmd.Wait() }()
-			checkPromises(t, server.addr, promises, kills)
+			checkRecovered(t, server.addr, workers, kills)
 			var total int64
-			for i := range promises {
-				total += promises[i].increments.Load()
+			for i := range workers {
+				total += workers[i].increments.Load()
 			}
 			t.Logf("%d kills, %d acknowledged rounds of SET, INCR and MSET, none lost", kills, total)
 			if total < int64(kills) {
@@ -128,16 +128,16 @@ func TestKill_LosesNothingAcknowledged(t *testing.T) {
 
 // load runs one writing worker for each element of workers. It kills the server killAfter after the
 // first acknowledgment.
-func load(t *testing.T, server *serverProcess, promises []promise, during time.Duration) {
+func load(t *testing.T, server *serverProcess, workers []progress, killAfter time.Duration) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	c := openRedis(t, &redis.Options{Addr: server.addr, MaxRetries: -1, PoolSize: len(promises)})
+	c := openRedis(t, &redis.Options{Addr: server.addr, MaxRetries: -1, PoolSize: len(workers)})
 	var wg sync.WaitGroup
 	var first sync.Once
-	for i := range promises {
+	for i := range workers {
 		wg.Go(func() {
-			for writeOnce(ctx, c, i, &promises[i]) == nil {
-				first.Do(func() { time.AfterFunc(during, server.kill) })
+			for writeOnce(ctx, c, i, &workers[i]) == nil {
+				first.Do(func() { time.AfterFunc(killAfter, server.kill) })
 			}
 		})
 	}
@@ -147,7 +147,7 @@ func load(t *testing.T, server *serverProcess, promises []promise, during time.D
 }
 
 // writeOnce advances worker i's register, counter and pair of keys by one, in a single pipeline.
-func writeOnce(ctx context.Context, c *redis.Client, i int, p *promise) error {
+func writeOnce(ctx context.Context, c *redis.Client, i int, p *progress) error {
 	next := p.acked.Load() + 1
 	if sent := p.sent.Load(); sent >= next {
 		next = sent + 1 // an earlier attempt may have taken effect
@@ -169,7 +169,7 @@ func writeOnce(ctx context.Context, c *redis.Client, i int, p *promise) error {
 
 // checkRecovered checks that each worker's data is within its bounds, and that no MSET was
 // partially applied.
-func checkPromises(t *testing.T, addr string, promises []promise, round int) {
+func checkRecovered(t *testing.T, addr string, workers []progress, round int) {
 	t.Helper()
 	c := openRedis(t, &redis.Options{Addr: addr})
 	get := func(key string) int64 {
@@ -186,9 +186,9 @@ func checkPromises(t *testing.T, addr string, promises []promise, round int) {
 		}
 		return n
 	}
-	for i := range promises {
-		acked := promises[i].acked.Load()
-		sent := promises[i].sent.Load()
+	for i := range workers {
+		acked := workers[i].acked.Load()
+		sent := workers[i].sent.Load()
 		register := get(fmt.Sprintf("register-%d", i))
 		counter := get(fmt.Sprintf("counter-%d", i))
 		a := get(fmt.Sprintf("{pair-%d}a", i))
@@ -204,7 +204,7 @@ func checkPromises(t *testing.T, addr string, promises []promise, round int) {
 			t.Errorf("start %d, worker %d: pair = %d, want between %d (acknowledged) and %d (sent)",
 				round, i, a, acked, sent)
 		}
-		if low, high := promises[i].increments.Load(), promises[i].tried.Load(); counter < low || counter > high {
+		if low, high := workers[i].increments.Load(), workers[i].tried.Load(); counter < low || counter > high {
 			t.Errorf("start %d, worker %d: counter = %d, want between %d (acknowledged) and %d (sent)",
 				round, i, counter, low, high)
 		}

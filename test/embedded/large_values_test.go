@@ -41,7 +41,7 @@ func TestLargeValues_CreateLittleGarbage(t *testing.T) {
 		// Take the best of several rounds, because the pool needs a few requests to warm up and
 		// background work also allocates.
 		const rounds, writes = 8, 12
-		least := size * 100
+		minAllocated := size * 100
 		for range rounds {
 			before := allocatedBytes()
 			for i := range writes {
@@ -49,12 +49,12 @@ func TestLargeValues_CreateLittleGarbage(t *testing.T) {
 				c.Write(set)
 				c.WantNext("+OK")
 			}
-			least = min(least, (allocatedBytes()-before)/writes)
-			if least <= allowed {
+			minAllocated = min(minAllocated, (allocatedBytes()-before)/writes)
+			if minAllocated <= allowed {
 				return
 			}
 		}
-		t.Errorf("%s: a SET of %d bytes allocated %d bytes, want at most %d", name, size, least, allowed)
+		t.Errorf("%s: a SET of %d bytes allocated %d bytes, want at most %d", name, size, minAllocated, allowed)
 	}
 	check("in memory", size/4, vegadbtest.Start(t).Addr())
 	check("with a log", size/4, vegadbtest.Start(t, durable(t.TempDir(), "never")).Addr())

@@ -60,7 +60,7 @@ func TestLastCopy_RecoversANewClusterFromOneNodesData(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		former := lost.Nodes()[0].Facts().Node.ClusterID
+		oldClusterID := lost.Nodes()[0].Facts().Node.ClusterID
 		facts := lost.Nodes()[0].Facts()
 		name := facts.Cluster.NameOf(facts.Node.NodeID)
 		db, err := client.Open(ctx, client.Options{Dial: bubble.Dialer(t), Addresses: lost.Addrs()})
@@ -106,7 +106,7 @@ func TestLastCopy_RecoversANewClusterFromOneNodesData(t *testing.T) {
 
 		for range 2 { // the second iteration checks a restart
 			n := vegadbtest.Start(t, onDisk(to, ""))
-			if n.Facts().Node.ClusterID == former {
+			if n.Facts().Node.ClusterID == oldClusterID {
 				t.Error("the recovered node has the old cluster ID, want a new one")
 			}
 			db, err := client.Open(ctx, client.Options{Dial: bubble.Dialer(t), Addresses: []string{n.Addr()}})
@@ -136,7 +136,7 @@ func recoverLastCopy(t *testing.T, to string, from ...string) (*node.LastCopy, e
 // One node is stopped before the users, settings and functions change. Recovery from both a stale
 // and a current directory must use the newer metadata.
 func TestLastCopy_HasTheNewestUsersSettingsAndFunctions(t *testing.T) {
-	withUsersCluster(t, firstUsers, func(t *testing.T, c usersCluster) {
+	withUsersCluster(t, initialUsers, func(t *testing.T, c usersCluster) {
 		stale := c.Nodes()[2].Settings().DataDir
 		current := c.Nodes()[0].Settings().DataDir
 		c.stop(2)

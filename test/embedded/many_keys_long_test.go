@@ -130,8 +130,8 @@ func TestManyKeys_DelayNoWriteToOtherKeys(t *testing.T) {
 			other := dialSlow(t, addr)
 			slow.Want("+OK", "ACL SETUSER reader on nopass ~* +@read +eval")
 			keys.createGroup(slow)
-			for some := range slices.Chunk(keys.strings, 500) {
-				slow.Want("+OK", "MSET", withValues(some, "", strings.Repeat("v", 50)))
+			for chunk := range slices.Chunk(keys.strings, 500) {
+				slow.Want("+OK", "MSET", withValues(chunk, "", strings.Repeat("v", 50)))
 			}
 			for _, spec := range commandsWithManyKeys(t) {
 				// XREADGROUP counts as a write, because its first attempt is one.

@@ -20,7 +20,7 @@ var monitorNoise = regexp.MustCompile(`^\+\d+\.\d{6} | 127\.0\.0\.1:\d+|"|\r\n`)
 
 // monitorOutput sends a pipeline in database 2 and returns the lines that MONITOR prints for it, in
 // a form such as "[2] GET k0". A final "ECHO end" marks the end of the output and is not returned.
-func monitored(t *testing.T, addr string, pipeline ...string) (lines []string) {
+func monitorOutput(t *testing.T, addr string, pipeline ...string) (lines []string) {
 	monitor := resptest.Dial(t, addr)
 	c := dialRESP3(t, addr, "SELECT 2")
 	monitor.Send("MONITOR")
@@ -69,24 +69,24 @@ func TestMonitor_ShowsTheCommandsOfScriptsOnceAndInOrderWhereverTheyRun(t *testi
 			add("MULTI")
 			addScripts()
 			add("EXEC")
-			got := monitored(t, addr, quoted.Replace(strings.Join(sent, "\r\n")))
+			got := monitorOutput(t, addr, quoted.Replace(strings.Join(sent, "\r\n")))
 			if got, want := strings.Join(got, "\n"), strings.Join(want, "\n"); got != want {
 				t.Errorf("MONITOR printed:\n%s\n\nwant:\n%s", got, want)
 			}
 
 			// Modifying the watched key aborts the transaction, so "INCR k1" must not appear.
-			got = monitored(t, addr, "WATCH k0", "INCR k0", "MULTI", "INCR k1", "EXEC")
+			got = monitorOutput(t, addr, "WATCH k0", "INCR k0", "MULTI", "INCR k1", "EXEC")
 			if got := strings.Join(got, " "); !strings.HasSuffix(got, "[2] MULTI [2] EXEC") {
 				t.Errorf("MONITOR printed %s for an aborted transaction, want only MULTI and EXEC", got)
 			}
 
 			// A call that is rejected must not appear either. This one contains a password.
-			got = monitored(t, addr, `EVAL "redis.pcall('MIGRATE', 'host', 1, 'k', 0, 1, 'AUTH', 'pass' .. 'word')" 0`)
+			got = monitorOutput(t, addr, `EVAL "redis.pcall('MIGRATE', 'host', 1, 'k', 0, 1, 'AUTH', 'pass' .. 'word')" 0`)
 			if len(got) != 1 {
 				t.Errorf("MONITOR printed %s for a command that scripts may not call, want only the EVAL", got)
 			}
 
-			got = monitored(t, addr, `EVAL "for i = 1, 9 do redis.call('ECHO', string.rep('x', 300000)) end" 0`)
+			got = monitorOutput(t, addr, `EVAL "for i = 1, 9 do redis.call('ECHO', string.rep('x', 300000)) end" 0`)
 			if len(got) != 5 || !strings.HasSuffix(got[4], "the rest is left out)") {
 				t.Errorf("MONITOR printed %d lines for a script above the limit, want 5, the "+
 					"last one truncated", len(got))

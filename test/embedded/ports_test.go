@@ -135,18 +135,18 @@ func TestRedisClusterPort_RedirectsCommandsButNotTransactions(t *testing.T) {
 }
 
 // logBuffer collects log output. It is safe for concurrent use.
-type lockedText struct {
+type logBuffer struct {
 	mu   sync.Mutex
 	text strings.Builder // guarded by mu
 }
 
-func (l *lockedText) Write(p []byte) (int, error) {
+func (l *logBuffer) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.text.Write(p)
 }
 
-func (l *lockedText) String() string {
+func (l *logBuffer) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.text.String()
@@ -157,8 +157,8 @@ func (l *lockedText) String() string {
 func TestRedisClusterAddr_IsNextToAddrUnlessItIsSetOrTaken(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		var log lockedText
-		at := func(addr, redisCluster string) func(*vegadb.Config) {
+		var log logBuffer
+		withAddrs := func(addr, redisCluster string) func(*vegadb.Config) {
 			return func(c *vegadb.Config) {
 				c.Addr = addr
 				c.RedisClusterAddr = redisCluster
@@ -171,15 +171,15 @@ func TestRedisClusterAddr_IsNextToAddrUnlessItIsSetOrTaken(t *testing.T) {
 			{"127.0.0.2:7020", "127.0.0.1:7100", "127.0.0.1:7100"},
 			{"127.0.0.2:7000", config.RedisClusterAuto, ""}, // the first node already uses port 7003
 		} {
-			if got := vegadbtest.Start(t, at(test.addr, test.setting)).RedisClusterAddr(); got != test.want {
+			if got := vegadbtest.Start(t, withAddrs(test.addr, test.setting)).RedisClusterAddr(); got != test.want {
 				t.Errorf("with %s and %q, RedisClusterAddr() = %q, want %q", test.addr, test.setting, got, test.want)
 			}
 		}
 		if text := log.String(); strings.Count(text, `WARN msg="cannot open the Redis Cluster port`) != 1 {
 			t.Errorf("the log should warn exactly once that the port stays closed, got: %s", text)
 		}
-		wantErrorText(t, "a port in use", startError(t, at("127.0.0.2:7030", "127.0.0.1:7100")), "--redis-cluster-addr 127.0.0.1:7100")
-		wantErrorText(t, "an open port", startError(t, at("127.0.0.2:7030", "0.0.0.0:7101")), "redis-cluster-addr", "no password")
+		wantErrorText(t, "a port in use", startError(t, withAddrs("127.0.0.2:7030", "127.0.0.1:7100")), "--redis-cluster-addr 127.0.0.1:7100")
+		wantErrorText(t, "an open port", startError(t, withAddrs("127.0.0.2:7030", "0.0.0.0:7101")), "redis-cluster-addr", "no password")
 
 		node := vegadbtest.Start(t, func(c *vegadb.Config) { c.AdvertiseRedisClusterAddr = "db.example.com:1" })
 		wantErrorText(t, "CLUSTER SLOTS", dialRESP3(t, node.RedisClusterAddr()).Words("CLUSTER SLOTS"),
@@ -234,12 +234,12 @@ func TestRedisClusterPort_OmitsNodesThatHaveItDisabled(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const keys = 60
 		ctx := t.Context()
-		divide := func(c *vegadb.Config) { c.Partitions = 6 }
-		closed := vegadbtest.Start(t, onDisk(t.TempDir(), ""), divide,
+		sixPartitions := func(c *vegadb.Config) { c.Partitions = 6 }
+		closed := vegadbtest.Start(t, onDisk(t.TempDir(), ""), sixPartitions,
 			func(c *vegadb.Config) { c.RedisClusterAddr = config.RedisClusterNone })
 		var ports []string
 		for range 2 {
-			ports = append(ports, vegadbtest.Start(t, onDisk(t.TempDir(), closed.PeerAddr()), divide).RedisClusterAddr())
+			ports = append(ports, vegadbtest.Start(t, onDisk(t.TempDir(), closed.PeerAddr()), sixPartitions).RedisClusterAddr())
 		}
 		for _, port := range ports {
 			c := dialRESP3(t, port)
@@ -265,7 +265,7 @@ func TestInfo_FieldsAreUniqueAndDoNotShadowRedisFields(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ofRedis := strings.Fields(string(text))
+	redisFields := strings.Fields(string(text))
 	onMachines(t, func(t *testing.T, m *machines) {
 		m.form()
 		m.startRouter()
@@ -275,8 +275,8 @@ func TestInfo_FieldsAreUniqueAndDoNotShadowRedisFields(t *testing.T) {
 			seen := map[string]bool{}
 			for _, match := range regexp.MustCompile(`(?m)^(\w+):`).FindAllStringSubmatch(info, -1) {
 				name := match[1]
-				hides := slices.ContainsFunc(ofRedis, func(other string) bool { return strings.HasSuffix(name, other) })
-				if (seen[name] && name != "module") || (hides && !slices.Contains(ofRedis, name)) {
+				shadows := slices.ContainsFunc(redisFields, func(other string) bool { return strings.HasSuffix(name, other) })
+				if (seen[name] && name != "module") || (shadows && !slices.Contains(redisFields, name)) {
 					t.Errorf("INFO at %s: the field %s is a duplicate or ends with the name "+
 						"of a Redis field", addr, name)
 				}

@@ -69,11 +69,11 @@ func largeValue(i int) string { return strings.Repeat(strconv.Itoa(i%largeKeys),
 // sendAfterSmallReads first sends small reads, so that the proxy widens the connection's window of
 // in-flight requests. It then sends template pipelineRounds times, without reading the replies. In
 // template, semicolons separate commands and "#" stands for the number of a key.
-func sendAfterSmallReads(conn *resptest.Client, form string) {
+func sendAfterSmallReads(conn *resptest.Client, template string) {
 	conn.Pipeline(slices.Repeat([][]string{{"GET", "small"}}, pipelineRounds*2))
 	var lines []string
 	for i := range pipelineRounds {
-		lines = append(lines, strings.Split(strings.ReplaceAll(form, "#", strconv.Itoa(i%largeKeys)), ";")...)
+		lines = append(lines, strings.Split(strings.ReplaceAll(template, "#", strconv.Itoa(i%largeKeys)), ";")...)
 	}
 	conn.SendAll(lines...)
 }

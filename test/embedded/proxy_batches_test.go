@@ -51,7 +51,7 @@ func expectPipeline(c *resptest.Client, steps ...string) {
 // and the total number of log entries in all partitions. To count the entries, it writes a marker
 // key to each partition and reads the key's version, which is its log index. Each call therefore
 // adds one entry per partition.
-func commitsOf(cluster *vegadb.DevCluster, c *resptest.Client, partitions int) (batches, entries int) {
+func countCommits(cluster *vegadb.DevCluster, c *resptest.Client, partitions int) (batches, entries int) {
 	for _, node := range cluster.Nodes() {
 		totals := node.Facts().Cluster.Transactions.Totals
 		batches += int(totals.Committed + totals.Aborted + totals.Unknown)
@@ -94,7 +94,7 @@ func TestPipeline_OfAHundredTransactionsOrScriptsNeedsFewCommits(t *testing.T) {
 					// Warm up the connections. A server connects to another node only when a
 					// request first needs it. If the connection is not open yet, a stream is resent
 					// in short pieces that each need their own commit.
-					commitsOf(cluster, dialRESP3(t, addr), partitions)
+					countCommits(cluster, dialRESP3(t, addr), partitions)
 					for _, name := range slices.Sorted(maps.Keys(kinds)) {
 						var steps []string
 						prefix := fmt.Sprint(port, strings.NewReplacer(" ", "", ",", "").Replace(name))
@@ -103,9 +103,9 @@ func TestPipeline_OfAHundredTransactionsOrScriptsNeedsFewCommits(t *testing.T) {
 								steps = append(steps, strings.NewReplacer("#", strconv.Itoa(i+1), "@", prefix).Replace(text))
 							}
 						}
-						batchesBefore, entriesBefore := commitsOf(cluster, counter, partitions)
+						batchesBefore, entriesBefore := countCommits(cluster, counter, partitions)
 						expectPipeline(dialRESP3(t, addr), steps...)
-						batches, entries := commitsOf(cluster, counter, partitions)
+						batches, entries := countCommits(cluster, counter, partitions)
 						batches -= batchesBefore
 						// Subtract each partition's marker key, and up to two entries per partition
 						// for each batch.

@@ -78,7 +78,7 @@ func TestPorts_EnforceAuthenticationPermissionsAndTLS(t *testing.T) {
 	for port, addr := range map[string]string{"Redis Cluster": node.RedisClusterAddr(), "client": node.Addr()} {
 		// The keys of these commands are in different slots, so the Redis Cluster port rejects even
 		// the permitted ones.
-		across := dial(addr, "shop")
+		shopConn := dial(addr, "shop")
 		const script = `EVAL "return redis.call('SET', ARGV[1], 1)" 3 shop:1 shop:2 shop:3 `
 		for command, want := range map[string]string{
 			"MSET shop:1 1 shop:2 2 shop:3 3": "+OK",
@@ -89,7 +89,7 @@ func TestPorts_EnforceAuthenticationPermissionsAndTLS(t *testing.T) {
 			if port == "Redis Cluster" && want == "+OK" {
 				want = "-CROSSSLOT"
 			}
-			if reply := across.Do(command); !strings.HasPrefix(reply, want) {
+			if reply := shopConn.Do(command); !strings.HasPrefix(reply, want) {
 				t.Errorf("%s port: %s = %s, want %s", port, command, reply, want)
 			}
 		}

@@ -41,7 +41,7 @@ var (
 )
 
 // expandKind splits kind into its commands, with "#" replaced by number.
-func linesOf(kind string, number int) []string {
+func expandKind(kind string, number int) []string {
 	return strings.Split(strings.ReplaceAll(kind, "#", fmt.Sprint(number)), ";")
 }
 
@@ -74,12 +74,12 @@ func TestPipeline_TakesFewRoundTripsWhicheverCommandsAlternate(t *testing.T) {
 					}
 					var lines []string
 					for n := range pairs {
-						lines = slices.Concat(lines, linesOf(first, n), linesOf(second, n))
+						lines = slices.Concat(lines, expandKind(first, n), expandKind(second, n))
 					}
 					onlyReads := i < len(readKinds)
 					var before int
 					if onlyReads {
-						_, before = commitsOf(cluster, ports[0], partitions)
+						_, before = countCommits(cluster, ports[0], partitions)
 					}
 					port := (i + j) % len(ports)
 					began := time.Now()
@@ -91,7 +91,7 @@ func TestPipeline_TakesFewRoundTripsWhicheverCommandsAlternate(t *testing.T) {
 					if !onlyReads {
 						continue
 					}
-					if _, after := commitsOf(cluster, ports[0], partitions); after > before+partitions {
+					if _, after := countCommits(cluster, ports[0], partitions); after > before+partitions {
 						t.Errorf("port %d: %.50q and %.50q added %d log entries, want none",
 							port, first, second, after-before-partitions)
 					}
@@ -124,7 +124,7 @@ func TestPipeline_OfRandomRequestsRepliesAsIfOneByOneDuringTransfers(t *testing.
 				lines := []string{"SELECT 0", "CLIENT SETNAME n"}
 				mixture := random.Perm(len(kinds))[:2+random.IntN(8)]
 				for range 60 {
-					lines = append(lines, linesOf(kinds[mixture[random.IntN(len(mixture))]], random.IntN(4))...)
+					lines = append(lines, expandKind(kinds[mixture[random.IntN(len(mixture))]], random.IntN(4))...)
 				}
 				c := dialRESP3(t, addrs[round%len(addrs)])
 				soon(t, "OK", func() string { return c.Words("AUTH ana secret") })

@@ -39,8 +39,8 @@ func TestClientPort_PipelinesKeepTheirOrderDuringTransfersAndASplit(t *testing.T
 		const script, depth = "return redis.call('INCR', KEYS[1])", 40
 		var stop atomic.Bool
 		var rounds atomic.Int64
-		var all sync.WaitGroup
-		defer all.Wait()
+		var wg sync.WaitGroup
+		defer wg.Wait()
 		defer stop.Store(true)
 		// run keeps sending pipelines on a new connection. The replies must never decrease, and for
 		// writes each must be exactly one more than the last.
@@ -49,7 +49,7 @@ func TestClientPort_PipelinesKeepTheirOrderDuringTransfersAndASplit(t *testing.T
 			if err := c.ScriptLoad(t.Context(), script).Err(); err != nil {
 				t.Fatal(err)
 			}
-			all.Go(func() {
+			wg.Go(func() {
 				for last := 0; !stop.Load(); rounds.Add(1) {
 					pipe := c.Pipeline()
 					var replies []*redis.Cmd
@@ -88,7 +88,7 @@ func TestClientPort_PipelinesKeepTheirOrderDuringTransfersAndASplit(t *testing.T
 			})
 		}
 
-		work := func() {
+		awaitProgress := func() {
 			from := rounds.Load()
 			suite.EventuallySucceeds(t, func() error {
 				if rounds.Load() < from+30 && !t.Failed() {
@@ -99,7 +99,7 @@ func TestClientPort_PipelinesKeepTheirOrderDuringTransfersAndASplit(t *testing.T
 		}
 		members := cluster.Nodes()[0].Facts().Cluster.Members
 		for i := range 8 {
-			work()
+			awaitProgress()
 			request := fmt.Appendf(nil, `{"op":"transfer","node":%q,"partition":%d}`, members[i%len(members)].ID, i%2)
 			if _, err := admin.Admin(t.Context(), request); err != nil {
 				t.Logf("transfer %d failed: %v", i, err) // the cluster also moves leaders on its own
@@ -110,7 +110,7 @@ func TestClientPort_PipelinesKeepTheirOrderDuringTransfersAndASplit(t *testing.T
 			return err
 		})
 		awaitPartitions(t, admin, 3)
-		work()
+		awaitProgress()
 	})
 }
 
@@ -125,15 +125,15 @@ func TestPipeline_AnotherClientSeesItsWritesInOrderDuringTransfersAndASplit(t *t
 		ctx := t.Context()
 		var stop atomic.Bool
 		var rounds atomic.Int64
-		var all sync.WaitGroup
-		defer all.Wait()
+		var wg sync.WaitGroup
+		defer wg.Wait()
 		defer stop.Store(true)
 		for n, node := range cluster.Nodes() {
 			first := fmt.Sprintf("{%d}first", n)
 			second := fmt.Sprintf("{%d}second", n)
 			writer := longTimeoutClient(t, node.Addr())
 			reader := longTimeoutClient(t, cluster.Addrs()[(n+1)%3])
-			all.Go(func() {
+			wg.Go(func() {
 				for count := 0; !stop.Load(); rounds.Add(1) {
 					pipe := writer.Pipeline()
 					for range 10 {
@@ -148,7 +148,7 @@ func TestPipeline_AnotherClientSeesItsWritesInOrderDuringTransfersAndASplit(t *t
 					}
 				}
 			})
-			all.Go(func() {
+			wg.Go(func() {
 				for !stop.Load() {
 					pipe := reader.Pipeline()
 					later := pipe.Get(ctx, second)
@@ -164,13 +164,13 @@ func TestPipeline_AnotherClientSeesItsWritesInOrderDuringTransfersAndASplit(t *t
 				}
 			})
 		}
-		work := func() {
+		awaitProgress := func() {
 			from := rounds.Load()
 			suite.Eventually(t, "more pipelines have completed",
 				func() bool { return rounds.Load() >= from+6 || t.Failed() })
 		}
 		for _, member := range cluster.Nodes()[0].Facts().Cluster.Members {
-			work()
+			awaitProgress()
 			if _, err := admin.Admin(ctx, fmt.Appendf(nil, `{"op":"transfer","node":%q,"partition":0}`, member.ID)); err != nil {
 				t.Logf("transfer failed: %v", err) // the node may already be the leader
 			}
@@ -180,7 +180,7 @@ func TestPipeline_AnotherClientSeesItsWritesInOrderDuringTransfersAndASplit(t *t
 			return err
 		})
 		awaitPartitions(t, admin, 2)
-		work()
+		awaitProgress()
 	})
 }
 
@@ -252,13 +252,13 @@ func TestPipeline_OfScriptsAcrossPartitionsSurvivesASplit(t *testing.T) {
 		admin := inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: time.Minute})
 		ctx := t.Context()
 		c := longTimeoutClient(t, inprocess.StartRouter(t, cluster.Addrs()).Addr())
-		const counter = "a"         // slot 15495
-		first := []string{"b", "c"} // slots 3300 and 7365, which the split separates
+		const counter = "a"             // slot 15495
+		firstKeys := []string{"b", "c"} // slots 3300 and 7365, which the split separates
 		var count int64
-		work := func() {
+		runPipeline := func() {
 			pipe := c.Pipeline()
 			for i := range 8 {
-				pipe.Eval(ctx, "return redis.call('INCR', KEYS[2])", []string{first[i%2], counter})
+				pipe.Eval(ctx, "return redis.call('INCR', KEYS[2])", []string{firstKeys[i%2], counter})
 			}
 			replies, _ := pipe.Exec(ctx)
 			for _, reply := range replies {
@@ -268,13 +268,13 @@ func TestPipeline_OfScriptsAcrossPartitionsSurvivesASplit(t *testing.T) {
 				}
 			}
 		}
-		work()
+		runPipeline()
 		suite.EventuallySucceeds(t, func() error {
 			_, err := admin.Admin(ctx, []byte(`{"op":"split","partition":0}`))
 			return err
 		})
 		for began := time.Now(); time.Since(began) < 2*time.Second; {
-			work()
+			runPipeline()
 			time.Sleep(100 * time.Millisecond) // simulated time
 		}
 		awaitPartitions(t, admin, 3)

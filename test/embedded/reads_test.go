@@ -44,7 +44,7 @@ func TestReads_NeverEnterTheLogOfACluster(t *testing.T) {
 		defer root.Close()
 		// lastLogIndex writes a key and returns its version, which is the index of the last log
 		// entry.
-		endOfLog := func() int {
+		lastLogIndex := func() int {
 			if err := root.HSet(ctx, "item", "name", "tea").Err(); err != nil {
 				t.Fatal(err)
 			}
@@ -65,7 +65,7 @@ func TestReads_NeverEnterTheLogOfACluster(t *testing.T) {
 				p.Exists(ctx, "item")
 				return nil
 			}
-			for way, read := range map[string]func() error{
+			for method, read := range map[string]func() error{
 				"MULTI": func() error {
 					_, err := c.TxPipelined(ctx, inTransaction)
 					return err
@@ -79,19 +79,19 @@ func TestReads_NeverEnterTheLogOfACluster(t *testing.T) {
 				"EVAL": func() error { return c.Eval(ctx, "return redis.call('HLEN', KEYS[1])", []string{"item"}).Err() },
 				"KEYS": func() error { return c.EvalRO(ctx, "return redis.call('KEYS', '*')", []string{"item"}).Err() },
 			} {
-				before := endOfLog()
-				done := 0
+				before := lastLogIndex()
+				succeeded := 0
 				for range 100 * rounds { // a leader change may cause some reads to be rejected
 					if err = read(); err == nil {
-						done++
+						succeeded++
 					}
-					if done == rounds {
+					if succeeded == rounds {
 						break
 					}
 				}
-				if added := endOfLog() - before; done < rounds || added > rounds/2 {
+				if added := lastLogIndex() - before; succeeded < rounds || added > rounds/2 {
 					t.Errorf("%s port, %s: %d reads added %d log entries (last error: %v), want 30 reads "+
-						"and few entries", port, way, done, added, err)
+						"and few entries", port, method, succeeded, added, err)
 				}
 			}
 		}

@@ -33,22 +33,22 @@ const revocationTime = 5 * time.Second
 // removes the user "deleted", withdraws the key and channel permissions of "limited", changes the
 // password of "rotated", and leaves "other" unchanged. The tests inject faults into the last node,
 // faultyNode.
-type revocations struct {
+type revocationFixture struct {
 	*machines
 	admin     *resptest.Client
 	diskHangs atomic.Bool
 	users     peers.Users // the faulty node's users
 }
 
-const sickNode = 2
+const faultyNode = 2
 
-func withRevocations(t *testing.T, test func(*testing.T, *revocations)) {
+func withRevocations(t *testing.T, test func(*testing.T, *revocationFixture)) {
 	onMachines(t, func(t *testing.T, m *machines) {
-		r := &revocations{machines: m}
+		r := &revocationFixture{machines: m}
 		defer r.diskHangs.Store(false)
 		m.adjust = func(i int, c *vegadb.Config) {
 			c.ACLPasswordHash = "sha256"
-			if i == sickNode {
+			if i == faultyNode {
 				c.Machine.Adjust = func(o *node.Options) {
 					o.FS = hangingDisk(&r.diskHangs)
 					r.users = o.Cluster.Users
@@ -64,13 +64,13 @@ func withRevocations(t *testing.T, test func(*testing.T, *revocations)) {
 	})
 }
 
-func (r *revocations) logIn(addr, name string, setup ...string) *resptest.Client {
+func (r *revocationFixture) logIn(addr, name string, setup ...string) *resptest.Client {
 	r.t.Helper()
 	return resptest.Dial(r.t, addr, append([]string{"AUTH " + name + " old"}, setup...)...)
 }
 
 // revoke applies all three revocations in a single change.
-func (r *revocations) revoke() wire.AdminUsersReply {
+func (r *revocationFixture) revoke() wire.AdminUsersReply {
 	r.t.Helper()
 	users := "user default on nopass ~* &* +@all\nuser other on >old ~* &* +@all\n" +
 		"user limited on >old +@all\nuser rotated on >new ~* &* +@all\n"
@@ -89,7 +89,7 @@ func (r *revocations) revoke() wire.AdminUsersReply {
 
 // setPathsTo changes the network paths from the other nodes to host, without closing any
 // connections.
-func (r *revocations) setPathsTo(host string, p simnet.Path) {
+func (r *revocationFixture) setPathsTo(host string, p simnet.Path) {
 	for i := range r.nodes {
 		if hostOf(i) != host {
 			r.network.SetPath(hostOf(i), host, p)
@@ -101,23 +101,23 @@ func (r *revocations) setPathsTo(host string, p simnet.Path) {
 // healed, it tries to use the revoked permissions on that server, and checks that nothing is read
 // or written. unconfirmed is the expected prefix of the list of servers that did not confirm the
 // change.
-func (r *revocations) wantNoAccess(addr, unconfirmed string, fault func()) {
+func (r *revocationFixture) wantNoAccess(addr, unconfirmed string, fault func()) {
 	t := r.t
 	r.admin.Want("+OK", "CONFIG SET notify-keyspace-events EA")
 	commands := []string{"SET stolen 1", "GET a", "GET b", "MGET a b", "MSET stolen 1 b 1", "PUBLISH news stolen"}
 	// Before the revocation, open connections for the users that will lose access. The idle ones
 	// send a command afterwards, and the waiting ones are already blocked or subscribed. A reply
 	// that contains "secret", or a write of "stolen", shows that a revoked permission was used.
-	var idle, thieves []*resptest.Client
+	var idle, waiting []*resptest.Client
 	for _, name := range []string{"deleted", "limited"} {
 		for range commands {
 			idle = append(idle, r.logIn(addr, name, "SET a 0", "SET b 0"))
 		}
 		blocked := r.logIn(addr, name)
 		blocked.Send("BLPOP queue 0")
-		thieves = append(thieves, blocked, r.logIn(addr, name, "SUBSCRIBE __keyevent@0__:set"))
+		waiting = append(waiting, blocked, r.logIn(addr, name, "SUBSCRIBE __keyevent@0__:set"))
 	}
-	innocent := []*resptest.Client{r.logIn(addr, "other"), r.logIn(addr, "rotated")}
+	unaffected := []*resptest.Client{r.logIn(addr, "other"), r.logIn(addr, "rotated")}
 	listener := resptest.Dial(t, addrOf(0), "SUBSCRIBE news")
 
 	fault()
@@ -141,7 +141,7 @@ func (r *revocations) wantNoAccess(addr, unconfirmed string, fault func()) {
 	if loggedIn {
 		late.Send("SET stolen 1")
 	}
-	for i, c := range append(append(thieves, idle...), late, listener) {
+	for i, c := range append(append(waiting, idle...), late, listener) {
 		c.Timeout = 10 * time.Millisecond
 		for reply := c.Receive(); !resptest.Lost(reply); reply = c.Receive() {
 			if strings.Contains(reply, "secret") || strings.Contains(reply, "\nstolen") {
@@ -151,12 +151,12 @@ func (r *revocations) wantNoAccess(addr, unconfirmed string, fault func()) {
 	}
 	r.admin.Want(0, "EXISTS stolen")
 	r.admin.Want(1, "LLEN queue")
-	for _, c := range innocent {
+	for _, c := range unaffected {
 		c.Want("secret", "GET b")
 	}
 }
 
-func TestRevocation_ReachesASickServer(t *testing.T) {
+func TestRevocation_ReachesAFaultyServer(t *testing.T) {
 	smallPackets := simnet.Path{Latency: time.Millisecond, MTU: 1400}
 	firewall := simnet.Path{Latency: time.Millisecond, NoDial: true}
 	for name, tc := range map[string]struct {
@@ -164,15 +164,15 @@ func TestRevocation_ReachesASickServer(t *testing.T) {
 		diskHangs         bool
 		incoming          simnet.Path
 	}{
-		"hung disk":                    {addrOf(sickNode), "", true, workingLink},
-		"hung disk and firewall":       {addrOf(sickNode), "node db3", true, firewall},
-		"node that receives nothing":   {addrOf(sickNode), "node db3", false, simnet.Path{Cut: true}},
-		"node with a small MTU":        {addrOf(sickNode), "node db3", false, smallPackets},
+		"hung disk":                    {addrOf(faultyNode), "", true, workingLink},
+		"hung disk and firewall":       {addrOf(faultyNode), "node db3", true, firewall},
+		"node that receives nothing":   {addrOf(faultyNode), "node db3", false, simnet.Path{Cut: true}},
+		"node with a small MTU":        {addrOf(faultyNode), "node db3", false, smallPackets},
 		"router and hung disk":         {routerAddr, "", true, workingLink},
 		"router that receives nothing": {routerAddr, "router " + routerAddr, false, simnet.Path{Cut: true}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withRevocations(t, func(_ *testing.T, r *revocations) {
+			withRevocations(t, func(_ *testing.T, r *revocationFixture) {
 				r.startRouter()
 				time.Sleep(time.Second) // wait for the router to start polling all nodes
 				r.wantNoAccess(tc.addr, tc.unconfirmed, func() {
@@ -188,7 +188,7 @@ func TestRevocation_ReachesASickServer(t *testing.T) {
 
 // hangDisk makes the faulty node's disk hang, and waits until that node no longer leads any Raft
 // group.
-func (r *revocations) hangDisk() {
+func (r *revocationFixture) hangDisk() {
 	r.diskHangs.Store(true)
 	r.admin.DoAll("SET a 0", "SET b 0", "SCRIPT FLUSH")
 	time.Sleep(5 * time.Second)
@@ -204,12 +204,12 @@ func TestRevocation_CancelsAdminCommandsWaitingOnAnIsolatedNode(t *testing.T) {
 		"hung disk":        {"deleted", true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withRevocations(t, func(t *testing.T, r *revocations) {
-				addr := addrOf(sickNode)
+			withRevocations(t, func(t *testing.T, r *revocationFixture) {
+				addr := addrOf(faultyNode)
 				if tc.diskHangs {
 					r.hangDisk()
 				}
-				r.setPathsTo(hostOf(sickNode), simnet.Path{Cut: true})
+				r.setPathsTo(hostOf(faultyNode), simnet.Path{Cut: true})
 				r.revoke()
 				time.Sleep(revocationTime)
 				r.admin.Want("+OK", "SET kept 1")
@@ -218,7 +218,7 @@ func TestRevocation_CancelsAdminCommandsWaitingOnAnIsolatedNode(t *testing.T) {
 				}
 				r.logIn(addr, tc.user).Send("FUNCTION LOAD", libraryWithOne)
 				time.Sleep(time.Second)
-				r.setPathsTo(hostOf(sickNode), workingLink)
+				r.setPathsTo(hostOf(faultyNode), workingLink)
 				time.Sleep(3 * time.Second)
 				r.diskHangs.Store(false)
 				time.Sleep(10 * time.Second)
@@ -231,8 +231,8 @@ func TestRevocation_CancelsAdminCommandsWaitingOnAnIsolatedNode(t *testing.T) {
 }
 
 func TestRevocation_ReportsAStoppedNode(t *testing.T) {
-	withRevocations(t, func(t *testing.T, r *revocations) {
-		r.kill(sickNode)
+	withRevocations(t, func(t *testing.T, r *revocationFixture) {
+		r.kill(faultyNode)
 		time.Sleep(revocationTime)
 		reply := r.revoke()
 		if len(reply.Unconfirmed) != 0 || !strings.HasPrefix(strings.Join(reply.Stopped, ""), "node db3") {
@@ -243,7 +243,7 @@ func TestRevocation_ReportsAStoppedNode(t *testing.T) {
 }
 
 func TestRevocation_ReportsADisconnectedRouterUntilItReturns(t *testing.T) {
-	withRevocations(t, func(_ *testing.T, r *revocations) {
+	withRevocations(t, func(_ *testing.T, r *revocationFixture) {
 		r.startRouter()
 		time.Sleep(time.Second) // wait for the router to start polling all nodes
 		r.setPathsTo(routerHost, simnet.Path{Cut: true})
@@ -258,22 +258,22 @@ func TestRevocation_ReportsADisconnectedRouterUntilItReturns(t *testing.T) {
 }
 
 func TestRevocation_HoldsWithoutAMajority(t *testing.T) {
-	withRevocations(t, func(t *testing.T, r *revocations) {
+	withRevocations(t, func(t *testing.T, r *revocationFixture) {
 		r.admin.Want("+OK", "SET a 0")
-		r.setPathsTo(hostOf(sickNode), simnet.Path{Cut: true})
+		r.setPathsTo(hostOf(faultyNode), simnet.Path{Cut: true})
 		r.admin.Want(resptest.Contains(wire.UnconfirmedUsersText+"node db3"), "ACL DELUSER deleted")
 		r.admin.Want(resptest.Contains("node db3"), "ACL DELUSER deleted")
 		r.diskHangs.Store(true)
 		r.kill(1)
-		r.setPathsTo(hostOf(sickNode), workingLink)
+		r.setPathsTo(hostOf(faultyNode), workingLink)
 		time.Sleep(revocationTime)
-		r.want(addrOf(sickNode), "AUTH|deleted|old", "-WRONGPASS")
-		r.logIn(addrOf(sickNode), "other", "VEGA CONSISTENCY local", "GET a")
+		r.want(addrOf(faultyNode), "AUTH|deleted|old", "-WRONGPASS")
+		r.logIn(addrOf(faultyNode), "other", "VEGA CONSISTENCY local", "GET a")
 	})
 }
 
 func TestRevocation_RoutineChangesDoNotDisturbClients(t *testing.T) {
-	withRevocations(t, func(t *testing.T, r *revocations) {
+	withRevocations(t, func(t *testing.T, r *revocationFixture) {
 		r.startRouter()
 		cache := r.logIn(routerAddr, "other", "HELLO 3", "CLIENT TRACKING on", "GET cached")
 		clients := []*resptest.Client{r.logIn(routerAddr, "rotated"), r.logIn(addrOf(1), "rotated")}
@@ -296,7 +296,7 @@ func TestRevocation_RoutineChangesDoNotDisturbClients(t *testing.T) {
 }
 
 func TestRevocation_CancelsABlockedCommandThatWaitsForALeader(t *testing.T) {
-	withRevocations(t, func(t *testing.T, r *revocations) {
+	withRevocations(t, func(t *testing.T, r *revocationFixture) {
 		r.startRouter()
 		leader := hostOf(r.leaderOfB())
 		r.admin.Want(1, "RPUSH b secret")
@@ -317,7 +317,7 @@ func TestRevocation_CancelsABlockedCommandThatWaitsForALeader(t *testing.T) {
 // The faulty node receives a version of the users with a revision that the log never committed. A
 // later deletion, which has a lower revision, must still take effect there.
 func TestRevocation_OverridesAUserUpdateThatTheLogHasLost(t *testing.T) {
-	withRevocations(t, func(t *testing.T, r *revocations) {
+	withRevocations(t, func(t *testing.T, r *revocationFixture) {
 		lost := r.users.Newest()
 		lost.Revision += 3
 		r.users.Receive(lost)
@@ -330,10 +330,10 @@ func TestRevocation_OverridesAUserUpdateThatTheLogHasLost(t *testing.T) {
 }
 
 func TestRemove_ClosesTheConnectionsOfTheNode(t *testing.T) {
-	withRevocations(t, func(t *testing.T, r *revocations) {
-		writer := r.logIn(addrOf(sickNode), "other", "SET a 0", "SET b 0", "PUBLISH news 0")
+	withRevocations(t, func(t *testing.T, r *revocationFixture) {
+		writer := r.logIn(addrOf(faultyNode), "other", "SET a 0", "SET b 0", "PUBLISH news 0")
 		db := inprocess.Open(t, client.Options{Addresses: []string{addrOf(0)}})
-		remove := wire.AdminRequest{Op: wire.AdminRemove, Node: r.nodes[sickNode].Facts().Node.NodeID}
+		remove := wire.AdminRequest{Op: wire.AdminRemove, Node: r.nodes[faultyNode].Facts().Node.NodeID}
 		if _, err := db.Admin(t.Context(), remove.Append(nil)); err != nil {
 			t.Fatalf("removing the node failed: %v", err)
 		}

@@ -40,7 +40,7 @@ type operation struct {
 	// partitions.
 	steps []string
 	// background is an optional step that other clients send continuously during the measurement.
-	beside string
+	background string
 }
 
 func pipelineOf(n int, commands string) []string {
@@ -60,7 +60,7 @@ var operations = []operation{
 	{name: "`EVAL_RO`", steps: []string{getTwo + "$a $b"}},
 	{name: "`WATCH`, `GET`, and then a transaction", steps: []string{"WATCH $a", "GET $a", "MULTI; SET $a 1; EXEC"}},
 	{name: "`MGET` across partitions", steps: []string{"MGET $a $x $y"}},
-	{name: "the same while one of its keys is busy", steps: []string{"MGET $a $x $y"}, beside: "INCR $x"},
+	{name: "the same while one of its keys is busy", steps: []string{"MGET $a $x $y"}, background: "INCR $x"},
 	{name: "a read-only transaction across partitions", steps: []string{"MULTI; GET $a; GET $x; EXEC"}},
 	{name: "`EVAL_RO` across partitions", steps: []string{getTwo + "$a $x"}},
 	{name: "`MSET` across partitions", steps: []string{"MSET $a 1 $x 1 $y 1"}},
@@ -94,7 +94,7 @@ var operations = []operation{
 
 // zonedCluster is a cluster with 12 partitions, whose nodes and router are one roundTrip apart, as
 // if they were in different availability zones.
-type zones struct {
+type zonedCluster struct {
 	*machines
 	// servers holds the addresses of partition 0's leader, another node, and the router.
 	servers [3]string
@@ -102,7 +102,7 @@ type zones struct {
 	keys *strings.Replacer
 }
 
-func newZones(m *machines) *zones {
+func newZonedCluster(m *machines) *zonedCluster {
 	adjust := m.adjust
 	m.adjust = func(i int, c *vegadb.Config) {
 		c.Partitions = spreadPartitions
@@ -120,7 +120,7 @@ func newZones(m *machines) *zones {
 	// Convert the leader's name, "db1" to "db3", to its index.
 	leader := int(m.leaders(0)[0][len("db")] - '1')
 	tag := func(partition int) string { return "{" + keyInPartition("t", partition) + "}" }
-	z := &zones{machines: m, servers: [3]string{addrOf(leader), addrOf((leader + 1) % 3), routerAddr}}
+	z := &zonedCluster{machines: m, servers: [3]string{addrOf(leader), addrOf((leader + 1) % 3), routerAddr}}
 	z.keys = strings.NewReplacer("$a", tag(0)+"a", "$b", tag(0)+"b", "$x", tag(1)+"x", "$y", tag(2)+"y")
 	// Create some keys, because a SCAN page stops early only if it finds keys.
 	for range 20 {
@@ -131,7 +131,7 @@ func newZones(m *machines) *zones {
 }
 
 // send executes one step of an operation.
-func (z *zones) send(c *resptest.Client, step string) {
+func (z *zonedCluster) send(c *resptest.Client, step string) {
 	commands := strings.Split(z.keys.Replace(step), "; ")
 	c.SendAll(commands...)
 	for _, reply := range c.ReceiveN(len(commands)) {
@@ -143,7 +143,7 @@ func (z *zones) send(c *resptest.Client, step string) {
 
 // repeat executes step several times per round trip until stop is called. stop returns the longest
 // time that the step took.
-func (z *zones) repeat(step string) (stop func() time.Duration) {
+func (z *zonedCluster) repeat(step string) (stop func() time.Duration) {
 	var clients sync.WaitGroup
 	var longest [4]time.Duration
 	done := make(chan struct{})
@@ -170,12 +170,12 @@ func (z *zones) repeat(step string) (stop func() time.Duration) {
 	}
 }
 
-func tripsIn(d time.Duration) int { return int(math.Round(float64(d) / float64(roundTrip))) }
+func toRoundTrips(d time.Duration) int { return int(math.Round(float64(d) / float64(roundTrip))) }
 
 // measure returns the number of round trips that an operation takes on a server. It uses the
 // fastest of several runs, because the first run may have to open connections, and others may be
 // delayed by background work.
-func (z *zones) measure(server string, steps []string) int {
+func (z *zonedCluster) measure(server string, steps []string) int {
 	c := resptest.Dial(z.t, server)
 	defer c.Close()
 	fastest := time.Hour
@@ -187,7 +187,7 @@ func (z *zones) measure(server string, steps []string) int {
 		}
 		fastest = min(fastest, time.Since(began))
 	}
-	return tripsIn(fastest)
+	return toRoundTrips(fastest)
 }
 
 // This test checks the round-trip table in docs/latency.md against measurements. After an
@@ -204,12 +204,12 @@ func TestRoundTrips_AreAsDocumented(t *testing.T) {
 		t.Fatalf("%s has no table with the header %q", latencyPage, header)
 	}
 	onMachines(t, func(t *testing.T, m *machines) {
-		z := newZones(m)
+		z := newZonedCluster(m)
 		var rows []string
 		for _, op := range operations {
 			stop := func() time.Duration { return 0 }
-			if op.beside != "" {
-				stop = z.repeat(op.beside)
+			if op.background != "" {
+				stop = z.repeat(op.background)
 			}
 			row := "| " + op.name + " |"
 			for _, server := range z.servers {

@@ -89,14 +89,14 @@ func TestSPop_MakesNewChoicesEachTime(t *testing.T) {
 	onNodeAndCluster(t, func(t *testing.T, c *resptest.Client) {
 		fillSet(c, "{d}cards", "card", 52, false)
 		const rounds = 10
-		deal := []string{"COPY", "{d}cards", "{d}deck", "REPLACE"}
-		pops := slices.Repeat([][]string{deal, {"SPOP", "{d}deck", "8"}}, rounds)
+		resetDeck := []string{"COPY", "{d}cards", "{d}deck", "REPLACE"}
+		pops := slices.Repeat([][]string{resetDeck, {"SPOP", "{d}deck", "8"}}, rounds)
 		script := []string{"EVAL", "return redis.call('SPOP', KEYS[1], 8)", "1", "{d}deck"}
 		inTransaction := func(commands [][]string) []string {
 			replies := c.Pipeline(slices.Concat([][]string{{"MULTI"}}, commands, [][]string{{"EXEC"}}))
 			return resptest.Elements(replies[len(replies)-1])
 		}
-		for _, commands := range [][][]string{pops, slices.Repeat([][]string{deal, script}, rounds)} {
+		for _, commands := range [][][]string{pops, slices.Repeat([][]string{resetDeck, script}, rounds)} {
 			for _, run := range []func([][]string) []string{c.Pipeline, inTransaction} {
 				replies := run(commands)
 				if n := countDistinct(replies) - 1; n != rounds { // not counting COPY's reply

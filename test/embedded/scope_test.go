@@ -105,76 +105,76 @@ const (
 // declared scope of each command named in covers. The commands in setup run first, and those in
 // cleanup run last. "$ID" stands for the ID of a client that is blocked in BLPOP on a router.
 type scopeProbe struct {
-	proves, before, change, look, after string
+	covers, setup, change, query, cleanup string
 	// pattern is a regular expression that selects the relevant part of the reply. If it is empty,
 	// the whole reply is compared.
-	only string
+	pattern string
 }
 
 var scopeProbes = []scopeProbe{
-	{proves: "client|setname client|getname", change: "CLIENT SETNAME a", look: "CLIENT GETNAME"},
+	{covers: "client|setname client|getname", change: "CLIENT SETNAME a", query: "CLIENT GETNAME"},
 	{
-		proves: "client|setinfo client|info", change: "CLIENT SETINFO lib-name a",
-		look: "CLIENT INFO", only: `lib-name=\S*`,
+		covers: "client|setinfo client|info", change: "CLIENT SETINFO lib-name a",
+		query: "CLIENT INFO", pattern: `lib-name=\S*`,
 	},
-	{proves: "client|capa", change: "CLIENT CAPA redirect", look: "CLIENT INFO", only: `capa=\S*`},
-	{proves: "select", change: "SELECT 1", look: "CLIENT INFO", only: `db=\d+`},
-	{proves: "client|tracking client|trackinginfo", change: "CLIENT TRACKING ON", look: "CLIENT TRACKINGINFO"},
-	{proves: "client|getredir", change: "CLIENT TRACKING ON", look: "CLIENT GETREDIR"},
-	{proves: "vega|consistency", change: "VEGA CONSISTENCY local", look: "VEGA CONSISTENCY"},
-	{proves: "multi", change: "MULTI", look: "PING"},
-	{proves: "auth acl|whoami", before: "ACL SETUSER ann on >a +@all", change: "AUTH ann a", look: "ACL WHOAMI"},
+	{covers: "client|capa", change: "CLIENT CAPA redirect", query: "CLIENT INFO", pattern: `capa=\S*`},
+	{covers: "select", change: "SELECT 1", query: "CLIENT INFO", pattern: `db=\d+`},
+	{covers: "client|tracking client|trackinginfo", change: "CLIENT TRACKING ON", query: "CLIENT TRACKINGINFO"},
+	{covers: "client|getredir", change: "CLIENT TRACKING ON", query: "CLIENT GETREDIR"},
+	{covers: "vega|consistency", change: "VEGA CONSISTENCY local", query: "VEGA CONSISTENCY"},
+	{covers: "multi", change: "MULTI", query: "PING"},
+	{covers: "auth acl|whoami", setup: "ACL SETUSER ann on >a +@all", change: "AUTH ann a", query: "ACL WHOAMI"},
 
-	{proves: "info", change: "LOLWUT", look: "INFO commandstats", only: `cmdstat_lolwut:calls=\d+`},
-	{proves: "config|resetstat", change: "LOLWUT; CONFIG RESETSTAT; LOLWUT; LOLWUT; LOLWUT",
-		look: "INFO commandstats", only: `cmdstat_lolwut:calls=\d+`},
-	{proves: "acl|log", change: "AUTH nobody wrong", look: "ACL LOG", only: `object AUTH`},
-	{proves: "hotkeys|start hotkeys|get", change: "HOTKEYS START METRICS 1 CPU", look: "HOTKEYS GET",
-		only:  `tracking-active 1`,
-		after: "HOTKEYS STOP; HOTKEYS RESET"},
+	{covers: "info", change: "LOLWUT", query: "INFO commandstats", pattern: `cmdstat_lolwut:calls=\d+`},
+	{covers: "config|resetstat", change: "LOLWUT; CONFIG RESETSTAT; LOLWUT; LOLWUT; LOLWUT",
+		query: "INFO commandstats", pattern: `cmdstat_lolwut:calls=\d+`},
+	{covers: "acl|log", change: "AUTH nobody wrong", query: "ACL LOG", pattern: `object AUTH`},
+	{covers: "hotkeys|start hotkeys|get", change: "HOTKEYS START METRICS 1 CPU", query: "HOTKEYS GET",
+		pattern: `tracking-active 1`,
+		cleanup: "HOTKEYS STOP; HOTKEYS RESET"},
 
-	{proves: "dbsize", change: "SET k v", look: "DBSIZE", after: "DEL k"},
-	{proves: "keys", change: "SET k v", look: "KEYS *", after: "DEL k"},
-	{proves: "scan", change: "SET k v", look: "SCAN 0 COUNT 1000", after: "DEL k"},
-	{proves: "randomkey flushall", before: "SET k v", change: "FLUSHALL", look: "RANDOMKEY"},
-	{proves: "flushdb", before: "SET k v", change: "FLUSHDB", look: "GET k"},
-	{proves: "swapdb", before: "SET k v", change: "SWAPDB 0 1", look: "GET k", after: "FLUSHALL"},
-	{proves: "ft.create ft._list", change: createIndex, look: "FT._LIST", after: "FLUSHALL"},
-	{proves: "ft.dropindex", before: createIndex, change: "FT.DROPINDEX idx", look: "FT._LIST"},
-	{proves: "script|load script|exists", change: "SCRIPT LOAD " + oneScript, look: "SCRIPT EXISTS " + oneDigest,
-		after: "SCRIPT FLUSH"},
+	{covers: "dbsize", change: "SET k v", query: "DBSIZE", cleanup: "DEL k"},
+	{covers: "keys", change: "SET k v", query: "KEYS *", cleanup: "DEL k"},
+	{covers: "scan", change: "SET k v", query: "SCAN 0 COUNT 1000", cleanup: "DEL k"},
+	{covers: "randomkey flushall", setup: "SET k v", change: "FLUSHALL", query: "RANDOMKEY"},
+	{covers: "flushdb", setup: "SET k v", change: "FLUSHDB", query: "GET k"},
+	{covers: "swapdb", setup: "SET k v", change: "SWAPDB 0 1", query: "GET k", cleanup: "FLUSHALL"},
+	{covers: "ft.create ft._list", change: createIndex, query: "FT._LIST", cleanup: "FLUSHALL"},
+	{covers: "ft.dropindex", setup: createIndex, change: "FT.DROPINDEX idx", query: "FT._LIST"},
+	{covers: "script|load script|exists", change: "SCRIPT LOAD " + oneScript, query: "SCRIPT EXISTS " + oneDigest,
+		cleanup: "SCRIPT FLUSH"},
 	{
-		proves: "script|show", change: "EVAL " + oneScript + " 0", look: "SCRIPT SHOW " + oneDigest,
-		after: "SCRIPT FLUSH",
+		covers: "script|show", change: "EVAL " + oneScript + " 0", query: "SCRIPT SHOW " + oneDigest,
+		cleanup: "SCRIPT FLUSH",
 	},
 	{
-		proves: "script|flush", before: "EVAL " + oneScript + " 0", change: "SCRIPT FLUSH",
-		look: "EVALSHA " + oneDigest + " 1 k",
+		covers: "script|flush", setup: "EVAL " + oneScript + " 0", change: "SCRIPT FLUSH",
+		query: "EVALSHA " + oneDigest + " 1 k",
 	},
-	{proves: "function|load function|list", change: "FUNCTION LOAD " + oneLibrary, look: "FUNCTION LIST",
-		after: "FUNCTION FLUSH"},
-	{proves: "function|delete function|dump", before: "FUNCTION LOAD " + oneLibrary, change: "FUNCTION DELETE lib",
-		look: "FUNCTION DUMP"},
-	{proves: "function|flush", before: "FUNCTION LOAD " + oneLibrary, change: "FUNCTION FLUSH", look: "FCALL f 0"},
-	{proves: "config|set", change: "CONFIG SET maxmemory-policy allkeys-lru", look: "CONFIG GET maxmemory-policy",
-		after: "CONFIG SET maxmemory-policy noeviction"},
-	{proves: "acl|setuser acl|users", change: "ACL SETUSER bob", look: "ACL USERS", after: "ACL DELUSER bob"},
-	{proves: "acl|deluser acl|list", before: "ACL SETUSER bob", change: "ACL DELUSER bob", look: "ACL LIST"},
-	{proves: "acl|getuser", change: "ACL SETUSER bob", look: "ACL GETUSER bob", after: "ACL DELUSER bob"},
-	{proves: "acl|dryrun", change: "ACL SETUSER bob", look: "ACL DRYRUN bob PING", after: "ACL DELUSER bob"},
-	{proves: "client|list", change: "CLIENT SETNAME found", look: "CLIENT LIST NAME found", only: "name=found"},
-	{proves: "client|kill", change: "CLIENT KILL ID $ID", look: "CLIENT LIST ID $ID", only: `id=\d+`},
-	{proves: "client|unblock", change: "CLIENT UNBLOCK $ID", look: "CLIENT LIST ID $ID", only: "flags=b"},
-	{proves: "pubsub|channels", change: "SUBSCRIBE __keyspace@0__:k", look: "PUBSUB CHANNELS"},
-	{proves: "pubsub|numsub", change: "SUBSCRIBE __keyspace@0__:k", look: "PUBSUB NUMSUB __keyspace@0__:k"},
-	{proves: "pubsub|numpat", change: "PSUBSCRIBE __keyspace@0__:*", look: "PUBSUB NUMPAT"},
-	{proves: "pubsub|shardchannels", change: "SSUBSCRIBE news", look: "PUBSUB SHARDCHANNELS"},
-	{proves: "pubsub|shardnumsub", change: "SSUBSCRIBE news", look: "PUBSUB SHARDNUMSUB news"},
+	{covers: "function|load function|list", change: "FUNCTION LOAD " + oneLibrary, query: "FUNCTION LIST",
+		cleanup: "FUNCTION FLUSH"},
+	{covers: "function|delete function|dump", setup: "FUNCTION LOAD " + oneLibrary, change: "FUNCTION DELETE lib",
+		query: "FUNCTION DUMP"},
+	{covers: "function|flush", setup: "FUNCTION LOAD " + oneLibrary, change: "FUNCTION FLUSH", query: "FCALL f 0"},
+	{covers: "config|set", change: "CONFIG SET maxmemory-policy allkeys-lru", query: "CONFIG GET maxmemory-policy",
+		cleanup: "CONFIG SET maxmemory-policy noeviction"},
+	{covers: "acl|setuser acl|users", change: "ACL SETUSER bob", query: "ACL USERS", cleanup: "ACL DELUSER bob"},
+	{covers: "acl|deluser acl|list", setup: "ACL SETUSER bob", change: "ACL DELUSER bob", query: "ACL LIST"},
+	{covers: "acl|getuser", change: "ACL SETUSER bob", query: "ACL GETUSER bob", cleanup: "ACL DELUSER bob"},
+	{covers: "acl|dryrun", change: "ACL SETUSER bob", query: "ACL DRYRUN bob PING", cleanup: "ACL DELUSER bob"},
+	{covers: "client|list", change: "CLIENT SETNAME found", query: "CLIENT LIST NAME found", pattern: "name=found"},
+	{covers: "client|kill", change: "CLIENT KILL ID $ID", query: "CLIENT LIST ID $ID", pattern: `id=\d+`},
+	{covers: "client|unblock", change: "CLIENT UNBLOCK $ID", query: "CLIENT LIST ID $ID", pattern: "flags=b"},
+	{covers: "pubsub|channels", change: "SUBSCRIBE __keyspace@0__:k", query: "PUBSUB CHANNELS"},
+	{covers: "pubsub|numsub", change: "SUBSCRIBE __keyspace@0__:k", query: "PUBSUB NUMSUB __keyspace@0__:k"},
+	{covers: "pubsub|numpat", change: "PSUBSCRIBE __keyspace@0__:*", query: "PUBSUB NUMPAT"},
+	{covers: "pubsub|shardchannels", change: "SSUBSCRIBE news", query: "PUBSUB SHARDCHANNELS"},
+	{covers: "pubsub|shardnumsub", change: "SSUBSCRIBE news", query: "PUBSUB SHARDNUMSUB news"},
 }
 
 // testedElsewhere lists the commands that change the cluster but have no scopeProbe, along with the
 // tests that cover them.
-var provenElsewhere = map[string]string{
+var testedElsewhere = map[string]string{
 	"client|pause": "TestClientPause_StopsWritesAtEveryNodeAndRouter", "client|unpause": "the same",
 	"script|kill": "TestScriptKill_WorksAtAnyPort", "function|kill": "the same",
 	"publish": "pubsub_test.go", "spublish": "the same", "function|restore": "functions_test.go",
@@ -193,12 +193,12 @@ func TestScope_IsDeclaredForEveryCommandWithoutKeys(t *testing.T) {
 	for _, spec := range keylessCommands() {
 		name := spec.FullName()
 		probed := slices.ContainsFunc(scopeProbes, func(p scopeProbe) bool {
-			return slices.Contains(strings.Fields(p.proves), name)
+			return slices.Contains(strings.Fields(p.covers), name)
 		})
 		switch {
 		case spec.Scope == "":
 			t.Errorf("%s has no scope; declare one in its Spec", name)
-		case spec.Scope == command.ScopeCluster && spec.Access.Changes() && !probed && provenElsewhere[name] == "":
+		case spec.Scope == command.ScopeCluster && spec.Access.Changes() && !probed && testedElsewhere[name] == "":
 			t.Errorf("%s changes the cluster, so it needs a scopeProbe", name)
 		}
 	}
@@ -220,30 +220,30 @@ func runAll(c *resptest.Client, lines string) {
 // observeScope runs a probe on the server p.addrs[at], and returns the scope within which the
 // change is visible. If the result matches no scope, it returns a description of the replies
 // instead.
-func (p *pool) reach(probe scopeProbe, at int) command.Scope {
+func (p *pool) observeScope(probe scopeProbe, at int) command.Scope {
 	admin := dialRESP3(p.t, p.addrs[0])
 	actor := dialRESP3(p.t, p.addrs[at])
 	blocked := dialRESP3(p.t, p.addrs[len(p.addrs)-1])
 	withID := strings.NewReplacer("$ID", blocked.Words("CLIENT ID"))
 	blocked.Send("BLPOP nothing 0")
 	observers := append(p.dialAll(), actor)
-	look := func() (replies []string) {
+	queryAll := func() (replies []string) {
 		pause := time.Millisecond // simulated time for other goroutines to finish their work
-		if strings.Contains(probe.before+probe.change, "ACL") {
+		if strings.Contains(probe.setup+probe.change, "ACL") {
 			pause = 600 * time.Millisecond // routers poll for user changes
 		}
 		time.Sleep(pause)
 		for _, c := range observers {
-			reply := c.Words(withID.Replace(probe.look))
-			replies = append(replies, regexp.MustCompile(cmp.Or(probe.only, "(?s).*")).FindString(reply))
+			reply := c.Words(withID.Replace(probe.query))
+			replies = append(replies, regexp.MustCompile(cmp.Or(probe.pattern, "(?s).*")).FindString(reply))
 		}
 		return replies
 	}
-	runAll(admin, probe.before)
-	before := look()
+	runAll(admin, probe.setup)
+	before := queryAll()
 	runAll(actor, withID.Replace(probe.change))
-	after := look()
-	runAll(dialRESP3(p.t, p.addrs[at]), probe.after)
+	after := queryAll()
+	runAll(dialRESP3(p.t, p.addrs[at]), probe.cleanup)
 	for _, c := range append(observers, admin, blocked) {
 		c.Close()
 	}
@@ -254,11 +254,11 @@ func (p *pool) reach(probe scopeProbe, at int) command.Scope {
 			changed = append(changed, i)
 		}
 	}
-	own := len(observers) - 1
+	actorIndex := len(observers) - 1
 	switch {
-	case slices.Equal(changed, []int{own}):
+	case slices.Equal(changed, []int{actorIndex}):
 		return command.ScopeConnection
-	case slices.Equal(changed, []int{at, own}):
+	case slices.Equal(changed, []int{at, actorIndex}):
 		return command.ScopeNode
 	case len(changed) == len(observers):
 		return command.ScopeCluster
@@ -274,8 +274,8 @@ func TestScope_MatchesWhereAChangeIsVisible(t *testing.T) {
 				if at == poolNodes && needsNode {
 					continue
 				}
-				got := p.reach(probe, at)
-				for name := range strings.FieldsSeq(probe.proves) {
+				got := p.observeScope(probe, at)
+				for name := range strings.FieldsSeq(probe.covers) {
 					if want := types.Table().Find(name).Scope; got != want {
 						p.t.Errorf("%s at server %d: observed scope %s, but the command table declares %s",
 							name, at, got, want)
@@ -383,12 +383,12 @@ func TestBroadcast_ReadsSurviveTheFailureOfAnyNode(t *testing.T) {
 				node := dialRESP3(p.t, p.addrs[(failed+1)%poolNodes], "CLIENT SETNAME worker")
 				router := dialRESP3(p.t, p.addrs[poolNodes])
 				p.must(p.Stop(p.t.Context(), failed))
-				var asking sync.WaitGroup
-				asking.Go(func() { router.WantWords("0", "PUBSUB NUMPAT") })
+				var wg sync.WaitGroup
+				wg.Go(func() { router.WantWords("0", "PUBSUB NUMPAT") })
 				if got := node.Words("CLIENT LIST"); !strings.Contains(got, "name=worker") {
 					p.t.Errorf("CLIENT LIST = %q, want the client named worker", got)
 				}
-				asking.Wait()
+				wg.Wait()
 			})
 		})
 	}

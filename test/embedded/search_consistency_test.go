@@ -41,7 +41,7 @@ func newSearcher(t *testing.T, addr string, db int) searcher {
 
 // do formats a command, splits it into arguments at whitespace, and sends it. It returns the reply
 // or the error as text.
-func (s searcher) ask(format string, values ...any) string {
+func (s searcher) do(format string, values ...any) string {
 	var args []any
 	for word := range strings.FieldsSeq(fmt.Sprintf(format, values...)) {
 		args = append(args, word)
@@ -55,14 +55,14 @@ func (s searcher) ask(format string, values ...any) string {
 
 func (s searcher) expect(want, format string, values ...any) {
 	s.t.Helper()
-	if got := s.ask(format, values...); got != want {
+	if got := s.do(format, values...); got != want {
 		s.t.Fatalf("%s: got %s, want %s", fmt.Sprintf(format, values...), got, want)
 	}
 }
 
-func (s searcher) expectPart(part, line string) {
+func (s searcher) expectContains(part, line string) {
 	s.t.Helper()
-	if got := s.ask("%s", line); !strings.Contains(got, part) {
+	if got := s.do("%s", line); !strings.Contains(got, part) {
 		s.t.Fatalf("%s: got %.200s, want it to contain %s", line, got, part)
 	}
 }
@@ -91,7 +91,7 @@ func TestSearch_SeesEachWriteEvenAfterASplitAFailoverAndARestart(t *testing.T) {
 			}
 			for i := range keys {
 				written++
-				nodes[0].ask("DEL doc:%d", i)
+				nodes[0].do("DEL doc:%d", i)
 				nodes[0].expect("1", "HSET doc:%d n %d", i, written)
 				for _, node := range nodes {
 					node.expect(fmt.Sprintf("[1 doc:%d [n %d]]", i, written),
@@ -140,10 +140,10 @@ func TestSearch_FailsIfAPartitionIsMissing(t *testing.T) {
 			}
 		}
 		// Addrs lists only the running nodes, so this is the one node that is left.
-		alone := resptest.Dial(t, cluster.Addrs()[0])
+		survivor := resptest.Dial(t, cluster.Addrs()[0])
 		for _, timeout := range []time.Duration{100 * time.Millisecond, 8 * time.Second} {
 			start := time.Now() // the clock is simulated
-			reply := alone.Do(fmt.Sprint("FT.SEARCH numbers * TIMEOUT ", timeout.Milliseconds()))
+			reply := survivor.Do(fmt.Sprint("FT.SEARCH numbers * TIMEOUT ", timeout.Milliseconds()))
 			took := time.Since(start)
 			if reply[0] != '-' || took < timeout || took > timeout+time.Second {
 				t.Errorf("without a majority, the search returned %s after %v, want an error after %v",
@@ -216,13 +216,13 @@ func TestSearch_MatchesASingleNodeWithMoreNodesThanReplicas(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 5, func(c *vegadb.Config) { c.Partitions = 6 })
-		alone := newSearcher(t, vegadbtest.Start(t).Addr(), 0)
+		standalone := newSearcher(t, vegadbtest.Start(t).Addr(), 0)
 		var ports []searcher
 		for _, addr := range append(cluster.Addrs(), inprocess.StartRouter(t, cluster.Addrs()).Addr()) {
 			ports = append(ports, newSearcher(t, addr, 0))
 		}
 		const documents = 40
-		for _, c := range []searcher{alone, ports[0]} {
+		for _, c := range []searcher{standalone, ports[0]} {
 			c.expect("OK", createNumbers)
 			for i := range documents {
 				c.expect("2", "HSET doc:%d n %d t %s",
@@ -237,16 +237,16 @@ func TestSearch_MatchesASingleNodeWithMoreNodesThanReplicas(t *testing.T) {
 			"FT.SEARCH unknown *",
 		} {
 			for _, port := range ports {
-				port.expect(alone.ask("%s", command), "%s", command)
+				port.expect(standalone.do("%s", command), "%s", command)
 			}
 		}
 		for i, port := range ports {
-			if info := port.ask("FT.INFO numbers"); !strings.Contains(info, fmt.Sprint("num_docs ", documents, " ")) {
+			if info := port.do("FT.INFO numbers"); !strings.Contains(info, fmt.Sprint("num_docs ", documents, " ")) {
 				t.Errorf("FT.INFO at port %d is %s, want %d documents", i, info, documents)
 			}
 		}
-		hasPart := func(n *vegadb.Node) bool { return n.Facts().Indexes[0].Documents < documents }
-		if !slices.ContainsFunc(cluster.Nodes(), hasPart) {
+		hasSubset := func(n *vegadb.Node) bool { return n.Facts().Indexes[0].Documents < documents }
+		if !slices.ContainsFunc(cluster.Nodes(), hasSubset) {
 			t.Error("every node holds all documents, so the test did not exercise a distributed search")
 		}
 
@@ -324,7 +324,7 @@ func TestSearch_FollowsFlushesSwapsAndChangesOfType(t *testing.T) {
 
 			last.expect("1", "HSET hash n 1")
 			last.expect("OK", "FLUSHDB")
-			last.expect(last.ask("FT.INFO all"), "FT.SEARCH all *") // both fail
+			last.expect(last.do("FT.INFO all"), "FT.SEARCH all *") // both fail
 			last.expect("OK", "FT.CREATE all SCHEMA n NUMERIC")
 			last.expect("[0]", "FT.SEARCH all *")
 			first.expect(json, "FT.SEARCH all *")
@@ -352,7 +352,7 @@ func TestSearch_CountsAgainstTheLimits(t *testing.T) {
 		}
 
 		c.expect("OK", "CONFIG SET work-limit 1000")
-		if reply := c.ask("FT.AGGREGATE numbers * LOAD 1 @t GROUPBY 1 @t"); !strings.Contains(reply, "work-limit") {
+		if reply := c.do("FT.AGGREGATE numbers * LOAD 1 @t GROUPBY 1 @t"); !strings.Contains(reply, "work-limit") {
 			t.Errorf("an aggregation of all documents returned %.100s, want an error about work-limit", reply)
 		}
 
@@ -360,7 +360,7 @@ func TestSearch_CountsAgainstTheLimits(t *testing.T) {
 		c.expect("OK", "CONFIG SET work-limit 1000000")
 		c.expect("OK", "CONFIG SET maxmemory %d", facts.Memory.UsedBytes+64<<10)
 		c.expect("OK", "FT.CREATE second SCHEMA t TEXT t AS tag TAG")
-		if reply := c.ask("FT.SEARCH second * LIMIT 0 0"); !strings.HasPrefix(reply, "OOM") {
+		if reply := c.do("FT.SEARCH second * LIMIT 0 0"); !strings.HasPrefix(reply, "OOM") {
 			t.Errorf("a search of an index that does not fit returned %s, want OOM", reply)
 		}
 		c.expect("OK", "CONFIG SET maxmemory 0")

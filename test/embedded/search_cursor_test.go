@@ -48,7 +48,7 @@ func rowsOf(reply resp.Value) (rows []string) {
 }
 
 // doParsed sends the commands as a pipeline and returns the parsed replies.
-func valuesOfReplies(c *resptest.Client, lines ...string) (values []resp.Value) {
+func doParsed(c *resptest.Client, lines ...string) (values []resp.Value) {
 	c.T.Helper()
 	var commands [][]string
 	for _, line := range lines {
@@ -68,7 +68,7 @@ func valuesOfReplies(c *resptest.Client, lines ...string) (values []resp.Value) 
 // reads the next page, or "" if there is none.
 func readPage(c *resptest.Client, line string) (rows []string, next string) {
 	c.T.Helper()
-	reply := valuesOfReplies(c, line)[0].Elements
+	reply := doParsed(c, line)[0].Elements
 	if reply[1].N != 0 {
 		next = fmt.Sprint("FT.CURSOR READ items ", reply[1].N)
 	}
@@ -96,7 +96,7 @@ func TestSearchCursor_ReturnsTheSameRowsAsOneReplyThroughAnyServer(t *testing.T)
 			"*=>[KNN,15,@v,$q] LOAD 1 @body SORTBY 2 @n DESC PARAMS 2 q A DIALECT 2",
 		} {
 			query = "FT.AGGREGATE items " + query
-			want := rowsOf(valuesOfReplies(all[0], query)[0])
+			want := rowsOf(doParsed(all[0], query)[0])
 			for next := query + " WITHCURSOR COUNT 3"; next != "" || len(want) > 0; i++ {
 				n := min(3, len(want))
 				next = expectPage(all[i%len(all)], next, want[:n]...)
@@ -120,7 +120,7 @@ func TestSearchCursor_KeepsItsKeysAndShowsCurrentValues(t *testing.T) {
 		expectPage(c, next, "new/99")
 		expectAll(c, "FT.ALTER items SCHEMA ADD body TEXT", "OK")
 		expectPage(c, next+" COUNT 1", "b6/6")
-		for i, reply := range valuesOfReplies(c, slices.Repeat([]string{next}, 10)...) {
+		for i, reply := range doParsed(c, slices.Repeat([]string{next}, 10)...) {
 			if got, want := fmt.Sprint(rowsOf(reply.Elements[0])), fmt.Sprintf("[b%d/%[1]d]", 7+i); got != want {
 				t.Errorf("read %d of a pipeline = %s, want %s", i, got, want)
 			}

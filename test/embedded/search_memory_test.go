@@ -64,7 +64,7 @@ func TestSearch_FailsInsteadOfOutgrowingTheMemoryLimit(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withSmallNode(t, "noeviction", func(c searcher, server *vegadb.Node) {
 				expectOOM := func() {
-					if reply := c.ask(countNumbers); !strings.HasPrefix(reply, "OOM") {
+					if reply := c.do(countNumbers); !strings.HasPrefix(reply, "OOM") {
 						c.t.Errorf("searching an incomplete index returned %s, want OOM", reply)
 					}
 				}
@@ -99,7 +99,7 @@ func TestDropIndex_DeletesTheDocumentsOfAnIndexThatIsOutOfMemory(t *testing.T) {
 		c.expect("1", "HSET other n 1")
 		c.writeBurst("a", 2000, 50)
 		c.expect("OK", createNumbers)
-		if reply := c.ask(countNumbers); !strings.HasPrefix(reply, "OOM") {
+		if reply := c.do(countNumbers); !strings.HasPrefix(reply, "OOM") {
 			c.t.Fatalf("the search returned %s, want OOM", reply)
 		}
 		c.expect("OK", "FT.DROPINDEX numbers DD")
@@ -112,8 +112,8 @@ func TestSearch_EvictionKeepsTheCacheFull(t *testing.T) {
 		for _, name := range []string{"a", "b"} {
 			c.writeBurst(name, 6000, 20)
 			suite.Eventually(c.t, "the index is complete and eviction has finished", func() bool {
-				count := c.ask(countNumbers)
-				return server.Facts().Memory.UsedBytes <= searchMemoryLimit && count == "["+c.ask("DBSIZE")+"]"
+				count := c.do(countNumbers)
+				return server.Facts().Memory.UsedBytes <= searchMemoryLimit && count == "["+c.do("DBSIZE")+"]"
 			})
 			if used := server.Facts().Memory.UsedBytes; used < searchMemoryLimit/2 {
 				c.t.Errorf("eviction left %d bytes, want at least half of %d", used, searchMemoryLimit)
@@ -180,7 +180,7 @@ func TestSearch_FreesANewIndexThatDoesNotFitAndKeepsTheOldOne(t *testing.T) {
 		c.writeBurst("a", 100, 1000)
 		c.expect("OK", "FT.ALTER small SCHEMA ADD t TEXT n AS m NUMERIC")
 		for _, query := range []string{"@t:a1x1", "a1x1", "@m:[1,1]", "* SORTBY m"} {
-			if reply := c.ask("FT.SEARCH small %s", query); !strings.HasPrefix(reply, "OOM") {
+			if reply := c.do("FT.SEARCH small %s", query); !strings.HasPrefix(reply, "OOM") {
 				c.t.Errorf("the query %s needs a new field, but returned %.100s; want OOM", query, reply)
 			}
 		}
@@ -191,7 +191,7 @@ func TestSearch_FreesANewIndexThatDoesNotFitAndKeepsTheOldOne(t *testing.T) {
 			c.t.Errorf("the indexes use %d bytes, want the new index freed and marked as failed: %+v",
 				bytes, server.Facts().Indexes)
 		}
-		if info := c.ask("FT.INFO small"); !strings.Contains(info, "OOM failure") {
+		if info := c.do("FT.INFO small"); !strings.Contains(info, "OOM failure") {
 			c.t.Errorf("FT.INFO returned %s, want an OOM failure", info)
 		}
 		c.expect("OK", "CONFIG SET maxmemory 0")
@@ -233,7 +233,7 @@ func TestSearch_AnIndexThatDidNotFitIsStillNewAfterARestart(t *testing.T) {
 		c.writeBurst("a", 41, 1000) // indexing these needs about 110% of the limit
 		time.Sleep(time.Second)
 		c.expect("OK", "FT.ALTER small SCHEMA ADD t TEXT")
-		c.expectPart("OOM", "FT.SEARCH small a1x1")
+		c.expectContains("OOM", "FT.SEARCH small a1x1")
 		for i := range 3 {
 			if err := cluster.Stop(t.Context(), i); err != nil {
 				t.Fatal(err)
@@ -248,7 +248,7 @@ func TestSearch_AnIndexThatDidNotFitIsStillNewAfterARestart(t *testing.T) {
 			suite.Eventually(t, "a node is ready", func() bool { return n.Facts().State.Ready })
 		}
 		c = newSearcher(t, cluster.Addrs()[0], 0)
-		c.expectPart("OOM", "FT.SEARCH small a1x1"+longTimeoutArg)
+		c.expectContains("OOM", "FT.SEARCH small a1x1"+longTimeoutArg)
 		c.expect("1", "HSET doc:new n 1")
 		c.expect("[1 doc:new]", "FT.SEARCH small @n:[1,1] NOCONTENT")
 	})
@@ -261,7 +261,7 @@ func TestSearch_ACacheEvictsOnlyForANewIndexThatWillFit(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		c.writeBurst("a", 2000, 250)
 		c.expect("OK", createNumbers)
-		c.expectPart("OOM", countNumbers)
+		c.expectContains("OOM", countNumbers)
 		c.expect("2000", "DBSIZE")
 
 		c.expect("OK", "FT.DROPINDEX numbers")
@@ -286,17 +286,17 @@ func TestSearch_OldIndexServesTextQueriesUntilADocumentUsesTheNewField(t *testin
 		c.writeBurst("a", 2000, 50)
 		// These tags do not fit in memory, so the rebuild never finishes.
 		c.expect("OK", "FT.ALTER mixed SCHEMA ADD note TEXT t TAG SEPARATOR x")
-		c.expectPart("OOM", "FT.TAGVALS mixed t")
+		c.expectContains("OOM", "FT.TAGVALS mixed t")
 		c.expect("[animal]", "FT.TAGVALS mixed g")
 		c.expect("[1 fox]", "FT.SEARCH mixed red NOCONTENT")
-		c.expectPart("fox", hybridMixed)
+		c.expectContains("fox", hybridMixed)
 
 		c.expect("1", "HSET rose note red")
-		c.expectPart("OOM", "FT.SEARCH mixed red")
-		c.expectPart("OOM", hybridMixed)
+		c.expectContains("OOM", "FT.SEARCH mixed red")
+		c.expectContains("OOM", hybridMixed)
 		c.expect("[1 fox]", "FT.SEARCH mixed @title:red NOCONTENT")
 		c.expect("OK", "FT.ALTER mixed SCHEMA ADD more TEXT") // now only a scan could find the note
-		c.expectPart("OOM", "FT.SEARCH mixed red")
+		c.expectContains("OOM", "FT.SEARCH mixed red")
 	})
 }
 
@@ -313,13 +313,13 @@ func TestSearch_HybridAndTagValuesObeyTheLimits(t *testing.T) {
 			c.expect("3", "HSET doc:%d title red v A g %010000[1]d", i)
 		}
 		hybrid := strings.Replace(hybridMixed, "PARAMS", "COMBINE RRF 2 WINDOW 1200 LOAD 1 @g LIMIT 0 1200 PARAMS", 1)
-		c.expectPart("buffer-limit", hybrid)
-		c.expectPart("buffer-limit", "FT.TAGVALS mixed g")
+		c.expectContains("buffer-limit", hybrid)
+		c.expectContains("buffer-limit", "FT.TAGVALS mixed g")
 		for i := range 1200 {
 			c.expect("0", "HSET doc:%d g %[1]d", i)
 		}
 		c.expect("OK", "CONFIG SET work-limit 1000")
-		c.expectPart("work-limit", hybrid)
-		c.expectPart("work-limit", "FT.TAGVALS mixed g")
+		c.expectContains("work-limit", hybrid)
+		c.expectContains("work-limit", "FT.TAGVALS mixed g")
 	})
 }

@@ -24,15 +24,15 @@ import (
 // Nodes reply to Sentinel commands on the client port, and on an optional discovery port
 // (sentinel-addr) that gives no access to data.
 
-const askForMaster = "SENTINEL GET-MASTER-ADDR-BY-NAME mymaster"
+const getMasterCommand = "SENTINEL GET-MASTER-ADDR-BY-NAME mymaster"
 
-func discoveryOf(i int) string { return hostOf(i) + ":26379" }
+func discoveryAddrOf(i int) string { return hostOf(i) + ":26379" }
 
 // formWithDiscovery forms a cluster with Sentinel discovery ports, and returns the indexes of the
 // master and of the other two nodes.
 func (m *machines) formWithDiscovery(adjust func(i int, o *node.Options)) (master, second, third int) {
 	m.adjust = func(i int, c *vegadb.Config) {
-		c.SentinelAddr = discoveryOf(i)
+		c.SentinelAddr = discoveryAddrOf(i)
 		if adjust != nil {
 			c.Machine.Adjust = func(o *node.Options) { adjust(i, o) }
 		}
@@ -47,13 +47,13 @@ func (m *machines) formWithDiscovery(adjust func(i int, o *node.Options)) (maste
 // the same master as the first node's discovery port.
 func (m *machines) masterAt(nodes ...int) int {
 	m.t.Helper()
-	named := resptest.Dial(m.t, discoveryOf(nodes[0])).Words(askForMaster)
+	reported := resptest.Dial(m.t, discoveryAddrOf(nodes[0])).Words(getMasterCommand)
 	for _, i := range nodes {
-		resptest.Dial(m.t, addrOf(i)).WantWords(named, askForMaster)
+		resptest.Dial(m.t, addrOf(i)).WantWords(reported, getMasterCommand)
 	}
 	var number int
-	if _, err := fmt.Sscanf(named, "10.0.0.%d 8342", &number); err != nil {
-		m.t.Fatalf("the master is %q, want the client port of a node", named)
+	if _, err := fmt.Sscanf(reported, "10.0.0.%d 8342", &number); err != nil {
+		m.t.Fatalf("the master is %q, want the client port of a node", reported)
 	}
 	return number - 1
 }
@@ -67,7 +67,7 @@ func TestSentinel_KeepsAMasterThatServesWithoutLeading(t *testing.T) {
 			resptest.Dial(t, addrOf(second)).Want("+OK", "SENTINEL FAILOVER mymaster")
 			time.Sleep(time.Second)
 			master := m.masterAt(0, 1, 2)
-			events := resptest.Dial(t, discoveryOf(second), "PSUBSCRIBE *")
+			events := resptest.Dial(t, discoveryAddrOf(second), "PSUBSCRIBE *")
 			time.Sleep(80 * time.Second)
 			if now := m.masterAt(0, 1, 2); master == before || now != master {
 				t.Fatalf("the masters were %d, %d and %d; want the failover to cause the only change",
@@ -91,8 +91,8 @@ func TestSentinel_ReplacesAMasterThatDoesNotServe(t *testing.T) {
 				var hangs [3]atomic.Bool
 				old, second, third := m.formWithDiscovery(func(i int, o *node.Options) { o.FS = hangingDisk(&hangs[i]) })
 				defer hangs[old].Store(false)
-				events := resptest.Dial(t, discoveryOf(second), "PSUBSCRIBE [-+]sdown")
-				atOld := resptest.Dial(t, discoveryOf(old), "SUBSCRIBE +switch-master")
+				events := resptest.Dial(t, discoveryAddrOf(second), "PSUBSCRIBE [-+]sdown")
+				atOld := resptest.Dial(t, discoveryAddrOf(old), "SUBSCRIBE +switch-master")
 				switch fault {
 				case "silent":
 					m.setLinksOf(hostOf(old), cut, cut)
@@ -164,7 +164,7 @@ func TestSentinel_NamesTheSuccessorAfterTheLastReply(t *testing.T) {
 		if err := m.launch(old); err != nil {
 			t.Fatal(err)
 		}
-		for c := resptest.Dial(t, discoveryOf(old)); resptest.Match(c.Do(askForMaster), resptest.NilArray); {
+		for c := resptest.Dial(t, discoveryAddrOf(old)); resptest.Match(c.Do(getMasterCommand), resptest.NilArray); {
 			time.Sleep(time.Millisecond)
 		}
 		m.masterAt(old, second, third)
@@ -176,7 +176,7 @@ func TestSentinel_AnonymousClientDoesNotDelayTheSuccessor(t *testing.T) {
 		old, second, _ := m.formWithDiscovery(nil)
 		events := resptest.Dial(t, addrOf(second), "SUBSCRIBE +switch-master")
 		time.Sleep(5 * time.Second)
-		anonymous := resptest.Dial(t, discoveryOf(old))
+		anonymous := resptest.Dial(t, discoveryAddrOf(old))
 		stopped := make(chan error, 1)
 		go func() { stopped <- m.nodes[old].Close(t.Context()) }()
 		for resptest.Match(anonymous.Do("PING"), "+PONG") {
@@ -213,7 +213,7 @@ func TestSentinel_DiscoveryPortLimitsInputAndOutput(t *testing.T) {
 func TestSentinel_ListsSentinelsOfTheSameKindOfPort(t *testing.T) {
 	onMachines(t, func(t *testing.T, m *machines) {
 		m.formWithDiscovery(nil)
-		for addr, port := range map[string]string{addrOf(0): "8342", discoveryOf(0): "26379"} {
+		for addr, port := range map[string]string{addrOf(0): "8342", discoveryAddrOf(0): "26379"} {
 			wantErrorText(t, addr, resptest.Dial(t, addr).Words("SENTINEL SENTINELS mymaster"),
 				"ip 10.0.0.2 port "+port, "ip 10.0.0.3 port "+port)
 		}
@@ -261,7 +261,7 @@ func TestSentinel_DiscoveryPortServesNothingElse(t *testing.T) {
 			application.Want("+OK", "CLIENT PAUSE 3600000")
 			time.Sleep(time.Minute) // longer than handshake-timeout
 			subscriber.Want([]any{"pong", ""}, "PING")
-			c.WantWords(strings.ReplaceAll(n.Addr(), ":", " "), askForMaster)
+			c.WantWords(strings.ReplaceAll(n.Addr(), ":", " "), getMasterCommand)
 		})
 	}
 }

@@ -53,33 +53,33 @@ func TestSentinel_ClientsFollowTheCluster(t *testing.T) {
 	// Wait until all three nodes report the same master.
 	master := ""
 	suite.EventuallySucceeds(t, func() error {
-		var named []string
+		var reported []string
 		for _, s := range sentinels {
-			named = append(named, strings.Join(s.GetMasterAddrByName(ctx, "mymaster").Val(), ":"))
+			reported = append(reported, strings.Join(s.GetMasterAddrByName(ctx, "mymaster").Val(), ":"))
 		}
-		master = named[0]
-		if named[1] != master || named[2] != master || !slices.Contains(addrs, master) {
-			return fmt.Errorf("the sentinels at %q report the masters %q", addrs, named)
+		master = reported[0]
+		if reported[1] != master || reported[2] != master || !slices.Contains(addrs, master) {
+			return fmt.Errorf("the sentinels at %q report the masters %q", addrs, reported)
 		}
 		return nil
 	})
-	leader := slices.Index(addrs, master)
+	masterIndex := slices.Index(addrs, master)
 
 	c := redis.NewFailoverClient(&redis.FailoverOptions{Dialer: bubble.Dialer(t), MasterName: "mymaster", SentinelAddrs: addrs, DB: 3})
 	defer c.Close()
 	suite.EventuallySucceeds(t, func() error { return c.Set(ctx, "k", "v", 0).Err() })
-	messages := subscriptions[(leader+1)%3]
-	if err := cluster.Stop(ctx, leader); err != nil {
+	messages := subscriptions[(masterIndex+1)%3]
+	if err := cluster.Stop(ctx, masterIndex); err != nil {
 		t.Fatal(err)
 	}
 	for {
-		told, err := messages.ReceiveMessage(ctx)
+		msg, err := messages.ReceiveMessage(ctx)
 		if err != nil {
 			t.Fatalf("no +switch-master message about leaving %s: %v", master, err)
 		}
-		words := strings.Fields(told.Payload)
+		words := strings.Fields(msg.Payload)
 		if len(words) != 5 || words[0] != "mymaster" {
-			t.Fatalf("+switch-master payload = %q, want mymaster and two addresses", told.Payload)
+			t.Fatalf("+switch-master payload = %q, want mymaster and two addresses", msg.Payload)
 		}
 		// A delayed message about the earlier switch to this master may arrive first.
 		if net.JoinHostPort(words[1], words[2]) == master && net.JoinHostPort(words[3], words[4]) != master {

@@ -102,7 +102,7 @@ func (k *slowKey) delay(c *command.Call) {
 }
 
 // whileRead waits until a request is reading the key, calls fn, and then lets the read finish.
-func (k *slowKey) whileRead(t *testing.T, request string, meanwhile func()) {
+func (k *slowKey) whileRead(t *testing.T, request string, fn func()) {
 	t.Helper()
 	defer close(k.release)
 	select {
@@ -110,18 +110,18 @@ func (k *slowKey) whileRead(t *testing.T, request string, meanwhile func()) {
 	case <-time.After(time.Minute):
 		t.Fatalf("%s was not executed", request)
 	}
-	meanwhile()
+	fn()
 }
 
 // during sends lines, a list of commands separated by semicolons, and calls fn while one of them is
 // blocked reading the key. It returns the last reply.
-func (k *slowKey) during(t *testing.T, c *resptest.Client, lines string, meanwhile func()) (reply string) {
+func (k *slowKey) during(t *testing.T, c *resptest.Client, lines string, fn func()) (reply string) {
 	t.Helper()
 	all := strings.Split(lines, ";")
 	for _, line := range all {
 		c.Send(line)
 	}
-	k.whileRead(t, lines, meanwhile)
+	k.whileRead(t, lines, fn)
 	for range all {
 		reply = resptest.Words(c.Receive())
 	}
@@ -131,7 +131,7 @@ func (k *slowKey) during(t *testing.T, c *resptest.Client, lines string, meanwhi
 // buildRead builds a request for the named command with key as its first key, and returns it with
 // the spec that it resolves to. The other arguments may be invalid, because the slowKey hook runs
 // before they are parsed.
-func readOf(t *testing.T, named *command.Spec, key string) (string, *command.Spec) {
+func buildRead(t *testing.T, named *command.Spec, key string) (string, *command.Spec) {
 	for _, start := range []string{key, "1 " + key, "STREAMS " + key} {
 		args := bytes.Fields([]byte(strings.ReplaceAll(named.FullName(), "|", " ") + " " + start))
 		for len(args) < max(named.Arity, -named.Arity) {
@@ -223,14 +223,14 @@ func TestSlowRequest_DelaysNoWriteToOtherKeys(t *testing.T) {
 	kinds := []string{"own client port", "other client port", "router", "one partition", "many partitions"}
 	// The first three kinds use a cluster. In the quick run, each of them tests only a third of the
 	// commands.
-	const ofClusters = 3
+	const clusterKinds = 3
 	for n, kind := range kinds {
 		bubble.Run(t, kind, func(t *testing.T) {
 			addr := startPort(t, kind, a, withSlowKeys(t))
 			slow := dialRESP3(t, addr)
 			other := dialRESP3(t, addr)
 			for i, named := range allReads {
-				if n >= ofClusters || i%ofClusters == n || suite.Long {
+				if n >= clusterKinds || i%clusterKinds == n || suite.Long {
 					testSlowRead(t, slow, named, a, b, otherWrites(other, a, b))
 				}
 			}
@@ -312,7 +312,7 @@ func TestLongRead_StopsAfterItsClientDisconnects(t *testing.T) {
 func testSlowRead(t *testing.T, c *resptest.Client, named *command.Spec, a, b string, write func()) {
 	for _, form := range slowForms() {
 		key := newSlowKey(a)
-		read, spec := readOf(t, named, key.name)
+		read, spec := buildRead(t, named, key.name)
 		if strings.HasPrefix(form, "EVAL") && spec.Flags&command.FlagNoScript != 0 {
 			continue
 		}
@@ -333,24 +333,24 @@ func testSlowRead(t *testing.T, c *resptest.Client, named *command.Spec, a, b st
 // commands on its connection wait for it.
 func testLongReadSnapshot(t *testing.T, slow, other *resptest.Client, a string) {
 	key := newSlowKey(a)
-	with := strings.NewReplacer("$a", a, "$k", key.name).Replace
-	other.WantWords("100003", with("SETRANGE $along 100000 old"))
-	other.WantWords("1000", with("RPUSH $atree")+strings.Repeat(" old", 1000))
-	other.WantWords("1", with("HSET $apacked f old"))
+	expand := strings.NewReplacer("$a", a, "$k", key.name).Replace
+	other.WantWords("100003", expand("SETRANGE $along 100000 old"))
+	other.WantWords("1000", expand("RPUSH $atree")+strings.Repeat(" old", 1000))
+	other.WantWords("1", expand("HSET $apacked f old"))
 	const reads = "MULTI;EXISTS $k;GETRANGE $along -3 -1;LINDEX $atree 500;HGET $apacked f;LLEN $anew;EXEC"
-	got := key.during(t, slow, with(reads), func() {
-		slow.Send(with("LLEN $anew"))
-		other.WantWords("100003", with("SETRANGE $along 100000 new"))
-		other.WantWords("OK", with("LSET $atree 500 new"))
-		other.WantWords("0", with("HSET $apacked f new"))
+	got := key.during(t, slow, expand(reads), func() {
+		slow.Send(expand("LLEN $anew"))
+		other.WantWords("100003", expand("SETRANGE $along 100000 new"))
+		other.WantWords("OK", expand("LSET $atree 500 new"))
+		other.WantWords("0", expand("HSET $apacked f new"))
 		other.WantWords("OK", "FLUSHALL")
-		other.WantWords("1", with("RPUSH $anew x"))
+		other.WantWords("1", expand("RPUSH $anew x"))
 	})
 	got += " " + resptest.Words(slow.Receive())
 	if want := "0 old old old 0 1"; got != want {
 		t.Errorf("the long read and the next command returned %q, want %q", got, want)
 	}
-	other.WantWords("1", with("DEL $anew"))
+	other.WantWords("1", expand("DEL $anew"))
 }
 
 // testSlowListing checks that a slow script that depends on all keys is aborted soon after any kind

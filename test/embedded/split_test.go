@@ -130,21 +130,21 @@ func TestSplit_ClientsNoticeNothingWhenPartitionsSplit(t *testing.T) {
 			return inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: 20 * time.Second})
 		}
 		admin := open()
-		moved := openRedisCluster(t, &redis.ClusterOptions{Addrs: cluster.RedisClusterAddrs(), MaxRedirects: 20})
+		clusterClient := openRedisCluster(t, &redis.ClusterOptions{Addrs: cluster.RedisClusterAddrs(), MaxRedirects: 20})
 		proxy := openRedis(t, &redis.Options{Addr: cluster.Nodes()[1].Addr()})
-		t.Cleanup(func() { moved.Close(); proxy.Close() })
+		t.Cleanup(func() { clusterClient.Close(); proxy.Close() })
 		counters := map[string]counter{
 			"native": nativeCounter(open()), "session": nativeCounter(open(), client.WithConsistency(client.SessionReads)),
-			"cluster": redisCounter(moved), "proxy": redisCounter(proxy),
-			"pairs": pairCounter(proxy), "transactions": transactionCounter(moved), "scripts": scriptCounter(moved), "proxy-scripts": scriptCounter(proxy),
+			"cluster": redisCounter(clusterClient), "proxy": redisCounter(proxy),
+			"pairs": pairCounter(proxy), "transactions": transactionCounter(clusterClient), "scripts": scriptCounter(clusterClient), "proxy-scripts": scriptCounter(proxy),
 		}
 		stop := make(chan struct{})
-		var all sync.WaitGroup
+		var wg sync.WaitGroup
 		var mu sync.Mutex
 		var done atomic.Int64
 		sums := map[string][]int64{}
 		for name, c := range counters {
-			all.Go(func() {
+			wg.Go(func() {
 				result := c.count(t, name, stop, &done)
 				mu.Lock()
 				sums[name] = result
@@ -154,15 +154,15 @@ func TestSplit_ClientsNoticeNothingWhenPartitionsSplit(t *testing.T) {
 
 		// The cluster starts with four partitions, and each split adds one.
 		for p := range suite.Size(2, 4) {
-			work(t, &done)
+			awaitIterations(t, &done)
 			if reply, err := admin.Admin(t.Context(), fmt.Appendf(nil, `{"op":"split","partition":%d}`, p)); err != nil {
 				t.Fatalf("splitting partition %d returned %s, %v; want success", p, reply, err)
 			}
 			awaitPartitions(t, admin, 5+p)
 		}
-		work(t, &done)
+		awaitIterations(t, &done)
 		close(stop)
-		all.Wait()
+		wg.Wait()
 		for name, sums := range sums {
 			for i, sum := range sums {
 				key := fmt.Sprint(name, i)
@@ -177,7 +177,7 @@ func TestSplit_ClientsNoticeNothingWhenPartitionsSplit(t *testing.T) {
 }
 
 // awaitIterations waits until the clients have completed 500 iterations, and then resets done.
-func work(t *testing.T, done *atomic.Int64) {
+func awaitIterations(t *testing.T, done *atomic.Int64) {
 	t.Helper()
 	suite.EventuallySucceeds(t, func() error {
 		if n := done.Load(); n < 500 {

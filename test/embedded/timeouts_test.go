@@ -165,33 +165,33 @@ func TestIdleTimeout_DoesNotCountTheWaitForASlowRead(t *testing.T) {
 
 // mutingNetwork is a network that can mute a server by discarding everything it sends to its
 // clients.
-type mutable struct {
+type mutingNetwork struct {
 	network.Network
 	muted atomic.Pointer[string] // address of the muted port, or nil
 }
 
-type mutableListener struct {
+type mutingListener struct {
 	net.Listener
-	of *mutable
+	network *mutingNetwork
 }
 
-type mutableConn struct {
+type mutingConn struct {
 	net.Conn
-	of *mutable
+	network *mutingNetwork
 }
 
-func (m *mutable) Listen(address string, keepAlive net.KeepAliveConfig) (net.Listener, error) {
+func (m *mutingNetwork) Listen(address string, keepAlive net.KeepAliveConfig) (net.Listener, error) {
 	l, err := m.Network.Listen(address, keepAlive)
-	return mutableListener{l, m}, err
+	return mutingListener{l, m}, err
 }
 
-func (l mutableListener) Accept() (net.Conn, error) {
+func (l mutingListener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
-	return mutableConn{conn, l.of}, err
+	return mutingConn{conn, l.network}, err
 }
 
-func (c mutableConn) Write(b []byte) (int, error) {
-	if addr := c.of.muted.Load(); addr != nil && *addr == c.LocalAddr().String() {
+func (c mutingConn) Write(b []byte) (int, error) {
+	if addr := c.network.muted.Load(); addr != nil && *addr == c.LocalAddr().String() {
 		return len(b), nil
 	}
 	return c.Conn.Write(b)
@@ -199,12 +199,12 @@ func (c mutableConn) Write(b []byte) (int, error) {
 
 // startWithMute starts a node that can be muted. After a call to mute, the node continues to
 // execute requests, but its replies are lost for the given duration.
-func startMutable(t *testing.T) (addr string, mute func(time.Duration)) {
-	wires := &mutable{Network: bubble.Network(t)}
-	addr = vegadbtest.Start(t, func(cfg *vegadb.Config) { cfg.Machine = &node.Machine{Network: wires} }).Addr()
+func startWithMute(t *testing.T) (addr string, mute func(time.Duration)) {
+	simulated := &mutingNetwork{Network: bubble.Network(t)}
+	addr = vegadbtest.Start(t, func(cfg *vegadb.Config) { cfg.Machine = &node.Machine{Network: simulated} }).Addr()
 	return addr, func(d time.Duration) {
-		wires.muted.Store(&addr)
-		timer := time.AfterFunc(d, func() { wires.muted.Store(nil) })
+		simulated.muted.Store(&addr)
+		timer := time.AfterFunc(d, func() { simulated.muted.Store(nil) })
 		t.Cleanup(func() { timer.Stop() })
 	}
 }
@@ -230,7 +230,7 @@ func TestBlockingPop_GetsItsElementAfterAnOutageThatIsLongerThanTheTimeout(t *te
 		"XREADGROUP GROUP g c COUNT 1 BLOCK 0 STREAMS q >": stream,
 	} {
 		bubble.Run(t, pop, func(t *testing.T) {
-			addr, mute := startMutable(t)
+			addr, mute := startWithMute(t)
 			c := dialRESP3(t, inprocess.StartRouter(t, []string{addr}).Addr())
 			for line := range strings.SplitSeq(setup, ";") {
 				c.Words(line)
@@ -243,7 +243,7 @@ func TestBlockingPop_GetsItsElementAfterAnOutageThatIsLongerThanTheTimeout(t *te
 		})
 	}
 	bubble.Run(t, "Go client", func(t *testing.T) {
-		addr, mute := startMutable(t)
+		addr, mute := startWithMute(t)
 		dialRESP3(t, addr).WantWords("1", "RPUSH q first")
 		db := inprocess.Open(t, client.Options{Addresses: []string{addr}})
 		mute(3 * requestTimeout)
@@ -258,7 +258,7 @@ func TestBlockingPop_NeverReturnsNilWhileItsOutcomeIsUnknown(t *testing.T) {
 	const wait = 8 * time.Second
 	for name, pop := range map[string]string{"its timeout": "BLPOP q 8", "CLIENT UNBLOCK": "BLPOP q 0"} {
 		bubble.Run(t, name, func(t *testing.T) {
-			addr, mute := startMutable(t)
+			addr, mute := startWithMute(t)
 			router := inprocess.StartRouter(t, []string{addr}).Addr()
 			c := dialRESP3(t, router)
 			admin := dialRESP3(t, router)
@@ -345,7 +345,7 @@ func TestPublish_DropsAMessageThatALaterOneHasOvertaken(t *testing.T) {
 
 // delayingNetwork is a network that, like lateConn, holds back the message "late" on its way to one
 // node.
-type delaying struct {
+type delayingNetwork struct {
 	network.Network
 	armed   atomic.Bool // whether to hold back the next such PUBLISH
 	deliver chan func()
@@ -353,10 +353,10 @@ type delaying struct {
 
 type delayingConn struct {
 	lateConn
-	of *delaying
+	network *delayingNetwork
 }
 
-func (d *delaying) Dial(ctx context.Context, address string, keepAlive net.KeepAliveConfig) (net.Conn, error) {
+func (d *delayingNetwork) Dial(ctx context.Context, address string, keepAlive net.KeepAliveConfig) (net.Conn, error) {
 	conn, err := d.Network.Dial(ctx, address, keepAlive)
 	if err != nil {
 		return nil, err
@@ -365,7 +365,7 @@ func (d *delaying) Dial(ctx context.Context, address string, keepAlive net.KeepA
 }
 
 func (c *delayingConn) Write(b []byte) (int, error) {
-	if bytes.Contains(b, []byte("news\x04late")) && c.of.armed.Swap(false) {
+	if bytes.Contains(b, []byte("news\x04late")) && c.network.armed.Swap(false) {
 		return c.lateConn.Write(b)
 	}
 	return c.Conn.Write(b)
@@ -405,16 +405,16 @@ func subscribeToNews(t *testing.T, addr string) *resptest.Client {
 func TestPublish_KeepsTheOrderOfAConnectionWhicheverNodeSends(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		wires := &delaying{Network: bubble.Network(t), deliver: make(chan func(), 1)}
+		simulated := &delayingNetwork{Network: bubble.Network(t), deliver: make(chan func(), 1)}
 		cluster := vegadbtest.StartCluster(t, 3, func(cfg *vegadb.Config) {
 			cfg.Partitions = 4
-			cfg.Machine = &node.Machine{Network: wires}
+			cfg.Machine = &node.Machine{Network: simulated}
 		})
 		settings := config.DefaultRouter()
 		settings.Front.Addr = "127.0.0.1:0"
 		settings.Front.AdminAddr = ""
 		settings.Cluster = strings.Join(cluster.Addrs(), ",")
-		router, err := app.StartRouter(app.RouterOptions{Settings: settings, Network: wires})
+		router, err := app.StartRouter(app.RouterOptions{Settings: settings, Network: simulated})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -429,14 +429,14 @@ func TestPublish_KeepsTheOrderOfAConnectionWhicheverNodeSends(t *testing.T) {
 		// more with the commands in second. Every subscriber must receive all three, once and in
 		// order.
 		overtake := func(c *resptest.Client, first, second string) {
-			wires.armed.Store(true)
+			simulated.armed.Store(true)
 			publish(c, first, "late")
-			if wires.armed.Load() {
+			if simulated.armed.Load() {
 				t.Fatalf("%s: no message was delayed, so the order is not tested", first)
 			}
 			time.Sleep(time.Second) // let the sender reconnect
 			publish(c, second, "second")
-			(<-wires.deliver)()
+			(<-simulated.deliver)()
 			publish(c, second, "third")
 			for _, subscriber := range subscribers {
 				subscriber.WantMessages("message news late", "message news second", "message news third")

@@ -194,13 +194,13 @@ func TestTLS_ClientThatNeverReadsIsDisconnected(t *testing.T) {
 				}
 				return conn
 			}
-			greedy := dial()
-			defer greedy.Close()
-			fmt.Fprintf(greedy, "SET big %s\r\n", strings.Repeat("x", 60<<10))
+			nonReader := dial()
+			defer nonReader.Close()
+			fmt.Fprintf(nonReader, "SET big %s\r\n", strings.Repeat("x", 60<<10))
 			go func() {
 				request := []byte(strings.Repeat("GET big\r\n", 500)) // 30 MB of replies per write
 				for {
-					if _, err := greedy.Write(request); err != nil {
+					if _, err := nonReader.Write(request); err != nil {
 						return
 					}
 				}
@@ -216,8 +216,8 @@ func TestTLS_ClientThatNeverReadsIsDisconnected(t *testing.T) {
 			other := dial()
 			defer other.Close()
 			resptest.New(t, other).Want("+PONG", "PING")
-			greedy.SetReadDeadline(time.Now().Add(15 * time.Second))
-			if n, err := io.Copy(io.Discard, greedy); n > 64<<20 {
+			nonReader.SetReadDeadline(time.Now().Add(15 * time.Second))
+			if n, err := io.Copy(io.Discard, nonReader); n > 64<<20 {
 				t.Errorf("the server buffered %d bytes for a client with an output limit of 8 MiB "+
 					"(read error: %v)", n, err)
 			}

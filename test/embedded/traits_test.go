@@ -29,7 +29,7 @@ func withEachKindOfServer(t *testing.T, test func(t *testing.T, addr string)) {
 }
 
 // exampleRequest returns an example request for a command, with a valid number of arguments.
-func requestOf(spec *command.Spec) []string {
+func exampleRequest(spec *command.Spec) []string {
 	words := strings.Split(spec.FullName(), "|")
 	if example := exampleArguments[spec.FullName()]; !strings.Contains(example, `"`) {
 		words = append(words, strings.Fields(example)...)
@@ -64,7 +64,7 @@ func TestCommandInfo_NoMultiMarksExactlyTheCommandsThatMultiRejects(t *testing.T
 		}
 		c.Want("+OK", "MULTI")
 		c.Want("+QUEUED", "SET before 1")
-		reply := c.Do(requestOf(spec))
+		reply := c.Do(exampleRequest(spec))
 		if strings.Contains(reply, "inside a transaction") != slices.Contains(flags, "no_multi") {
 			c.T.Errorf("%s has the flags %s, but returned %q inside MULTI", spec.FullName(), flags, reply)
 		}
@@ -81,7 +81,7 @@ func TestCommandInfo_NoMultiMarksExactlyTheCommandsThatMultiRejects(t *testing.T
 
 func TestCommandInfo_NoScriptMarksExactlyTheCommandsThatScriptsCannotCall(t *testing.T) {
 	eachCommandInfo(t, func(c *resptest.Client, spec *command.Spec, flags []string) {
-		reply := c.Do("EVAL", "return redis.pcall(unpack(ARGV))", 0, requestOf(spec))
+		reply := c.Do("EVAL", "return redis.pcall(unpack(ARGV))", 0, exampleRequest(spec))
 		if strings.Contains(reply, "command is not allowed from script") != slices.Contains(flags, "noscript") {
 			c.T.Errorf("%s has the flags %s, but returned %.200q in a script", spec.FullName(), flags, reply)
 		}
@@ -95,7 +95,7 @@ func TestSubscriber_MaySendOnlyWhatRedisAllows(t *testing.T) {
 			return
 		}
 		c.Want(resptest.Any, "SUBSCRIBE __keyspace@0__:k")
-		c.Want("-ERR Can't execute...", requestOf(spec))
+		c.Want("-ERR Can't execute...", exampleRequest(spec))
 	})
 }
 
@@ -137,7 +137,7 @@ func TestExec_InfoCountsTheKeysOfTheCluster(t *testing.T) {
 }
 
 func TestExec_ConfigSetNamesANodeThatItHasMissed(t *testing.T) {
-	withUsersCluster(t, firstUsers, func(t *testing.T, cluster usersCluster) {
+	withUsersCluster(t, initialUsers, func(t *testing.T, cluster usersCluster) {
 		c := resptest.Dial(t, cluster.Nodes()[0].Addr(), "AUTH ops old", "MULTI", "CONFIG SET maxmemory 1gb")
 		cluster.stop(2)
 		c.Want([]any{"-ERR only 2 of 3..."}, "EXEC")

@@ -77,11 +77,11 @@ func TestEval_ScriptsFindTheirKeysInACluster(t *testing.T) {
 // a byte to the key log. It checks that both keys reflect exactly the successful transactions.
 func countWithWatch(ctx context.Context, t *testing.T, c redis.UniversalClient, counter, log string) {
 	t.Helper()
-	const callers, each = 10, 10
-	var work sync.WaitGroup
+	const callers, perCaller = 10, 10
+	var wg sync.WaitGroup
 	for range callers {
-		work.Go(func() {
-			for done := 0; done < each; {
+		wg.Go(func() {
+			for done := 0; done < perCaller; {
 				err := c.Watch(ctx, func(tx *redis.Tx) error {
 					n, err := tx.Get(ctx, counter).Int()
 					if err != nil && !errors.Is(err, redis.Nil) {
@@ -103,7 +103,7 @@ func countWithWatch(ctx context.Context, t *testing.T, c redis.UniversalClient, 
 			}
 		})
 	}
-	work.Wait()
+	wg.Wait()
 	replies, err := c.TxPipelined(ctx, func(p redis.Pipeliner) error {
 		p.Get(ctx, counter)
 		p.StrLen(ctx, log)
@@ -114,7 +114,7 @@ func countWithWatch(ctx context.Context, t *testing.T, c redis.UniversalClient, 
 	}
 	if got := fmt.Sprint(replies[0].(*redis.StringCmd).Val(), " ", replies[1].(*redis.IntCmd).Val()); got != "100 100" {
 		t.Errorf("after %d successful transactions, the counter and the log's length are %s, want 100 100",
-			callers*each, got)
+			callers*perCaller, got)
 	}
 }
 

@@ -32,7 +32,7 @@ import (
 
 // initialUsers disables the default user and defines the administrators "ops" and "gone", both with
 // the password "old".
-const firstUsers = "user default off\nuser ops on >old ~* &* +@all\nuser gone on >old ~* &* +@all\n"
+const initialUsers = "user default off\nuser ops on >old ~* &* +@all\nuser gone on >old ~* &* +@all\n"
 
 // usersCluster is a three-node cluster whose nodes optionally share a users file.
 type usersCluster struct {
@@ -68,10 +68,10 @@ func (c usersCluster) must(err error) {
 
 // expect opens a new connection and checks pairs, which alternates between a command and a prefix
 // of its expected reply. It returns the connection.
-func (c usersCluster) talk(addr string, dialogue ...string) *resptest.Client {
+func (c usersCluster) expect(addr string, pairs ...string) *resptest.Client {
 	c.t.Helper()
 	conn := resptest.Dial(c.t, addr)
-	for pair := range slices.Chunk(dialogue, 2) {
+	for pair := range slices.Chunk(pairs, 2) {
 		if reply := conn.Do(pair[0]); !strings.HasPrefix(reply, pair[1]) && !resptest.Match(reply, pair[1]+"...") {
 			c.t.Errorf("%s = %q, want prefix %s", pair[0], reply, pair[1])
 		}
@@ -103,19 +103,19 @@ func (c usersCluster) health(n *vegadb.Node, user, password string) string {
 }
 
 func TestUsers_CreatedConcurrentlyOnDifferentNodesAllExist(t *testing.T) {
-	withUsersCluster(t, firstUsers, func(t *testing.T, c usersCluster) {
+	withUsersCluster(t, initialUsers, func(t *testing.T, c usersCluster) {
 		const users = 3
 		var setters sync.WaitGroup
 		for n, node := range c.Nodes() {
 			setters.Go(func() {
 				for i := range users {
-					c.talk(node.Addr(), "AUTH ops old", "+OK", fmt.Sprintf("ACL SETUSER user-%d-%d on", n, i), "+OK")
+					c.expect(node.Addr(), "AUTH ops old", "+OK", fmt.Sprintf("ACL SETUSER user-%d-%d on", n, i), "+OK")
 				}
 			})
 		}
 		setters.Wait()
 		for _, addr := range c.Addrs() {
-			c.talk(addr, "AUTH ops old", "+OK", "ACL USERS", fmt.Sprint("*", 3*users+3))
+			c.expect(addr, "AUTH ops old", "+OK", "ACL USERS", fmt.Sprint("*", 3*users+3))
 		}
 	})
 }
@@ -124,17 +124,17 @@ func TestUsers_CreatedConcurrentlyOnDifferentNodesAllExist(t *testing.T) {
 // logins with LOADING. The exception is the operator account, whose password is in the file
 // OPERATOR in the node's data directory.
 func TestUsers_ANodeWithoutAMajorityLetsOnlyItsOperatorIn(t *testing.T) {
-	withUsersCluster(t, firstUsers, func(t *testing.T, c usersCluster) {
+	withUsersCluster(t, initialUsers, func(t *testing.T, c usersCluster) {
 		c.stop(2)
-		c.talk(c.Addrs()[0], "AUTH ops old", "+OK", "ACL DELUSER gone", ":1", "ACL SETUSER ops resetpass >new", "+OK")
+		c.expect(c.Addrs()[0], "AUTH ops old", "+OK", "ACL DELUSER gone", ":1", "ACL SETUSER ops resetpass >new", "+OK")
 		c.stop(0, 1)
 		n := c.start(2)
 		for _, addr := range []string{n.RedisClusterAddr(), n.Addr()} {
 			for _, command := range []string{"AUTH gone old", "AUTH ops old", "HELLO 3 AUTH ops new", "HELLO 3", "GET k", "INFO"} {
-				c.talk(addr, command, "-LOADING")
+				c.expect(addr, command, "-LOADING")
 			}
 		}
-		c.talk(n.Addr(), "MULTI", "+OK", "SET k v", "-LOADING", "EXEC", "-EXECABORT", "GET k", "-LOADING")
+		c.expect(n.Addr(), "MULTI", "+OK", "SET k v", "-LOADING", "EXEC", "-EXECABORT", "GET k", "-LOADING")
 		native := client.Options{Addresses: []string{n.Addr()}, Username: "gone", Password: "old", Dial: bubble.Dialer(t)}
 		if _, err := client.Open(t.Context(), native); err == nil || !strings.Contains(err.Error(), "LOADING") {
 			t.Errorf("logging in with the native protocol returned %v, want LOADING", err)
@@ -148,13 +148,13 @@ func TestUsers_ANodeWithoutAMajorityLetsOnlyItsOperatorIn(t *testing.T) {
 
 		c.start(0)
 		suite.Eventually(t, "the node is ready", func() bool { return n.State().Ready })
-		c.talk(n.Addr(), "AUTH gone old", "-WRONGPASS", "AUTH ops old", "-WRONGPASS", "AUTH ops new", "+OK")
-		c.talk(n.Addr(), "AUTH node-operator "+password, "+OK", "ACL SETUSER ops resetpass >reset", "+OK", "AUTH ops reset", "+OK")
+		c.expect(n.Addr(), "AUTH gone old", "-WRONGPASS", "AUTH ops old", "-WRONGPASS", "AUTH ops new", "+OK")
+		c.expect(n.Addr(), "AUTH node-operator "+password, "+OK", "ACL SETUSER ops resetpass >reset", "+OK", "AUTH ops reset", "+OK")
 	})
 }
 
 func TestUsers_RemovedNodeReportsItsRemovalInsteadOfLoading(t *testing.T) {
-	withUsersCluster(t, firstUsers, func(t *testing.T, c usersCluster) {
+	withUsersCluster(t, initialUsers, func(t *testing.T, c usersCluster) {
 		remove := wire.AdminRequest{Op: wire.AdminRemove, Node: c.Nodes()[2].Facts().Node.NodeID, Force: true}
 		c.stop(2)
 		ops := client.Options{Addresses: c.Addrs()[:1], Username: "ops", Password: "old", Dial: bubble.Dialer(t)}
@@ -173,7 +173,7 @@ func TestUsers_RemovedNodeReportsItsRemovalInsteadOfLoading(t *testing.T) {
 		}
 		for _, addr := range []string{n.RedisClusterAddr(), n.Addr()} {
 			for _, command := range []string{"AUTH ops old", "HELLO 3 AUTH ops old", "HELLO 3", "GET k"} {
-				c.talk(addr, command, "-CLUSTERDOWN this node was removed")
+				c.expect(addr, command, "-CLUSTERDOWN this node was removed")
 			}
 		}
 		browser := &http.Client{Transport: &http.Transport{DialContext: bubble.Dialer(t), DisableKeepAlives: true}}
@@ -188,43 +188,43 @@ func TestUsers_RemovedNodeReportsItsRemovalInsteadOfLoading(t *testing.T) {
 
 func TestUsers_NodeEnforcesAPasswordSetWhileItWasDown(t *testing.T) {
 	withUsersCluster(t, "", func(t *testing.T, c usersCluster) {
-		c.talk(c.Nodes()[0].Addr(), "SET k public", "+OK")
+		c.expect(c.Nodes()[0].Addr(), "SET k public", "+OK")
 		suite.Eventually(t, "the node has the key", func() bool { return c.Nodes()[2].Facts().Node.Keys == 1 })
 		c.must(c.Nodes()[2].Snapshot(t.Context()))
 		c.stop(2)
-		c.talk(c.Nodes()[0].Addr(), "ACL SETUSER default >p", "+OK", "SET k secret", "+OK")
+		c.expect(c.Nodes()[0].Addr(), "ACL SETUSER default >p", "+OK", "SET k secret", "+OK")
 		c.stop(0, 1)
 		n := c.start(2)
 		for _, addr := range []string{n.RedisClusterAddr(), n.Addr()} {
 			for _, command := range []string{
 				"GET k", "SET k v", "ACL SETUSER x on", "FLUSHALL", "PUBLISH c m", `EVAL "return 1" 0`, "AUTH p", "MONITOR", "SYNC",
 			} {
-				c.talk(addr, command, "-LOADING")
+				c.expect(addr, command, "-LOADING")
 			}
 		}
 		if health := c.health(n, "", ""); !strings.HasPrefix(health, "unavailable") {
 			t.Errorf("status = %s, want unavailable", health)
 		}
-		anonymous := c.talk(n.RedisClusterAddr(), "PING", "+PONG", "READONLY", "+OK", "GET k", "public")
+		anonymous := c.expect(n.RedisClusterAddr(), "PING", "+PONG", "READONLY", "+OK", "GET k", "public")
 
 		c.start(0)
 		if rest, err := io.ReadAll(anonymous); err != nil {
 			t.Errorf("reading from the anonymous connection returned %q, %v; want it to be closed", rest, err)
 		}
 		suite.Eventually(t, "the node is ready", func() bool { return n.State().Ready })
-		c.talk(n.Addr(), "GET k", "-NOAUTH", "AUTH p", "+OK", "GET k", "secret")
+		c.expect(n.Addr(), "GET k", "-NOAUTH", "AUTH p", "+OK", "GET k", "secret")
 	})
 }
 
 func TestUsers_AnEditedFileIsAppliedOrShownAsAnError(t *testing.T) {
-	withUsersCluster(t, firstUsers, func(t *testing.T, c usersCluster) {
-		c.must(os.WriteFile(c.file, []byte(firstUsers+"user app on >p\n"), 0o600))
+	withUsersCluster(t, initialUsers, func(t *testing.T, c usersCluster) {
+		c.must(os.WriteFile(c.file, []byte(initialUsers+"user app on >p\n"), 0o600))
 		c.stop(2)
 		n := c.start(2)
 		c.must(c.WaitSettled(t.Context()))
-		c.talk(c.Addrs()[0], "AUTH app p", "+OK", "AUTH ops old", "+OK", "ACL SETUSER unrelated off", "+OK")
+		c.expect(c.Addrs()[0], "AUTH app p", "+OK", "AUTH ops old", "+OK", "ACL SETUSER unrelated off", "+OK")
 
-		c.must(os.WriteFile(c.file, []byte(firstUsers), 0o600))
+		c.must(os.WriteFile(c.file, []byte(initialUsers), 0o600))
 		const difference = "would remove app, remove unrelated"
 		if err := n.Reload(); err == nil || !strings.Contains(err.Error(), difference) {
 			t.Errorf("Reload = %v, want an error containing %q", err, difference)
@@ -232,31 +232,31 @@ func TestUsers_AnEditedFileIsAppliedOrShownAsAnError(t *testing.T) {
 		if health := c.health(n, "ops", "old"); !strings.HasPrefix(health, "degraded") || !strings.Contains(health, difference) {
 			t.Errorf("status = %s, want degraded with %q", health, difference)
 		}
-		c.talk(c.Addrs()[0], "AUTH app p", "+OK", "AUTH ops old", "+OK", "ACL LOAD", "+OK")
-		c.talk(n.Addr(), "AUTH app p", "-WRONGPASS")
+		c.expect(c.Addrs()[0], "AUTH app p", "+OK", "AUTH ops old", "+OK", "ACL LOAD", "+OK")
+		c.expect(n.Addr(), "AUTH app p", "-WRONGPASS")
 		c.must(c.WaitSettled(t.Context()))
 	})
 }
 
 func TestUsers_AndFunctionsSurviveTheRecoveryOfALastCopy(t *testing.T) {
-	withUsersCluster(t, firstUsers, func(t *testing.T, c usersCluster) {
+	withUsersCluster(t, initialUsers, func(t *testing.T, c usersCluster) {
 		from := c.Nodes()[2].Settings().DataDir
 		to := filepath.Join(t.TempDir(), "new")
-		c.talk(c.Nodes()[0].Addr(), "AUTH ops old", "+OK", "ACL SETUSER ops resetpass >new", "+OK",
+		c.expect(c.Nodes()[0].Addr(), "AUTH ops old", "+OK", "ACL SETUSER ops resetpass >new", "+OK",
 			`FUNCTION LOAD "#!lua name=lib\nredis.register_function('one', function() return 1 end)"`, "lib")
 		c.stop(2, 1, 0)
 		_, err := recoverLastCopy(t, to, from)
 		c.must(err)
 		n := vegadbtest.Start(t, func(cfg *vegadb.Config) { cfg.InMemory, cfg.DataDir, cfg.UsersFile = false, to, c.file })
-		c.talk(n.Addr(), "AUTH ops old", "-WRONGPASS", "AUTH ops new", "+OK", "FCALL one 0", ":1")
+		c.expect(n.Addr(), "AUTH ops old", "-WRONGPASS", "AUTH ops new", "+OK", "FCALL one 0", ":1")
 	})
 }
 
 func TestUsers_StaleFileDoesNotRestoreADeletedUser(t *testing.T) {
-	withUsersCluster(t, firstUsers, func(t *testing.T, c usersCluster) {
+	withUsersCluster(t, initialUsers, func(t *testing.T, c usersCluster) {
 		write := func(users string) { c.must(os.WriteFile(c.file, []byte(users), 0o600)) }
-		edited := firstUsers + "user visitor on >old ~* &* +@all\n"
-		c.talk(c.Addrs()[0], "AUTH ops old", "+OK",
+		edited := initialUsers + "user visitor on >old ~* &* +@all\n"
+		c.expect(c.Addrs()[0], "AUTH ops old", "+OK",
 			"ACL SETUSER visitor on >old ~* &* +@all", "+OK", "ACL DELUSER visitor", ":1")
 		c.stop(2)
 		write(edited)
@@ -264,9 +264,9 @@ func TestUsers_StaleFileDoesNotRestoreADeletedUser(t *testing.T) {
 		suite.Eventually(t, "the metric reports the rejected file",
 			func() bool { return n.Facts().Node.UsersFileRejected })
 		suite.Eventually(t, "the node is ready", func() bool { return n.State().Ready })
-		c.talk(n.Addr(), "AUTH visitor old", "-WRONGPASS")
+		c.expect(n.Addr(), "AUTH visitor old", "-WRONGPASS")
 
-		write(firstUsers)
+		write(initialUsers)
 		c.must(n.Reload())
 		if n.Facts().Node.UsersFileRejected {
 			t.Error("the metric still reports a rejected file after the file was corrected")

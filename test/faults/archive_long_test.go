@@ -29,7 +29,7 @@ import (
 func awaitArchive(t *testing.T, c *clustertest.Cluster) time.Time {
 	t.Helper()
 	since := time.Now()
-	err := clustertest.Poll(within(t), func() error {
+	err := clustertest.Poll(waitCtx(t), func() error {
 		waited := time.Since(since) - traffic.ClockError
 		s, err := c.Status(t.Context())
 		if a := s.Archive; err == nil && (a == nil || !a.Complete || a.LagMs > waited.Milliseconds()) {
@@ -47,35 +47,35 @@ func awaitArchive(t *testing.T, c *clustertest.Cluster) time.Time {
 // partitions, and finally destroys every node while the traffic is still running. It then checks
 // that the archive alone restores a consistent state, both at its end and at 100 points in time.
 func checkArchive(t *testing.T, o clustertest.Options) {
-	seed := cmp.Or(*seedSet, suite.Seed(t))
+	seed := cmp.Or(*seedFlag, suite.Seed(t))
 	t.Logf("go test -tags long ./test/faults -run '^%s$' -seed %d -lasting %s", t.Name(), seed, *lasting)
-	place := filepath.Join(t.TempDir(), "archive")
+	archiveDir := filepath.Join(t.TempDir(), "archive")
 	c := clustertest.Start(t, o)
-	request := wire.AdminRequest{Op: wire.AdminSettings, Key: "archive", Value: place}
-	err := clustertest.Poll(within(t), func() error { return c.Command(t.Context(), request, new(wire.AdminSettingsReply)) })
+	request := wire.AdminRequest{Op: wire.AdminSettings, Key: "archive", Value: archiveDir}
+	err := clustertest.Poll(waitCtx(t), func() error { return c.Command(t.Context(), request, new(wire.AdminSettingsReply)) })
 	if err != nil {
 		t.Fatal(err)
 	}
 	awaitArchive(t, c)
 	pause := max(5*time.Millisecond, *lasting/5000)
-	work := traffic.Start(t, c.Client(t), traffic.Options{Seed: seed, RESP: c.Addrs(), Pause: pause})
-	work.Await(50)
+	load := traffic.Start(t, c.Client(t), traffic.Options{Seed: seed, RESP: c.Addrs(), Pause: pause})
+	load.Await(50)
 	killAndSplit(t, c, seed)
-	work.Await(50)
+	load.Await(50)
 	archived := awaitArchive(t, c)
-	work.Await(100)
+	load.Await(100)
 	for _, n := range c.Nodes() {
 		n.Retire()
 	}
-	work.Halt()
+	load.Halt()
 
-	r, err := archive.Open(t.Context(), backup.Local(vfs.OS(), place), "")
+	r, err := archive.Open(t.Context(), backup.Local(vfs.OS(), archiveDir), "")
 	if err != nil {
 		t.Fatal(err)
 	}
 	state, err := checker.Restored(t.Context(), undo.FromArchive(r), undo.Latest())
 	if err == nil {
-		err = work.Check(state, work.AppliedBy(archived), time.Now())
+		err = load.Check(state, load.AppliedBy(archived), time.Now())
 	}
 	if err != nil {
 		t.Fatal("restoring the latest state from the archive:", err)
@@ -83,8 +83,8 @@ func checkArchive(t *testing.T, o clustertest.Options) {
 	if problems, err := r.Verify(t.Context(), nil); err != nil || len(problems) > 0 {
 		t.Fatalf("Verify = %v, %v; want no problems", problems, err)
 	}
-	work.Ended = archived
-	work.CheckPoints(undo.FromArchive(r), 100)
+	load.Ended = archived
+	load.CheckPoints(undo.FromArchive(r), 100)
 }
 
 func TestArchive_RestoresPrefixesOfADestroyedCluster(t *testing.T) {

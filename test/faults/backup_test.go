@@ -31,44 +31,44 @@ func vegaClient(t *testing.T, c *clustertest.Cluster, args ...string) (code int,
 // backup with a corrupt or missing file must be rejected before anything is written.
 func TestRestore_BuiltClientRestoresIntoAForeignClusterOnlyWhenAsked(t *testing.T) {
 	t.Parallel()
-	from := clustertest.Start(t, clustertest.Options{Nodes: 3})
-	into := clustertest.Start(t, clustertest.Options{Partitions: 4})
-	all := fill(within(t), t, from.Client(t), 200, 100)
+	source := clustertest.Start(t, clustertest.Options{Nodes: 3})
+	target := clustertest.Start(t, clustertest.Options{Partitions: 4})
+	values := fill(waitCtx(t), t, source.Client(t), 200, 100)
 	dir := filepath.Join(t.TempDir(), "backup")
-	if code, output := vegaClient(t, from, "backup", dir); code != 0 {
+	if code, output := vegaClient(t, source, "backup", dir); code != 0 {
 		t.Fatalf("backup failed: %s", output)
 	}
-	if code, output := vegaClient(t, into, "restore", dir); code == 0 || !strings.Contains(output, "--into-other-cluster") {
+	if code, output := vegaClient(t, target, "restore", dir); code == 0 || !strings.Contains(output, "--into-other-cluster") {
 		t.Errorf("restore into another cluster: exit code %d, want a failure that mentions "+
 			"--into-other-cluster; output: %s", code, output)
 	}
 	// Corrupt the backup's largest data file, and then remove it.
-	whole := readFiles(t, dir)
+	intact := readFiles(t, dir)
 	var largest string
-	for name, text := range whole {
-		if len(text) > len(whole[largest]) && name != "BACKUP.json" {
+	for name, text := range intact {
+		if len(text) > len(intact[largest]) && name != "BACKUP.json" {
 			largest = name
 		}
 	}
-	whole.with(largest, corrupted(whole[largest])).write(t, dir)
-	if code, output := vegaClient(t, into, "restore", dir, "--into-other-cluster"); code == 0 || !strings.Contains(output, largest) {
+	intact.with(largest, corrupted(intact[largest])).write(t, dir)
+	if code, output := vegaClient(t, target, "restore", dir, "--into-other-cluster"); code == 0 || !strings.Contains(output, largest) {
 		t.Errorf("restore of a corrupt backup: exit code %d, want a failure that names the "+
 			"file; output: %s", code, output)
 	}
-	whole.write(t, dir)
+	intact.write(t, dir)
 	if err := os.Remove(filepath.Join(dir, largest)); err != nil {
 		t.Fatal(err)
 	}
-	if code, output := vegaClient(t, into, "restore", dir, "--into-other-cluster"); code == 0 || !strings.Contains(output, largest) {
+	if code, output := vegaClient(t, target, "restore", dir, "--into-other-cluster"); code == 0 || !strings.Contains(output, largest) {
 		t.Errorf("restore of a backup with a missing file: exit code %d, want a failure that names the "+
 			"file; output: %s", code, output)
 	}
-	whole.write(t, dir)
-	if n, err := into.Client(t).Count(within(t)); err != nil || n != 0 {
+	intact.write(t, dir)
+	if n, err := target.Client(t).Count(waitCtx(t)); err != nil || n != 0 {
 		t.Errorf("after the failed restores, Count() = %d, %v; want 0", n, err)
 	}
-	if code, output := vegaClient(t, into, "restore", dir, "--into-other-cluster"); code != 0 {
+	if code, output := vegaClient(t, target, "restore", dir, "--into-other-cluster"); code != 0 {
 		t.Fatalf("restore with --into-other-cluster failed: %s", output)
 	}
-	checkValues(t, into.Node(1), all)
+	checkValues(t, target.Node(1), values)
 }

@@ -17,7 +17,7 @@ import (
 // every consistency level must keep their guarantees. See scenario for how the history is checked.
 func TestClock_ClusterStaysConsistentWhenClocksJump(t *testing.T) {
 	t.Parallel()
-	options := three
+	options := threeNodes
 	options.Faulty = true
 	scenario{
 		options: options, workload: history.Workload{Levels: allLevels},
@@ -40,7 +40,7 @@ func TestClock_WritesAreNormalOnceAWrongClockIsCorrected(t *testing.T) {
 		cl := c.Client(t)
 		write := func(when string) {
 			for i := range 20 {
-				if _, err := cl.Put(within(t), fmt.Sprint(when, i), nil, client.WithExpireAt(time.Now().Add(10*time.Minute))); err != nil {
+				if _, err := cl.Put(waitCtx(t), fmt.Sprint(when, i), nil, client.WithExpireAt(time.Now().Add(10*time.Minute))); err != nil {
 					t.Errorf("%d nodes, clock %s: Put failed: %v", nodes, when, err)
 				}
 			}
@@ -50,7 +50,7 @@ func TestClock_WritesAreNormalOnceAWrongClockIsCorrected(t *testing.T) {
 		c.Node(1).Order(faultfs.Orders{})
 		write("corrected")
 		for i := range 20 {
-			if _, err := cl.Get(within(t), fmt.Sprint("corrected", i)); err != nil {
+			if _, err := cl.Get(waitCtx(t), fmt.Sprint("corrected", i)); err != nil {
 				t.Errorf("%d nodes: Get of key %d, written with a ten-minute lifetime after the clock was "+
 					"corrected, failed: %v", nodes, i, err)
 			}

@@ -16,8 +16,8 @@ import (
 func awaitExpiry(t *testing.T, cl *client.Client, key string) time.Duration {
 	t.Helper()
 	began := time.Now()
-	err := clustertest.Poll(within(t), func() error {
-		_, err := cl.Get(within(t), key)
+	err := clustertest.Poll(waitCtx(t), func() error {
+		_, err := cl.Get(waitCtx(t), key)
 		switch {
 		case errors.Is(err, client.ErrNotFound):
 			return nil
@@ -44,13 +44,13 @@ func TestClock_ExpiryFollowsLogTimeWhenTheClockJumps(t *testing.T) {
 	const ttl = 500 * time.Millisecond
 	put := func(key string, options ...client.Option) {
 		t.Helper()
-		if _, err := cl.Put(within(t), key, []byte("value"), options...); err != nil {
+		if _, err := cl.Put(waitCtx(t), key, []byte("value"), options...); err != nil {
 			t.Fatal(err)
 		}
 	}
 	checkExists := func(when, key string) {
 		t.Helper()
-		if _, err := cl.Get(within(t), key); err != nil {
+		if _, err := cl.Get(waitCtx(t), key); err != nil {
 			t.Errorf("%s: Get(%s) = %v, want the value", when, key, err)
 		}
 	}
@@ -60,7 +60,7 @@ func TestClock_ExpiryFollowsLogTimeWhenTheClockJumps(t *testing.T) {
 		c.Event("%s", when)
 		if when == "an hour back" {
 			n.Order(faultfs.Orders{ClockMs: -time.Hour.Milliseconds()})
-		} else if err := n.Restart(within(t)); err != nil {
+		} else if err := n.Restart(waitCtx(t)); err != nil {
 			t.Fatal(err)
 		}
 		began := time.Now()

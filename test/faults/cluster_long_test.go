@@ -17,7 +17,7 @@ import (
 func TestCluster_StaysConsistentUnderNetworkFaults(t *testing.T) {
 	t.Parallel()
 	scenario{
-		options: three, workload: history.Workload{Levels: allLevels},
+		options: threeNodes, workload: history.Workload{Levels: allLevels},
 		faults: []clustertest.Fault{
 			clustertest.Isolate(clustertest.AnyLeader, 2*time.Second),
 			clustertest.Mute(clustertest.AnyLeader, 2*time.Second),
@@ -33,7 +33,7 @@ func TestCluster_StaysConsistentUnderNetworkFaults(t *testing.T) {
 func TestCluster_StaysConsistentWhenNodesPause(t *testing.T) {
 	t.Parallel()
 	scenario{
-		options: three, workload: history.Workload{Levels: allLevels},
+		options: threeNodes, workload: history.Workload{Levels: allLevels},
 		faults: []clustertest.Fault{
 			clustertest.Pause(clustertest.AnyLeader, 2*time.Second),
 			clustertest.Stutter(clustertest.AnyLeader, 2*time.Second, 40*time.Millisecond),
@@ -46,7 +46,7 @@ func TestCluster_StaysConsistentWhenNodesPause(t *testing.T) {
 // enabled, the cluster recognizes a retry and must not apply it again.
 func TestSession_RetriedWritesTakeEffectOnce(t *testing.T) {
 	t.Parallel()
-	options := three
+	options := threeNodes
 	options.Sessions = true
 	options.LossyClients = 300 * time.Millisecond
 	_, r := scenario{
@@ -69,7 +69,7 @@ func TestSession_RetriedWritesTakeEffectOnce(t *testing.T) {
 func TestCluster_LeadershipMovedUnderLoadLosesNothing(t *testing.T) {
 	t.Parallel()
 	scenario{
-		options: three, workload: history.Workload{Levels: allLevels},
+		options: threeNodes, workload: history.Workload{Levels: allLevels},
 		faults: []clustertest.Fault{clustertest.Transfer()},
 		count:  10, interval: 200 * time.Millisecond,
 	}.run(t)
@@ -77,7 +77,7 @@ func TestCluster_LeadershipMovedUnderLoadLosesNothing(t *testing.T) {
 
 func TestRollingRestart_FailsNoRequestsUnderLoad(t *testing.T) {
 	t.Parallel()
-	options := three
+	options := threeNodes
 	options.Sessions = true
 	_, r := scenario{
 		options: options, workload: history.Workload{Levels: allLevels, Timeout: 20 * time.Second},
@@ -93,7 +93,7 @@ func TestRollingRestart_FailsNoRequestsUnderLoad(t *testing.T) {
 func TestCluster_NodesReplacedUnderLoadAndKillsLoseNothing(t *testing.T) {
 	t.Parallel()
 	scenario{
-		options: three, workload: history.Workload{Levels: allLevels},
+		options: threeNodes, workload: history.Workload{Levels: allLevels},
 		faults:     []clustertest.Fault{clustertest.Replacement(clustertest.AnyNode)},
 		concurrent: []clustertest.Fault{clustertest.Kill(clustertest.AnyNode, 300*time.Millisecond)},
 		count:      1, interval: time.Second,
@@ -101,7 +101,7 @@ func TestCluster_NodesReplacedUnderLoadAndKillsLoseNothing(t *testing.T) {
 }
 
 func TestCluster_FiveNodesStayConsistentUnderNetworkSplitsAndReplacement(t *testing.T) {
-	onlyLasting(t)
+	skipUnlessLasting(t)
 	t.Parallel()
 	scenario{
 		options:  clustertest.Options{Nodes: 5, Network: clustertest.Proxied},

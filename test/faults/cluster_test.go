@@ -12,7 +12,7 @@ import (
 
 // threeNodes configures the cluster that most tests use: three nodes whose traffic passes through
 // proxies that can inject network faults.
-var three = clustertest.Options{Nodes: 3, Network: clustertest.Proxied}
+var threeNodes = clustertest.Options{Nodes: 3, Network: clustertest.Proxied}
 
 // allLevels lists every read consistency level. Linearizable appears twice so that it is chosen
 // more often.
@@ -23,7 +23,7 @@ var allLevels = []history.Level{history.Linearizable, history.Linearizable, hist
 func TestCluster_StaysConsistentWhenNodesAreKilled(t *testing.T) {
 	t.Parallel()
 	scenario{
-		options: three, workload: history.Workload{Levels: allLevels},
+		options: threeNodes, workload: history.Workload{Levels: allLevels},
 		faults: []clustertest.Fault{
 			clustertest.Kill(clustertest.AnyLeader, 300*time.Millisecond),
 			clustertest.Kill(clustertest.AnyNode, 2*time.Second),

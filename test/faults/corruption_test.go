@@ -28,7 +28,7 @@ import (
 // seededRand returns the test's source of random choices and logs its seed.
 func seededRand(t *testing.T) *rand.Rand {
 	t.Helper()
-	seed := cmp.Or(*seedSet, suite.Seed(t))
+	seed := cmp.Or(*seedFlag, suite.Seed(t))
 	t.Logf("seed %d", seed)
 	return rand.New(rand.NewPCG(seed, 0xda3a))
 }
@@ -49,12 +49,12 @@ func readFiles(t *testing.T, dir string) files {
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil
 		}
-		within, _ := filepath.Rel(dir, path)
-		if filepath.Dir(within) == "history" && filepath.Ext(within) == ".open" {
+		rel, _ := filepath.Rel(dir, path)
+		if filepath.Dir(rel) == "history" && filepath.Ext(rel) == ".open" {
 			// Skip these files, because every startup rebuilds them from the log.
 			return err
 		}
-		all[within] = string(text)
+		all[rel] = string(text)
 		return err
 	})
 	if err != nil {
@@ -69,8 +69,8 @@ func (f files) write(t *testing.T, dir string) {
 	if err := os.RemoveAll(dir); err != nil {
 		t.Fatal(err)
 	}
-	for within, text := range f {
-		path := filepath.Join(dir, within)
+	for rel, text := range f {
+		path := filepath.Join(dir, rel)
 		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 			t.Fatal(err)
 		}
@@ -81,18 +81,18 @@ func (f files) write(t *testing.T, dir string) {
 }
 
 // with returns a copy of f in which the file at the given path contains text.
-func (f files) with(within, text string) files {
-	other := files{within: text}
+func (f files) with(path, text string) files {
+	clone := files{path: text}
 	for name, text := range f {
-		if name != within {
-			other[name] = text
+		if name != path {
+			clone[name] = text
 		}
 	}
-	return other
+	return clone
 }
 
 // glob returns the paths that match a pattern, sorted.
-func (f files) named(pattern string) []string {
+func (f files) glob(pattern string) []string {
 	var names []string
 	for name := range f {
 		if ok, _ := filepath.Match(pattern, name); ok {
@@ -106,18 +106,18 @@ func (f files) named(pattern string) []string {
 // differences lists the files that differ between f and other. It returns an empty string if there
 // are none.
 func (f files) differences(other files) string {
-	var wrong []string
+	var changed []string
 	for name, text := range f {
 		if now, ok := other[name]; !ok || now != text {
-			wrong = append(wrong, name)
+			changed = append(changed, name)
 		}
 	}
 	for name := range other {
 		if _, ok := f[name]; !ok {
-			wrong = append(wrong, name+" is new")
+			changed = append(changed, name+" is new")
 		}
 	}
-	return strings.Join(wrong, ", ")
+	return strings.Join(changed, ", ")
 }
 
 // flipBit returns text with one bit inverted in the byte at offset at.
@@ -147,7 +147,7 @@ func checkStartupFails(t *testing.T, n *clustertest.Node, names ...string) {
 		if err := n.Launch(); err != nil {
 			t.Fatal(err)
 		}
-		code, err := n.ExpectExit(within(t))
+		code, err := n.ExpectExit(waitCtx(t))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -160,18 +160,18 @@ func checkStartupFails(t *testing.T, n *clustertest.Node, names ...string) {
 				t.Errorf("the startup error does not mention %q: %s", name, output)
 			}
 		}
-		if wrong := before.differences(readFiles(t, n.DataDir)); wrong != "" {
-			t.Errorf("the failed startup modified these files: %s", wrong)
+		if changed := before.differences(readFiles(t, n.DataDir)); changed != "" {
+			t.Errorf("the failed startup modified these files: %s", changed)
 		}
 	}
 }
 
 // checkValues reads each key from n with a linearizable read and compares its value. An empty value
 // means that the key must not exist.
-func checkValues(t *testing.T, n *clustertest.Node, all map[string]string) {
+func checkValues(t *testing.T, n *clustertest.Node, want map[string]string) {
 	t.Helper()
-	for key, value := range all {
-		r, err := n.Get(within(t), key, wire.Linearizable)
+	for key, value := range want {
+		r, err := n.Get(waitCtx(t), key, wire.Linearizable)
 		switch {
 		case err != nil:
 			t.Fatal(err)
@@ -191,7 +191,7 @@ func startOneNode(t *testing.T, o clustertest.Options) *clustertest.Node {
 // mustPutAt writes a key through n and fails the test on error.
 func mustPutAt(t *testing.T, n *clustertest.Node, key, value string) {
 	t.Helper()
-	if r, err := n.Put(within(t), key, value); err != nil || r.Status != wire.OK {
+	if r, err := n.Put(waitCtx(t), key, value); err != nil || r.Status != wire.OK {
 		t.Fatalf("Put(%s) = %s %s, %v; want OK", key, r.Status, r.Body, err)
 	}
 }
@@ -201,7 +201,7 @@ const firstSegment = "log/0000000000000001.wal"
 // findBatch returns the byte range of the log batch in segment that contains text. A node may write
 // batches of its own at any time, so a test cannot locate a batch by comparing the file before and
 // after a write. See package wal for the file format.
-func batchWith(t *testing.T, segment, text string) (begin, end int) {
+func findBatch(t *testing.T, segment, text string) (begin, end int) {
 	t.Helper()
 	const commitMarker, commitBytes = "\x70\x17\x44\xc0", 32
 	at := strings.Index(segment, text)
@@ -219,16 +219,16 @@ func batchWith(t *testing.T, segment, text string) (begin, end int) {
 // The last log batch is cut short at various offsets, as a torn write would leave it. The server
 // must discard that batch, keep the earlier ones, and accept new writes that survive another
 // restart.
-func TestDamage_ServerTruncatesOnlyATornLastRecord(t *testing.T) {
+func TestCorruption_ServerTruncatesOnlyATornLastRecord(t *testing.T) {
 	t.Parallel()
 	rng := seededRand(t)
 	n := startOneNode(t, clustertest.Options{})
 	mustPutAt(t, n, "before", "stays")
 	mustPutAt(t, n, "last", "torn")
 	n.Kill()
-	with := readFiles(t, n.DataDir)
-	log := with[firstSegment]
-	begin, end := batchWith(t, log, "torn")
+	intact := readFiles(t, n.DataDir)
+	log := intact[firstSegment]
+	begin, end := findBatch(t, log, "torn")
 	// Ignore trailing zeros in the checksum. The segment is zero-filled, so they are present even
 	// if they were never written.
 	end = len(strings.TrimRight(log[:end], "\x00"))
@@ -240,12 +240,12 @@ func TestDamage_ServerTruncatesOnlyATornLastRecord(t *testing.T) {
 		}
 	}
 	for _, k := range cuts {
-		with.with(firstSegment, log[:k]+strings.Repeat("\x00", len(log)-k)).write(t, n.DataDir)
+		intact.with(firstSegment, log[:k]+strings.Repeat("\x00", len(log)-k)).write(t, n.DataDir)
 		if ok, output := runCheck(t, n.DataDir); !ok {
 			t.Errorf("log cut at offset %d in the batch at %d to %d: vega-server check failed: %s",
 				k, begin, end, output)
 		}
-		if err := n.Start(within(t)); err != nil {
+		if err := n.Start(waitCtx(t)); err != nil {
 			t.Fatal(err)
 		}
 		want := map[string]string{"before": "stays", "last": ""}
@@ -254,7 +254,7 @@ func TestDamage_ServerTruncatesOnlyATornLastRecord(t *testing.T) {
 		}
 		checkValues(t, n, want)
 		mustPutAt(t, n, "after", "taken")
-		if err := n.Restart(within(t)); err != nil {
+		if err := n.Restart(waitCtx(t)); err != nil {
 			t.Fatal(err)
 		}
 		want["after"] = "taken"
@@ -275,14 +275,14 @@ func fillLog(t *testing.T, n *clustertest.Node) (all files, one, two [2]int, val
 	}
 	n.Kill()
 	all = readFiles(t, n.DataDir)
-	one[0], one[1] = batchWith(t, all[firstSegment], "key-15")
-	two[0], two[1] = batchWith(t, all[firstSegment], "key-19")
+	one[0], one[1] = findBatch(t, all[firstSegment], "key-15")
+	two[0], two[1] = findBatch(t, all[firstSegment], "key-19")
 	return all, one, two, values
 }
 
 // Corruption in the middle of the log must not be mistaken for a torn tail. Both the server and
 // "vega-server check" must fail and name the corrupt file.
-func TestDamage_ServerRejectsACorruptLogAndNamesTheFile(t *testing.T) {
+func TestCorruption_ServerRejectsACorruptLogAndNamesTheFile(t *testing.T) {
 	t.Parallel()
 	rng := seededRand(t)
 	n := startOneNode(t, clustertest.Options{})
@@ -312,7 +312,7 @@ func TestDamage_ServerRejectsACorruptLogAndNamesTheFile(t *testing.T) {
 		}
 	}
 	all.write(t, n.DataDir)
-	if err := n.Start(within(t)); err != nil {
+	if err := n.Start(waitCtx(t)); err != nil {
 		t.Fatal(err)
 	}
 	checkValues(t, n, values)

@@ -23,18 +23,18 @@ func TestCrash_AcknowledgedWritesSurviveAtEveryCrashPoint(t *testing.T) {
 	c := newCrasher(t)
 	// Run once without faults to count the operations.
 	_, ops := c.run()
-	boundaries := []int64{ops - 1}
+	crashPoints := []int64{ops - 1}
 	for range 6 {
-		boundaries = append(boundaries, c.rng.Int64N(ops))
+		crashPoints = append(crashPoints, c.rng.Int64N(ops))
 	}
 	if *lasting > 0 {
-		boundaries = nil
+		crashPoints = nil
 		for n := range ops {
-			boundaries = append(boundaries, n)
+			crashPoints = append(crashPoints, n)
 		}
 	}
 	crashes := 0
-	for _, skip := range boundaries {
+	for _, skip := range crashPoints {
 		killed, _ := c.run(faultfs.Rule{Skip: skip, Action: faultfs.Kill})
 		if !killed {
 			// The number of operations varies between runs, so this crash point may not be reached.
@@ -47,8 +47,8 @@ func TestCrash_AcknowledgedWritesSurviveAtEveryCrashPoint(t *testing.T) {
 	// Stop the node now, because the last kill rule could otherwise still fire.
 	c.n.Kill()
 	t.Logf("crashed %d times, out of about %d possible crash points", crashes, ops)
-	if crashes < len(boundaries)/2 {
-		t.Errorf("tried %d crash points but reached only %d, want at least half", len(boundaries), crashes)
+	if crashes < len(crashPoints)/2 {
+		t.Errorf("tried %d crash points but reached only %d, want at least half", len(crashPoints), crashes)
 	}
 }
 
@@ -107,7 +107,7 @@ func TestCrash_BetweenLogAndTableAppliesEachEntryOnce(t *testing.T) {
 		n.Order(faultfs.Orders{Rules: []faultfs.Rule{
 			{Kinds: []vfs.Kind{vfs.OpSync}, Path: "log/*", After: true, Skip: rng.Int64N(50), Action: faultfs.Kill},
 		}})
-		if _, err := n.ExpectExit(within(t)); err != nil {
+		if _, err := n.ExpectExit(waitCtx(t)); err != nil {
 			t.Fatal(err)
 		}
 		c.Event("%s was killed after an fsync", n)
@@ -122,14 +122,14 @@ func TestCrash_BetweenLogAndTableAppliesEachEntryOnce(t *testing.T) {
 		if err := n.Launch(); err != nil {
 			t.Fatal(err)
 		}
-		if n.WaitReady(within(t)) != nil {
+		if n.WaitReady(waitCtx(t)) != nil {
 			replays++
 			c.Event("%s was killed during log replay", n)
 		}
 		// The node may have finished its replay before the kill rule fired.
 		n.Kill()
 		n.Order(faultfs.Orders{})
-		if err := n.Start(within(t)); err != nil {
+		if err := n.Start(waitCtx(t)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -139,7 +139,7 @@ func TestCrash_BetweenLogAndTableAppliesEachEntryOnce(t *testing.T) {
 	}
 	cl := c.Client(t)
 	for _, k := range counters {
-		if got, err := cl.Increment(within(t), k.name, 0); err != nil || got != k.n {
+		if got, err := cl.Increment(waitCtx(t), k.name, 0); err != nil || got != k.n {
 			t.Errorf("counter %s = %d, %v; want %d", k.name, got, err, k.n)
 		}
 	}
@@ -147,14 +147,14 @@ func TestCrash_BetweenLogAndTableAppliesEachEntryOnce(t *testing.T) {
 
 func TestCrash_ClusterSurvivesAnFsyncFailureOnItsLeader(t *testing.T) {
 	t.Parallel()
-	options := three
+	options := threeNodes
 	options.Faulty = true
 	c := clustertest.Start(t, options)
 	cl := c.Client(t)
 	leader := putAndFindLeader(t, c, cl, "k")
-	all := fill(within(t), t, cl, 50, 100)
+	all := fill(waitCtx(t), t, cl, 50, 100)
 	c.Event("injecting an fsync failure on %s", leader)
-	if err := leader.Order(failsOnce); err != nil {
+	if err := leader.Order(failNextFsync); err != nil {
 		t.Fatal(err)
 	}
 	took := mustPut(t, cl, "k", "after")
@@ -162,7 +162,7 @@ func TestCrash_ClusterSurvivesAnFsyncFailureOnItsLeader(t *testing.T) {
 	checkFsyncExit(t, leader)
 	mustPut(t, cl, "k", "meanwhile")
 	leader.Order(faultfs.Orders{})
-	if err := leader.Start(within(t)); err != nil {
+	if err := leader.Start(waitCtx(t)); err != nil {
 		t.Fatal(err)
 	}
 	all["k"] = "meanwhile"

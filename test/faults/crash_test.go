@@ -60,7 +60,7 @@ func newCrasher(t *testing.T) *crasher {
 func (c *crasher) put(i int) bool {
 	key := fmt.Sprint("k", i%5)
 	value := fmt.Sprint(c.rng.Uint64(), strings.Repeat("x", 64<<10))
-	r, err := c.n.Put(within(c.t), key, value)
+	r, err := c.n.Put(waitCtx(c.t), key, value)
 	switch {
 	case err != nil:
 		c.allowed[key] = append(slices.Clone(c.allowed[key]), value)
@@ -75,7 +75,7 @@ func (c *crasher) put(i int) bool {
 // snapshot makes the node write snapshots and waits for them. It returns false if the node has
 // exited.
 func (c *crasher) snapshot() bool {
-	_, err := c.n.Ask(within(c.t), wire.Request{Op: wire.OpSnapshot, OpFlags: wire.SnapshotWait})
+	_, err := c.n.Ask(waitCtx(c.t), wire.Request{Op: wire.OpSnapshot, OpFlags: wire.SnapshotWait})
 	return err == nil
 }
 
@@ -85,7 +85,7 @@ func (c *crasher) script() bool {
 	if err := c.n.Launch(); err != nil {
 		c.t.Fatal(err)
 	}
-	if c.n.WaitReady(within(c.t)) != nil {
+	if c.n.WaitReady(waitCtx(c.t)) != nil {
 		return false
 	}
 	// Two rounds are needed, because the first log segment is removed only when the older
@@ -123,7 +123,7 @@ func (c *crasher) run(rules ...faultfs.Rule) (killed bool, ops int64) {
 			return false, ops
 		}
 	}
-	code, err := c.n.ExpectExit(within(c.t))
+	code, err := c.n.ExpectExit(waitCtx(c.t))
 	if err != nil || code != -1 {
 		c.t.Fatalf("ExpectExit() = %d, %v; want the node to be killed by a signal; log: %s", code, err, c.n.Log(1))
 	}
@@ -135,11 +135,11 @@ func (c *crasher) run(rules ...faultfs.Rule) (killed bool, ops int64) {
 func (c *crasher) checkRecovery(when string) {
 	c.t.Helper()
 	c.n.Order(faultfs.Orders{})
-	if err := c.n.Start(within(c.t)); err != nil {
+	if err := c.n.Start(waitCtx(c.t)); err != nil {
 		c.t.Fatalf("%s: the node failed to restart: %v", when, err)
 	}
 	for key, values := range c.allowed {
-		r, err := c.n.Get(within(c.t), key, wire.Linearizable)
+		r, err := c.n.Get(waitCtx(c.t), key, wire.Linearizable)
 		if err != nil || r.Status != wire.OK || !slices.Contains(values, string(r.Body)) {
 			c.t.Errorf("%s: Get(%s) = %s %.20q, want one of the %d allowed values (error: %v)",
 				when, key, r.Status, r.Body, len(values), err)
@@ -167,7 +167,7 @@ func (c *crasher) maybeCutPower() (what string) {
 }
 
 // failNextFsync makes the next fsync of the log fail.
-var failsOnce = faultfs.Orders{Rules: []faultfs.Rule{
+var failNextFsync = faultfs.Orders{Rules: []faultfs.Rule{
 	{Kinds: []vfs.Kind{vfs.OpSync}, Path: "log/*", Count: 1, Action: faultfs.Fail, Errno: syscall.EIO},
 }}
 
@@ -175,7 +175,7 @@ var failsOnce = faultfs.Orders{Rules: []faultfs.Rule{
 // reason.
 func checkFsyncExit(t *testing.T, n *clustertest.Node) {
 	t.Helper()
-	code, err := n.ExpectExit(within(t))
+	code, err := n.ExpectExit(waitCtx(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -190,11 +190,11 @@ func TestCrash_ServerExitsAfterOneFailedFsync(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Faulty: true})
 	n := c.Node(1)
-	all := fill(within(t), t, c.Client(t), 50, 100)
-	if err := n.Order(failsOnce); err != nil {
+	all := fill(waitCtx(t), t, c.Client(t), 50, 100)
+	if err := n.Order(failNextFsync); err != nil {
 		t.Fatal(err)
 	}
-	if r, err := n.Put(within(t), "lost", "perhaps"); err == nil && r.Status == wire.OK {
+	if r, err := n.Put(waitCtx(t), "lost", "perhaps"); err == nil && r.Status == wire.OK {
 		t.Error("a write was acknowledged although its fsync failed")
 	}
 	checkFsyncExit(t, n)
@@ -203,7 +203,7 @@ func TestCrash_ServerExitsAfterOneFailedFsync(t *testing.T) {
 	if err := n.CutPower(nil); err != nil {
 		t.Fatal(err)
 	}
-	if err := n.Start(within(t)); err != nil {
+	if err := n.Start(waitCtx(t)); err != nil {
 		t.Fatal(err)
 	}
 	checkValues(t, n, all)

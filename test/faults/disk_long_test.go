@@ -31,9 +31,9 @@ func TestDisk_NodeStaysConsistentWithAFullOrStalledDisk(t *testing.T) {
 // When the leader's disk stalls, the other nodes must take over and accept a write. The old leader
 // is still reachable, and must not serve the overwritten value.
 func TestStalledDisk_OnLeaderCausesNoOutageOrStaleReads(t *testing.T) {
-	onlyLasting(t)
+	skipUnlessLasting(t)
 	t.Parallel()
-	options := three
+	options := threeNodes
 	options.DiskBytes = diskBytes
 	c := clustertest.Start(t, options)
 	cl := c.Client(t)
@@ -60,9 +60,9 @@ func TestStalledDisk_OnLeaderCausesNoOutageOrStaleReads(t *testing.T) {
 }
 
 func TestDisk_ClusterStaysConsistentWithFullOrStalledDisks(t *testing.T) {
-	onlyLasting(t)
+	skipUnlessLasting(t)
 	t.Parallel()
-	options := three
+	options := threeNodes
 	// Leave space for the logs, which keep growing while snapshots cannot be written.
 	options.DiskBytes = 4 * diskBytes
 	scenario{

@@ -74,17 +74,17 @@ func TestStalledDisk_NodeServesReadsButAcknowledgesNoWrites(t *testing.T) {
 	if err := c.Node(1).FreezeDisk(waitLimit); err != nil {
 		t.Fatal(err)
 	}
-	brief, cancelBrief := context.WithTimeout(ctx, 2*time.Second)
-	defer cancelBrief()
-	if _, err := cl.Put(brief, "k", []byte("meanwhile")); !errors.Is(err, client.ErrUnknownOutcome) {
+	shortCtx, cancelShort := context.WithTimeout(ctx, 2*time.Second)
+	defer cancelShort()
+	if _, err := cl.Put(shortCtx, "k", []byte("meanwhile")); !errors.Is(err, client.ErrUnknownOutcome) {
 		t.Errorf("Put on a stalled disk = %v, want ErrUnknownOutcome", err)
 	}
 	if got, err := cl.Get(ctx, "other"); err != nil || string(got) != "value" {
 		t.Errorf(`Get on a stalled disk = %q, %v; want "value"`, got, err)
 	}
-	brief, cancelBrief = context.WithTimeout(ctx, time.Second)
-	defer cancelBrief()
-	if got, err := cl.Get(brief, "k"); err == nil {
+	shortCtx, cancelShort = context.WithTimeout(ctx, time.Second)
+	defer cancelShort()
+	if got, err := cl.Get(shortCtx, "k"); err == nil {
 		t.Errorf("Get returned %q, a write that is not durable yet", got)
 	}
 	if err := c.Node(1).ThawDisk(); err != nil {

@@ -18,15 +18,15 @@ import (
 // space. Reads must work throughout, and writes may fail only while all disks are full.
 func TestFullDisks_StopOnlyWritesInACluster(t *testing.T) {
 	t.Parallel()
-	options := three
+	options := threeNodes
 	options.DiskBytes = diskBytes
 	c := clustertest.Start(t, options)
 	cl := c.Client(t)
-	held := map[string][]byte{}
+	acknowledged := map[string][]byte{}
 	put := func(i int) error {
 		key := fmt.Sprint("k", i)
 		value := bytes.Repeat([]byte{byte(i)}, 32<<10)
-		ctx := within(t)
+		ctx := waitCtx(t)
 		for {
 			_, err := cl.Put(ctx, key, value)
 			if errors.Is(err, client.ErrUnknownOutcome) && ctx.Err() == nil {
@@ -35,15 +35,15 @@ func TestFullDisks_StopOnlyWritesInACluster(t *testing.T) {
 				continue
 			}
 			if err == nil {
-				held[key] = value
+				acknowledged[key] = value
 			}
 			return err
 		}
 	}
 	readAll := func(when string) {
 		t.Helper()
-		for key, value := range held {
-			got, err := cl.Get(within(t), key)
+		for key, value := range acknowledged {
+			got, err := cl.Get(waitCtx(t), key)
 			if err != nil || !bytes.Equal(got, value) {
 				t.Fatalf("%s: Get(%s) returned %d bytes, %v; want the acknowledged value", when, key, len(got), err)
 			}
@@ -86,11 +86,11 @@ func TestFullDisks_StopOnlyWritesInACluster(t *testing.T) {
 	}
 	t.Logf("ten more writes returned within %v", time.Since(began))
 	readAll("all disks are full")
-	some := "k0"
+	sampleKey := "k0"
 	for _, n := range c.Nodes() {
 		for _, level := range []wire.Consistency{wire.Local, wire.Bounded, wire.Lease} {
-			r, err := n.Get(within(t), some, level)
-			if err == nil && r.Status == wire.OK && !bytes.Equal(r.Body, held[some]) {
+			r, err := n.Get(waitCtx(t), sampleKey, level)
+			if err == nil && r.Status == wire.OK && !bytes.Equal(r.Body, acknowledged[sampleKey]) {
 				t.Errorf("%s: a read at level %v returned the wrong value", n, level)
 			}
 			if level == wire.Local && (err != nil || r.Status != wire.OK) {
@@ -99,11 +99,11 @@ func TestFullDisks_StopOnlyWritesInACluster(t *testing.T) {
 		}
 	}
 
-	if leader, err = c.LeaderOf(within(t), some); err != nil {
+	if leader, err = c.LeaderOf(waitCtx(t), sampleKey); err != nil {
 		t.Fatal(err)
 	}
 	c.Event("restarting %s with a full disk", leader)
-	if err := leader.Restart(within(t)); err != nil {
+	if err := leader.Restart(waitCtx(t)); err != nil {
 		t.Fatal(err)
 	}
 	readAll("after a restart")
@@ -128,9 +128,9 @@ func TestFullDisks_StopOnlyWritesInACluster(t *testing.T) {
 // log's size never triggers a snapshot. The nodes must still take snapshots and truncate their logs
 // when space runs out.
 func TestFullDisk_TriggersLogTruncation(t *testing.T) {
-	onlyLasting(t)
+	skipUnlessLasting(t)
 	t.Parallel()
-	options := three
+	options := threeNodes
 	options.DiskBytes = diskBytes
 	options.Args = []string{"--snapshot-log-bytes", "1GiB"}
 	c := clustertest.Start(t, options)

@@ -36,9 +36,9 @@ func corruptSnapshots(ctx context.Context, c *clustertest.Cluster, rng *rand.Ran
 			if err != nil {
 				return err
 			}
-			for _, of := range s.Nodes {
-				if len(of.Corrupt) > 0 {
-					return fmt.Errorf("%s has corrupt partitions: %v", of.ID, of.Corrupt)
+			for _, node := range s.Nodes {
+				if len(node.Corrupt) > 0 {
+					return fmt.Errorf("%s has corrupt partitions: %v", node.ID, node.Corrupt)
 				}
 			}
 			for _, p := range s.Partitions {
@@ -52,10 +52,10 @@ func corruptSnapshots(ctx context.Context, c *clustertest.Cluster, rng *rand.Ran
 	}
 	paths, err := filepath.Glob(filepath.Join(n.DataDir, "snapshots", "*.snap"))
 	// Each bit of this random mask selects one partition for corruption.
-	half := rng.Uint64()
+	mask := rng.Uint64()
 	for _, path := range paths {
 		var partition uint
-		if fmt.Sscanf(filepath.Base(path), "p%d-", &partition); partition == 0 || half>>(partition%64)&1 == 0 {
+		if fmt.Sscanf(filepath.Base(path), "p%d-", &partition); partition == 0 || mask>>(partition%64)&1 == 0 {
 			continue
 		}
 		text, err := os.ReadFile(path)
@@ -74,16 +74,16 @@ func corruptSnapshots(ctx context.Context, c *clustertest.Cluster, rng *rand.Ran
 func TestHeal_CorruptSnapshotsAreRebuiltFromOtherNodes(t *testing.T) {
 	t.Parallel()
 	c, _ := scenario{
-		options: three, workload: history.Workload{Levels: allLevels},
+		options: threeNodes, workload: history.Workload{Levels: allLevels},
 		faults: []clustertest.Fault{{Name: "corrupt snapshots",
 			For: 100 * time.Millisecond, Inject: corruptSnapshots}},
 		count: 3, interval: 200 * time.Millisecond,
 	}.run(t)
-	healed := 0
+	quarantined := 0
 	for _, n := range c.Nodes() {
-		healed += len(readFiles(t, n.DataDir).named("damaged/*.bad"))
+		quarantined += len(readFiles(t, n.DataDir).glob("damaged/*.bad"))
 	}
-	if healed == 0 {
+	if quarantined == 0 {
 		t.Error("no snapshot was quarantined, so the test did not exercise recovery from other nodes")
 	}
 }

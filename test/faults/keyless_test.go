@@ -20,10 +20,10 @@ func TestFailover_OnlyDelaysCommandsWithoutKeys(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Nodes: 3})
 	router := startRouter(t, c)
-	if err := c.WaitSettled(within(t)); err != nil {
+	if err := c.WaitSettled(waitCtx(t)); err != nil {
 		t.Fatal(err)
 	}
-	leader, err := c.Leader(within(t), 0)
+	leader, err := c.Leader(waitCtx(t), 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,7 +40,7 @@ func TestFailover_OnlyDelaysCommandsWithoutKeys(t *testing.T) {
 		clients[i].Timeout = 2 * waitLimit
 		clients[i].Send(command)
 	}
-	elapse(t, 200*time.Millisecond)
+	sleep(t, 200*time.Millisecond)
 	leader.Kill()
 	for i, command := range commands {
 		if reply := clients[i].Receive(); resptest.Lost(reply) || reply[0] == '-' {
@@ -61,7 +61,7 @@ func TestFlush_RetryDeletesNoNewerKeys(t *testing.T) {
 			binary.BigEndian.PutUint64(request.Session[:], uint64(time.Now().UnixMilli()))
 			flush := func(at *clustertest.Node, wantKeys int64) {
 				t.Helper()
-				ctx := within(t)
+				ctx := waitCtx(t)
 				err := clustertest.Poll(ctx, func() error {
 					reply, err := at.Ask(ctx, request)
 					if err != nil {
@@ -85,7 +85,7 @@ func TestFlush_RetryDeletesNoNewerKeys(t *testing.T) {
 			}
 			flush(c.Nodes()[nodes-1], newer)
 			first.Kill()
-			if err := first.Start(within(t)); err != nil {
+			if err := first.Start(waitCtx(t)); err != nil {
 				t.Fatal(err)
 			}
 			flush(first, newer)
@@ -112,7 +112,7 @@ func TestBroadcast_RetryRunsOnlyIfHarmless(t *testing.T) {
 	} {
 		retry := wire.Request{Op: wire.OpCommand, OpFlags: wire.CommandToAll | wire.CommandRetry}
 		retry.Body = wire.AppendCommand(nil, 2, test.args)
-		if reply, err := node.Ask(within(t), retry); err != nil || reply.Status != test.want {
+		if reply, err := node.Ask(waitCtx(t), retry); err != nil || reply.Status != test.want {
 			t.Errorf("retrying %s returned %s, %v; want %s", test.args, reply.Status, err, test.want)
 		}
 	}

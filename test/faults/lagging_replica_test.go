@@ -18,10 +18,10 @@ import (
 // entries it needs. It must catch up by installing snapshots.
 
 // awaitValues waits until local reads on n return all of the given values.
-func awaitValues(t *testing.T, n *clustertest.Node, all map[string]string) {
+func awaitValues(t *testing.T, n *clustertest.Node, want map[string]string) {
 	t.Helper()
-	ctx := within(t)
-	for key, value := range all {
+	ctx := waitCtx(t)
+	for key, value := range want {
 		err := clustertest.Poll(ctx, func() error {
 			r, err := n.Get(ctx, key, wire.Local)
 			if err == nil && (r.Status != wire.OK || string(r.Body) != value) {
@@ -38,9 +38,9 @@ func awaitValues(t *testing.T, n *clustertest.Node, all map[string]string) {
 // startLagging starts a three-node cluster, kills the third node, and then writes and takes
 // snapshots until the other nodes have truncated the log entries that it missed. It returns the
 // cluster, the stopped node and the values written.
-func startLagging(t *testing.T) (c *clustertest.Cluster, n *clustertest.Node, all map[string]string) {
+func startLagging(t *testing.T) (c *clustertest.Cluster, n *clustertest.Node, values map[string]string) {
 	t.Helper()
-	options := three
+	options := threeNodes
 	options.Fsync = "everysec"
 	options.Args = []string{"--log-level", "debug"} // logs snapshot installations
 	c = clustertest.Start(t, options)
@@ -50,14 +50,14 @@ func startLagging(t *testing.T) (c *clustertest.Cluster, n *clustertest.Node, al
 	defer cancel()
 	cl := c.Client(t)
 	mustPut(t, cl, "fill-0", "") // wait for a new leader
-	all = make(map[string]string)
+	values = make(map[string]string)
 	for range 3 {
 		for k, v := range fill(ctx, t, cl, 800, 4000) {
-			all[k] = v
+			values[k] = v
 		}
 		snapshotAll(t, c)
 	}
-	return c, n, all
+	return c, n, values
 }
 
 func TestLaggingReplica_CatchesUpFromSnapshotsDespiteKills(t *testing.T) {
@@ -69,23 +69,23 @@ func TestLaggingReplica_CatchesUpFromSnapshotsDespiteKills(t *testing.T) {
 		if err := n.Launch(); err != nil {
 			t.Fatal(err)
 		}
-		elapse(t, time.Duration(rng.Int64N(int64(400*time.Millisecond))))
+		sleep(t, time.Duration(rng.Int64N(int64(400*time.Millisecond))))
 		n.Kill()
 	}
-	if err := n.Start(within(t)); err != nil {
+	if err := n.Start(waitCtx(t)); err != nil {
 		t.Fatal(err)
 	}
 	awaitValues(t, n, all)
 	if !strings.Contains(n.Log(10_000), "installed a snapshot") {
 		t.Error("the node caught up without a snapshot, so the test did not exercise snapshot installation")
 	}
-	if err := c.WaitSettled(within(t)); err != nil {
+	if err := c.WaitSettled(waitCtx(t)); err != nil {
 		t.Error(err)
 	}
 }
 
 func TestLaggingReplica_CatchesUpWhileNewSnapshotsAreTaken(t *testing.T) {
-	onlyLasting(t)
+	skipUnlessLasting(t)
 	t.Parallel()
 	c, n, all := startLagging(t)
 	if err := n.Launch(); err != nil {
@@ -94,12 +94,12 @@ func TestLaggingReplica_CatchesUpWhileNewSnapshotsAreTaken(t *testing.T) {
 	cl := c.Client(t)
 	// Take newer snapshots while the node is still receiving the previous ones.
 	for i := range 5 {
-		for k, v := range fill(within(t), t, cl, 100, 4000+i) {
+		for k, v := range fill(waitCtx(t), t, cl, 100, 4000+i) {
 			all[k] = v
 		}
 		snapshotAll(t, c)
 	}
-	if err := n.WaitReady(within(t)); err != nil {
+	if err := n.WaitReady(waitCtx(t)); err != nil {
 		t.Fatal(err)
 	}
 	awaitValues(t, n, all)

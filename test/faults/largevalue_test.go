@@ -20,8 +20,8 @@ func TestLargeValue_OnASlowNetworkCausesNoElections(t *testing.T) {
 		valueBytes     = 12 << 20
 		bytesPerSecond = valueBytes / 6
 	)
-	options := three
-	options.Server = *older
+	options := threeNodes
+	options.Server = *olderServer
 	options.Partitions = 4
 	options.Args = []string{"--max-value-bytes", "16MiB", "--log-segment-bytes", "64MiB", "--snapshot-log-bytes", "1GiB"}
 	c := clustertest.Start(t, options)
@@ -52,7 +52,7 @@ func TestLargeValue_OnASlowNetworkCausesNoElections(t *testing.T) {
 // electionsSoFar returns the sum of the partitions' Raft terms, which grows with each election.
 func electionsSoFar(t *testing.T, c *clustertest.Cluster) (sum int) {
 	t.Helper()
-	s, err := c.Status(within(t))
+	s, err := c.Status(waitCtx(t))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,7 +17,7 @@ import (
 // write.
 func TestLeader_ServesNoStaleReadsAfterAPause(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, three)
+	c := clustertest.Start(t, threeNodes)
 	cl := c.Client(t)
 	leader := putAndFindLeader(t, c, cl, "k")
 	if err := leader.Pause(); err != nil {
@@ -25,42 +25,42 @@ func TestLeader_ServesNoStaleReadsAfterAPause(t *testing.T) {
 	}
 	// Reads issued before the write below may legitimately return the old value, so their replies
 	// are not checked. They only serve to fill the leader's queue.
-	ctx := within(t)
-	var asked sync.WaitGroup
-	ask := func(level wire.Consistency, counts bool) {
-		asked.Go(func() {
+	ctx := waitCtx(t)
+	var readers sync.WaitGroup
+	startRead := func(level wire.Consistency, check bool) {
+		readers.Go(func() {
 			r, err := leader.Get(ctx, "k", level)
-			if counts && err == nil && r.Status == wire.OK && string(r.Body) != "after" {
+			if check && err == nil && r.Status == wire.OK && string(r.Body) != "after" {
 				t.Errorf(`stale read at consistency level %d: got %q, want "after"`, level, r.Body)
 			}
 		})
 	}
 	for range 20 {
-		ask(wire.Linearizable, false)
+		startRead(wire.Linearizable, false)
 	}
 	took := mustPut(t, cl, "k", "after")
 	t.Logf("the other nodes accepted a write after %s", took.Round(time.Millisecond))
 	for range 20 {
-		ask(wire.Linearizable, true)
-		ask(wire.Lease, true)
+		startRead(wire.Linearizable, true)
+		startRead(wire.Lease, true)
 	}
 	if err := leader.Resume(); err != nil {
 		t.Fatal(err)
 	}
-	asked.Wait()
+	readers.Wait()
 	awaitValue(t, leader, "k", "after")
 }
 
 func TestLeader_IsolatedOrFlappingNodeDoesNotDisruptOtherLeaders(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, three)
+	c := clustertest.Start(t, threeNodes)
 	victim := c.Node(3)
 	checkNoDisruption(t, c, victim, func() {
 		for _, outage := range []time.Duration{3 * time.Second, 200 * time.Millisecond, 200 * time.Millisecond, 900 * time.Millisecond} {
 			heal := isolate(t, c, victim)
-			elapse(t, outage)
+			sleep(t, outage)
 			heal()
-			elapse(t, 200*time.Millisecond)
+			sleep(t, 200*time.Millisecond)
 		}
 	})
 }
@@ -69,7 +69,7 @@ func TestLeader_IsolatedOrFlappingNodeDoesNotDisruptOtherLeaders(t *testing.T) {
 // communicate, so writes and reads must succeed.
 func TestLeader_ServiceContinuesUnderPartialNetworkFailures(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, three)
+	c := clustertest.Start(t, threeNodes)
 	cl := c.Client(t)
 	const leader, one, two = 0, 1, 2
 	for i, cut := range []struct {
@@ -83,23 +83,23 @@ func TestLeader_ServiceContinuesUnderPartialNetworkFailures(t *testing.T) {
 		{"the leader and one follower are disconnected", [][2]int{{leader, one}, {one, leader}}},
 		{"the two followers are disconnected", [][2]int{{one, two}, {two, one}}},
 	} {
-		if err := c.WaitSettled(within(t)); err != nil {
+		if err := c.WaitSettled(waitCtx(t)); err != nil {
 			t.Fatal(err)
 		}
-		leads := putAndFindLeader(t, c, cl, "k")
-		nodes := append([]*clustertest.Node{leads}, c.Others(leads)...)
-		c.Event("%s (the leader is %s)", cut.name, leads)
+		leaderNode := putAndFindLeader(t, c, cl, "k")
+		nodes := append([]*clustertest.Node{leaderNode}, c.Others(leaderNode)...)
+		c.Event("%s (the leader is %s)", cut.name, leaderNode)
 		for _, d := range cut.cuts {
 			if err := c.Network.Block(nodes[d[0]].Number, nodes[d[1]].Number); err != nil {
 				t.Fatal(err)
 			}
 		}
 		first := mustPut(t, cl, "k", fmt.Sprint("first ", i))
-		elapse(t, time.Second) // let any elections finish
+		sleep(t, time.Second) // let any elections finish
 		later := mustPut(t, cl, "k", fmt.Sprint("later ", i))
 		t.Logf("%s: the first write took %s, and another one a second later took %s",
 			cut.name, first.Round(time.Millisecond), later.Round(time.Millisecond))
-		if got, err := cl.Get(within(t), "k"); err != nil || string(got) != fmt.Sprint("later ", i) {
+		if got, err := cl.Get(waitCtx(t), "k"); err != nil || string(got) != fmt.Sprint("later ", i) {
 			t.Errorf("%s: Get = %q, %v; want the latest write", cut.name, got, err)
 		}
 		for _, d := range cut.cuts {

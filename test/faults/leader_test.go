@@ -17,7 +17,7 @@ import (
 // putAndFindLeader sets key to "before" and returns the leader of its partition.
 func putAndFindLeader(t *testing.T, c *clustertest.Cluster, cl *client.Client, key string) *clustertest.Node {
 	t.Helper()
-	ctx := within(t)
+	ctx := waitCtx(t)
 	mustPut(t, cl, key, "before")
 	leader, err := c.LeaderOf(ctx, key)
 	if err != nil {
@@ -29,12 +29,12 @@ func putAndFindLeader(t *testing.T, c *clustertest.Cluster, cl *client.Client, k
 // mustPut retries a write until it succeeds, and returns the total time taken.
 func mustPut(t *testing.T, cl *client.Client, key, value string) time.Duration {
 	t.Helper()
-	ctx := within(t)
+	ctx := waitCtx(t)
 	began := time.Now()
 	err := clustertest.Poll(ctx, func() error {
-		once, cancel := context.WithTimeout(ctx, 10*time.Second)
+		attemptCtx, cancel := context.WithTimeout(ctx, 10*time.Second)
 		defer cancel()
-		_, err := cl.Put(once, key, []byte(value))
+		_, err := cl.Put(attemptCtx, key, []byte(value))
 		return err
 	})
 	if err != nil {
@@ -46,7 +46,7 @@ func mustPut(t *testing.T, cl *client.Client, key, value string) time.Duration {
 // isolate blocks all traffic between n and the other nodes until heal is called.
 func isolate(t *testing.T, c *clustertest.Cluster, n *clustertest.Node) (heal func()) {
 	t.Helper()
-	each := func(do func(from, to int) error) {
+	forEachLink := func(do func(from, to int) error) {
 		for _, o := range c.Nodes() {
 			if o == n {
 				continue
@@ -59,10 +59,10 @@ func isolate(t *testing.T, c *clustertest.Cluster, n *clustertest.Node) (heal fu
 		}
 	}
 	c.Event("%s is isolated", n)
-	each(c.Network.Block)
+	forEachLink(c.Network.Block)
 	return func() {
 		c.Event("%s is reconnected", n)
-		each(c.Network.Unblock)
+		forEachLink(c.Network.Unblock)
 	}
 }
 
@@ -70,20 +70,20 @@ func isolate(t *testing.T, c *clustertest.Cluster, n *clustertest.Node) (heal fu
 // linearizable reads, and must adopt the majority's value when it is reconnected.
 func TestLeader_IsolatedLeaderServesNoWritesOrLinearizableReads(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, three)
+	c := clustertest.Start(t, threeNodes)
 	cl := c.Client(t)
 	leader := putAndFindLeader(t, c, cl, "k")
 	heal := isolate(t, c, leader)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	var asked sync.WaitGroup
+	var requests sync.WaitGroup
 	for i := range 4 {
-		asked.Go(func() {
+		requests.Go(func() {
 			if r, err := leader.Put(ctx, "k", fmt.Sprint("cut off ", i)); err == nil && r.Status == wire.OK {
 				t.Errorf("the isolated leader acknowledged a write with version %d", r.Version)
 			}
 		})
-		asked.Go(func() {
+		requests.Go(func() {
 			if r, err := leader.Get(ctx, "k", wire.Linearizable); err == nil && r.Status == wire.OK {
 				t.Errorf("the isolated leader served a linearizable read: %q", r.Body)
 			}
@@ -97,9 +97,9 @@ func TestLeader_IsolatedLeaderServesNoWritesOrLinearizableReads(t *testing.T) {
 			t.Fatalf("the isolated leader served a linearizable read: %q", r.Body)
 		}
 	}
-	asked.Wait()
+	requests.Wait()
 	heal()
-	if got, err := cl.Get(within(t), "k"); err != nil || string(got) != "after" {
+	if got, err := cl.Get(waitCtx(t), "k"); err != nil || string(got) != "after" {
 		t.Errorf(`after healing, Get(k) = %q, %v; want "after"`, got, err)
 	}
 	awaitValue(t, leader, "k", "after")
@@ -108,7 +108,7 @@ func TestLeader_IsolatedLeaderServesNoWritesOrLinearizableReads(t *testing.T) {
 // awaitValue waits until a local read of key on n returns value.
 func awaitValue(t *testing.T, n *clustertest.Node, key, value string) {
 	t.Helper()
-	ctx := within(t)
+	ctx := waitCtx(t)
 	err := clustertest.Poll(ctx, func() error {
 		r, err := n.Get(ctx, key, wire.Local)
 		if err == nil && (r.Status != wire.OK || string(r.Body) != value) {
@@ -123,9 +123,9 @@ func awaitValue(t *testing.T, n *clustertest.Node, key, value string) {
 
 // termsAndLeaders waits for the cluster to settle and returns the Raft term and leader of every
 // partition.
-func terms(t *testing.T, c *clustertest.Cluster) (of []uint64, leaders []string) {
+func termsAndLeaders(t *testing.T, c *clustertest.Cluster) (raftTerms []uint64, leaders []string) {
 	t.Helper()
-	ctx := within(t)
+	ctx := waitCtx(t)
 	if err := c.WaitSettled(ctx); err != nil {
 		t.Fatal(err)
 	}
@@ -134,10 +134,10 @@ func terms(t *testing.T, c *clustertest.Cluster) (of []uint64, leaders []string)
 		t.Fatal(err)
 	}
 	for _, p := range s.Partitions {
-		of = append(of, p.Term)
+		raftTerms = append(raftTerms, p.Term)
 		leaders = append(leaders, p.Leader)
 	}
-	return of, leaders
+	return raftTerms, leaders
 }
 
 // checkNoDisruption fails the test if act causes elections in partitions that victim does not lead.
@@ -150,9 +150,9 @@ func checkNoDisruption(t *testing.T, c *clustertest.Cluster, victim *clustertest
 		t.Fatal(err)
 	}
 	for range 5 {
-		before, leaders := terms(t, c)
+		before, leaders := termsAndLeaders(t, c)
 		act()
-		after, _ := terms(t, c)
+		after, _ := termsAndLeaders(t, c)
 		others := 0
 		disturbed := 0
 		for p := range before {
@@ -174,7 +174,7 @@ func checkNoDisruption(t *testing.T, c *clustertest.Cluster, victim *clustertest
 
 // sleep waits for d or until the test finishes. Tests use it to show that something does not
 // happen, in which case there is no event to wait for.
-func elapse(t *testing.T, d time.Duration) {
+func sleep(t *testing.T, d time.Duration) {
 	t.Helper()
 	select {
 	case <-time.After(d):

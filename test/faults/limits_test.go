@@ -19,14 +19,14 @@ func TestLimits_OversizedWritesAreRejectedAndLeaveNoTrace(t *testing.T) {
 	c := clustertest.Start(t, clustertest.Options{})
 	n := c.Node(1)
 	cl := c.Client(t)
-	first, err := cl.Put(within(t), "key", []byte("value"))
+	first, err := cl.Put(waitCtx(t), "key", []byte("value"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	const mark = "never to be kept"
-	_, tooLong := cl.Put(within(t), "key", []byte(mark+strings.Repeat("x", limit)))
-	_, longKey := cl.Put(within(t), mark+strings.Repeat("k", 1<<20), []byte("value"))
-	for what, err := range map[string]error{"an oversized value": tooLong, "an oversized key": longKey} {
+	_, valueErr := cl.Put(waitCtx(t), "key", []byte(mark+strings.Repeat("x", limit)))
+	_, keyErr := cl.Put(waitCtx(t), mark+strings.Repeat("k", 1<<20), []byte("value"))
+	for what, err := range map[string]error{"an oversized value": valueErr, "an oversized key": keyErr} {
 		if !errors.Is(err, client.ErrTooLarge) {
 			t.Errorf("Put of %s = %v, want ErrTooLarge", what, err)
 		}
@@ -37,13 +37,13 @@ func TestLimits_OversizedWritesAreRejectedAndLeaveNoTrace(t *testing.T) {
 		}
 	}
 	largest := strings.Repeat("x", limit)
-	second, err := cl.Put(within(t), "key", []byte(largest))
+	second, err := cl.Put(waitCtx(t), "key", []byte(largest))
 	// Versions are log indexes, so a gap would mean that a rejected write was logged.
 	if err != nil || second != first+1 {
 		t.Errorf("Put of the largest value = version %d after version %d, %v; want consecutive versions",
 			second, first, err)
 	}
-	if err := n.Restart(within(t)); err != nil {
+	if err := n.Restart(waitCtx(t)); err != nil {
 		t.Fatal(err)
 	}
 	checkValues(t, n, map[string]string{"key": largest})

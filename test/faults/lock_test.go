@@ -68,14 +68,14 @@ func holdLock(addresses []string) error {
 		return err
 	}
 	_, err = cl.CompareAndPut(ctx, "guarded", guarded.Version, []byte("by the first"))
-	fmt.Println("written:", verdict(err))
+	fmt.Println("written:", describeWrite(err))
 	<-lock.Context().Done()
 	fmt.Println("lock:", context.Cause(lock.Context()))
 	return nil
 }
 
 // describeWrite returns the text that the holder prints for the result of its write.
-func verdict(err error) string {
+func describeWrite(err error) string {
 	switch {
 	case err == nil:
 		return "done"
@@ -91,12 +91,12 @@ func suspend(t *testing.T, child *os.Process) {
 	if err := child.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
-	err := clustertest.Poll(within(t), func() error {
-		var now syscall.WaitStatus
-		if _, err := syscall.Wait4(child.Pid, &now, syscall.WUNTRACED|syscall.WNOHANG, nil); err != nil {
+	err := clustertest.Poll(waitCtx(t), func() error {
+		var status syscall.WaitStatus
+		if _, err := syscall.Wait4(child.Pid, &status, syscall.WUNTRACED|syscall.WNOHANG, nil); err != nil {
 			return clustertest.Stop(err)
 		}
-		if !now.Stopped() {
+		if !status.Stopped() {
 			return errors.New("the process is still running after SIGSTOP")
 		}
 		return nil
@@ -139,7 +139,7 @@ func startHolder(t *testing.T, c *clustertest.Cluster) (holder *exec.Cmd, stdin 
 // it lost the lock.
 func TestLock_HolderPausedPastItsLeaseIsRejected(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, three)
+	c := clustertest.Start(t, threeNodes)
 	cl := c.Client(t)
 	mustPut(t, cl, "guarded", "by nobody")
 	holder, stdin, stdout := startHolder(t, c)
@@ -148,7 +148,7 @@ func TestLock_HolderPausedPastItsLeaseIsRejected(t *testing.T) {
 	if _, err := io.WriteString(stdin, "write\n"); err != nil {
 		t.Fatal(err)
 	}
-	second, err := recipes.Acquire(within(t), cl, "lock", recipes.Options{TTL: waitLimit, Owner: "second"})
+	second, err := recipes.Acquire(waitCtx(t), cl, "lock", recipes.Options{TTL: waitLimit, Owner: "second"})
 	if err != nil {
 		t.Fatalf("Acquire failed although the first lease should have expired: %v", err)
 	}
@@ -161,10 +161,10 @@ func TestLock_HolderPausedPastItsLeaseIsRejected(t *testing.T) {
 	if err := errors.Join(err, holder.Wait()); err != nil || string(rest) != "written: refused\nlock: the lock was lost\n" {
 		t.Errorf("the holder printed %q, %v; want a rejected write and a lost lock", rest, err)
 	}
-	if got, err := cl.Get(within(t), "guarded"); err != nil || string(got) != "by the second" {
+	if got, err := cl.Get(waitCtx(t), "guarded"); err != nil || string(got) != "by the second" {
 		t.Errorf("Get(guarded) = %q, %v; want the second holder's value", got, err)
 	}
-	if owner, _, err := recipes.Leader(within(t), cl, "lock"); owner != "second" || second.Context().Err() != nil {
+	if owner, _, err := recipes.Leader(waitCtx(t), cl, "lock"); owner != "second" || second.Context().Err() != nil {
 		t.Errorf(`lock owner = %q, %v (lock context: %v); want "second" to still hold it`,
 			owner, err, context.Cause(second.Context()))
 	}
@@ -172,18 +172,18 @@ func TestLock_HolderPausedPastItsLeaseIsRejected(t *testing.T) {
 
 func TestLock_IsReleasedAfterItsHolderIsKilled(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, three)
+	c := clustertest.Start(t, threeNodes)
 	cl := c.Client(t)
 	mustPut(t, cl, "guarded", "by nobody")
 	holder, _, _ := startHolder(t, c)
-	before, err := cl.GetEntry(within(t), "lock")
+	before, err := cl.GetEntry(waitCtx(t), "lock")
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := holder.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	next, err := recipes.Acquire(within(t), cl, "lock", recipes.Options{TTL: waitLimit})
+	next, err := recipes.Acquire(waitCtx(t), cl, "lock", recipes.Options{TTL: waitLimit})
 	if err != nil {
 		t.Fatal(err)
 	}

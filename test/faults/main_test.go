@@ -27,9 +27,9 @@ import (
 )
 
 var (
-	lasting = flag.Duration("lasting", 0, "how long each test injects faults; if 0, each test injects only a few")
-	older   = flag.String("older", "", "path to an older vega-server binary to upgrade from (see make test-upgrade)")
-	seedSet = flag.Uint64("seed", 0, "seed for all random choices; if 0, suite.Seed chooses it")
+	lasting     = flag.Duration("lasting", 0, "how long each test injects faults; if 0, each test injects only a few")
+	olderServer = flag.String("older", "", "path to an older vega-server binary to upgrade from (see make test-upgrade)")
+	seedFlag    = flag.Uint64("seed", 0, "seed for all random choices; if 0, suite.Seed chooses it")
 )
 
 func TestMain(m *testing.M) {
@@ -57,7 +57,7 @@ const defaultDuration = 2 * time.Minute
 // inconsistent. It returns the cluster and the checker's report, for further checks.
 func (s scenario) run(t *testing.T) (*clustertest.Cluster, history.Report) {
 	t.Helper()
-	seed := cmp.Or(*seedSet, suite.Seed(t))
+	seed := cmp.Or(*seedFlag, suite.Seed(t))
 	replay := fmt.Sprintf("go test -tags long ./test/faults -run '^%s$' -seed %d -lasting %s", t.Name(), seed, *lasting)
 	t.Log(replay)
 	c := clustertest.Start(t, s.options)
@@ -66,10 +66,10 @@ func (s scenario) run(t *testing.T) (*clustertest.Cluster, history.Report) {
 		s.workload.Pause = 2 * time.Millisecond
 	}
 	nemesis := clustertest.Nemesis{Seed: seed, Faults: s.faults, Pause: s.interval, Count: s.count}
-	during := defaultDuration
+	duration := defaultDuration
 	if *lasting > 0 {
 		nemesis.Count = 0
-		during = *lasting
+		duration = *lasting
 	}
 	nemeses := []clustertest.Nemesis{nemesis}
 	if len(s.concurrent) > 0 {
@@ -77,14 +77,14 @@ func (s scenario) run(t *testing.T) (*clustertest.Cluster, history.Report) {
 		nemesis.Faults = s.concurrent
 		nemeses = append(nemeses, nemesis)
 	}
-	return c, c.Torment(t, s.workload, during, nemeses...)
+	return c, c.Torment(t, s.workload, duration, nemeses...)
 }
 
 // waitLimit is the timeout for anything that a test waits for. It is long, because the machine may be busy.
 const waitLimit = 2 * time.Minute
 
 // waitCtx returns a context that times out after waitLimit.
-func within(t *testing.T) context.Context {
+func waitCtx(t *testing.T) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), waitLimit)
 	t.Cleanup(cancel)
@@ -93,7 +93,7 @@ func within(t *testing.T) context.Context {
 
 // skipUnlessLasting skips a test unless the flag -lasting is set. Use it where a smaller or faster
 // test checks the same guarantee.
-func onlyLasting(t *testing.T) {
+func skipUnlessLasting(t *testing.T) {
 	t.Helper()
 	if *lasting == 0 {
 		t.Skip("only with -lasting: see make test-cluster")

@@ -14,10 +14,10 @@ import (
 // could let it vote twice. It must join as a new member and then receive the data again.
 func TestMembers_WipedNodeRejoinsOnlyWithANewID(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, three)
+	c := clustertest.Start(t, threeNodes)
 	cl := c.Client(t)
 	n := c.Node(3)
-	old, err := n.ID()
+	oldID, err := n.ID()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -29,21 +29,21 @@ func TestMembers_WipedNodeRejoinsOnlyWithANewID(t *testing.T) {
 	mustPut(t, cl, "k", "meanwhile")
 	// The cluster rejects the wiped node for as long as it believes that a live member still uses
 	// the same address.
-	err = clustertest.Poll(within(t), func() error { return n.Start(within(t)) })
+	err = clustertest.Poll(waitCtx(t), func() error { return n.Start(waitCtx(t)) })
 	if err != nil {
 		t.Fatal(err)
 	}
-	fresh, err := n.ID()
-	if err != nil || fresh == old {
-		t.Fatalf("ID() = %s, %v; want a new ID, because the wiped node has lost the record of its votes", fresh, err)
+	newID, err := n.ID()
+	if err != nil || newID == oldID {
+		t.Fatalf("ID() = %s, %v; want a new ID, because the wiped node has lost the record of its votes", newID, err)
 	}
-	err = clustertest.Poll(within(t), func() error {
-		return c.Command(within(t), wire.AdminRequest{Op: wire.AdminRemove, Node: old, Force: true}, nil)
+	err = clustertest.Poll(waitCtx(t), func() error {
+		return c.Command(waitCtx(t), wire.AdminRequest{Op: wire.AdminRemove, Node: oldID, Force: true}, nil)
 	})
 	if err != nil {
 		t.Fatalf("removing the node's old ID: %v", err)
 	}
-	if err := c.WaitSettled(within(t)); err != nil {
+	if err := c.WaitSettled(waitCtx(t)); err != nil {
 		t.Error(err)
 	}
 	awaitValue(t, n, "k", "meanwhile")
@@ -53,12 +53,12 @@ func TestMembers_WipedNodeRejoinsOnlyWithANewID(t *testing.T) {
 // become a member again.
 func TestMembers_RemovedNodeThatReturnsCausesNoElections(t *testing.T) {
 	t.Parallel()
-	options := three
+	options := threeNodes
 	options.Nodes = 4
 	c := clustertest.Start(t, options)
 	cl := c.Client(t)
 	n := c.Node(4)
-	for _, err := range []error{c.Drain(within(t), n), c.Remove(within(t), n, false)} {
+	for _, err := range []error{c.Drain(waitCtx(t), n), c.Remove(waitCtx(t), n, false)} {
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -71,10 +71,10 @@ func TestMembers_RemovedNodeThatReturnsCausesNoElections(t *testing.T) {
 		}
 		for range 10 {
 			mustPut(t, cl, "k", "while it is back")
-			elapse(t, 200*time.Millisecond)
+			sleep(t, 200*time.Millisecond)
 		}
 	})
-	s, err := c.Status(within(t))
+	s, err := c.Status(waitCtx(t))
 	if err != nil {
 		t.Fatal(err)
 	}

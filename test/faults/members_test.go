@@ -14,7 +14,7 @@ import (
 // rather than rejoin under its old ID, and the other two nodes must continue to accept writes.
 func TestMembers_NodeThatLostItsLogFailsToStart(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, three)
+	c := clustertest.Start(t, threeNodes)
 	cl := c.Client(t)
 	mustPut(t, cl, "k", "before")
 	n := c.Node(3)
@@ -25,7 +25,7 @@ func TestMembers_NodeThatLostItsLogFailsToStart(t *testing.T) {
 	if err := n.Launch(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := n.ExpectExit(within(t)); err != nil {
+	if _, err := n.ExpectExit(waitCtx(t)); err != nil {
 		t.Error(err)
 	}
 	t.Log(n.Log(1))

@@ -52,7 +52,7 @@ func fillKey(key string) [][]string {
 
 // A requestBuilder generates one of the requests that a command's syntax allows, by walking the
 // syntax tree of its arguments.
-type shape struct {
+type requestBuilder struct {
 	key    string
 	number string // used for counts, offsets and lengths
 	// option is the number of the optional argument or alternative to use. Zero selects none, and
@@ -63,7 +63,7 @@ type shape struct {
 
 // words returns the words for one argument. An argument that may occur multiple times is emitted
 // repetitions times.
-func (s *shape) words(a syntax.Arg) []string {
+func (s *requestBuilder) words(a syntax.Arg) []string {
 	if a.Optional {
 		if s.seen++; s.option != s.seen && s.option != -1 {
 			return nil
@@ -95,7 +95,7 @@ func (s *shape) words(a syntax.Arg) []string {
 	return append(words, slices.Repeat(value, repetitions)...)
 }
 
-func (s *shape) list(args []syntax.Arg) (words []string) {
+func (s *requestBuilder) list(args []syntax.Arg) (words []string) {
 	for _, a := range args {
 		words = append(words, s.words(a)...)
 	}
@@ -111,7 +111,7 @@ var plainWords = map[string]string{
 }
 
 // word returns a value for a single argument, chosen by its type and name.
-func (s *shape) word(a syntax.Arg) string {
+func (s *requestBuilder) word(a syntax.Arg) string {
 	switch {
 	case a.Type == syntax.Key && (strings.HasPrefix(a.Name, "dest") || a.Name == "dst" || a.Name == "newkey"):
 		return "{m}result"
@@ -136,18 +136,18 @@ func (s *shape) word(a syntax.Arg) string {
 // amplifyingRequests returns the requests to try for a command and a key. Unless long is set, it
 // returns only the requests with no options, with all options, and with each single option that
 // adds a repeated argument or the request's first number.
-func amplifying(spec *command.Spec, key string, long bool) (requests [][]string) {
+func amplifyingRequests(spec *command.Spec, key string, long bool) (requests [][]string) {
 	numbers := []string{"300000000", "-600"}
 	if long {
 		numbers = append(numbers, "-300000000", "4000000", "4294967295", "9223372036854775807")
 	}
 	seen := map[string]bool{}
 	for _, number := range numbers {
-		plain := (&shape{key: key, number: number}).list(spec.Args)
+		plain := (&requestBuilder{key: key, number: number}).list(spec.Args)
 		// The number of options is not known in advance, so the loop's bound grows as they are
 		// visited.
 		for option, options := -1, 0; option <= options; option++ {
-			s := shape{key: key, number: number, option: option}
+			s := requestBuilder{key: key, number: number, option: option}
 			words := append(strings.Split(spec.FullName(), "|"), s.list(spec.Args)...)
 			options = max(options, s.seen)
 			amplifies := len(words) > len(plain)+repetitions ||

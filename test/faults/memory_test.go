@@ -45,7 +45,7 @@ type measuredServer struct {
 	node      *clustertest.Node
 	addr      string // address that requests are sent to
 	limit     int64  // resident bytes that the formula allows
-	highest   int64
+	peak      int64
 	lastError atomic.Pointer[error] // the last error reply
 }
 
@@ -68,7 +68,7 @@ func startMeasured(t *testing.T, nodes int) *measuredServer {
 	m.lastError.Store(new(error))
 	t.Cleanup(func() {
 		t.Logf("peak resident memory was %d MiB; the formula allows %d MiB",
-			m.highest>>20, m.limit>>20)
+			m.peak>>20, m.limit>>20)
 	})
 	return m
 }
@@ -84,13 +84,13 @@ func (m *measuredServer) check(what string) {
 		m.t.Fatalf("%.200s: the server has exited: %v\n%s", what, err, m.node.Log(30))
 	}
 	peak, _ := strconv.ParseInt(string(found[1]), 10, 64)
-	m.highest = max(m.highest, peak<<10)
+	m.peak = max(m.peak, peak<<10)
 	if peak<<10 <= m.limit {
 		return
 	}
 	m.t.Errorf("%.100s: peak resident memory = %d MiB, want at most %d MiB", what, peak>>10, m.limit>>20)
 	// Restart to reset the peak, so that this failure is not blamed on later requests too.
-	if err := m.node.Restart(within(m.t)); err != nil {
+	if err := m.node.Restart(waitCtx(m.t)); err != nil {
 		m.t.Fatal(err)
 	}
 }
@@ -163,7 +163,7 @@ func TestMemory_StaysBelowTheFormulaForEveryCommand(t *testing.T) {
 		}
 		for _, key := range keys {
 			filled := false
-			for _, words := range amplifying(spec, key, long) {
+			for _, words := range amplifyingRequests(spec, key, long) {
 				ways := [][][]string{{words}}
 				if long {
 					ways = append(ways, [][]string{{"MULTI"}, words, words, words, {"EXEC"}},
@@ -220,18 +220,18 @@ func TestMemory_StaysBelowTheFormulaForEveryScriptFunction(t *testing.T) {
 
 func TestMemory_StaysBelowTheFormulaWithManyClients(t *testing.T) {
 	t.Parallel()
-	t.Run("single node", func(t *testing.T) { manyClients(t, startMeasured(t, 1)) })
+	t.Run("single node", func(t *testing.T) { checkManyClients(t, startMeasured(t, 1)) })
 	// Few writes are executed, so the part of the formula that is specific to clusters stays
 	// unused.
 	if *lasting > 0 {
-		t.Run("cluster", func(t *testing.T) { manyClients(t, startMeasured(t, 3)) })
+		t.Run("cluster", func(t *testing.T) { checkManyClients(t, startMeasured(t, 3)) })
 	}
 }
 
 // checkManyClients applies one kind of memory-intensive load at a time from many connections that
 // never read their replies. The server must stay within the formula and keep serving another
 // client's small requests.
-func manyClients(t *testing.T, m *measuredServer) {
+func checkManyClients(t *testing.T, m *measuredServer) {
 	clients := 60
 	if *lasting > 0 {
 		// buffer-limit allows 682 connections, but connections from earlier loads may still be
@@ -244,22 +244,22 @@ func manyClients(t *testing.T, m *measuredServer) {
 	for i := range 60 {
 		m.run([]string{"SET", key + strconv.Itoa(i), ""})
 	}
-	many := func(n int, words ...string) [][]string { return slices.Repeat([][]string{words}, n) }
-	times := func(n int, word string) []string { return slices.Repeat([]string{word}, n) }
+	repeatCommand := func(n int, words ...string) [][]string { return slices.Repeat([][]string{words}, n) }
+	repeatWord := func(n int, word string) []string { return slices.Repeat([]string{word}, n) }
 	const script = "local t = {} for i = 1, 40 do t[i] = ('x'):rep(1e5) end return t"
 	loads := map[string][][]string{
-		"unread replies":          many(40, get...),
-		"large replies":           many(2, append([]string{"HMGET", "{m}hash"}, times(14, "a")...)...),
-		"replies to writes":       many(4, "GETEX", "{m}string", "PERSIST"),
-		"key lists":               many(2, "KEYS", "*"),
-		"open transactions":       append(many(1, "MULTI"), many(3, "SET", "k", element)...),
-		"replies to transactions": slices.Concat(many(1, "MULTI"), many(14, get...), many(1, "EXEC")),
-		"watched keys":            many(20, "WATCH", key),
-		"blocked commands":        many(1, slices.Concat([]string{"BLPOP"}, times(20, key), []string{"0"})...),
-		"many arguments":          many(1, slices.Concat([]string{"BLPOP"}, times(30_000, ""), []string{"0"})...),
-		"subscriptions":           many(1, append([]string{"SUBSCRIBE"}, key+"1", key+"2", key+"3")...),
-		"scripts":                 many(1, "EVAL", script, "0"),
-		"compilations":            many(1, "SCRIPT", "LOAD", strings.Repeat("f(function() end)", 200)+"("),
+		"unread replies":          repeatCommand(40, get...),
+		"large replies":           repeatCommand(2, append([]string{"HMGET", "{m}hash"}, repeatWord(14, "a")...)...),
+		"replies to writes":       repeatCommand(4, "GETEX", "{m}string", "PERSIST"),
+		"key lists":               repeatCommand(2, "KEYS", "*"),
+		"open transactions":       append(repeatCommand(1, "MULTI"), repeatCommand(3, "SET", "k", element)...),
+		"replies to transactions": slices.Concat(repeatCommand(1, "MULTI"), repeatCommand(14, get...), repeatCommand(1, "EXEC")),
+		"watched keys":            repeatCommand(20, "WATCH", key),
+		"blocked commands":        repeatCommand(1, slices.Concat([]string{"BLPOP"}, repeatWord(20, key), []string{"0"})...),
+		"many arguments":          repeatCommand(1, slices.Concat([]string{"BLPOP"}, repeatWord(30_000, ""), []string{"0"})...),
+		"subscriptions":           repeatCommand(1, append([]string{"SUBSCRIBE"}, key+"1", key+"2", key+"3")...),
+		"scripts":                 repeatCommand(1, "EVAL", script, "0"),
+		"compilations":            repeatCommand(1, "SCRIPT", "LOAD", strings.Repeat("f(function() end)", 200)+"("),
 	}
 	small := [][]string{{"SET", "small", "1"}}
 	// In a cluster, a script that queues behind all the others can exceed request-timeout.

@@ -20,7 +20,7 @@ func TestMTU_NodeThatLosesLargePacketsBacksOffFromLeadership(t *testing.T) {
 	// A preferred leader that is willing to lead regains its partitions within this time.
 	const handBackTime = 3 * time.Second
 
-	f := startWrongMTU(t)
+	f := startMTUFixture(t)
 	f.writeLargeValues()
 	f.awaitNoLeadership()
 
@@ -63,7 +63,7 @@ func backoffsWithin(elapsed time.Duration) (count int) {
 const largestPacket = 4 << 10
 
 // mtuFixture is a cluster of three nodes, one of which cannot send large packets.
-type wrongMTU struct {
+type mtuFixture struct {
 	t       *testing.T
 	cluster *clustertest.Cluster
 	client  *client.Client
@@ -71,9 +71,9 @@ type wrongMTU struct {
 	began   time.Time
 }
 
-func startWrongMTU(t *testing.T) *wrongMTU {
-	options := three
-	options.Server = *older
+func startMTUFixture(t *testing.T) *mtuFixture {
+	options := threeNodes
+	options.Server = *olderServer
 	c := clustertest.Start(t, options)
 	faulty := c.Node(1)
 	id, err := faulty.ID()
@@ -84,24 +84,24 @@ func startWrongMTU(t *testing.T) *wrongMTU {
 		c.Link(faulty, peer).StallAbove(largestPacket)
 	}
 	c.Event("dropping large packets from %s", faulty)
-	return &wrongMTU{t: t, cluster: c, nodeID: id, began: time.Now(), client: c.Client(t)}
+	return &mtuFixture{t: t, cluster: c, nodeID: id, began: time.Now(), client: c.Client(t)}
 }
 
 // writeLargeValues writes to all partitions. A leader discovers that it cannot commit only by
 // attempting a write, so some writes are expected to fail.
-func (f *wrongMTU) writeLargeValues() {
+func (f *mtuFixture) writeLargeValues() {
 	const keys = 96
 	value := bytes.Repeat([]byte("v"), 4*largestPacket)
 	for i := range keys {
-		if _, err := f.client.Put(within(f.t), fmt.Sprint("key-", i), value); err != nil {
+		if _, err := f.client.Put(waitCtx(f.t), fmt.Sprint("key-", i), value); err != nil {
 			f.cluster.Event("put: %v", err)
 		}
 	}
 }
 
 // partitionsLed returns the number of partitions that the faulty node leads.
-func (f *wrongMTU) partitionsLed() (led int) {
-	status, err := f.cluster.Status(within(f.t))
+func (f *mtuFixture) partitionsLed() (led int) {
+	status, err := f.cluster.Status(waitCtx(f.t))
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -114,9 +114,9 @@ func (f *wrongMTU) partitionsLed() (led int) {
 }
 
 // awaitNoLeadership writes until the faulty node leads no partition.
-func (f *wrongMTU) awaitNoLeadership() {
+func (f *mtuFixture) awaitNoLeadership() {
 	f.t.Helper()
-	err := clustertest.Poll(within(f.t), func() error {
+	err := clustertest.Poll(waitCtx(f.t), func() error {
 		led := f.partitionsLed()
 		if led == 0 {
 			return nil

@@ -13,9 +13,9 @@ import (
 // This test runs each node in its own Linux network namespace, so that the kernel drops the packets
 // rather than a proxy.
 func TestNamespaces_ClusterStaysConsistentWhenPacketsAreDropped(t *testing.T) {
-	onlyLasting(t)
+	skipUnlessLasting(t)
 	t.Parallel()
-	options := three
+	options := threeNodes
 	options.Network = clustertest.Namespaces
 	scenario{
 		options: options, workload: history.Workload{Levels: allLevels},

@@ -19,17 +19,17 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // withVersion takes the contents of a binary file and returns them with the format version at
 // versionOffset replaced, and the header checksum at sumOffset updated to match.
-func withVersion(text string, at, sumAt int, version uint32) string {
+func withVersion(text string, versionOffset, sumOffset int, version uint32) string {
 	b := []byte(text)
-	binary.LittleEndian.PutUint32(b[at:], version)
-	binary.LittleEndian.PutUint32(b[sumAt:], crc32.Checksum(b[:sumAt], castagnoli))
+	binary.LittleEndian.PutUint32(b[versionOffset:], version)
+	binary.LittleEndian.PutUint32(b[sumOffset:], crc32.Checksum(b[:sumOffset], castagnoli))
 	return string(b)
 }
 
 // replaceInFile takes the contents of a text file and returns them with the first occurrence of old
 // replaced, and the checksum line updated to match.
-func replaceInFile(text, old, fresh string) string {
-	body, _, _ := strings.Cut(strings.Replace(text, old, fresh, 1), "crc32c ")
+func replaceInFile(text, old, replacement string) string {
+	body, _, _ := strings.Cut(strings.Replace(text, old, replacement, 1), "crc32c ")
 	return fmt.Sprintf("%scrc32c %08x\n", body, crc32.Checksum([]byte(body), castagnoli))
 }
 
@@ -65,38 +65,38 @@ func TestFormat_ServerRejectsFilesFromANewerVersion(t *testing.T) {
 	n := c.Node(1)
 	all := snapshotRounds(t, c, 1, 100)
 	n.Kill()
-	whole := readFiles(t, n.DataDir)
-	snap := whole.newest()[0]
+	intact := readFiles(t, n.DataDir)
+	snap := intact.newest()[0]
 	// Each case gives a file, its new contents, and part of the expected error. If file is empty,
 	// text is appended to the log as a record instead.
-	for what, later := range map[string]struct {
-		file, text, says string
+	for what, tc := range map[string]struct {
+		file, text, wantErr string
 	}{
-		"the manifest":    {"VEGA", replaceInFile(whole["VEGA"], "vega-directory 1", "vega-directory 99"), "newer format"},
-		"the FLOORS file": {"FLOORS", replaceInFile(whole["FLOORS"], "vegadb-floors 1", "vegadb-floors 99"), "newer format"},
-		"a log segment":   {firstSegment, withVersion(whole[firstSegment], 8, 4092, 99), "version 99"},
-		"a snapshot":      {snap, withVersion(whole[snap], 8, 124, 99), "version 99"},
+		"the manifest":    {"VEGA", replaceInFile(intact["VEGA"], "vega-directory 1", "vega-directory 99"), "newer format"},
+		"the FLOORS file": {"FLOORS", replaceInFile(intact["FLOORS"], "vegadb-floors 1", "vegadb-floors 99"), "newer format"},
+		"a log segment":   {firstSegment, withVersion(intact[firstSegment], 8, 4092, 99), "version 99"},
+		"a snapshot":      {snap, withVersion(intact[snap], 8, 124, 99), "version 99"},
 		"a log entry":     {"", "\xee from a later version, long enough for a header", "index "},
 	} {
 		t.Log(what)
-		if later.file != "" {
-			whole.with(later.file, later.text).write(t, n.DataDir)
+		if tc.file != "" {
+			intact.with(tc.file, tc.text).write(t, n.DataDir)
 		} else {
-			whole.write(t, n.DataDir)
-			appendRecord(t, n, later.text)
+			intact.write(t, n.DataDir)
+			appendRecord(t, n, tc.text)
 			// The first startup writes a mark at the end of the log that it opened. Let that happen
 			// before checking that the files stay unchanged.
 			if err := n.Launch(); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := n.ExpectExit(within(t)); err != nil {
+			if _, err := n.ExpectExit(waitCtx(t)); err != nil {
 				t.Fatal(err)
 			}
 		}
-		checkStartupFails(t, n, later.says)
+		checkStartupFails(t, n, tc.wantErr)
 	}
-	whole.write(t, n.DataDir)
-	if err := n.Start(within(t)); err != nil {
+	intact.write(t, n.DataDir)
+	if err := n.Start(waitCtx(t)); err != nil {
 		t.Fatal(err)
 	}
 	checkValues(t, n, all)

@@ -57,18 +57,18 @@ func checkOverload(t *testing.T, nodes int) {
 	before := peakBytes(t, leader)
 	value := strings.Repeat("x", size)
 	var mu sync.Mutex
-	all := map[wire.Status]int{}
+	byStatus := map[wire.Status]int{}
 	acked := []string(nil)
 	var floods sync.WaitGroup
 	for i := range conns {
 		floods.Go(func() {
 			key := func(j int) string { return fmt.Sprintf("flood-%d-%d", i, j) }
-			err := leader.Flood(within(t), writes, func(j int) wire.Request {
+			err := leader.Flood(waitCtx(t), writes, func(j int) wire.Request {
 				return wire.Request{Op: wire.OpPut, Body: wire.AppendPut(nil, 0, key(j), value, 0, 0)}
 			}, func(j int, r wire.Response) {
 				mu.Lock()
 				defer mu.Unlock()
-				if all[r.Status]++; r.Status == wire.OK {
+				if byStatus[r.Status]++; r.Status == wire.OK {
 					acked = append(acked, key(j))
 				}
 			})
@@ -78,13 +78,13 @@ func checkOverload(t *testing.T, nodes int) {
 		})
 	}
 	floods.Wait()
-	grew := peakBytes(t, leader) - before
-	t.Logf("replies by status: %v; the leader's memory grew by %d MiB", all, grew>>20)
-	if all[wire.Busy] < all[wire.OK] || all[wire.OK] == 0 {
-		t.Errorf("replies by status = %v, want some OK and at least as many Busy", all)
+	growth := peakBytes(t, leader) - before
+	t.Logf("replies by status: %v; the leader's memory grew by %d MiB", byStatus, growth>>20)
+	if byStatus[wire.Busy] < byStatus[wire.OK] || byStatus[wire.OK] == 0 {
+		t.Errorf("replies by status = %v, want some OK and at least as many Busy", byStatus)
 	}
-	if grew > 100<<20 {
-		t.Errorf("the leader's peak memory grew by %d MiB, want at most 100 MiB", grew>>20)
+	if growth > 100<<20 {
+		t.Errorf("the leader's peak memory grew by %d MiB, want at most 100 MiB", growth>>20)
 	}
 	for _, n := range c.Nodes() {
 		n.Order(faultfs.Orders{})
@@ -93,12 +93,12 @@ func checkOverload(t *testing.T, nodes int) {
 	took := mustPut(t, cl, "after", "after")
 	t.Logf("the first write after the overload took %v", took)
 	for range 50 {
-		if _, err := cl.Put(within(t), "after", []byte("after")); err != nil {
+		if _, err := cl.Put(waitCtx(t), "after", []byte("after")); err != nil {
 			t.Errorf("Put after the overload failed: %v", err)
 		}
 	}
 	for _, key := range acked {
-		if got, err := cl.Get(within(t), key); err != nil || len(got) != size {
+		if got, err := cl.Get(waitCtx(t), key); err != nil || len(got) != size {
 			t.Fatalf("Get(%s) returned %d bytes, %v; want the acknowledged value", key, len(got), err)
 		}
 	}

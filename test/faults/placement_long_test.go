@@ -19,13 +19,13 @@ import (
 func setLeaders(t *testing.T, c *clustertest.Cluster, value string) error {
 	t.Helper()
 	request := wire.AdminRequest{Op: wire.AdminSettings, Key: "leaders", Value: value}
-	return c.Command(within(t), request, new(wire.AdminSettingsReply))
+	return c.Command(waitCtx(t), request, new(wire.AdminSettingsReply))
 }
 
 // awaitStatus polls the cluster status until check returns nil.
 func awaitStatus(t *testing.T, c *clustertest.Cluster, check func(*wire.ClusterStatus) error) {
 	t.Helper()
-	ctx := within(t)
+	ctx := waitCtx(t)
 	err := clustertest.Poll(ctx, func() error {
 		s, err := c.Status(ctx)
 		if err != nil {
@@ -69,7 +69,7 @@ func TestLeaders_TogetherFollowTheCoordinator(t *testing.T) {
 	}
 	awaitStatus(t, c, ledBy(1))
 	coordinator := func() *clustertest.Node {
-		n, err := c.Leader(within(t), 0)
+		n, err := c.Leader(waitCtx(t), 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -78,16 +78,16 @@ func TestLeaders_TogetherFollowTheCoordinator(t *testing.T) {
 	first := coordinator()
 	first.Kill()
 	awaitStatus(t, c, ledBy(1))
-	if err := first.Start(within(t)); err != nil {
+	if err := first.Start(waitCtx(t)); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.WaitSettled(within(t)); err != nil {
+	if err := c.WaitSettled(waitCtx(t)); err != nil {
 		t.Fatal(err)
 	}
 	awaitStatus(t, c, ledBy(1))
 
 	drained := coordinator()
-	if err := c.Drain(within(t), drained); err != nil {
+	if err := c.Drain(waitCtx(t), drained); err != nil {
 		t.Fatal(err)
 	}
 	awaitStatus(t, c, ledBy(1))

@@ -12,9 +12,9 @@ import (
 
 // A leader, or all nodes together, lose power and with it the data that was not synced. No
 // acknowledged write may be lost. See scenario for how the history is checked.
-func TestPowerCut_ClusterStaysConsistent(t *testing.T) {
+func TestPowerLoss_ClusterStaysConsistent(t *testing.T) {
 	t.Parallel()
-	options := three
+	options := threeNodes
 	options.Faulty = true
 	scenario{
 		options: options, workload: history.Workload{Levels: allLevels},

@@ -12,7 +12,7 @@ import (
 // A simulated power loss discards unsynced data, except for a random subset of its sectors and
 // directory entries. See package faultfs.
 
-func TestPowerCut_NodeStaysConsistentUnderLoad(t *testing.T) {
+func TestPowerLoss_NodeStaysConsistentUnderLoad(t *testing.T) {
 	t.Parallel()
 	scenario{
 		options: clustertest.Options{Faulty: true},

@@ -42,7 +42,7 @@ func startRouter(t *testing.T, c *clustertest.Cluster) *app.Router {
 			t.Errorf("closing the router: %v", err)
 		}
 	})
-	err = clustertest.Poll(within(t), func() error {
+	err = clustertest.Poll(waitCtx(t), func() error {
 		if s := r.State(); !s.Ready {
 			return fmt.Errorf("the router is not ready: %s", s.What)
 		}
@@ -67,9 +67,9 @@ type counter struct {
 // goroutines to finish.
 func countUp(t *testing.T, counters []*counter) (stop func()) {
 	done := make(chan struct{})
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	for _, k := range counters {
-		all.Go(func() {
+		wg.Go(func() {
 			for {
 				select {
 				case <-done:
@@ -86,7 +86,7 @@ func countUp(t *testing.T, counters []*counter) (stop func()) {
 	}
 	return func() {
 		close(done)
-		all.Wait()
+		wg.Wait()
 	}
 }
 
@@ -114,17 +114,17 @@ func TestRouter_AppliesEveryWriteOnceWhileNodesAreKilled(t *testing.T) {
 		n := c.Nodes()[round%3]
 		c.Event("killing %s", n)
 		n.Kill()
-		if err := n.Start(within(t)); err != nil {
+		if err := n.Start(waitCtx(t)); err != nil {
 			t.Fatal(err)
 		}
-		if err := c.WaitSettled(within(t)); err != nil {
+		if err := c.WaitSettled(waitCtx(t)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	stop()
 	db := c.Client(t)
 	for _, k := range counters {
-		if got, err := db.Increment(within(t), k.name, 0); err != nil || got != k.n || k.n == 0 {
+		if got, err := db.Increment(waitCtx(t), k.name, 0); err != nil || got != k.n || k.n == 0 {
 			t.Errorf("counter %s was incremented %d times but has the value %d (error: %v)", k.name, k.n, got, err)
 		}
 	}

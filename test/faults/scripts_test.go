@@ -66,7 +66,7 @@ var scripts = flag.Int64("scripts", 0, "minimum number of random scripts to run 
 // up with the same data, whichever nodes are killed along the way.
 func TestReplicas_AreEqualAfterRandomScripts(t *testing.T) {
 	t.Parallel()
-	seed := cmp.Or(*seedSet, suite.Seed(t))
+	seed := cmp.Or(*seedFlag, suite.Seed(t))
 	t.Logf("seed %d", seed)
 	c := clustertest.Start(t, clustertest.Options{Nodes: 3})
 	stop := make(chan struct{})
@@ -99,7 +99,7 @@ func TestReplicas_AreEqualAfterRandomScripts(t *testing.T) {
 	kills := 0
 	for round := 0; round < 2 || executed.Load() < *scripts || time.Now().Before(until); round++ {
 		// Let the scripts run without faults for a while.
-		err := clustertest.Poll(within(t), func() error {
+		err := clustertest.Poll(waitCtx(t), func() error {
 			if n := executed.Load(); n < min(*scripts, int64(round)*scriptsPerKill) {
 				return fmt.Errorf("only %d scripts were executed", n)
 			}
@@ -112,10 +112,10 @@ func TestReplicas_AreEqualAfterRandomScripts(t *testing.T) {
 		c.Event("killing %s", n)
 		n.Kill()
 		kills++
-		if err := n.Start(within(t)); err != nil {
+		if err := n.Start(waitCtx(t)); err != nil {
 			t.Fatal(err)
 		}
-		if err := c.WaitSettled(within(t)); err != nil {
+		if err := c.WaitSettled(waitCtx(t)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -124,7 +124,7 @@ func TestReplicas_AreEqualAfterRandomScripts(t *testing.T) {
 	t.Logf("%d scripts, %d kills", executed.Load(), kills)
 	var hashes []string
 	// Poll until every replica has applied the whole log.
-	err := clustertest.Poll(within(t), func() error {
+	err := clustertest.Poll(waitCtx(t), func() error {
 		hashes = nil
 		for _, n := range c.Nodes() {
 			hashes = append(hashes, contentHash(t, n.Addr))

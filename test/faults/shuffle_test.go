@@ -14,7 +14,7 @@ import (
 // changes at the same time, so some of the frames arrive from an earlier term.
 func TestShuffle_ClusterToleratesDuplicatedAndReorderedFrames(t *testing.T) {
 	t.Parallel()
-	options := three
+	options := threeNodes
 	options.Sessions = true
 	c, r := scenario{
 		options:    options,

@@ -17,40 +17,40 @@ import (
 // error that names the file. The other nodes must keep serving throughout.
 func TestSnapshot_ClusterSurvivesACorruptNode(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, three)
+	c := clustertest.Start(t, threeNodes)
 	cl := c.Client(t)
 	n := c.Node(3)
-	all := snapshotRounds(t, c, 2, 500)
+	values := snapshotRounds(t, c, 2, 500)
 	n.Kill()
-	whole := readFiles(t, n.DataDir)
-	name := whole.newest()[0]
-	whole.with(name, corrupted(whole[name])).write(t, n.DataDir)
+	original := readFiles(t, n.DataDir)
+	name := original.newest()[0]
+	original.with(name, corrupted(original[name])).write(t, n.DataDir)
 	c.Event("corrupted %s on %s", name, n)
 	mustPut(t, cl, "k", "beside a damaged snapshot")
-	if err := n.Start(within(t)); err != nil {
+	if err := n.Start(waitCtx(t)); err != nil {
 		t.Fatal(err)
 	}
-	awaitValues(t, n, all)
+	awaitValues(t, n, values)
 	awaitValue(t, n, "k", "beside a damaged snapshot")
 
 	n.Kill()
-	whole = readFiles(t, n.DataDir)
-	logs := whole.named("log/*.wal")
+	original = readFiles(t, n.DataDir)
+	logs := original.glob("log/*.wal")
 	name = logs[len(logs)-1]
 	// Flip a bit halfway between the segment's 4 KiB header and its zero padding.
-	end := len(strings.TrimRight(whole[name], "\x00"))
-	whole.with(name, flipBit(whole[name], 4096+(end-4096)/2, 3)).write(t, n.DataDir)
+	end := len(strings.TrimRight(original[name], "\x00"))
+	original.with(name, flipBit(original[name], 4096+(end-4096)/2, 3)).write(t, n.DataDir)
 	c.Event("corrupted %s on %s", name, n)
 	if err := n.Launch(); err != nil {
 		t.Fatal(err)
 	}
 	mustPut(t, cl, "k", "beside a damaged log")
 	exited := false
-	err := clustertest.Poll(within(t), func() error {
+	err := clustertest.Poll(waitCtx(t), func() error {
 		if exited = !n.Running(); exited {
 			return nil
 		}
-		r, err := n.Get(within(t), "k", wire.Local)
+		r, err := n.Get(waitCtx(t), "k", wire.Local)
 		if err == nil && (r.Status != wire.OK || string(r.Body) != "beside a damaged log") {
 			err = fmt.Errorf("local read = %s %q, want the latest write", r.Status, r.Body)
 		}
@@ -60,12 +60,12 @@ func TestSnapshot_ClusterSurvivesACorruptNode(t *testing.T) {
 	case err != nil:
 		t.Fatal(err)
 	case exited:
-		if code, err := n.ExpectExit(within(t)); err != nil || code != 1 ||
+		if code, err := n.ExpectExit(waitCtx(t)); err != nil || code != 1 ||
 			!strings.Contains(n.Log(1), filepath.Join(n.DataDir, name)) {
 			t.Errorf("exit code %d, want 1 and an error that names the corrupt segment; log: %s", code, n.Log(1))
 		}
 	default:
-		awaitValues(t, n, all)
+		awaitValues(t, n, values)
 	}
 	mustPut(t, cl, "k", "after")
 }

@@ -20,7 +20,7 @@ func snapshotRounds(t *testing.T, c *clustertest.Cluster, rounds, size int) map[
 	cl := c.Client(t)
 	all := map[string]string{}
 	for round := range rounds + 1 {
-		for k, v := range fill(within(t), t, cl, 200, size+round) { // same keys, different values
+		for k, v := range fill(waitCtx(t), t, cl, 200, size+round) { // same keys, different values
 			all[k] = v
 		}
 		if round < rounds {
@@ -32,12 +32,12 @@ func snapshotRounds(t *testing.T, c *clustertest.Cluster, rounds, size int) map[
 
 // newest returns the path of each partition's newest snapshot.
 func (f files) newest() []string {
-	of := map[string]string{}
-	for _, name := range f.named("snapshots/*.snap") { // sorted by partition, then by index
-		of[strings.Split(filepath.Base(name), "-")[0]] = name
+	byPartition := map[string]string{}
+	for _, name := range f.glob("snapshots/*.snap") { // sorted by partition, then by index
+		byPartition[strings.Split(filepath.Base(name), "-")[0]] = name
 	}
 	var names []string
-	for _, name := range of {
+	for _, name := range byPartition {
 		names = append(names, name)
 	}
 	return names
@@ -54,23 +54,23 @@ func TestSnapshot_ServerRecoversFromCorruptNewestSnapshots(t *testing.T) {
 	n := c.Node(1)
 	all := snapshotRounds(t, c, 3, 2000)
 	n.Kill()
-	whole := readFiles(t, n.DataDir)
-	bad := whole
-	for _, name := range whole.newest() {
-		bad = bad.with(name, corrupted(whole[name]))
+	intact := readFiles(t, n.DataDir)
+	bad := intact
+	for _, name := range intact.newest() {
+		bad = bad.with(name, corrupted(intact[name]))
 	}
 	bad.write(t, n.DataDir)
-	if ok, output := runCheck(t, n.DataDir); ok || !strings.Contains(output, filepath.Join(n.DataDir, whole.newest()[0])) {
+	if ok, output := runCheck(t, n.DataDir); ok || !strings.Contains(output, filepath.Join(n.DataDir, intact.newest()[0])) {
 		t.Errorf("vega-server check: ok = %v, want a failure that names the snapshot; output: %s", ok, output)
 	}
-	if wrong := bad.differences(readFiles(t, n.DataDir)); wrong != "" {
-		t.Errorf("vega-server check modified these files: %s", wrong)
+	if changed := bad.differences(readFiles(t, n.DataDir)); changed != "" {
+		t.Errorf("vega-server check modified these files: %s", changed)
 	}
-	if err := n.Start(within(t)); err != nil {
+	if err := n.Start(waitCtx(t)); err != nil {
 		t.Fatal(err)
 	}
 	checkValues(t, n, all)
-	if aside := readFiles(t, n.DataDir).named("snapshots/*.bad"); len(aside) == 0 {
+	if quarantined := readFiles(t, n.DataDir).glob("snapshots/*.bad"); len(quarantined) == 0 {
 		t.Error("no corrupt snapshot was renamed to *.bad")
 	}
 }
@@ -92,7 +92,7 @@ func TestSnapshot_ServerFailsToStartWithoutAValidSnapshot(t *testing.T) {
 	}
 	n.Kill()
 	bad := readFiles(t, n.DataDir)
-	for _, name := range bad.named("snapshots/*.snap") {
+	for _, name := range bad.glob("snapshots/*.snap") {
 		bad = bad.with(name, corrupted(bad[name]))
 	}
 	bad.write(t, n.DataDir)
@@ -102,12 +102,12 @@ func TestSnapshot_ServerFailsToStartWithoutAValidSnapshot(t *testing.T) {
 	if err := n.Launch(); err != nil {
 		t.Fatal(err)
 	}
-	if code, err := n.ExpectExit(within(t)); err != nil || code != 1 {
+	if code, err := n.ExpectExit(waitCtx(t)); err != nil || code != 1 {
 		t.Fatalf("ExpectExit() = %d, %v; want exit code 1", code, err)
 	}
 	// The first startup renamed the corrupt snapshots. Later attempts must not change any files.
 	checkStartupFails(t, n, "group ", "vega-server check")
-	if kept := readFiles(t, n.DataDir).named("snapshots/*.bad"); len(kept) == 0 {
+	if kept := readFiles(t, n.DataDir).glob("snapshots/*.bad"); len(kept) == 0 {
 		t.Error("the corrupt snapshots were deleted, want them kept as *.bad for diagnosis")
 	}
 }

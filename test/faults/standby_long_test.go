@@ -34,10 +34,10 @@ import (
 
 // sites holds a source cluster under load and its standby.
 type sites struct {
-	t             *testing.T
-	first, second *clustertest.Cluster
-	work          *traffic.Traffic
-	db            *client.Client // connected to the standby
+	t               *testing.T
+	source, standby *clustertest.Cluster
+	work            *traffic.Traffic
+	db              *client.Client // connected to the standby
 }
 
 func addressesOf(c *clustertest.Cluster) string {
@@ -50,14 +50,14 @@ func addressesOf(c *clustertest.Cluster) string {
 
 // client returns a vega-client command that connects to the standby.
 func (s *sites) client(ctx context.Context, args ...string) *exec.Cmd {
-	return exec.CommandContext(ctx, clustertest.Client(s.t), append([]string{"--addr", addressesOf(s.second)}, args...)...)
+	return exec.CommandContext(ctx, clustertest.Client(s.t), append([]string{"--addr", addressesOf(s.standby)}, args...)...)
 }
 
-func (s *sites) url() string { return "vega://" + addressesOf(s.first) }
+func (s *sites) url() string { return "vega://" + addressesOf(s.source) }
 
 // follow runs "vega-client follow", killing and restarting it at random intervals until killCtx is
 // canceled. It returns when the follower exits on its own.
-func (s *sites) follow(kills context.Context, rng *rand.Rand) {
+func (s *sites) follow(killCtx context.Context, rng *rand.Rand) {
 	log, err := os.Create(filepath.Join(s.t.TempDir(), "follow.log"))
 	if err != nil {
 		s.t.Error(err)
@@ -67,7 +67,7 @@ func (s *sites) follow(kills context.Context, rng *rand.Rand) {
 	for started := 1; s.t.Context().Err() == nil; started++ {
 		ctx, kill := context.WithCancel(s.t.Context())
 		timer := time.AfterFunc(2*time.Second+time.Duration(rng.Int64N(int64(4*time.Second))), func() {
-			if kills.Err() == nil {
+			if killCtx.Err() == nil {
 				kill()
 			}
 		})
@@ -91,7 +91,7 @@ func (s *sites) follow(kills context.Context, rng *rand.Rand) {
 
 // An observation is the standby's data at one point in time. The standby claimed to have all writes
 // made before since, and state was read before until.
-type moment struct {
+type observation struct {
 	state        checker.State
 	since, until time.Time
 }
@@ -125,7 +125,7 @@ func (s *sites) readAll(ctx context.Context) (checker.State, error) {
 
 // observe reads the standby's data along with the time up to which it claims to be complete. It
 // returns an error until the initial copy has finished.
-func (s *sites) observe(ctx context.Context) (m moment, err error) {
+func (s *sites) observe(ctx context.Context) (m observation, err error) {
 	// Trying again is faster than waiting for a node that is down.
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
@@ -149,8 +149,8 @@ func (s *sites) observe(ctx context.Context) (m moment, err error) {
 func (s *sites) awaitFollower() {
 	s.t.Helper()
 	now := time.Now()
-	err := clustertest.Poll(within(s.t), func() error {
-		m, err := s.observe(within(s.t))
+	err := clustertest.Poll(waitCtx(s.t), func() error {
+		m, err := s.observe(waitCtx(s.t))
 		if err == nil && m.since.Before(now) {
 			err = fmt.Errorf("the standby is only complete up to %v", m.since)
 		}
@@ -165,15 +165,15 @@ func (s *sites) awaitFollower() {
 // sites are killed and partitions are split. Every observed state must be a consistent prefix of
 // the source's history. promote must promote the standby and return the time up to which it claims
 // to have all writes.
-func checkStandby(t *testing.T, first, second clustertest.Options, end func(*sites) time.Time) {
-	seed := cmp.Or(*seedSet, suite.Seed(t))
+func checkStandby(t *testing.T, sourceOptions, standbyOptions clustertest.Options, promote func(*sites) time.Time) {
+	seed := cmp.Or(*seedFlag, suite.Seed(t))
 	t.Logf("go test -tags long ./test/faults -run '^%s$' -seed %d -lasting %s", t.Name(), seed, *lasting)
 	clustertest.Client(t) // build the client before any timeout starts
-	s := &sites{t: t, first: clustertest.Start(t, first), second: clustertest.Start(t, second)}
-	s.db = s.second.Client(t)
+	s := &sites{t: t, source: clustertest.Start(t, sourceOptions), standby: clustertest.Start(t, standbyOptions)}
+	s.db = s.standby.Client(t)
 	// Limit the number of writes, because each observation is checked against the whole history.
 	pause := max(10*time.Millisecond, *lasting/5000)
-	s.work = traffic.Start(t, s.first.Client(t), traffic.Options{Seed: seed, RESP: s.first.Addrs(), Pause: pause})
+	s.work = traffic.Start(t, s.source.Client(t), traffic.Options{Seed: seed, RESP: s.source.Addrs(), Pause: pause})
 	s.work.Await(50)
 
 	faults, stopFaults := context.WithCancel(t.Context())
@@ -183,13 +183,13 @@ func checkStandby(t *testing.T, first, second clustertest.Options, end func(*sit
 	t.Cleanup(observer.Wait)
 	follower.Go(func() { s.follow(faults, rand.New(rand.NewPCG(seed, 1))) })
 	s.awaitFollower()
-	var moments []moment
+	var observations []observation
 	var count atomic.Int64
 	observer.Go(func() {
 		rng := rand.New(rand.NewPCG(seed, 2))
 		for timeutil.Sleep(faults, time.Duration(rng.Int64N(int64(max(40*time.Millisecond, *lasting/100))))) {
 			if m, err := s.observe(faults); err == nil {
-				moments = append(moments, m)
+				observations = append(observations, m)
 				count.Add(1)
 			}
 		}
@@ -201,35 +201,35 @@ func checkStandby(t *testing.T, first, second clustertest.Options, end func(*sit
 		var both sync.WaitGroup
 		// Spare the standby in most rounds, or it would rarely be available to observe.
 		if round%4 == 0 {
-			both.Go(func() { killAndSplit(t, s.second, seed+1000*round+500) })
+			both.Go(func() { killAndSplit(t, s.standby, seed+1000*round+500) })
 		}
-		both.Go(func() { killAndSplit(t, s.first, seed+1000*round) })
+		both.Go(func() { killAndSplit(t, s.source, seed+1000*round) })
 		both.Wait()
 		t.Logf("%d observations so far", count.Load())
 	}
 	stopFaults()
 	observer.Wait()
 	s.awaitFollower()
-	complete := end(s)
+	complete := promote(s)
 	follower.Wait()
 
-	last := moment{since: complete, until: time.Now()}
-	if err := clustertest.Poll(within(t), func() (err error) {
-		last.state, err = s.readAll(within(t))
+	last := observation{since: complete, until: time.Now()}
+	if err := clustertest.Poll(waitCtx(t), func() (err error) {
+		last.state, err = s.readAll(waitCtx(t))
 		return err
 	}); err != nil {
 		t.Fatal(err)
 	}
 	different := 0
-	for i, m := range append(moments, last) {
+	for i, m := range append(observations, last) {
 		if err := s.work.Check(m.state, m.since, m.until); err != nil {
-			t.Fatalf("observation %d of %d, at %v: %v", i, len(moments), m.until.Sub(s.work.Began), err)
+			t.Fatalf("observation %d of %d, at %v: %v", i, len(observations), m.until.Sub(s.work.Began), err)
 		}
-		if i == 0 || !maps.EqualFunc(moments[i-1].state, m.state, slices.Equal) {
+		if i == 0 || !maps.EqualFunc(observations[i-1].state, m.state, slices.Equal) {
 			different++
 		}
 	}
-	t.Logf("%d observations showed %d different states", len(moments)+1, different)
+	t.Logf("%d observations showed %d different states", len(observations)+1, different)
 }
 
 func TestStandby_ShowsPrefixesUnderKillsAndSplitsUntilASwitch(t *testing.T) {
@@ -237,8 +237,8 @@ func TestStandby_ShowsPrefixesUnderKillsAndSplitsUntilASwitch(t *testing.T) {
 	checkStandby(t, clustertest.Options{Nodes: 3, Partitions: 3}, clustertest.Options{Nodes: 3, Partitions: 2},
 		func(s *sites) time.Time {
 			// Retry, because the cluster may not have noticed yet that a node is back.
-			err := clustertest.Poll(within(t), func() error {
-				text, err := s.client(within(t), "follow", s.url(), "--switch").CombinedOutput()
+			err := clustertest.Poll(waitCtx(t), func() error {
+				text, err := s.client(waitCtx(t), "follow", s.url(), "--switch").CombinedOutput()
 				t.Logf("%s", text)
 				return err
 			})
@@ -253,9 +253,9 @@ func TestStandby_ShowsPrefixesUnderKillsAndSplitsUntilASwitch(t *testing.T) {
 func TestStandby_ShowsPrefixesUnderKillsUntilItsSourceIsLost(t *testing.T) {
 	t.Parallel()
 	checkStandby(t, clustertest.Options{Partitions: 4}, clustertest.Options{Partitions: 3}, func(s *sites) time.Time {
-		s.first.Node(1).Kill()
+		s.source.Node(1).Kill()
 		lost := time.Now()
-		text, err := s.client(within(t), "promote", "--json").Output()
+		text, err := s.client(waitCtx(t), "promote", "--json").Output()
 		var result struct{ Complete time.Time }
 		if err := cmp.Or(err, json.Unmarshal(text, &result)); err != nil || result.Complete.IsZero() {
 			t.Fatalf("promote --json printed %s (error: %v), want the time up to which the "+

@@ -17,12 +17,12 @@ import (
 // availability summarizes how well a cluster served its clients during a period.
 type availability struct {
 	sent, succeeded int
-	gap             time.Duration // longest time without a reply from some partition
+	longestGap      time.Duration // longest time without a reply from some partition
 }
 
 func (s availability) String() string {
 	return fmt.Sprintf("%d of %d requests succeeded (%.2f %%); the longest outage of a partition was %v",
-		s.succeeded, s.sent, 100*float64(s.succeeded)/float64(s.sent), s.gap.Round(time.Millisecond))
+		s.succeeded, s.sent, 100*float64(s.succeeded)/float64(s.sent), s.longestGap.Round(time.Millisecond))
 }
 
 // keyPerPartition returns one key for each partition.
@@ -42,7 +42,7 @@ func keyPerPartition(c *clustertest.Cluster, partitions int) []string {
 // writes and reads, with a timeout of one second per request.
 func measureAvailability(ctx context.Context, cl *client.Client, keys []string) availability {
 	var mu sync.Mutex
-	var all availability
+	var total availability
 	var clients sync.WaitGroup
 	for _, key := range keys {
 		clients.Go(func() {
@@ -51,12 +51,12 @@ func measureAvailability(ctx context.Context, cl *client.Client, keys []string) 
 			gap := time.Duration(0)
 			last := time.Now()
 			for i := 0; ctx.Err() == nil; i++ {
-				once, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+				requestCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 				err := error(nil)
 				if i%2 == 0 {
-					_, err = cl.Put(once, key, []byte("value"))
+					_, err = cl.Put(requestCtx, key, []byte("value"))
 				} else {
-					_, err = cl.Get(once, key)
+					_, err = cl.Get(requestCtx, key)
 				}
 				cancel()
 				now := time.Now()
@@ -68,13 +68,13 @@ func measureAvailability(ctx context.Context, cl *client.Client, keys []string) 
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			all.sent += sent
-			all.succeeded += succeeded
-			all.gap = max(all.gap, gap, time.Since(last))
+			total.sent += sent
+			total.succeeded += succeeded
+			total.longestGap = max(total.longestGap, gap, time.Since(last))
 		})
 	}
 	clients.Wait()
-	return all
+	return total
 }
 
 // The test measures availability while two of three nodes cannot reach each other but both can
@@ -82,22 +82,22 @@ func measureAvailability(ctx context.Context, cl *client.Client, keys []string) 
 // enough for a busy machine.
 func TestTriangle_ServiceInAPartialTriangleIsMeasured(t *testing.T) {
 	t.Parallel()
-	c := clustertest.Start(t, three)
+	c := clustertest.Start(t, threeNodes)
 	cl := c.Client(t)
 	keys := keyPerPartition(c, 8)
-	during := 600 * time.Millisecond
+	duration := 600 * time.Millisecond
 	if *lasting > 0 {
-		during = *lasting
+		duration = *lasting
 	}
 	// Each case lists the pairs of nodes to disconnect. The first case, with none, is the baseline.
 	for _, cut := range [][][2]int{nil, {{1, 2}}, {{1, 3}}, {{2, 3}}, {{1, 2}, {1, 3}}} {
-		if err := c.WaitSettled(within(t)); err != nil {
+		if err := c.WaitSettled(waitCtx(t)); err != nil {
 			t.Fatal(err)
 		}
 		for _, key := range keys {
 			mustPut(t, cl, key, "before")
 		}
-		each := func(do func(from, to int) error) {
+		forEachLink := func(do func(from, to int) error) {
 			for _, pair := range cut {
 				if err := errors.Join(do(pair[0], pair[1]), do(pair[1], pair[0])); err != nil {
 					t.Fatal(err)
@@ -105,16 +105,16 @@ func TestTriangle_ServiceInAPartialTriangleIsMeasured(t *testing.T) {
 			}
 		}
 		c.Event("blocking the links %v", cut)
-		ctx, cancel := context.WithTimeout(t.Context(), during)
-		each(c.Network.Block)
+		ctx, cancel := context.WithTimeout(t.Context(), duration)
+		forEachLink(c.Network.Block)
 		got := measureAvailability(ctx, cl, keys)
 		cancel()
-		each(c.Network.Unblock)
-		t.Logf("links %v blocked for %v: %v", cut, during, got)
-		if got.gap > 20*time.Second || got.succeeded == 0 {
+		forEachLink(c.Network.Unblock)
+		t.Logf("links %v blocked for %v: %v", cut, duration, got)
+		if got.longestGap > 20*time.Second || got.succeeded == 0 {
 			t.Errorf("links %v blocked: the cluster was unavailable for too long: %v", cut, got)
 		}
-		if len(cut) > 1 && got.gap < 200*time.Millisecond {
+		if len(cut) > 1 && got.longestGap < 200*time.Millisecond {
 			// An isolated node remains the leader for a while but cannot commit, so there must be a
 			// visible outage.
 			t.Errorf("links %v blocked: clients saw no outage, so the block had no effect", cut)

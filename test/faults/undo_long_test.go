@@ -31,21 +31,21 @@ func killAndSplit(t *testing.T, c *clustertest.Cluster, seed uint64) {
 		clustertest.Kill(clustertest.AnyNode, 300*time.Millisecond),
 	}}
 	others := []clustertest.Nemesis{{Faults: []clustertest.Fault{clustertest.Snapshots()}}}
-	goal := 0
+	wantPartitions := 0
 	if len(c.Nodes()) > 1 {
-		goal = partitions() + 1
+		wantPartitions = partitions() + 1
 		kills.Faults = append(kills.Faults, clustertest.Kill(clustertest.AnyLeader, 1500*time.Millisecond))
 		others = append(others, clustertest.Nemesis{
 			Faults: []clustertest.Fault{clustertest.PartitionSplit()}, Pause: max(time.Second, *lasting/20),
 		})
 	}
-	var all sync.WaitGroup
-	defer all.Wait()
+	var wg sync.WaitGroup
+	defer wg.Wait()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	for i, n := range others {
 		n.Seed = seed + uint64(i)
-		all.Go(func() {
+		wg.Go(func() {
 			if _, err := n.Run(ctx, c); err != nil {
 				t.Error(err)
 			}
@@ -60,8 +60,8 @@ func killAndSplit(t *testing.T, c *clustertest.Cluster, seed uint64) {
 			t.Fatal(err)
 		}
 	}
-	err := clustertest.Poll(within(t), func() error {
-		if partitions() < goal {
+	err := clustertest.Poll(waitCtx(t), func() error {
+		if partitions() < wantPartitions {
 			return errors.New("no partition has been split yet")
 		}
 		return nil
@@ -75,7 +75,7 @@ func killAndSplit(t *testing.T, c *clustertest.Cluster, seed uint64) {
 // checkRestorePoints runs traffic during kills and splits, and then checks that undo restores a
 // consistent prefix of the history at 100 points in time.
 func checkRestorePoints(t *testing.T, o clustertest.Options) {
-	seed := cmp.Or(*seedSet, suite.Seed(t))
+	seed := cmp.Or(*seedFlag, suite.Seed(t))
 	t.Logf("go test -tags long ./test/faults -run '^%s$' -seed %d -lasting %s", t.Name(), seed, *lasting)
 	c := clustertest.Start(t, o)
 	db := c.Client(t)

@@ -32,11 +32,11 @@ import (
 
 // This test uses the same clients and history checker as "vega-client check".
 func TestRollingUpgrade_FailsNoRequestsUnderLoad(t *testing.T) {
-	if *older == "" {
+	if *olderServer == "" {
 		t.Skip("only with -older: see make test-upgrade")
 	}
-	options := three
-	options.Server = *older
+	options := threeNodes
+	options.Server = *olderServer
 	options.Sessions = true
 	_, r := scenario{
 		options: options, workload: history.Workload{Levels: allLevels, Timeout: 20 * time.Second},
@@ -72,12 +72,12 @@ type newWrite struct {
 
 // An upgrade is a cluster that is being upgraded to the next release while clients send newWrites.
 type upgrade struct {
-	t        *testing.T
-	cluster  *clustertest.Cluster
-	newer    string
-	from     clusterversion.Version
-	router   string      // address of a router that runs the new release
-	complete atomic.Bool // set once the last node starts upgrading
+	t                 *testing.T
+	cluster           *clustertest.Cluster
+	newBinary         string
+	oldVersion        clusterversion.Version
+	router            string      // address of a router that runs the new release
+	lastNodeUpgrading atomic.Bool // set once the last node starts upgrading
 
 	mu       sync.Mutex
 	expected map[string]expectedKey // guarded by mu
@@ -90,20 +90,20 @@ type expectedKey struct{ read, want string }
 // Writes that need the new cluster version must not take their new effect until the last node is
 // upgraded, and all replicas must agree at the end.
 func TestRollingUpgrade_WithKillsAndARollbackKeepsNewWritesOutUntilTheEnd(t *testing.T) {
-	if *older == "" {
+	if *olderServer == "" {
 		t.Skip("only with -older: see make test-upgrade")
 	}
-	options := three
-	options.Server = *older
+	options := threeNodes
+	options.Server = *olderServer
 	options.Sessions = true
-	u := &upgrade{t: t, newer: clustertest.Server(t), expected: map[string]expectedKey{}, outcomes: map[string]int{}}
+	u := &upgrade{t: t, newBinary: clustertest.Server(t), expected: map[string]expectedKey{}, outcomes: map[string]int{}}
 	routerProgram := clustertest.Router(t)
 	u.cluster = clustertest.Start(t, options)
-	status, err := u.cluster.Status(within(t))
+	status, err := u.cluster.Status(waitCtx(t))
 	if err != nil {
 		t.Fatal(err)
 	}
-	u.from = clusterversion.Version(status.PeerProtocol)
+	u.oldVersion = clusterversion.Version(status.PeerProtocol)
 	u.startRouter(routerProgram)
 
 	ctx, stop := context.WithCancel(t.Context())
@@ -120,13 +120,13 @@ func TestRollingUpgrade_WithKillsAndARollbackKeepsNewWritesOutUntilTheEnd(t *tes
 			steps = steps[1:]
 			return step, nil
 		}}
-	seed := cmp.Or(*seedSet, suite.Seed(t))
+	seed := cmp.Or(*seedFlag, suite.Seed(t))
 	load := history.Workload{Seed: seed, Levels: allLevels, Pause: 2 * time.Millisecond}
 	u.cluster.Torment(t, load, 20*time.Minute,
 		clustertest.Nemesis{Seed: seed, Faults: []clustertest.Fault{next}, Count: len(steps)})
 	stop()
 	senders.Wait()
-	t.Logf("from version %d to %d: %v", u.from, clusterversion.Newest, u.outcomes)
+	t.Logf("from version %d to %d: %v", u.oldVersion, clusterversion.Newest, u.outcomes)
 	u.checkReplicas()
 }
 
@@ -136,27 +136,27 @@ func (u *upgrade) steps() []clustertest.Heal {
 	b := u.cluster.Node(2)
 	c := u.cluster.Node(3)
 	return []clustertest.Heal{
-		u.crash(a, *older),
-		u.crash(a, u.newer), // the new build replays the old build's log
-		u.crash(b, *older),
-		u.restart(b, u.newer),
+		u.crash(a, *olderServer),
+		u.crash(a, u.newBinary), // the new build replays the old build's log
+		u.crash(b, *olderServer),
+		u.restart(b, u.newBinary),
 		u.leadAll(a),
 		u.expectRejections(c, a, b),
-		u.crash(c, *older), // the old build catches up from the new build
+		u.crash(c, *olderServer), // the old build catches up from the new build
 
-		u.crash(a, *older), // rollback: the old build replays the new build's log
-		u.restart(b, *older),
-		u.restart(b, u.newer),
-		u.restart(c, u.newer),
+		u.crash(a, *olderServer), // rollback: the old build replays the new build's log
+		u.restart(b, *olderServer),
+		u.restart(b, u.newBinary),
+		u.restart(c, u.newBinary),
 		u.leadAll(a), // new nodes forward to an old leader
 		u.expectRejections(a, b, c),
 
-		func(context.Context) error { u.complete.Store(true); return nil },
-		u.restart(a, u.newer),
+		func(context.Context) error { u.lastNodeUpgrading.Store(true); return nil },
+		u.restart(a, u.newBinary),
 		u.expectAcceptance,
-		u.crash(b, u.newer),
+		u.crash(b, u.newBinary),
 		u.expectNoDowngrade(c),
-		u.crash(a, u.newer),
+		u.crash(a, u.newBinary),
 	}
 }
 
@@ -224,7 +224,7 @@ func (u *upgrade) expectReplies(
 	return clustertest.Poll(ctx, func() error {
 		for _, addr := range addresses {
 			for _, w := range newWrites {
-				if w.version <= u.from {
+				if w.version <= u.oldVersion {
 					continue
 				}
 				if reply := u.send(ctx, addr, &w); !ok(&w, reply) {
@@ -240,17 +240,17 @@ func (u *upgrade) expectReplies(
 // raised. The old build must not become ready, and must leave the data directory usable.
 func (u *upgrade) expectNoDowngrade(n *clustertest.Node) clustertest.Heal {
 	return func(ctx context.Context) error {
-		if u.from == clusterversion.Newest {
+		if u.oldVersion == clusterversion.Newest {
 			return nil
 		}
 		n.Kill()
 		starting, cancel := context.WithTimeout(ctx, 10*time.Second)
 		defer cancel()
-		if n.Upgrade(starting, *older) == nil {
+		if n.Upgrade(starting, *olderServer) == nil {
 			return fmt.Errorf("%s became ready with the old build after the cluster version was raised", n)
 		}
 		u.t.Logf("last log lines of the old build:\n%s", n.Log(2))
-		return u.crash(n, u.newer)(ctx)
+		return u.crash(n, u.newBinary)(ctx)
 	}
 }
 
@@ -262,7 +262,7 @@ func (u *upgrade) startRouter(program string) {
 	u.t.Cleanup(func() { _ = router.Close() })
 	nodes := strings.Join(u.addresses()[:len(u.cluster.Nodes())], ",")
 	router.Command = []string{program, "--cluster", nodes, "--addr", router.Addr, "--admin-addr=127.0.0.1:0"}
-	if err := router.Start(within(u.t)); err != nil {
+	if err := router.Start(waitCtx(u.t)); err != nil {
 		u.t.Fatal(err)
 	}
 	u.router = router.Addr
@@ -279,7 +279,7 @@ func (u *upgrade) addresses() (all []string) {
 func (u *upgrade) sendNewWrites(ctx context.Context, addr string) {
 	for timeutil.Sleep(ctx, 50*time.Millisecond) {
 		for _, w := range newWrites {
-			if w.version > u.from {
+			if w.version > u.oldVersion {
 				u.send(ctx, addr, &w)
 			}
 		}
@@ -320,7 +320,7 @@ func (u *upgrade) send(ctx context.Context, addr string, w *newWrite) (reply str
 	case w.ranAsNew(reply):
 		outcome = "ran as new"
 		want = w.after
-		if !u.complete.Load() {
+		if !u.lastNodeUpgrading.Load() {
 			u.t.Errorf("%s: the %s returned %q before the last node was upgraded, want the old "+
 				"behavior or a rejection", addr, w.name, reply)
 		}
@@ -355,7 +355,7 @@ func (u *upgrade) checkReplicas() {
 		if _, err := conn.Do("VEGA", "CONSISTENCY", "LOCAL"); err != nil {
 			t.Fatal(err)
 		}
-		err = clustertest.Poll(within(t), func() error { // a follower may lag
+		err = clustertest.Poll(waitCtx(t), func() error { // a follower may lag
 			for key, e := range u.expected {
 				if got, err := conn.Do(e.read, key); err != nil || string(got.Bulk) != e.want {
 					return fmt.Errorf("%s %s = %q, %v; want %q", e.read, key, got.Bulk, err, e.want)

@@ -53,31 +53,31 @@ func saveAll(cl *client.Client) clustertest.Fault {
 // position.
 func TestWatcher_MissesNothingWhileNodesAreKilled(t *testing.T) {
 	t.Parallel()
-	options := three
+	options := threeNodes
 	options.Sessions = true
 	c := clustertest.Start(t, options)
 	cl := c.Client(t)
-	seed := cmp.Or(*seedSet, suite.Seed(t))
+	seed := cmp.Or(*seedFlag, suite.Seed(t))
 	t.Logf("seed %d", seed)
 
 	const counters = 4
 	key := func(i int) string { return "counter-" + strconv.Itoa(i) }
-	first, err := cl.Watch(within(t), key(0))
+	keyWatcher, err := cl.Watch(waitCtx(t), key(0))
 	if err != nil {
 		t.Fatal(err)
 	}
-	every, err := cl.WatchPrefix(within(t), "counter-")
+	prefixWatcher, err := cl.WatchPrefix(waitCtx(t), "counter-")
 	if err != nil {
 		t.Fatal(err)
 	}
 	var watchers, writers sync.WaitGroup
-	watchers.Go(func() { (&counterTracker{t: t, last: map[string]int{}, left: 1}).follow(first, nil) })
+	watchers.Go(func() { (&counterTracker{t: t, last: map[string]int{}, remaining: 1}).follow(keyWatcher, nil) })
 	watchers.Go(func() {
 		rng := rand.New(rand.NewPCG(seed, 1))
-		all := &counterTracker{t: t, last: map[string]int{}, left: counters}
-		for w := every; all.follow(w, func() bool { return rng.IntN(50) > 0 }); {
+		all := &counterTracker{t: t, last: map[string]int{}, remaining: counters}
+		for w := prefixWatcher; all.follow(w, func() bool { return rng.IntN(50) > 0 }); {
 			var err error
-			if w, err = cl.WatchPrefix(within(t), "counter-", client.After(w.Position())); err != nil {
+			if w, err = cl.WatchPrefix(waitCtx(t), "counter-", client.After(w.Position())); err != nil {
 				t.Error(err)
 				return
 			}
@@ -109,12 +109,12 @@ func TestWatcher_MissesNothingWhileNodesAreKilled(t *testing.T) {
 		clustertest.Kill(clustertest.AnyLeader, 300*time.Millisecond), clustertest.Kill(clustertest.AnyLeader, 300*time.Millisecond),
 		clustertest.Transfer(), clustertest.Terminate(clustertest.AnyNode, 300*time.Millisecond), killAll(), saveAll(cl),
 	}}
-	during := waitLimit
+	duration := waitLimit
 	if *lasting > 0 {
 		nemesis.Count = 0
-		during = *lasting
+		duration = *lasting
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), during)
+	ctx, cancel := context.WithTimeout(t.Context(), duration)
 	defer cancel()
 	if _, err := nemesis.Run(ctx, c); err != nil {
 		t.Error(err)
@@ -128,9 +128,9 @@ func TestWatcher_MissesNothingWhileNodesAreKilled(t *testing.T) {
 
 // A counterTracker records the last value that a watcher has seen for each counter.
 type counterTracker struct {
-	t    *testing.T
-	last map[string]int
-	left int // counters whose final value has not been seen
+	t         *testing.T
+	last      map[string]int
+	remaining int // counters whose final value has not been seen
 }
 
 // follow checks that each change is the next value of its counter. It returns true if it stopped
@@ -142,13 +142,13 @@ func (c *counterTracker) follow(w *client.Watcher, more func() bool) (again bool
 			return false
 		}
 		last := c.last[change.Key]
-		number, ends := strings.CutPrefix(string(change.Value), "end ")
-		if n, err := strconv.Atoi(number); err != nil || (ends && n != last) || (!ends && n != last+1) {
+		number, isFinal := strings.CutPrefix(string(change.Value), "end ")
+		if n, err := strconv.Atoi(number); err != nil || (isFinal && n != last) || (!isFinal && n != last+1) {
 			c.t.Errorf("watcher saw %s = %q after %d, want no gaps or duplicates", change.Key, change.Value, last)
 			return false
 		}
-		if ends {
-			if c.left--; c.left == 0 {
+		if isFinal {
+			if c.remaining--; c.remaining == 0 {
 				return false
 			}
 			continue

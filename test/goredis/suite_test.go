@@ -31,7 +31,7 @@ const (
 
 	// files matches the library's tests of commands, ACL, Pub/Sub, transactions, JSON and search.
 	// Its other files test the library itself, or need Redis replication or other modules.
-	files = `/(commands|(acl|bitmap|himport|hotkeys)_commands|iterator|json|pipeline|pubsub|search(_builders)?|tx)_test\.go$`
+	testFiles = `/(commands|(acl|bitmap|himport|hotkeys)_commands|iterator|json|pipeline|pubsub|search(_builders)?|tx)_test\.go$`
 
 	// newestRedis is the Redis version that is reported to the suite, so that it skips commands
 	// that are newer than the ones VegaDB supports.
@@ -64,17 +64,17 @@ func withLargeValues(c *vegadb.Config) { c.MaxValueBytes = vegadb.DefaultConfig(
 func TestSuite_PassesExceptForTheListedTests(t *testing.T) {
 	program, dir := buildSuite(t)
 	found := false
-	for _, place := range targets {
-		if *at != "" && *at != place.name {
+	for _, target := range targets {
+		if *at != "" && *at != target.name {
 			continue
 		}
 		found = true
-		t.Run(place.name, func(t *testing.T) {
+		t.Run(target.name, func(t *testing.T) {
 			address := *server
 			if address == "" {
-				address = place.start(t)
+				address = target.start(t)
 			}
-			checkResults(t, runSuite(t, program, dir, address), readExceptions(t, place.name))
+			checkResults(t, runSuite(t, program, dir, address), readExceptions(t, target.name))
 		})
 	}
 	if !found {
@@ -146,7 +146,7 @@ func runSuite(t *testing.T, program, dir, address string) []result {
 		t.Fatal(err)
 	}
 	cmd := exec.CommandContext(t.Context(), program, "-test.run", "^TestGinkgoSuite$", "-ginkgo.seed", "1",
-		"-ginkgo.focus-file", files, "-ginkgo.focus", *only, "-ginkgo.timeout", "20m", "-ginkgo.json-report", report)
+		"-ginkgo.focus-file", testFiles, "-ginkgo.focus", *only, "-ginkgo.timeout", "20m", "-ginkgo.json-report", report)
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(),
 		"RE_CLUSTER=true", "REDIS_ENDPOINTS_CONFIG_PATH="+endpoints, "REDIS_VERSION="+newestRedis)
@@ -205,7 +205,7 @@ type exception struct {
 
 // readExceptions returns the entries of testdata/exceptions.txt that apply to a target. Each line
 // has the form "TARGET PATTERN ~ REASON", where TARGET is "node", "cluster" or "both".
-func readExceptions(t *testing.T, place string) (list []exception) {
+func readExceptions(t *testing.T, target string) (list []exception) {
 	data, err := os.ReadFile("testdata/exceptions.txt")
 	if err != nil {
 		t.Fatal(err)
@@ -215,11 +215,11 @@ func readExceptions(t *testing.T, place string) (list []exception) {
 			continue
 		}
 		test, reason, _ := strings.Cut(line, " ~ ")
-		where, pattern, _ := strings.Cut(test, " ")
-		if reason == "" || !slices.Contains([]string{"both", "node", "cluster"}, where) {
+		appliesTo, pattern, _ := strings.Cut(test, " ")
+		if reason == "" || !slices.Contains([]string{"both", "node", "cluster"}, appliesTo) {
 			t.Fatalf("line %d of exceptions.txt must contain a target, a name and a reason", i+1)
 		}
-		if where == "both" || where == place {
+		if appliesTo == "both" || appliesTo == target {
 			list = append(list, exception{line: i + 1, name: regexp.MustCompile("^(?:" + pattern + ")$")})
 		}
 	}

@@ -178,25 +178,25 @@ func runInOneShell(t *testing.T, commands []markdown.Command) []string {
 		script += fmt.Sprintf("{\n%s\n} > .output%d 2>&1\n", text, i)
 	}
 	script += "stop_server\n"
-	hundreds := reservePorts(t)
+	portPrefix := reservePorts(t)
 	server := clustertest.Server(t) // build the binaries before the timeout starts
 	client := clustertest.Client(t)
 
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	shell := exec.CommandContext(ctx, "sh", "-c", pagePort.ReplaceAllString(script, hundreds+"$1"))
+	shell := exec.CommandContext(ctx, "sh", "-c", pagePort.ReplaceAllString(script, portPrefix+"$1"))
 	shell.Dir = t.TempDir()
 	shell.Env = []string{
 		"PATH=" + os.Getenv("PATH"), "HOME=" + shell.Dir, "TMPDIR=" + shell.Dir,
 		"SERVER=" + server, "CLIENT=" + client,
-		"VEGA_ADDR=127.0.0.1:" + hundreds + "42", "VEGA_ADMIN_ADDR=127.0.0.1:" + hundreds + "43",
+		"VEGA_ADDR=127.0.0.1:" + portPrefix + "42", "VEGA_ADMIN_ADDR=127.0.0.1:" + portPrefix + "43",
 		"VEGA_PROXY_TIMEOUT=1m", "VEGA_TIMEOUT=1m", "VEGA_SHUTDOWN_TIMEOUT=1m", // the machine may be busy
 	}
 	shell.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := shell.Start(); err != nil {
 		t.Fatal(err)
 	}
-	failure := shell.Wait()
+	shellErr := shell.Wait()
 	syscall.Kill(-shell.Process.Pid, syscall.SIGKILL) // kill any servers still running in the background
 
 	outputs := make([]string, len(commands))
@@ -210,8 +210,8 @@ func runInOneShell(t *testing.T, commands []markdown.Command) []string {
 		t.Logf("$ %s\n%s%s", c.Text, output, serverOutput)
 		outputs[i] = string(output)
 	}
-	if failure != nil {
-		t.Fatalf("the last command logged above failed: %v", failure)
+	if shellErr != nil {
+		t.Fatalf("the last command logged above failed: %v", shellErr)
 	}
 	return outputs
 }

@@ -27,8 +27,8 @@ type network struct {
 	subnet string
 	// lastHost is the last byte of the most recently assigned address. A recreated pod always gets
 	// a new address.
-	next int
-	pods []*pod
+	lastHost int
+	pods     []*pod
 }
 
 // A pod simulates a Kubernetes pod with a single container. The container is an ordinary process
@@ -90,7 +90,7 @@ func (p *pod) hosts() string { return filepath.Join("/etc/netns", p.netns(), "ho
 
 // updateDNS simulates the cluster's DNS. It updates every hosts file with the name of each running
 // server pod, and maps "vega", the name of the client Service, to all of their addresses.
-func (n *network) publish() {
+func (n *network) updateDNS() {
 	text := "127.0.0.1 localhost\n"
 	for _, p := range n.pods {
 		if p.address != "" && strings.HasPrefix(p.name, "vega-") && p.spec.Containers[0].Name == "vega-server" {
@@ -106,22 +106,22 @@ func (n *network) publish() {
 // start assigns the pod a new address and starts its process.
 func (p *pod) start() {
 	p.net.t.Helper()
-	p.net.next++
-	p.address = fmt.Sprint(p.net.subnet, p.net.next)
+	p.net.lastHost++
+	p.address = fmt.Sprint(p.net.subnet, p.net.lastHost)
 	p.net.must(clustertest.IP("-n "+p.netns()+" address flush dev eth0", "-n "+p.netns()+" address add "+p.address+"/24 dev eth0"))
-	p.net.publish()
+	p.net.updateDNS()
 	c := p.spec.Containers[0]
 	log, err := os.OpenFile(p.log(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	p.net.must(err)
 	defer log.Close()
-	p.program, err = clustertest.StartProgram(p.inside(slices.Concat(c.Command, c.Args)), nil, log)
+	p.program, err = clustertest.StartProgram(p.containerCommand(slices.Concat(c.Command, c.Args)), nil, log)
 	p.net.must(err)
 }
 
 // containerCommand wraps a command so that it runs in the container, as kubectl exec would. It
 // expands $(NAME) references and mount paths in the arguments, and substitutes the binaries that
 // the test has built. The command sees only the container's environment variables.
-func (p *pod) inside(command []string) []string {
+func (p *pod) containerCommand(command []string) []string {
 	variables := map[string]string{"POD": p.name, "NAMESPACE": namespace}
 	expand := func(text string) string {
 		return regexp.MustCompile(`\$\((\w+)\)`).ReplaceAllStringFunc(text, func(name string) string { return variables[name[2:len(name)-1]] })
@@ -132,18 +132,18 @@ func (p *pod) inside(command []string) []string {
 	all = append(all, "VEGA_TIMEOUT="+waitLimit.String())
 	for _, e := range p.spec.Containers[0].Env {
 		if e.ValueFrom == nil {
-			all = append(all, e.Name+"="+p.mounted(expand(e.Value)))
+			all = append(all, e.Name+"="+p.resolveMount(expand(e.Value)))
 		}
 	}
 	all = append(all, programs[filepath.Base(command[0])])
 	for _, arg := range command[1:] {
-		all = append(all, p.mounted(expand(arg)))
+		all = append(all, p.resolveMount(expand(arg)))
 	}
 	return all
 }
 
 // resolveMount replaces a volume's mount path in text with the local directory that backs it.
-func (p *pod) mounted(text string) string {
+func (p *pod) resolveMount(text string) string {
 	for _, mount := range p.spec.Containers[0].VolumeMounts {
 		at := regexp.MustCompile(`(^|=)` + regexp.QuoteMeta(mount.MountPath) + `\b`)
 		// Replace only one mount, because the result may begin with another mount's path.
@@ -166,7 +166,7 @@ func (p *pod) volume(name string) string {
 // exec runs a command in the container and returns its output.
 func (p *pod) exec(command ...string) string {
 	p.net.t.Helper()
-	all := p.inside(command)
+	all := p.containerCommand(command)
 	output, err := exec.CommandContext(p.net.t.Context(), all[0], all[1:]...).CombinedOutput()
 	if err != nil {
 		p.net.t.Fatalf("pod %s: %s failed: %v\n%s", p.name, strings.Join(command, " "), err, output)
@@ -183,5 +183,5 @@ func (p *pod) stop() {
 		p.net.t.Fatalf("%s did not stop cleanly: %v", p.name, err)
 	}
 	p.address = ""
-	p.net.publish()
+	p.net.updateDNS()
 }

@@ -111,12 +111,12 @@ func (r *row) awaitCompaction(t *testing.T) {
 	r.settle(t)
 	for _, n := range r.Nodes() {
 		c := resptest.Dial(t, n.Addr)
-		must(t, clustertest.Poll(within(t), func() error {
+		must(t, clustertest.Poll(stepContext(t), func() error {
 			info := memoryInfo(c)
 			if len(info) == 0 {
 				t.Fatalf("%v did not reply to INFO memory", n)
 			}
-			if free := info["resident_free"]; free > r.bytes/16 {
+			if free := info["resident_free"]; free > r.cgroupBytes/16 {
 				return fmt.Errorf("the tables on %v still hold %d bytes of free memory", n, free)
 			}
 			return nil
@@ -137,7 +137,7 @@ func (r *row) massExpiry(t *testing.T) {
 // removeAQuarter fills the nodes, applies command to every fourth key, waits until the memory has
 // been released, and fills the nodes again.
 func (r *row) removeAQuarter(t *testing.T, command string) {
-	must(t, r.startWriters(within(t), t, r.bytes, false)())
+	must(t, r.startWriters(stepContext(t), t, r.cgroupBytes, false)())
 	c := r.dial(t)
 	before := memoryInfo(c)["used_memory"]
 	for _, w := range r.writers {
@@ -153,12 +153,12 @@ func (r *row) removeAQuarter(t *testing.T, command string) {
 		})
 		w.acknowledged = kept
 	}
-	must(t, clustertest.Poll(within(t), func() error {
+	must(t, clustertest.Poll(stepContext(t), func() error {
 		if used := memoryInfo(c)["used_memory"]; used > before/8*7 {
 			return fmt.Errorf("used_memory is still %d bytes, down from %d", used, before)
 		}
 		return nil
 	}))
 	r.awaitCompaction(t)
-	must(t, r.startWriters(within(t), t, r.bytes, false)())
+	must(t, r.startWriters(stepContext(t), t, r.cgroupBytes, false)())
 }

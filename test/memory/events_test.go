@@ -74,22 +74,22 @@ func (r *row) router(t *testing.T) {
 
 // startRouter makes the row's clients use a new router until the test ends.
 func (r *row) startRouter(t *testing.T) {
-	node := r.addr
+	nodeAddr := r.addr
 	port := testports.Take(t, 2)
 	r.addr = fmt.Sprint("127.0.0.1:", port)
 	admin := fmt.Sprint("127.0.0.1:", port+1)
-	command := []string{clustertest.Router(t), "--cluster", node, "--addr", r.addr, "--admin-addr", admin}
+	command := []string{clustertest.Router(t), "--cluster", nodeAddr, "--addr", r.addr, "--admin-addr", admin}
 	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
 	must(t, err)
-	router, err := clustertest.StartProgram(slices.Concat(r.inCgroup, command), nil, log)
+	router, err := clustertest.StartProgram(slices.Concat(r.cgroupPrefix, command), nil, log)
 	must(t, err)
 	t.Cleanup(func() {
 		router.Signal(syscall.SIGKILL)
 		router.Wait()
 		log.Close()
-		r.addr = node
+		r.addr = nodeAddr
 	})
-	must(t, clustertest.Poll(within(t), func() error {
+	must(t, clustertest.Poll(stepContext(t), func() error {
 		_, err := clustertest.Fetch(t.Context(), admin+"/readyz")
 		return err
 	}))
@@ -98,7 +98,7 @@ func (r *row) startRouter(t *testing.T) {
 // slowBackup takes a backup under load, with the client suspended for three quarters of the time.
 func (r *row) slowBackup(t *testing.T) {
 	program := clustertest.Client(t)
-	backup := exec.CommandContext(within(t), program,
+	backup := exec.CommandContext(stepContext(t), program,
 		"--addr", r.Node(1).Addr, "backup", filepath.Join(t.TempDir(), "backup"))
 	var output strings.Builder
 	backup.Stderr = &output
@@ -128,9 +128,9 @@ func (r *row) restart(t *testing.T) {
 func (r *row) pauseFollower(t *testing.T) {
 	follower := r.follower(t)
 	must(t, follower.Pause())
-	r.replace(t, r.bytes/4)
+	r.replace(t, r.cgroupBytes/4)
 	must(t, follower.Resume())
-	r.replace(t, r.bytes/4)
+	r.replace(t, r.cgroupBytes/4)
 }
 
 // largeScripts runs scripts that allocate up to 64 MB each, either in Lua or in a key. The server
@@ -167,7 +167,7 @@ func (r *row) manyClients(t *testing.T) {
 	read := resptest.Command(w.expand(w.read, w.acknowledged[last], 0))
 	w.acknowledged = w.acknowledged[:last] // so that the key is not deleted
 	unread := strings.Repeat(read, min(8*mib/len(r.dial(t).Do(resptest.Strings(read))), 4000))
-	defer r.awaitDeparture(t, "unread")
+	defer r.awaitDisconnect(t, "unread")
 	defer r.load(t)()
 	var readers []*resptest.Client
 	for i := range 1000 {
@@ -195,8 +195,8 @@ func (r *row) manyClients(t *testing.T) {
 // awaitDisconnect waits until the server has no client with the given name. The server still
 // executes the remaining commands of a closed connection, so the connection's memory stays in use
 // for a while. Until then, the server may close whichever client uses the most memory.
-func (r *row) awaitDeparture(t *testing.T, name string) {
-	must(t, clustertest.Poll(within(t), func() error {
+func (r *row) awaitDisconnect(t *testing.T, name string) {
+	must(t, clustertest.Poll(stepContext(t), func() error {
 		c := r.dial(t)
 		defer c.Close()
 		list := c.Do("CLIENT LIST")
@@ -215,7 +215,7 @@ func (r *row) newIndex(t *testing.T) {
 		create = "FT.CREATE index ON JSON SCHEMA $[0] AS text TAG SORTABLE"
 	}
 	c := r.dial(t)
-	must(t, clustertest.Poll(within(t), func() error {
+	must(t, clustertest.Poll(stepContext(t), func() error {
 		if reply := c.Do(create); !resptest.Match(reply, "+OK") {
 			// Free some memory before the next attempt.
 			r.writers[0].remove(c)
@@ -224,7 +224,7 @@ func (r *row) newIndex(t *testing.T) {
 		return nil
 	}))
 	defer r.load(t)()
-	must(t, clustertest.Poll(within(t), func() error {
+	must(t, clustertest.Poll(stepContext(t), func() error {
 		if reply := c.Do("FT.SEARCH index * LIMIT 0 0"); reply[0] != '*' && !strings.HasPrefix(reply, "-OOM") {
 			return errors.New(reply)
 		}
@@ -236,14 +236,14 @@ func (r *row) newIndex(t *testing.T) {
 // split splits a partition, and immediately fills the nodes again.
 func (r *row) split(t *testing.T) {
 	r.splitOnce(t)
-	must(t, r.startWriters(within(t), t, r.bytes, false)())
+	must(t, r.startWriters(stepContext(t), t, r.cgroupBytes, false)())
 }
 
 // splitOnce splits partition 0. A full node does not have enough free memory to copy the keys, so
 // splitOnce deletes keys until the split just fits.
 func (r *row) splitOnce(t *testing.T) {
 	c := r.dial(t)
-	ctx := within(t)
+	ctx := stepContext(t)
 	before, err := r.Status(ctx)
 	must(t, err)
 	must(t, clustertest.Poll(ctx, func() error {
@@ -266,16 +266,16 @@ func (r *row) lateSplit(t *testing.T) {
 	must(t, follower.Pause())
 	r.splitOnce(t)
 	must(t, follower.Resume())
-	must(t, r.startWriters(within(t), t, r.bytes, false)())
+	must(t, r.startWriters(stepContext(t), t, r.cgroupBytes, false)())
 }
 
 // grow adds a node to the full cluster and waits until it has taken over some of the data.
 func (r *row) grow(t *testing.T) {
-	added, err := r.Add(within(t))
+	added, err := r.Add(stepContext(t))
 	must(t, err)
 	c := resptest.Dial(t, added.Addr)
-	must(t, clustertest.Poll(within(t), func() error {
-		if bytes := memoryInfo(c)["resident_data"]; bytes < r.bytes/8 {
+	must(t, clustertest.Poll(stepContext(t), func() error {
+		if bytes := memoryInfo(c)["resident_data"]; bytes < r.cgroupBytes/8 {
 			return fmt.Errorf("the new node has only %d bytes", bytes)
 		}
 		return nil

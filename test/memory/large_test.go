@@ -30,10 +30,10 @@ var (
 // router, so that their connections survive node restarts.
 type largeRun struct {
 	*row
-	data     int // size of the data set in bytes
-	mu       sync.Mutex
-	counters map[string]float64 // the last value of each counter; guarded by mu
-	step     stepReport         // the current step; guarded by mu
+	dataBytes int // size of the data set in bytes
+	mu        sync.Mutex
+	counters  map[string]float64 // the last value of each counter; guarded by mu
+	step      stepReport         // the current step; guarded by mu
 }
 
 // A stepReport records the cost of one step.
@@ -59,25 +59,25 @@ func TestLarge_OperationsStayCheapAndLoseNothing(t *testing.T) {
 		r.writers = append(r.writers, &writer{dataType: d, next: i << 32})
 	}
 	c := resptest.Dial(t, r.Node(1).Addr)
-	r.data = memoryInfo(c)["maxmemory"] / 100 * *largeFill
-	for memoryInfo(c)["used_memory"] < r.data {
-		must(t, r.startWriters(within(t), t, r.data/64, false)())
+	r.dataBytes = memoryInfo(c)["maxmemory"] / 100 * *largeFill
+	for memoryInfo(c)["used_memory"] < r.dataBytes {
+		must(t, r.startWriters(stepContext(t), t, r.dataBytes/64, false)())
 	}
 	c.Close()
-	t.Logf("each node holds %d MiB", r.data/mib)
+	t.Logf("each node holds %d MiB", r.dataBytes/mib)
 	r.settle(t)
 
 	stop := r.writeSteadily(t)
 	r.measure(t, "rolling-restart", 0, func(t *testing.T) {
 		for _, n := range r.Nodes() {
-			must(t, n.Terminate(within(t)))
+			must(t, n.Terminate(stepContext(t)))
 			timeutil.Sleep(t.Context(), 10*time.Second)
-			must(t, n.Start(within(t)))
+			must(t, n.Start(stepContext(t)))
 			r.settle(t)
 		}
 	})
 	r.measure(t, "paused-leader", 0, func(t *testing.T) {
-		leader, err := r.Leader(within(t), 0)
+		leader, err := r.Leader(stepContext(t), 0)
 		must(t, err)
 		must(t, leader.Pause())
 		timeutil.Sleep(t.Context(), 15*time.Second)
@@ -87,16 +87,16 @@ func TestLarge_OperationsStayCheapAndLoseNothing(t *testing.T) {
 		n := r.follower(t)
 		n.Kill()
 		must(t, n.Wipe())
-		must(t, n.Start(within(t)))
+		must(t, n.Start(stepContext(t)))
 	})
 	r.measure(t, "growth", 2, func(t *testing.T) {
 		for range 2 {
-			_, err := r.Add(within(t))
+			_, err := r.Add(stepContext(t))
 			must(t, err)
 		}
 		r.client(t, "cluster", "status", "--wait", "--within", stepTimeout.String())
 		for _, n := range r.Nodes() {
-			share := float64(memoryInfo(resptest.Dial(t, n.Addr))["used_memory"]) / float64(r.data)
+			share := float64(memoryInfo(resptest.Dial(t, n.Addr))["used_memory"]) / float64(r.dataBytes)
 			if share < 0.45 || share > 0.8 {
 				t.Errorf("%v holds %.2f of the data, want about 3/5", n, share)
 			}
@@ -115,7 +115,7 @@ func TestLarge_OperationsStayCheapAndLoseNothing(t *testing.T) {
 // client runs vega-client, and fails the test unless it succeeds.
 func (r *row) client(t *testing.T, args ...string) {
 	args = append([]string{"--addr", r.Node(1).Addr}, args...)
-	if output, err := exec.CommandContext(within(t), clustertest.Client(t), args...).CombinedOutput(); err != nil {
+	if output, err := exec.CommandContext(stepContext(t), clustertest.Client(t), args...).CombinedOutput(); err != nil {
 		t.Fatalf("vega-client %v failed: %v: %s", args, err, output)
 	}
 }
@@ -173,7 +173,7 @@ func (r *largeRun) measure(t *testing.T, name string, maxCopies float64, step fu
 		t.Logf("copied: %.0f MiB of snapshots and %.0f MiB of messages; longest write stall: %v; failed writes: %d %.80q",
 			r.step.bytes["raft_snapshot"]/mib, r.step.bytes["peer"]/mib,
 			r.step.longestStall.Round(10*time.Millisecond), len(r.step.errors), slices.Compact(r.step.errors))
-		if copies := r.step.bytes["raft_snapshot"] / float64(r.data); copies > maxCopies {
+		if copies := r.step.bytes["raft_snapshot"] / float64(r.dataBytes); copies > maxCopies {
 			t.Errorf("the step copied the data %.2f times, want at most %.2f", copies, maxCopies)
 		}
 	})

@@ -59,7 +59,7 @@ func must(t *testing.T, err error) {
 }
 
 // stepContext returns a context that expires after the -step-timeout.
-func within(t *testing.T) context.Context {
+func stepContext(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), *stepTimeout)
 	t.Cleanup(cancel)
 	return ctx
@@ -121,10 +121,10 @@ func TestFullContainer_SurvivesAndLosesNothing(t *testing.T) {
 // A row is the node or cluster of one test case, together with its writers.
 type row struct {
 	*clustertest.Cluster
-	bytes    int      // memory limit of each cgroup
-	inCgroup []string // see inCgroups
-	addr     string   // address that the clients connect to
-	writers  []*writer
+	cgroupBytes  int      // memory limit of each cgroup
+	cgroupPrefix []string // see inCgroups
+	addr         string   // address that the clients connect to
+	writers      []*writer
 }
 
 // startRow starts the given number of empty nodes, each in its own cgroup with a limit of bytes,
@@ -137,9 +137,9 @@ func startRow(t *testing.T, bytes, nodes int, d dataType, flags ...string) *row 
 	if d == compressed {
 		args = append(args, "--compression")
 	}
-	r := &row{bytes: bytes, inCgroup: inCgroups(t, bytes)}
+	r := &row{cgroupBytes: bytes, cgroupPrefix: inCgroups(t, bytes)}
 	r.Cluster = clustertest.Start(t, clustertest.Options{
-		Nodes: nodes, Standalone: nodes == 1, ServerDefaults: true, Args: args, Prefix: r.inCgroup,
+		Nodes: nodes, Standalone: nodes == 1, ServerDefaults: true, Args: args, Prefix: r.cgroupPrefix,
 	})
 	r.addr = r.Node(1).Addr
 	for i := range 4 {
@@ -151,11 +151,11 @@ func startRow(t *testing.T, bytes, nodes int, d dataType, flags ...string) *row 
 // run fills the nodes, runs the events in order, and verifies all acknowledged writes. It also
 // checks that the breakdown in INFO memory adds up to the resident size, within 10%.
 func (r *row) run(t *testing.T, events ...event) {
-	bytes := r.bytes
+	bytes := r.cgroupBytes
 	if r.writers[0].dataType == compressed {
 		bytes *= compression.MaxRatio
 	}
-	must(t, r.startWriters(within(t), t, bytes, false)())
+	must(t, r.startWriters(stepContext(t), t, bytes, false)())
 	if info := memoryInfo(r.dial(t)); info["used_memory"] < info["maxmemory"]/10*9 {
 		t.Fatalf("writes stopped before the data reached nine tenths of maxmemory: %v", info)
 	}
@@ -199,11 +199,11 @@ func memoryInfo(c *resptest.Client) map[string]int {
 // startWriters calls writer.run for each writer in its own goroutine, dividing bytes evenly among
 // them. The returned function waits for the writers and returns their errors.
 func (r *row) startWriters(ctx context.Context, t *testing.T, bytes int, replace bool) (wait func() error) {
-	var running sync.WaitGroup
+	var wg sync.WaitGroup
 	errs := make([]error, len(r.writers))
 	for i, w := range r.writers {
 		c := r.dial(t)
-		running.Go(func() {
+		wg.Go(func() {
 			defer c.Close()
 			w.lastError = ""
 			errs[i] = w.run(ctx, c, bytes/len(r.writers), replace)
@@ -213,7 +213,7 @@ func (r *row) startWriters(ctx context.Context, t *testing.T, bytes int, replace
 		})
 	}
 	return func() error {
-		running.Wait()
+		wg.Wait()
 		return errors.Join(errs...)
 	}
 }
@@ -221,14 +221,14 @@ func (r *row) startWriters(ctx context.Context, t *testing.T, bytes int, replace
 // replace deletes about the given number of bytes and writes as many new ones.
 func (r *row) replace(t *testing.T, bytes int) {
 	t.Helper()
-	must(t, r.startWriters(within(t), t, bytes, true)())
+	must(t, r.startWriters(stepContext(t), t, bytes, true)())
 }
 
 // load replaces about half of the data in the background, or less if stop is called first. Errors
 // are ignored, because the writers may lose their connections.
 func (r *row) load(t *testing.T) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
-	wait := r.startWriters(ctx, t, r.bytes/3, true)
+	wait := r.startWriters(ctx, t, r.cgroupBytes/3, true)
 	return func() {
 		cancel()
 		_ = wait()
@@ -238,10 +238,10 @@ func (r *row) load(t *testing.T) (stop func()) {
 // settle waits until all nodes are ready and have caught up.
 func (r *row) settle(t *testing.T) {
 	for _, n := range r.Nodes() {
-		must(t, n.WaitReady(within(t)))
+		must(t, n.WaitReady(stepContext(t)))
 	}
 	if len(r.Nodes()) > 1 {
-		must(t, r.WaitSettled(within(t)))
+		must(t, r.WaitSettled(stepContext(t)))
 	}
 }
 
@@ -249,7 +249,7 @@ func (r *row) settle(t *testing.T) {
 // sampling and logs the peak.
 func (r *row) logPeak(t *testing.T) (stop func()) {
 	peak := 0
-	end := timeutil.Every(20*time.Millisecond, func() {
+	stopSampling := timeutil.Every(20*time.Millisecond, func() {
 		for _, n := range r.Nodes() {
 			var mapped, resident, fromFiles int
 			statm, _ := os.ReadFile(fmt.Sprintf("/proc/%d/statm", n.Pid())) // the node may be restarting
@@ -258,7 +258,7 @@ func (r *row) logPeak(t *testing.T) (stop func()) {
 		}
 	})
 	return func() {
-		end()
+		stopSampling()
 		t.Logf("peak: %d MiB", peak/mib)
 	}
 }

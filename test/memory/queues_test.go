@@ -25,7 +25,7 @@ type queue struct {
 
 	mu        sync.Mutex
 	delivered map[int]int // delivery count per job; guarded by mu
-	forfeited int         // maximum number of jobs lost on closed connections
+	maxLost   int         // maximum number of jobs lost on closed connections
 }
 
 // jobDigits is the length of the zero-padded job number at the start of each job.
@@ -67,8 +67,8 @@ func (q *queue) drain(t *testing.T, c *resptest.Client) {
 	for q.record(c.Do("LPOP", q.key, max(mib/q.jobBytes, 1))) > 0 {
 	}
 	c.Want(0, "LLEN", q.key)
-	if lost := q.pushed - len(q.delivered); lost > q.forfeited {
-		t.Errorf("%d of %d jobs were never delivered, want at most %d", lost, q.pushed, q.forfeited)
+	if lost := q.pushed - len(q.delivered); lost > q.maxLost {
+		t.Errorf("%d of %d jobs were never delivered, want at most %d", lost, q.pushed, q.maxLost)
 	}
 	for job, times := range q.delivered {
 		if times > 1 {
@@ -80,10 +80,10 @@ func (q *queue) drain(t *testing.T, c *resptest.Client) {
 // burst makes 200 workers pop 300 kB each at the same time, divided into jobsPerWorker jobs. Five
 // workers disconnect instead of reading their replies.
 func (r *row) burst(t *testing.T, jobsPerWorker int) {
-	const workers, broken, replyBytes = 200, 5, 300_000
+	const workers, disconnecting, replyBytes = 200, 5, 300_000
 	defer r.logPeak(t)()
 	q := r.fillQueue(t, "jobs", replyBytes/jobsPerWorker)
-	q.forfeited = broken * jobsPerWorker
+	q.maxLost = disconnecting * jobsPerWorker
 	clients := make([]*resptest.Client, workers)
 	for i := range clients {
 		clients[i] = resptest.Dial(t, r.addr, "PING")
@@ -95,15 +95,15 @@ func (r *row) burst(t *testing.T, jobsPerWorker int) {
 		c.Send("BLMPOP 0 1", q.key, "RIGHT", "COUNT", jobsPerWorker)
 	}
 	must(t, r.Node(1).Resume())
-	var running sync.WaitGroup
+	var wg sync.WaitGroup
 	for i, c := range clients {
-		if i < broken {
+		if i < disconnecting {
 			c.Close()
 		} else {
-			running.Go(func() { q.record(c.Receive()) })
+			wg.Go(func() { q.record(c.Receive()) })
 		}
 	}
-	running.Wait()
+	wg.Wait()
 	q.drain(t, r.dial(t))
 }
 
@@ -122,20 +122,20 @@ func (r *row) crashAfterCatchUp(t *testing.T) {
 	r.dial(t).Want(1, "DEL", first)
 	for _, n := range r.Nodes() {
 		c := resptest.Dial(t, n.Addr)
-		must(t, clustertest.Poll(within(t), func() error {
-			if used := memoryInfo(c)["resident_data"]; used > r.bytes/16 {
+		must(t, clustertest.Poll(stepContext(t), func() error {
+			if used := memoryInfo(c)["resident_data"]; used > r.cgroupBytes/16 {
 				return fmt.Errorf("%v still holds %d bytes of data", n, used)
 			}
 			return nil
 		}))
 	}
-	must(t, follower.Terminate(within(t)))
+	must(t, follower.Terminate(stepContext(t)))
 	q := r.fillQueue(t, second, 20_000)
 
 	must(t, follower.Launch())
-	must(t, clustertest.Poll(within(t), func() error {
+	must(t, clustertest.Poll(stepContext(t), func() error {
 		files, err := snapshot.ListGroup(vfs.OS(), filepath.Join(follower.DataDir, "snapshots"), secondGroup)
-		if err == nil && (len(files) == 0 || files[0].Bytes < int64(r.bytes/8)) {
+		if err == nil && (len(files) == 0 || files[0].Bytes < int64(r.cgroupBytes/8)) {
 			return errors.New("the follower has not received the second queue")
 		}
 		return err

@@ -25,7 +25,7 @@ var splitEvents = []event{
 
 // follower returns a follower of partition 0 that the writers are not connected to.
 func (r *row) follower(t *testing.T) *clustertest.Node {
-	leader, err := r.Leader(within(t), 0)
+	leader, err := r.Leader(stepContext(t), 0)
 	must(t, err)
 	return r.Others(leader)[1]
 }
@@ -36,7 +36,7 @@ func (r *row) follower(t *testing.T) *clustertest.Node {
 func (r *row) splitWithoutSnapshots(t *testing.T) {
 	// Keep both leaders on one node, which then sees that the follower is stuck and ignores its
 	// memory reports.
-	must(t, r.Command(within(t), wire.AdminRequest{Op: wire.AdminSettings, Key: "leaders", Value: "together"}, nil))
+	must(t, r.Command(stepContext(t), wire.AdminRequest{Op: wire.AdminSettings, Key: "leaders", Value: "together"}, nil))
 	// Free some memory first so that the follower's pause is short, because it must learn of the
 	// split from the log.
 	c := r.dial(t)
@@ -55,7 +55,7 @@ func (r *row) splitWithoutSnapshots(t *testing.T) {
 	timeutil.Sleep(t.Context(), time.Second) // let the follower apply the split first
 	// The hash tag puts every key in slot 3300, which stays in the old partition.
 	lowerHalf := &writer{dataType: cache, tag: "{b}"}
-	must(t, lowerHalf.run(within(t), c, r.bytes/4*3, true))
+	must(t, lowerHalf.run(stepContext(t), c, r.cgroupBytes/4*3, true))
 	must(t, os.Rename(snapshots+".away", snapshots))
 }
 
@@ -66,8 +66,8 @@ func (r *row) crashAfterFirstSnapshot(t *testing.T) {
 	const childGroup = 2
 	follower := r.follower(t)
 	r.splitOnce(t)
-	wait := r.startWriters(within(t), t, r.bytes/2, false)
-	must(t, clustertest.Poll(within(t), func() error {
+	wait := r.startWriters(stepContext(t), t, r.cgroupBytes/2, false)
+	must(t, clustertest.Poll(stepContext(t), func() error {
 		files, err := snapshot.ListGroup(vfs.OS(), filepath.Join(follower.DataDir, "snapshots"), childGroup)
 		if err == nil && len(files) == 0 {
 			return errors.New("the new partition has no snapshot")

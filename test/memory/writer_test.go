@@ -143,10 +143,10 @@ func (w *writer) remove(c *resptest.Client) {
 
 // run writes the given number of bytes, or stops early when ctx is done. When the node is full, run
 // deletes keys to free memory if replace is set, and returns otherwise.
-func (w *writer) run(ctx context.Context, c *resptest.Client, bytes int, replaces bool) error {
+func (w *writer) run(ctx context.Context, c *resptest.Client, bytes int, replace bool) error {
 	for goal := w.written + bytes; w.written < goal && ctx.Err() == nil; {
 		full, err := w.add(c)
-		if err != nil || (full && !replaces) {
+		if err != nil || (full && !replace) {
 			return err
 		}
 		if full {

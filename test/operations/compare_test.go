@@ -63,13 +63,13 @@ func matches(got, page []string) bool {
 // Masking must hide differences in entry counts, sizes and durations, but not a different number of
 // partitions or missing words.
 func TestMasks_KeepWhatMatters(t *testing.T) {
-	same := masked("OK 64 partitions with 300,000 entries (34.7 MiB) backed up to /b in 1.1s")
-	if got := masked("OK 64 partitions with 2,000 entries (1 KiB) backed up to /b in 20ms\n"); !matches(got, same) {
-		t.Errorf("masked output = %q, want it to match %q", got, same)
+	want := masked("OK 64 partitions with 300,000 entries (34.7 MiB) backed up to /b in 1.1s")
+	if got := masked("OK 64 partitions with 2,000 entries (1 KiB) backed up to /b in 20ms\n"); !matches(got, want) {
+		t.Errorf("masked output = %q, want it to match %q", got, want)
 	}
-	for _, other := range []string{"OK 63 partitions with 2,000 entries (1 KiB) backed up to /b in 20ms", "OK 64 partitions backed up"} {
-		if matches(masked(other), same) {
-			t.Errorf("%q matches after masking, want a mismatch", other)
+	for _, different := range []string{"OK 63 partitions with 2,000 entries (1 KiB) backed up to /b in 20ms", "OK 64 partitions backed up"} {
+		if matches(masked(different), want) {
+			t.Errorf("%q matches after masking, want a mismatch", different)
 		}
 	}
 }

@@ -109,7 +109,7 @@ func makeTarget(args []string) error {
 
 // systemctl forwards its arguments to the test process, because services must outlive this process.
 func systemctl(args []string) error {
-	body, err := json.Marshal(call{os.Getenv("OPS_MACHINE"), args})
+	body, err := json.Marshal(systemctlRequest{os.Getenv("OPS_MACHINE"), args})
 	if err != nil {
 		return err
 	}

@@ -29,8 +29,8 @@ type world struct {
 	dir string
 	bin string // directory of the fake programs
 	// subnets maps the subnets in the guides to the ones that this test run uses.
-	nets  *strings.Replacer
-	netns string // network namespace of app
+	subnets *strings.Replacer
+	netns   string // network namespace of app
 
 	mu       sync.Mutex
 	services map[string]*clustertest.Program // keyed by machine and unit; guarded by mu
@@ -41,7 +41,7 @@ func newWorld(t testing.TB) *world {
 	w.bin = filepath.Join(w.dir, "bin")
 	// Choose random subnets, so that concurrent test runs can all use the ports from the guides.
 	n := 2 * rand.IntN(128)
-	w.nets = strings.NewReplacer("10.0.0.", fmt.Sprintf("198.19.%d.", n), "10.1.0.", fmt.Sprintf("198.19.%d.", n+1))
+	w.subnets = strings.NewReplacer("10.0.0.", fmt.Sprintf("198.19.%d.", n), "10.1.0.", fmt.Sprintf("198.19.%d.", n+1))
 	w.connect()
 	w.installFakes()
 	w.serveSystemctl()
@@ -56,23 +56,23 @@ func newWorld(t testing.TB) *world {
 // to the first three nodes on app.
 func (w *world) connect() {
 	w.netns = fmt.Sprintf("vo%x", os.Getpid())
-	names := filepath.Join("/etc/netns", w.netns) // "ip netns exec" mounts these files in /etc
+	etcDir := filepath.Join("/etc/netns", w.netns) // "ip netns exec" mounts these files in /etc
 	w.t.Cleanup(func() {
 		clustertest.IP("link delete "+w.netns, "netns delete "+w.netns)
-		os.RemoveAll(names)
+		os.RemoveAll(etcDir)
 	})
 	commands := []string{
 		"netns add " + w.netns, "link add " + w.netns + " type veth peer name eth0 netns " + w.netns,
 		"link set " + w.netns + " up", "-n " + w.netns + " link set lo up", "-n " + w.netns + " link set eth0 up",
-		"-n " + w.netns + w.nets.Replace(" address add 10.0.0.200/24 dev eth0"),
+		"-n " + w.netns + w.subnets.Replace(" address add 10.0.0.200/24 dev eth0"),
 	}
-	for _, address := range strings.Fields(w.nets.Replace("10.0.0.1 10.0.0.2 10.0.0.3 10.0.0.4 10.1.0.1 10.1.0.2")) {
+	for _, address := range strings.Fields(w.subnets.Replace("10.0.0.1 10.0.0.2 10.0.0.3 10.0.0.4 10.1.0.1 10.1.0.2")) {
 		commands = append(commands, "address add "+address+"/24 dev "+w.netns)
 	}
 	w.must(clustertest.IP(commands...))
-	w.must(os.MkdirAll(names, 0o755))
-	hosts := w.nets.Replace("10.0.0.1 db.example\n10.0.0.2 db.example\n10.0.0.3 db.example\n")
-	w.must(os.WriteFile(filepath.Join(names, "hosts"), []byte(hosts), 0o644))
+	w.must(os.MkdirAll(etcDir, 0o755))
+	hosts := w.subnets.Replace("10.0.0.1 db.example\n10.0.0.2 db.example\n10.0.0.3 db.example\n")
+	w.must(os.WriteFile(filepath.Join(etcDir, "hosts"), []byte(hosts), 0o644))
 }
 
 // root returns a machine's root directory.
@@ -98,15 +98,15 @@ var (
 	machinePath = regexp.MustCompile(`(^|[\s'"=:>-])(/(?:etc|var|usr/local|backups)\b)`)
 	// anyMachinePath matches such paths in any context, to catch the ones that machinePath
 	// overlooks.
-	missed = regexp.MustCompile(`(^|\W)/(etc|var|usr/local|backups)\b`)
+	anyMachinePath = regexp.MustCompile(`(^|\W)/(etc|var|usr/local|backups)\b`)
 )
 
 // translate replaces the addresses and paths used in the guides with the real ones for machine. If
 // a path would still refer to the host's own files, translate fails the test and returns "".
 func (w *world) translate(machine, text string) string {
 	root := w.root(machine)
-	text = machinePath.ReplaceAllString(w.nets.Replace(text), "${1}"+root+"${2}")
-	if missed.MatchString(regexp.MustCompile(regexp.QuoteMeta(w.dir)+`\S*`).ReplaceAllString(text, "")) {
+	text = machinePath.ReplaceAllString(w.subnets.Replace(text), "${1}"+root+"${2}")
+	if anyMachinePath.MatchString(regexp.MustCompile(regexp.QuoteMeta(w.dir)+`\S*`).ReplaceAllString(text, "")) {
 		w.t.Errorf("not running this text, because it would use a real path on the host:\n%s", text)
 		return ""
 	}
@@ -117,7 +117,7 @@ func (w *world) translate(machine, text string) string {
 func (w *world) untranslate(text string) string {
 	text = regexp.MustCompile(regexp.QuoteMeta(w.dir)+`/\w+`).ReplaceAllString(text, "")
 	for _, net := range []string{"10.0.0.", "10.1.0."} {
-		text = strings.ReplaceAll(text, w.nets.Replace(net), net)
+		text = strings.ReplaceAll(text, w.subnets.Replace(net), net)
 	}
 	return text
 }

@@ -25,8 +25,8 @@ const waitLimit = 5 * time.Minute
 // TestMain acts as a fake program if the binary was invoked under the name of one (see
 // fakePrograms). Otherwise it runs the tests.
 func TestMain(m *testing.M) {
-	if play := fakePrograms[filepath.Base(os.Args[0])]; play != nil {
-		if err := play(os.Args[1:]); err != nil {
+	if fake := fakePrograms[filepath.Base(os.Args[0])]; fake != nil {
+		if err := fake(os.Args[1:]); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			os.Exit(1)
 		}
@@ -59,7 +59,7 @@ var steps = map[string]step{
 	"Start a cluster": {before: func(p *player) {
 		p.writeUsers()
 		// Only addresses are replaced here, because each node has its own paths.
-		p.copy("packaging/vega-server-cluster.conf", "vega-server-cluster.conf", p.w.nets.Replace)
+		p.copy("packaging/vega-server-cluster.conf", "vega-server-cluster.conf", p.w.subnets.Replace)
 	}},
 	"Connect applications": {on: app, before: func(p *player) {
 		p.sh(operator, p.loginToCluster())
@@ -84,7 +84,7 @@ var steps = map[string]step{
 			// Work on copies, because the other nodes must keep running.
 			p.sh("db2", "cp -rL /var/lib/vegadb db4 && cp -r db4 db5")
 		},
-		after: func(p *player) { p.startAgain("db2", "10.0.0.2") },
+		after: func(p *player) { p.startAndWait("db2", "10.0.0.2") },
 	},
 	"Cluster settings and users": {after: func(p *player) {
 		p.sh(operator, "vega-client cluster settings replicas 3 && vega-client cluster status --wait")
@@ -107,8 +107,8 @@ var steps = map[string]step{
 	}, after: func(p *player) {
 		p.sh(operator, "vega-client backup verify /var/backups/vegadb/*Z && grep vegadb_backup_last_success /var/lib/prometheus/node-exporter/vegadb-backup.prom")
 	}},
-	"Restore":           {before: func(p *player) { p.startOther("other", "10.1.0.1") }},
-	"A standby cluster": {before: func(p *player) { p.startOther("standby", "10.1.0.2") }},
+	"Restore":           {before: func(p *player) { p.startSingleNode("other", "10.1.0.1") }},
+	"A standby cluster": {before: func(p *player) { p.startSingleNode("standby", "10.1.0.2") }},
 	"After the loss of a site": {before: func(p *player) { p.w.kill("standby") }, after: func(p *player) {
 		for _, log := range []string{"follow.log", "back.log"} {
 			p.sh(operator, "timeout 30 sh -c 'until grep -q promoted "+log+"; do sleep 0.1; done' || { tail "+log+"; false; }")
@@ -118,7 +118,7 @@ var steps = map[string]step{
 	"Check and repair": {
 		on:     "db1",
 		before: func(p *player) { p.w.must(p.w.stop("db1", "vega-server.service")) },
-		after:  func(p *player) { p.startAgain("db1", "10.0.0.1") },
+		after:  func(p *player) { p.startAndWait("db1", "10.0.0.1") },
 	},
 }
 
@@ -183,13 +183,13 @@ func (p *player) play(machine string, b *markdown.Block, c markdown.Command) {
 	p.t.Helper()
 	want := masked(strings.Join(c.Output, "\n"))
 	// If the page shows an error message, the command is expected to fail.
-	fails := len(c.Output) > 0 &&
+	wantErr := len(c.Output) > 0 &&
 		(strings.HasPrefix(c.Output[0], "vega-client: ") || strings.HasPrefix(c.Output[0], "(error) "))
 	ctx, cancel := context.WithTimeout(p.t.Context(), waitLimit)
 	defer cancel()
 	err := clustertest.Poll(ctx, func() error {
 		output, err := p.run(machine, c.Text)
-		if fails != (err != nil) {
+		if wantErr != (err != nil) {
 			return clustertest.Stop(fmt.Errorf("%v\n%s", err, output))
 		}
 		if got := masked(output); c.Compared && !matches(got, want) {
@@ -244,7 +244,7 @@ func (p *player) sh(machine, text string) {
 
 // startAndWait starts a stopped node and waits until it serves requests. Until then it replies with
 // LOADING, which could fail the guide's next command.
-func (p *player) startAgain(machine, address string) {
+func (p *player) startAndWait(machine, address string) {
 	p.t.Helper()
 	p.w.must(p.w.start(machine, "vega-server.service"))
 	p.sh(operator, "until vega-client --addr "+address+":8342 dbsize; do sleep 0.1; done")
@@ -376,7 +376,7 @@ func (p *player) addNode(n string) {
 }
 
 // startSingleNode starts a separate single node that uses the cluster's users and CA.
-func (p *player) startOther(machine, address string) {
+func (p *player) startSingleNode(machine, address string) {
 	p.sh(operator, fmt.Sprintf(`vega-server certs certs %s=%s
 ssh %[1]s mkdir -p /etc/systemd/system/vega-server.service.d
 scp /usr/local/bin/vega-server %[1]s:/usr/local/bin/

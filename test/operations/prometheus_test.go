@@ -23,7 +23,7 @@ func (p *player) scrape() {
 	file := filepath.Join(dir, "prometheus.yml")
 	text, err := os.ReadFile(file)
 	p.w.must(err)
-	config := strings.ReplaceAll(p.w.nets.Replace(string(text)), "15s", "2s")
+	config := strings.ReplaceAll(p.w.subnets.Replace(string(text)), "15s", "2s")
 	p.w.must(os.WriteFile(file, []byte(config), 0o600))
 
 	log, err := os.Create(filepath.Join(dir, "log"))
@@ -49,8 +49,8 @@ func (p *player) scrape() {
 		return nil
 	})
 	if err != nil {
-		last, _ := exec.Command("tail", log.Name()).Output()
-		p.t.Errorf("Prometheus did not scrape all three nodes: %v\n%s", err, last)
+		logTail, _ := exec.Command("tail", log.Name()).Output()
+		p.t.Errorf("Prometheus did not scrape all three nodes: %v\n%s", err, logTail)
 	}
 
 	output, err := p.run(operator, "VEGA_PASSWORD_FILE=prometheus.password vega-client --user prometheus get key-1")

@@ -35,7 +35,7 @@ type unit struct {
 // loadUnit reads a unit installed on a machine as systemd would, including its drop-ins,
 // environment files and credentials.
 func (w *world) loadUnit(machine, name string) (*unit, error) {
-	files, err := filepath.Glob(filepath.Join(w.root(machine), "etc/systemd/system", name+".d", "*.conf"))
+	dropIns, err := filepath.Glob(filepath.Join(w.root(machine), "etc/systemd/system", name+".d", "*.conf"))
 	if err != nil {
 		return nil, err
 	}
@@ -44,12 +44,12 @@ func (w *world) loadUnit(machine, name string) (*unit, error) {
 	if err := os.MkdirAll(credentials, 0o700); err != nil {
 		return nil, err
 	}
-	var late []string // from EnvironmentFile, which overrides Environment
+	var fileEnv []string // from EnvironmentFile, which overrides Environment
 	installed := filepath.Join(w.root(machine), "etc/systemd/system", name)
 	if _, err := os.Stat(installed); err != nil {
 		installed = filepath.Join(w.root(machine), "usr/local/lib/systemd/system", name)
 	}
-	for _, file := range append([]string{installed}, files...) {
+	for _, file := range append([]string{installed}, dropIns...) {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			return nil, err
@@ -69,7 +69,7 @@ func (w *world) loadUnit(machine, name string) (*unit, error) {
 				if err != nil && !(errors.Is(err, fs.ErrNotExist) && value[0] == '-') {
 					return nil, err
 				}
-				late = append(late, strings.Fields(string(text))...)
+				fileEnv = append(fileEnv, strings.Fields(string(text))...)
 			case "LoadCredential":
 				id, from, _ := strings.Cut(value, ":")
 				content, err := os.ReadFile(from)
@@ -86,7 +86,7 @@ func (w *world) loadUnit(machine, name string) (*unit, error) {
 		return nil, fmt.Errorf("%s has no ExecStart", name)
 	}
 	u.command[0] = filepath.Join(w.root(machine), "usr/local/bin", u.command[0])
-	u.env = append(u.env, late...)
+	u.env = append(u.env, fileEnv...)
 	if filepath.Base(u.command[0]) == "vega-server" {
 		u.env = append(u.env, "VEGA_NAME="+machine) // the simulated machines share one host name
 	}
@@ -215,7 +215,7 @@ func (w *world) stopAll() {
 
 // A systemctlRequest is a request from the fake systemctl to the test process, which owns the
 // services.
-type call struct {
+type systemctlRequest struct {
 	Machine string
 	Args    []string
 }
@@ -227,7 +227,7 @@ func (w *world) serveSystemctl() {
 	ln, err := net.Listen("unix", w.socket())
 	w.must(err)
 	server := &http.Server{Handler: http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
-		var c call
+		var c systemctlRequest
 		err := json.NewDecoder(r.Body).Decode(&c)
 		if err == nil {
 			err = w.systemctl(c.Machine, c.Args)

@@ -18,16 +18,16 @@ import (
 // standard output followed by the standard error.
 func onTerminal(cmd *exec.Cmd) (string, error) {
 	// Allocate a pseudo-terminal: open its master side, look up its number, and unlock it.
-	screen, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
+	ptmx, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
 		return "", err
 	}
-	defer screen.Close()
-	number, err := unix.IoctlGetInt(int(screen.Fd()), unix.TIOCGPTN)
+	defer ptmx.Close()
+	number, err := unix.IoctlGetInt(int(ptmx.Fd()), unix.TIOCGPTN)
 	if err != nil {
 		return "", err
 	}
-	if err := unix.IoctlSetPointerInt(int(screen.Fd()), unix.TIOCSPTLCK, 0); err != nil {
+	if err := unix.IoctlSetPointerInt(int(ptmx.Fd()), unix.TIOCSPTLCK, 0); err != nil {
 		return "", err
 	}
 	terminal, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
@@ -38,16 +38,16 @@ func onTerminal(cmd *exec.Cmd) (string, error) {
 	if err := unix.IoctlSetWinsize(int(terminal.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Row: 50, Col: 200}); err != nil {
 		return "", err
 	}
-	var output, errors bytes.Buffer
+	var stdout, stderr bytes.Buffer
 	cmd.Stdout = terminal
-	cmd.Stderr = &errors
+	cmd.Stderr = &stderr
 	if err := cmd.Start(); err != nil {
 		return "", err
 	}
 	// Close our copy of the terminal, because the read below returns only when every copy is
 	// closed.
 	terminal.Close()
-	io.Copy(&output, screen)
+	io.Copy(&stdout, ptmx)
 	err = cmd.Wait()
-	return strings.ReplaceAll(output.String(), "\r\n", "\n") + errors.String(), err
+	return strings.ReplaceAll(stdout.String(), "\r\n", "\n") + stderr.String(), err
 }

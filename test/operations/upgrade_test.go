@@ -54,7 +54,7 @@ func TestUpgrade_FollowingTheGuideLosesNothing(t *testing.T) {
 	p.expectIndex("the cluster", "10.0.0.2")
 
 	p.sh(operator, "sleep 3; vega-client backup verify /backups/archive")
-	p.startOther("other", "10.1.0.1")
+	p.startSingleNode("other", "10.1.0.1")
 	p.sh(operator, "vega-client --addr 10.1.0.1:8342 restore /backups/archive --into-other-cluster --overwrite")
 	p.expectOrders("the restored archive", "10.1.0.1", acknowledged)
 	p.expectIndex("the restored archive", "10.1.0.1")
@@ -88,7 +88,7 @@ func (p *player) startOlderRelease() {
 	p.w.must(err)
 	home := filepath.Join(p.w.root(operator), "home")
 	p.w.must(os.WriteFile(filepath.Join(home, "vega-server-cluster.conf"),
-		[]byte(p.w.nets.Replace(string(settings))), 0o600))
+		[]byte(p.w.subnets.Replace(string(settings))), 0o600))
 	p.playSection("Start a cluster")
 
 	p.sh(operator, p.loginToCluster()+" VEGA_TIMEOUT=1m")
@@ -100,7 +100,7 @@ func (p *player) startOlderRelease() {
 	p.sh(operator, "vega-client ft.create orders prefix 1 shop:order: schema number numeric")
 	p.sh(operator, "vega-client acl setuser added on nopass +ping")
 	p.sh(operator, "vega-client cluster settings archive /backups/archive")
-	p.startOther("standby", "10.1.0.2")
+	p.startSingleNode("standby", "10.1.0.2")
 	p.startFollower()
 	p.t.Cleanup(func() { p.stopFollower(home) })
 	p.logStatus("before the upgrade")
@@ -202,7 +202,7 @@ func (p *player) connect(address, user string) *redis.Client {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(certificate)
 	c := redis.NewClient(&redis.Options{
-		Addr: p.w.nets.Replace(address) + ":8342", Username: user, Password: "secret", Protocol: 2,
+		Addr: p.w.subnets.Replace(address) + ":8342", Username: user, Password: "secret", Protocol: 2,
 		TLSConfig: &tls.Config{RootCAs: roots}, MaxRetries: -1, ReadTimeout: time.Minute,
 	})
 	p.t.Cleanup(func() { c.Close() })
@@ -302,8 +302,8 @@ func (p *player) expectOrders(name, address string, acknowledged []int) {
 			p.t.Fatalf("%s is missing the acknowledged order %d", name, number)
 		}
 	}
-	if first, err := c.Keys(ctx, "key-*").Result(); len(first) != 20000 {
-		p.t.Errorf("%s has %d of the keys from before the upgrade (error: %v), want 20000", name, len(first), err)
+	if initialKeys, err := c.Keys(ctx, "key-*").Result(); len(initialKeys) != 20000 {
+		p.t.Errorf("%s has %d of the keys from before the upgrade (error: %v), want 20000", name, len(initialKeys), err)
 	}
 }
 

@@ -135,7 +135,7 @@ func checkFails(t *testing.T, path string, env []string, want []string, args ...
 }
 
 // listTree returns a recursive listing of dir, with file sizes and modification times.
-func tree(t *testing.T, dir string) string {
+func listTree(t *testing.T, dir string) string {
 	t.Helper()
 	var b strings.Builder
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
@@ -213,16 +213,16 @@ func testBadSettings(t *testing.T, path string) {
 		return file
 	}
 	badKey := write("bad.toml", "memroy-limit = 1\n")
-	plain := write("users.acl", "user a on #pbkdf2-sha256$hunter2\n")
-	noCert := write("cert.pem", "not a certificate\n")
+	badHash := write("users.acl", "user a on #pbkdf2-sha256$hunter2\n")
+	badCert := write("cert.pem", "not a certificate\n")
 	file := write("file", "")
 	foreign := filepath.Join(dir, "foreign")
 	if err := os.Mkdir(foreign, 0o755); err != nil {
 		t.Fatal(err)
 	}
 	write("foreign/thesis.tex", "years of work")
-	before := tree(t, dir)
-	free := []string{"--addr=127.0.0.1:0", "--admin-addr=127.0.0.1:0"}
+	before := listTree(t, dir)
+	freePorts := []string{"--addr=127.0.0.1:0", "--admin-addr=127.0.0.1:0"}
 	for _, tc := range []struct {
 		env, args, want []string
 	}{
@@ -233,12 +233,12 @@ func testBadSettings(t *testing.T, path string) {
 		{nil, []string{"--config", dir + "/nowhere"}, []string{"nowhere"}},
 		{nil, []string{"--addr=0.0.0.0:0"}, []string{"--users-file", "--allow-no-auth"}},
 		{nil, []string{"--addr=nonsense"}, []string{"host:port"}},
-		{nil, append(free, "--users-file", plain), []string{plain, "hash-password"}},
-		{nil, append(free, "--users-file", dir+"/nobody"), []string{"nobody"}},
-		{nil, append(free, "--tls-cert", noCert, "--tls-key", noCert), []string{"cert.pem"}},
-		{nil, append(free, "--tls-cert", noCert), []string{"tls-key"}},
-		{nil, append(free, "--data-dir", foreign), []string{"foreign"}},
-		{nil, append(free, "--data-dir", file), []string{"file"}},
+		{nil, append(freePorts, "--users-file", badHash), []string{badHash, "hash-password"}},
+		{nil, append(freePorts, "--users-file", dir+"/nobody"), []string{"nobody"}},
+		{nil, append(freePorts, "--tls-cert", badCert, "--tls-key", badCert), []string{"cert.pem"}},
+		{nil, append(freePorts, "--tls-cert", badCert), []string{"tls-key"}},
+		{nil, append(freePorts, "--data-dir", foreign), []string{"foreign"}},
+		{nil, append(freePorts, "--data-dir", file), []string{"file"}},
 	} {
 		args := tc.args
 		if !strings.Contains(strings.Join(args, " "), "--data-dir") {
@@ -246,7 +246,7 @@ func testBadSettings(t *testing.T, path string) {
 		}
 		checkFails(t, path, tc.env, tc.want, args...)
 	}
-	if after := tree(t, dir); after != before {
+	if after := listTree(t, dir); after != before {
 		t.Errorf("a failed startup modified files. Before:\n%s\nAfter:\n%s", before, after)
 	}
 }
@@ -257,12 +257,12 @@ func testSecondServer(t *testing.T, path string) {
 	dir := t.TempDir()
 	data := filepath.Join(dir, "data")
 	p := start(t, path, "--data-dir", data, "--partitions=8")
-	other := filepath.Join(dir, "other")
+	otherDir := filepath.Join(dir, "other")
 	checkFails(t, path, nil, []string{data, "in use"}, "--addr=127.0.0.1:0", "--admin-addr=127.0.0.1:0", "--partitions=8", "--data-dir", data)
-	checkFails(t, path, nil, []string{p.addr, "in use"}, "--addr", p.addr, "--admin-addr=127.0.0.1:0", "--data-dir", other)
-	checkFails(t, path, nil, []string{p.admin, "in use"}, "--addr=127.0.0.1:0", "--admin-addr", p.admin, "--data-dir", other)
-	if _, err := os.Stat(other); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("the server created %s although its port was in use", other)
+	checkFails(t, path, nil, []string{p.addr, "in use"}, "--addr", p.addr, "--admin-addr=127.0.0.1:0", "--data-dir", otherDir)
+	checkFails(t, path, nil, []string{p.admin, "in use"}, "--addr=127.0.0.1:0", "--admin-addr", p.admin, "--data-dir", otherDir)
+	if _, err := os.Stat(otherDir); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("the server created %s although its port was in use", otherDir)
 	}
 	if got := sendCommand(t, p.addr, "PING"); got != "+PONG" {
 		t.Errorf("PING to the first server = %s, want +PONG", got)
@@ -270,9 +270,9 @@ func testSecondServer(t *testing.T, path string) {
 	if err := p.stop(t, syscall.SIGTERM); err != nil {
 		t.Error(err)
 	}
-	before := tree(t, data)
+	before := listTree(t, data)
 	checkFails(t, path, nil, []string{data, "8"}, "--addr=127.0.0.1:0", "--admin-addr=127.0.0.1:0", "--partitions=16", "--data-dir", data)
-	if after := tree(t, data); after != before {
+	if after := listTree(t, data); after != before {
 		t.Errorf("a failed startup modified the directory. Before:\n%s\nAfter:\n%s", before, after)
 	}
 }
@@ -338,14 +338,14 @@ func testCheck(t *testing.T, path string) {
 	if err := p.stop(t, syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
-	before := tree(t, data)
+	before := listTree(t, data)
 	for _, command := range []string{"check", "repair"} {
 		out, err := exec.Command(path, command, data).CombinedOutput()
 		if err != nil || !regexp.MustCompile(`(?m)^verdict: ok$`).Match(out) {
 			t.Errorf("vega-server %s exited with %v, want \"verdict: ok\":\n%s", command, err, out)
 		}
 	}
-	if after := tree(t, data); after != before {
+	if after := listTree(t, data); after != before {
 		t.Errorf("check or repair changed the directory. Before:\n%s\nafter:\n%s", before, after)
 	}
 }

@@ -10,23 +10,23 @@ import (
 // balance makes several servers available at one address, like a load balancer or a Kubernetes
 // Service. For each new connection it calls pickServer, which returns the address of a working
 // server or "" if there is none. balance returns when the listener is closed.
-func balance(l net.Listener, target func() string) {
+func balance(l net.Listener, pickServer func() string) {
 	for {
 		client, err := l.Accept()
 		if errors.Is(err, net.ErrClosed) {
 			return
 		}
 		if err == nil {
-			go forward(client, target)
+			go forward(client, pickServer)
 		}
 	}
 }
 
 // forward copies data between a client and a server until either closes its connection. If no
 // server is reachable, it closes the client's connection immediately.
-func forward(client net.Conn, target func() string) {
+func forward(client net.Conn, pickServer func() string) {
 	defer client.Close()
-	server, err := net.DialTimeout("tcp", target(), time.Second)
+	server, err := net.DialTimeout("tcp", pickServer(), time.Second)
 	if err != nil {
 		return
 	}

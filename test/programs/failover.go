@@ -107,7 +107,7 @@ func failoverOn(ctx context.Context, o options, name, dir string) (lost int, err
 		}
 	}
 	for _, q := range queues {
-		if err := wait(ctx, q.name, q.works); err != nil {
+		if err := wait(ctx, q.name, q.checkStarted); err != nil {
 			return 0, err
 		}
 	}
@@ -116,9 +116,9 @@ func failoverOn(ctx context.Context, o options, name, dir string) (lost int, err
 		return 0, err
 	}
 	defer log.Close()
-	killing, cancel := context.WithTimeout(ctx, o.failover)
+	killCtx, cancel := context.WithTimeout(ctx, o.failover)
 	defer cancel()
-	kills, leaders, err := group.killRepeatedly(killing, log)
+	kills, leaderKills, err := group.killRepeatedly(killCtx, log)
 	for _, q := range queues {
 		// The producer exits when it sees this file.
 		err = errors.Join(err, os.WriteFile(filepath.Join(q.dir, "stop"), nil, 0o600))
@@ -138,7 +138,7 @@ func failoverOn(ctx context.Context, o options, name, dir string) (lost int, err
 			return 0, err
 		}
 		lost += missing
-		fmt.Printf("%-32s %-8s %8d %6d %14d %6d %10d\n", group.name, q.name, accepted, kills, leaders, missing, twice)
+		fmt.Printf("%-32s %-8s %8d %6d %14d %6d %10d\n", group.name, q.name, accepted, kills, leaderKills, missing, twice)
 	}
 	return lost, nil
 }
@@ -151,8 +151,8 @@ func newQueue(o options, dir, name string) (*queue, error) {
 	}
 	commands := map[string][]string{
 		"asynq":   {self, goQueue},
-		"bullmq":  {o.tools + "/tools/bin/node", o.tools + "/node/bullmq-failover.mjs"},
-		"sidekiq": {o.tools + "/tools/bin/ruby", o.tools + "/ruby/sidekiq-failover.rb"},
+		"bullmq":  {o.toolsDir + "/tools/bin/node", o.toolsDir + "/node/bullmq-failover.mjs"},
+		"sidekiq": {o.toolsDir + "/tools/bin/ruby", o.toolsDir + "/ruby/sidekiq-failover.rb"},
 	}
 	q := &queue{name: name, command: commands[name], dir: filepath.Join(dir, name)}
 	if q.command == nil {
@@ -167,7 +167,7 @@ func (q *queue) start(o options, addr, role string) (*exec.Cmd, error) {
 }
 
 // checkStarted returns an error until the first job has run.
-func (q *queue) works() error {
+func (q *queue) checkStarted() error {
 	_, err := os.Stat(filepath.Join(q.dir, "ran"))
 	return err
 }
@@ -175,9 +175,9 @@ func (q *queue) works() error {
 // waitForJobs waits until all accepted jobs have run, or until there has been no progress for
 // jobTimeout.
 func waitForJobs(queues []*queue) error {
-	last := -1
-	since := time.Now()
-	for time.Since(since) < jobTimeout {
+	lastMissing := -1
+	lastProgress := time.Now()
+	for time.Since(lastProgress) < jobTimeout {
 		missing := 0
 		for _, q := range queues {
 			_, lost, _, err := q.count()
@@ -189,9 +189,9 @@ func waitForJobs(queues []*queue) error {
 		if missing == 0 {
 			return nil
 		}
-		if missing != last {
-			last = missing
-			since = time.Now()
+		if missing != lastMissing {
+			lastMissing = missing
+			lastProgress = time.Now()
 		}
 		time.Sleep(time.Second)
 	}

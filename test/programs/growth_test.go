@@ -25,9 +25,9 @@ var tools = flag.String("tools", "../../dist/programs", "directory that contains
 // and drains that node. None of them retries or reconnects, so any error or lost connection fails
 // the test.
 func TestGrowth_ClientsKeepTheirConnectionsAndSeeNoError(t *testing.T) {
-	folder, err := filepath.Abs(*tools)
+	toolsDir, err := filepath.Abs(*tools)
 	must(t, err)
-	o := options{tools: folder}
+	o := options{toolsDir: toolsDir}
 	cluster, err := o.open(t.Context(), clustertest.Options{})
 	must(t, err)
 	t.Cleanup(func() {
@@ -38,13 +38,13 @@ func TestGrowth_ClientsKeepTheirConnectionsAndSeeNoError(t *testing.T) {
 	})
 	c := &growingCluster{cluster, o, t.TempDir()}
 
-	counting, stop := context.WithCancel(t.Context())
+	countCtx, stop := context.WithCancel(t.Context())
 	defer stop()
-	counted := make(chan error, 1)
-	go func() { counted <- countWithGoRedis(counting, c.Node(1).Addr) }()
-	_, ioredis := c.startScript(t, "ioredis", "node/ioredis-growth.mjs", "count")
-	_, phpredis := c.startScript(t, "phpredis", "php/phpredis-growth.php", "count")
-	jobs, bullmq := c.startScript(t, "bullmq", "node/bullmq-growth.mjs", "produce", "work")
+	countErr := make(chan error, 1)
+	go func() { countErr <- countWithGoRedis(countCtx, c.Node(1).Addr) }()
+	_, stopIORedis := c.startScript(t, "ioredis", "node/ioredis-growth.mjs", "count")
+	_, stopPHPRedis := c.startScript(t, "phpredis", "php/phpredis-growth.php", "count")
+	jobs, stopBullMQ := c.startScript(t, "bullmq", "node/bullmq-growth.mjs", "produce", "work")
 	before := c.namedConnections(t)
 	for _, name := range []string{"go-redis", "ioredis", "phpredis", "bull:"} {
 		if !strings.Contains(fmt.Sprint(before), name) {
@@ -58,12 +58,12 @@ func TestGrowth_ClientsKeepTheirConnectionsAndSeeNoError(t *testing.T) {
 		t.Errorf("the connections changed from\n%q\nto\n%q", before, after)
 	}
 	stop()
-	if err := <-counted; err != nil {
+	if err := <-countErr; err != nil {
 		t.Errorf("the go-redis client failed: %v", err)
 	}
-	ioredis()
-	phpredis()
-	bullmq()
+	stopIORedis()
+	stopPHPRedis()
+	stopBullMQ()
 	accepted, lost, twice, err := jobs.count()
 	if err != nil || lost > 0 || twice > 0 {
 		t.Errorf("of %d jobs, %d were lost and %d ran twice (error: %v); want each to run once",
@@ -113,7 +113,7 @@ func (c *growingCluster) growSplitAndDrain(t *testing.T) {
 // startScript starts one process per role, connected to the first node, and waits until they are
 // working. finish stops the processes in the order of roles and checks that each one passed.
 func (c *growingCluster) startScript(t *testing.T, name, script string, roles ...string) (q *queue, finish func()) {
-	command := append(interpreters(c.o.tools)[filepath.Dir(script)], filepath.Join(c.o.tools, script))
+	command := append(interpreters(c.o.toolsDir)[filepath.Dir(script)], filepath.Join(c.o.toolsDir, script))
 	q = &queue{name: name, command: command, dir: filepath.Join(c.dir, name)}
 	must(t, os.Mkdir(q.dir, 0o700))
 	var waits []func() error
@@ -123,7 +123,7 @@ func (c *growingCluster) startScript(t *testing.T, name, script string, roles ..
 		t.Cleanup(func() { cmd.Process.Kill() })
 		waits = append(waits, cmd.Wait)
 	}
-	if err := wait(t.Context(), name, q.works); err != nil {
+	if err := wait(t.Context(), name, q.checkStarted); err != nil {
 		output, _ := os.ReadFile(filepath.Join(q.dir, roles[0]+".log")) // it may explain the error
 		t.Fatalf("the queue did not run any jobs: %v\n%s", err, output)
 	}

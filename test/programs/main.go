@@ -31,13 +31,13 @@ func main() {
 		return
 	}
 	var o options
-	flag.StringVar(&o.tools, "tools", "../../dist/programs", "directory in which install.sh installed the libraries")
+	flag.StringVar(&o.toolsDir, "tools", "../../dist/programs", "directory in which install.sh installed the libraries")
 	flag.StringVar(&o.addr, "addr", "",
 		"run against the server at this host:port; it must be empty and is flushed after each program")
 	flag.IntVar(&o.nodes, "nodes", 3, "number of nodes in the cluster")
 	flag.IntVar(&o.partitions, "partitions", 12, "number of partitions in the cluster")
 	flag.BoolVar(&o.kill, "kill", true, "kill the cluster's leader once a program has written its first key")
-	flag.DurationVar(&o.limit, "limit", 5*time.Minute, "timeout for each program")
+	flag.DurationVar(&o.timeout, "limit", 5*time.Minute, "timeout for each program")
 	flag.BoolVar(&o.updateDocs, "update-docs", false, "write the results to test/programs/RESULTS.md")
 	flag.DurationVar(&o.failover, "failover", 0,
 		"instead of the programs, enqueue jobs for this long while nodes are killed, and count lost jobs")
@@ -67,8 +67,8 @@ func main() {
 // options holds the command-line flags and arguments. The flag definitions in main describe the
 // fields.
 type options struct {
-	tools, addr       string
-	limit             time.Duration
+	toolsDir, addr    string
+	timeout           time.Duration
 	nodes, partitions int
 	kill, growth      bool
 	sentinel          bool
@@ -84,7 +84,7 @@ type options struct {
 // scripts that each exercise one Redis library or tool.
 func run(ctx context.Context, o options) error {
 	var err error
-	o.tools, err = filepath.Abs(o.tools)
+	o.toolsDir, err = filepath.Abs(o.toolsDir)
 	if err != nil {
 		return err
 	}
@@ -103,7 +103,7 @@ func run(ctx context.Context, o options) error {
 	if o.rate > 0 {
 		return printRate(ctx, o)
 	}
-	programs, err := find(o.tools, o.names)
+	programs, err := findPrograms(o.toolsDir, o.names)
 	if err != nil {
 		return err
 	}
@@ -114,7 +114,7 @@ func run(ctx context.Context, o options) error {
 // RESULTS.md lists as passing. If the last server is a cluster, the programs that subscribe to
 // channels also run through a router in front of it.
 func runPrograms(ctx context.Context, o options, programs []program, servers []*server) error {
-	record, err := os.ReadFile(docs)
+	record, err := os.ReadFile(resultsFile)
 	if err != nil {
 		return err
 	}

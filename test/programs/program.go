@@ -44,7 +44,7 @@ type result struct {
 }
 
 // findPrograms returns the named programs, or all programs if names is empty, sorted by name.
-func find(tools string, names []string) ([]program, error) {
+func findPrograms(tools string, names []string) ([]program, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
@@ -85,7 +85,7 @@ func interpreters(tools string) map[string][]string {
 
 // script returns the command that runs a file such as node/bullmq.mjs.
 func (o options) script(file string) []string {
-	return append(interpreters(o.tools)[filepath.Dir(file)], filepath.Join(o.tools, file))
+	return append(interpreters(o.toolsDir)[filepath.Dir(file)], filepath.Join(o.toolsDir, file))
 }
 
 // firstLine matches the comment that starts every script, as in "// bullmq: jobs with retries". It
@@ -96,7 +96,7 @@ var firstLine = regexp.MustCompile(`^(?:<\?php )?(?://|#) (\S+): (.+)\n`)
 func findScripts(tools string) ([]program, error) {
 	var programs []program
 	for dir, interpreter := range interpreters(tools) {
-		pins, err := os.ReadFile(pinsOf(dir))
+		pins, err := os.ReadFile(versionsFile(dir))
 		if err != nil {
 			return nil, err
 		}
@@ -117,7 +117,7 @@ func findScripts(tools string) ([]program, error) {
 			version := regexp.MustCompile(`(?m)^\W*` + regexp.QuoteMeta(library) +
 				`["=: ]+(?:\d:)?([0-9.]*[0-9])`).FindSubmatch(pins)
 			if version == nil {
-				return nil, fmt.Errorf("%s: no version of %s is pinned in %s", file, library, pinsOf(dir))
+				return nil, fmt.Errorf("%s: no version of %s is pinned in %s", file, library, versionsFile(dir))
 			}
 			name := strings.TrimSuffix(filepath.Base(file), filepath.Ext(file))
 			programs = append(programs, program{
@@ -131,7 +131,7 @@ func findScripts(tools string) ([]program, error) {
 
 // versionsFile returns the file that pins the library versions for a script directory. The lookup
 // is per directory because two languages may have libraries with the same name.
-func pinsOf(dir string) string {
+func versionsFile(dir string) string {
 	if dir == "node" {
 		return "node/package.json"
 	}
@@ -165,10 +165,10 @@ func (p *program) run(ctx context.Context, addr string, o options) (result, erro
 		return result{}, err
 	}
 	defer os.RemoveAll(dir)
-	ctx, cancel := context.WithTimeout(ctx, o.limit)
+	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
 	log := filepath.Join(dir, "output")
-	began := time.Now()
+	start := time.Now()
 	cmd, err := startClient(o, addr, log, p.command)
 	if err != nil {
 		return result{}, fmt.Errorf("%w (run install.sh to install the programs' dependencies)", err)
@@ -181,10 +181,10 @@ func (p *program) run(ctx context.Context, addr string, o options) (result, erro
 	if readErr != nil {
 		return result{}, readErr
 	}
-	r := result{Seconds: time.Since(began).Seconds(), Output: string(text)}
+	r := result{Seconds: time.Since(start).Seconds(), Output: string(text)}
 	r.Pass = err == nil && strings.HasSuffix(strings.TrimSpace(r.Output), "PASS")
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		r.Output += fmt.Sprintf("FAIL: did not finish within %v\n", o.limit)
+		r.Output += fmt.Sprintf("FAIL: did not finish within %v\n", o.timeout)
 	}
 	return r, nil
 }
@@ -205,8 +205,8 @@ func startClient(o options, addr, log string, command []string) (*exec.Cmd, erro
 	cmd.Stderr = output
 	host, port, _ := net.SplitHostPort(addr)
 	cmd.Env = append(os.Environ(), "REDIS_HOST="+host, "REDIS_PORT="+port, "REDIS_URL=redis://"+addr,
-		"PATH="+filepath.Join(o.tools, "tools/bin")+":"+os.Getenv("PATH"),
-		"GEM_PATH="+filepath.Join(o.tools, "debian/usr/share/rubygems-integration/all"))
+		"PATH="+filepath.Join(o.toolsDir, "tools/bin")+":"+os.Getenv("PATH"),
+		"GEM_PATH="+filepath.Join(o.toolsDir, "debian/usr/share/rubygems-integration/all"))
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	return cmd, cmd.Start()
 }
@@ -215,7 +215,7 @@ func startClient(o options, addr, log string, command []string) (*exec.Cmd, erro
 func killGroup(cmd *exec.Cmd) { syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 
 // failureReason returns the first line of output that starts with "FAIL", or else the last line.
-func (r result) why() string {
+func (r result) failureReason() string {
 	lines := strings.Split(strings.TrimSpace(r.Output), "\n")
 	for _, line := range lines {
 		if strings.HasPrefix(line, "FAIL") {

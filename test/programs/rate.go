@@ -49,7 +49,7 @@ func (q *queue) rate(ctx context.Context, o options, addr string, underLoad func
 		defer cmd.Wait()
 		defer killGroup(cmd)
 	}
-	if err := wait(ctx, q.name, q.works); err != nil {
+	if err := wait(ctx, q.name, q.checkStarted); err != nil {
 		return 0, err
 	}
 	if err := underLoad(); err != nil {
@@ -60,11 +60,11 @@ func (q *queue) rate(ctx context.Context, o options, addr string, underLoad func
 	if err != nil {
 		return 0, err
 	}
-	began := time.Now()
+	start := time.Now()
 	time.Sleep(o.rate)
 	after, err := os.ReadFile(filepath.Join(q.dir, "ran"))
 	if err != nil {
 		return 0, err
 	}
-	return float64(bytes.Count(after[len(before):], []byte("\n"))) / time.Since(began).Seconds(), nil
+	return float64(bytes.Count(after[len(before):], []byte("\n"))) / time.Since(start).Seconds(), nil
 }

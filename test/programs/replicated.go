@@ -30,10 +30,10 @@ type serverGroup struct {
 	cluster *clustertest.Cluster // nil for Redis
 	daemons []*clustertest.Daemon
 
-	leader func(context.Context) string // the leader's address, or "" if unknown
-	target func() string                // the address for new client connections
-	spared *node                        // if not nil, this node is never killed
-	calm   bool                         // wait for the Redis replica to resync between kills
+	leader        func(context.Context) string // the leader's address, or "" if unknown
+	target        func() string                // the address for new client connections
+	spared        *node                        // if not nil, this node is never killed
+	waitForResync bool                         // wait for the Redis replica to resync between kills
 
 	down atomic.Pointer[node] // nil while all nodes are running
 }
@@ -92,7 +92,7 @@ func startVegaDB(ctx context.Context, o options, dir string) (*serverGroup, erro
 		}
 		return leader.Addr
 	}
-	g.target = func() string { return g.running().addr }
+	g.target = func() string { return g.randomLiveNode().addr }
 	return g, err
 }
 
@@ -134,7 +134,7 @@ func newRouter(o options, c *clustertest.Cluster, dir string) (*clustertest.Daem
 		return nil, err
 	}
 	router.Command = []string{
-		filepath.Join(o.tools, "vega-router"), "--addr", router.Addr, "--admin-addr", "", "--cluster",
+		filepath.Join(o.toolsDir, "vega-router"), "--addr", router.Addr, "--admin-addr", "", "--cluster",
 		strings.Join(c.Addrs()[:min(3, o.nodes)], ","),
 	}
 	return router, nil
@@ -171,9 +171,9 @@ func startRedis(ctx context.Context, o options, dir string) (*serverGroup, error
 			return g, err
 		}
 	}
-	watch := redis.NewSentinelClient(&redis.Options{Addr: sentinel.Addr})
+	sentinelClient := redis.NewSentinelClient(&redis.Options{Addr: sentinel.Addr})
 	g.leader = func(ctx context.Context) string {
-		addr, err := watch.GetMasterAddrByName(ctx, "queue").Result()
+		addr, err := sentinelClient.GetMasterAddrByName(ctx, "queue").Result()
 		if err != nil {
 			return ""
 		}
@@ -189,12 +189,12 @@ func startRedis(ctx context.Context, o options, dir string) (*serverGroup, error
 func startRedisCalm(ctx context.Context, o options, dir string) (*serverGroup, error) {
 	g, err := startRedis(ctx, o, dir)
 	g.name += ", rare failures"
-	g.calm = true
+	g.waitForResync = true
 	return g, err
 }
 
 // checkReplicaOnline returns an error until the Redis master reports a fully synchronized replica.
-func (g *serverGroup) hasReplica(ctx context.Context) error {
+func (g *serverGroup) checkReplicaOnline(ctx context.Context) error {
 	c := redis.NewClient(&redis.Options{Addr: g.leader(ctx)})
 	defer c.Close()
 	info, err := c.Info(ctx, "replication").Result()
@@ -205,7 +205,7 @@ func (g *serverGroup) hasReplica(ctx context.Context) error {
 }
 
 // randomLiveNode returns a random node that is not down.
-func (g *serverGroup) running() *node {
+func (g *serverGroup) randomLiveNode() *node {
 	for {
 		if n := g.nodes[rand.IntN(len(g.nodes))]; n != g.down.Load() {
 			return n
@@ -223,35 +223,35 @@ const (
 // killRepeatedly kills one node at a time with SIGKILL and restarts it, until ctx is done. Two out
 // of three kills target the leader. It returns the number of kills and how many of them hit the
 // leader. All nodes are running when it returns successfully.
-func (g *serverGroup) killRepeatedly(ctx context.Context, log io.Writer) (kills, leaders int, err error) {
+func (g *serverGroup) killRepeatedly(ctx context.Context, log io.Writer) (kills, leaderKills int, err error) {
 	for ctx.Err() == nil {
 		leader := g.leader(ctx)
-		victim := g.running()
+		victim := g.randomLiveNode()
 		if i := slices.IndexFunc(g.nodes, func(n *node) bool { return n.addr == leader }); i >= 0 && kills%3 < 2 {
 			victim = g.nodes[i]
 		}
 		for victim == g.spared {
-			victim = g.running()
+			victim = g.randomLiveNode()
 		}
 		if victim.addr == leader {
-			leaders++
+			leaderKills++
 		}
 		kills++
 		g.down.Store(victim)
 		fmt.Fprintf(log, "%s kill %s, leader %s\n", time.Now().UTC().Format(time.StampMilli), victim.addr, leader)
 		victim.Kill()
 		time.Sleep(downTime)
-		if err := startAgain(victim); err != nil {
-			return kills, leaders, err
+		if err := restartServer(victim); err != nil {
+			return kills, leaderKills, err
 		}
 		g.down.Store(nil)
-		if g.calm {
+		if g.waitForResync {
 			ctx := context.WithoutCancel(ctx)
-			if err := wait(ctx, g.name, func() error { return g.hasReplica(ctx) }); err != nil {
-				return kills, leaders, err
+			if err := wait(ctx, g.name, func() error { return g.checkReplicaOnline(ctx) }); err != nil {
+				return kills, leaderKills, err
 			}
 		}
 		timeutil.Sleep(ctx, upTime)
 	}
-	return kills, leaders, nil
+	return kills, leaderKills, nil
 }

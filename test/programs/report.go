@@ -17,16 +17,16 @@ import (
 func (p *program) print() {
 	fmt.Printf("%-22s %-12s", p.Name, p.Version)
 	for _, r := range p.Results {
-		word := "pass"
+		status := "pass"
 		if !r.Pass {
-			word = "FAIL"
+			status = "FAIL"
 		}
-		fmt.Printf("  %s: %s %4.1f s", r.Server, word, r.Seconds)
+		fmt.Printf("  %s: %s %4.1f s", r.Server, status, r.Seconds)
 	}
 	fmt.Println()
 	for _, r := range p.Results {
 		if !r.Pass {
-			fmt.Printf("    %s: %s\n", r.Server, r.why())
+			fmt.Printf("    %s: %s\n", r.Server, r.failureReason())
 		}
 	}
 }
@@ -51,9 +51,9 @@ func printTotals(programs []program, servers []*server) {
 
 // The recorded results are a table in RESULTS.md, between these two markers.
 const (
-	docs  = "RESULTS.md"
-	begin = "<!-- programs:begin, written by make programs ARGS=--update-docs -->\n"
-	end   = "<!-- programs:end -->"
+	resultsFile = "RESULTS.md"
+	beginMarker = "<!-- programs:begin, written by make programs ARGS=--update-docs -->\n"
+	endMarker   = "<!-- programs:end -->"
 )
 
 // failureMark returns the text that marks a program's row when it fails on a server.
@@ -68,14 +68,14 @@ func passedBefore(record []byte, program, server string) bool {
 
 // writeRecord replaces the table in RESULTS.md.
 func writeRecord(programs []program, version string) error {
-	text, err := os.ReadFile(docs)
+	text, err := os.ReadFile(resultsFile)
 	if err != nil {
 		return err
 	}
-	before, rest, ok := strings.Cut(string(text), begin)
-	_, after, ok2 := strings.Cut(rest, end)
+	before, rest, ok := strings.Cut(string(text), beginMarker)
+	_, after, ok2 := strings.Cut(rest, endMarker)
 	if !ok || !ok2 {
-		return fmt.Errorf("%s is missing the markers for the table: %s%s", docs, begin, end)
+		return fmt.Errorf("%s is missing the markers for the table: %s%s", resultsFile, beginMarker, endMarker)
 	}
 	var table strings.Builder
 	fmt.Fprintf(&table,
@@ -91,5 +91,5 @@ func writeRecord(programs []program, version string) error {
 		}
 		fmt.Fprintf(&table, "| %s | %s | %s |\n", p.Name, p.Version, checks)
 	}
-	return os.WriteFile(docs, []byte(before+begin+table.String()+end+after), 0o644)
+	return os.WriteFile(resultsFile, []byte(before+beginMarker+table.String()+endMarker+after), 0o644)
 }

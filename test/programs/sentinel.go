@@ -26,8 +26,8 @@ const goSentinel = "go-sentinel"
 
 // A sentinelTrial is an event that happens to the master while all clients are writing.
 type sentinelTrial struct {
-	name  string
-	cause func(ctx context.Context, master *clustertest.Node) error
+	name    string
+	trigger func(ctx context.Context, master *clustertest.Node) error
 	// planned is set for planned events, during which no write may be applied twice.
 	planned bool
 	// masterLast puts the master's own sentinel last in the clients' list. Otherwise it comes
@@ -43,7 +43,7 @@ func runSentinelClients(ctx context.Context, o options) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, c.Close()) }()
-	transfer := func(ctx context.Context, _ *clustertest.Node) error { return leadInTurn(ctx, c) }
+	transfer := func(ctx context.Context, _ *clustertest.Node) error { return rotateLeader(ctx, c) }
 	stop := func(ctx context.Context, n *clustertest.Node) error { return n.Terminate(ctx) }
 	freeze := func(_ context.Context, n *clustertest.Node) error { return n.Pause() }
 	kill := func(_ context.Context, n *clustertest.Node) error {
@@ -52,12 +52,12 @@ func runSentinelClients(ctx context.Context, o options) (err error) {
 	}
 	ran := 0
 	for _, trial := range []sentinelTrial{
-		{name: "leader transfers", cause: transfer, planned: true},
-		{name: "graceful shutdown", cause: stop, planned: true, masterLast: true},
-		{name: "graceful shutdown of the first sentinel", cause: stop, planned: true},
-		{name: "kill", cause: kill},
-		{name: "freeze", cause: freeze, masterLast: true},
-		{name: "freeze of the first sentinel", cause: freeze},
+		{name: "leader transfers", trigger: transfer, planned: true},
+		{name: "graceful shutdown", trigger: stop, planned: true, masterLast: true},
+		{name: "graceful shutdown of the first sentinel", trigger: stop, planned: true},
+		{name: "kill", trigger: kill},
+		{name: "freeze", trigger: freeze, masterLast: true},
+		{name: "freeze of the first sentinel", trigger: freeze},
 	} {
 		if len(o.names) > 0 && !slices.Contains(o.names, trial.name) {
 			continue
@@ -75,7 +75,7 @@ func runSentinelClients(ctx context.Context, o options) (err error) {
 }
 
 // rotateLeader makes each node the leader of the first partition, twice.
-func leadInTurn(ctx context.Context, c *clustertest.Cluster) error {
+func rotateLeader(ctx context.Context, c *clustertest.Cluster) error {
 	for _, n := range slices.Repeat(c.Nodes(), 2) {
 		id, err := n.ID()
 		if err != nil {
@@ -110,7 +110,7 @@ func findMaster(ctx context.Context, c *clustertest.Cluster) (master *clustertes
 // run starts the writers, applies the trial's event to the master, waits for the writers to resume,
 // and checks their lists on a surviving node. It then restarts the old master.
 func (t sentinelTrial) run(ctx context.Context, o options, c *clustertest.Cluster) error {
-	ctx, cancel := context.WithTimeout(ctx, o.limit)
+	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
 	if err := c.WaitSettled(ctx); err != nil {
 		return err
@@ -135,7 +135,7 @@ func (t sentinelTrial) run(ctx context.Context, o options, c *clustertest.Cluste
 	if err := awaitWrites(ctx, writers); err != nil {
 		return err
 	}
-	if err := t.cause(ctx, master); err != nil {
+	if err := t.trigger(ctx, master); err != nil {
 		return err
 	}
 	err = awaitWrites(ctx, writers)
@@ -146,7 +146,7 @@ func (t sentinelTrial) run(ctx context.Context, o options, c *clustertest.Cluste
 	}
 	stopWriters()
 	master.Kill()
-	return errors.Join(err, startAgain(master))
+	return errors.Join(err, restartServer(master))
 }
 
 // A sentinelWriter is a client process that pushes 1, 2, 3 and so on to a list, and prints "ok N"
@@ -195,7 +195,7 @@ func startSentinelWriters(o options, trial string, sentinels []string) (all []se
 	return all, stop, nil
 }
 
-var acknowledgement = regexp.MustCompile(`(?m)^ok (\d+)\n`)
+var ackLine = regexp.MustCompile(`(?m)^ok (\d+)\n`)
 
 // output returns the acknowledged numbers and the remainder of the writer's log.
 func (w sentinelWriter) output() (acknowledged []string, rest string) {
@@ -203,10 +203,10 @@ func (w sentinelWriter) output() (acknowledged []string, rest string) {
 	if err != nil {
 		return nil, err.Error()
 	}
-	for _, match := range acknowledgement.FindAllSubmatch(text, -1) {
+	for _, match := range ackLine.FindAllSubmatch(text, -1) {
 		acknowledged = append(acknowledged, string(match[1]))
 	}
-	return acknowledged, string(acknowledgement.ReplaceAll(text, nil))
+	return acknowledged, string(ackLine.ReplaceAll(text, nil))
 }
 
 // awaitWrites waits until each client has completed more new writes than it could have had in

@@ -41,7 +41,7 @@ func connect(name, addr string) *server {
 
 // open starts nodes with the server's default settings.
 func (o options) open(ctx context.Context, c clustertest.Options) (*clustertest.Cluster, error) {
-	c.Server = filepath.Join(o.tools, "vega-server")
+	c.Server = filepath.Join(o.toolsDir, "vega-server")
 	c.ServerDefaults = true
 	return clustertest.Open(ctx, c)
 }
@@ -60,9 +60,9 @@ func withServers(ctx context.Context, o options, use func(...*server) error) (er
 	for _, kind := range []clustertest.Options{
 		{Standalone: true}, {Partitions: o.partitions, Nodes: o.nodes},
 	} {
-		c, failed := o.open(ctx, kind)
-		if failed != nil {
-			return failed
+		c, openErr := o.open(ctx, kind)
+		if openErr != nil {
+			return openErr
 		}
 		defer func() { err = errors.Join(err, c.Close()) }()
 		all = append(all, c)
@@ -110,14 +110,14 @@ func (s *server) killLeader(ctx context.Context) (restart func() error, err erro
 	if err != nil {
 		return nil, err
 	}
-	other := s.cluster.Others(leader)[0]
-	s.addr = other.Addr
-	s.redisCluster = other.RedisCluster
-	s.client = redis.NewClient(&redis.Options{Addr: other.Addr})
+	survivor := s.cluster.Others(leader)[0]
+	s.addr = survivor.Addr
+	s.redisCluster = survivor.RedisCluster
+	s.client = redis.NewClient(&redis.Options{Addr: survivor.Addr})
 	ctx, cancel := context.WithCancel(ctx)
-	ended := make(chan struct{})
+	done := make(chan struct{})
 	go func() {
-		defer close(ended)
+		defer close(done)
 		for ctx.Err() == nil {
 			if keys, err := s.client.DBSize(ctx).Result(); err == nil && keys > 0 {
 				leader.Kill()
@@ -128,11 +128,11 @@ func (s *server) killLeader(ctx context.Context) (restart func() error, err erro
 	}()
 	return func() error {
 		cancel()
-		<-ended
+		<-done
 		if leader.Running() {
 			return nil
 		}
-		return startAgain(leader)
+		return restartServer(leader)
 	}, nil
 }
 
@@ -148,7 +148,7 @@ func wait(ctx context.Context, what string, ready func() error) error {
 
 // restartServer restarts a killed server. It uses its own context, so that it still works after the
 // caller's context has expired.
-func startAgain(p clustertest.Process) error {
+func restartServer(p clustertest.Process) error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	return p.Start(ctx)

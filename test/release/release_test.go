@@ -36,14 +36,14 @@ func TestRelease_IsReproducibleInstallsAndRuns(t *testing.T) {
 		t.Errorf("release notes = %q, want exactly one section of the changelog", notes)
 	}
 
-	archive := command(t, "tar", "--list", "--file", single(t, "*.tar.gz")) + "\n"
+	archive := command(t, "tar", "--list", "--file", globOne(t, "*.tar.gz")) + "\n"
 	for _, file := range []string{"docs/operations.md", "packaging/vega-router.service", "packaging/vega-router.toml"} {
 		if !strings.Contains(archive, "/"+file+"\n") {
 			t.Errorf("the archive is missing %s", file)
 		}
 	}
 
-	chart := command(t, "tar", "--extract", "--to-stdout", "--file", single(t, "*.tgz"),
+	chart := command(t, "tar", "--extract", "--to-stdout", "--file", globOne(t, "*.tgz"),
 		"vegadb/Chart.yaml", "vegadb/values.yaml", "vegadb/templates/statefulset.yaml")
 	if !strings.Contains(chart, "appVersion: "+version.Release) {
 		t.Errorf("the Helm chart does not contain appVersion %s", version.Release)
@@ -59,13 +59,13 @@ func TestRelease_IsReproducibleInstallsAndRuns(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(root, "var/lib/dpkg/status"), nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	command(t, "dpkg", "--root="+root, "--install", single(t, "*.deb"))
+	command(t, "dpkg", "--root="+root, "--install", globOne(t, "*.deb"))
 	for _, program := range []string{"server", "client", "router"} {
 		if got := command(t, filepath.Join(root, "usr/bin/vega-"+program), "version"); !strings.HasPrefix(got, "vega-"+program+" "+want+" (") {
 			t.Errorf("vega-%s version printed %q, want version %s", program, got, want)
 		}
 		var list struct{ Components []any }
-		text, err := os.ReadFile(single(t, "vega-"+program+"_*.cdx.json"))
+		text, err := os.ReadFile(globOne(t, "vega-"+program+"_*.cdx.json"))
 		if err == nil {
 			err = json.Unmarshal(text, &list)
 		}
@@ -76,7 +76,7 @@ func TestRelease_IsReproducibleInstallsAndRuns(t *testing.T) {
 	}
 	for _, example := range []string{"vega-server-cluster.conf", "vega-router.toml", "monitoring/prometheus.yml", "monitoring/vegadb-rules.yml",
 		"docs/configuration.md"} {
-		single(t, filepath.Join(root, "usr/share/doc/vegadb", example))
+		globOne(t, filepath.Join(root, "usr/share/doc/vegadb", example))
 	}
 	command(t, "dpkg", "--root="+root, "--purge", "vegadb")
 	filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
@@ -99,7 +99,7 @@ func TestRelease_FailsForADevelopmentVersion(t *testing.T) {
 
 // globOne returns the only file that matches pattern, and fails the test unless there is exactly
 // one.
-func single(t *testing.T, pattern string) string {
+func globOne(t *testing.T, pattern string) string {
 	t.Helper()
 	files, err := filepath.Glob(pattern)
 	if err != nil || len(files) != 1 {

@@ -20,10 +20,10 @@ import (
 // A reply is represented as nil, an int64, a string, a []any, or one of the following types. Simple
 // strings and bulk strings are not distinguished.
 type (
-	failure string
-	double  string
-	set     []any
-	mapping []any // name-value pairs, in any order
+	errorReply string
+	double     string
+	set        []any
+	mapping    []any // name-value pairs, in any order
 )
 
 // fromJSON converts a recorded reply or argument.
@@ -44,7 +44,7 @@ func fromJSON(x any) any {
 			case "status":
 				return text
 			case "error":
-				return failure(text)
+				return errorReply(text)
 			case "double":
 				return double(text)
 			case "set":
@@ -67,7 +67,7 @@ func fromRESP(v resp.Value) any {
 	case ':':
 		return v.N
 	case '-':
-		return failure(v.Bulk)
+		return errorReply(v.Bulk)
 	case ',':
 		return double(v.Bulk)
 	case '*':
@@ -137,12 +137,12 @@ func (s *scenario) normalize(reply any) any {
 	case name == "FT.HYBRID":
 		return rewritePairs(reply, func(name, value any) (any, bool) {
 			if rows, ok := value.([]any); ok {
-				value = convertAll(rows, s.fields)
+				value = convertAll(rows, s.normalizeFields)
 			}
 			return value, name != "execution_time"
 		})
 	case isArray:
-		return s.rows(array)
+		return s.normalizeRows(array)
 	}
 	return reply
 }
@@ -151,25 +151,25 @@ func (s *scenario) normalize(reply any) any {
 // that starts with the total count, and in RESP3 it is a map.
 func (s *scenario) normalizeResults(reply any) any {
 	if array, ok := reply.([]any); ok && len(array) > 0 {
-		rows := convertAll(array[1:], s.fields)
+		rows := convertAll(array[1:], s.normalizeFields)
 		if s.command[0] == "FT.SEARCH" {
 			rows = chunks(rows, s.elementsPerDocument())
 		}
-		return []any{s.total(array[0]), s.rows(rows)}
+		return []any{s.normalizeTotal(array[0]), s.normalizeRows(rows)}
 	}
 	return rewritePairs(reply, func(name, value any) (any, bool) {
 		if rows, ok := value.([]any); ok && name == "results" {
-			value = s.rows(convertAll(rows, func(row any) any {
+			value = s.normalizeRows(convertAll(rows, func(row any) any {
 				return rewritePairs(row, func(name, value any) (any, bool) {
 					if name == "extra_attributes" {
-						value = s.fields(value)
+						value = s.normalizeFields(value)
 					}
 					return value, true
 				})
 			}))
 		}
 		if name == "total_results" {
-			value = s.total(value)
+			value = s.normalizeTotal(value)
 		}
 		return value, true
 	})
@@ -192,7 +192,7 @@ func (s *scenario) elementsPerDocument() int {
 }
 
 // normalizeTotal returns count, or nil if the scenario ignores the total.
-func (s *scenario) total(count any) any {
+func (s *scenario) normalizeTotal(count any) any {
 	if s.Total == "any" {
 		return nil
 	}
@@ -200,7 +200,7 @@ func (s *scenario) total(count any) any {
 }
 
 // normalizeRows converts rows to a set if the scenario ignores their order.
-func (s *scenario) rows(rows []any) any {
+func (s *scenario) normalizeRows(rows []any) any {
 	if s.Order == "any" {
 		return set(rows)
 	}
@@ -209,7 +209,7 @@ func (s *scenario) rows(rows []any) any {
 
 // normalizeFields makes the order of a row's fields irrelevant, and also the order within list
 // values if the scenario ignores it.
-func (s *scenario) fields(row any) any {
+func (s *scenario) normalizeFields(row any) any {
 	return rewritePairs(row, func(_, value any) (any, bool) {
 		if list, ok := value.([]any); ok && s.Lists == "any" {
 			value = set(list)
@@ -222,8 +222,8 @@ func (s *scenario) fields(row any) any {
 // compared: any error other than "unknown command" is accepted if it contains s.Match.
 func (s *scenario) equal(want, got any) bool {
 	switch want := want.(type) {
-	case failure:
-		got, ok := got.(failure)
+	case errorReply:
+		got, ok := got.(errorReply)
 		text := strings.ToLower(string(got))
 		return ok && !strings.Contains(text, "unknown command") && strings.Contains(text, strings.ToLower(s.Match))
 	case []any:
@@ -246,15 +246,15 @@ func (s *scenario) equal(want, got any) bool {
 }
 
 func (s *scenario) equalInAnyOrder(want, got []any) bool {
-	left := slices.Clone(got)
+	unmatched := slices.Clone(got)
 	for _, item := range want {
-		i := slices.IndexFunc(left, func(other any) bool { return s.equal(item, other) })
+		i := slices.IndexFunc(unmatched, func(other any) bool { return s.equal(item, other) })
 		if i < 0 {
 			return false
 		}
-		left = slices.Delete(left, i, i+1)
+		unmatched = slices.Delete(unmatched, i, i+1)
 	}
-	return len(left) == 0
+	return len(unmatched) == 0
 }
 
 // isClose reports whether a and b are identical, or are numbers within the given relative

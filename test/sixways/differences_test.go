@@ -17,7 +17,7 @@ type difference struct {
 	plain, got outcome
 	// invalidatedEarly contains the keys that this way has already invalidated but the plain way
 	// has not. It is shared by the differences of one run.
-	early map[string]bool
+	invalidatedEarly map[string]bool
 }
 
 // A rule describes a class of differences that the test accepts.
@@ -27,7 +27,7 @@ type rule struct {
 }
 
 // redisRules lists the differences that also occur in Redis 8.8.
-var inRedis = []rule{
+var redisRules = []rule{
 	{"Lua has its own errors for unknown commands and wrong numbers of arguments", func(d difference) bool {
 		return d.way == lua && d.aspect == reply && rejectedByServer.MatchString(d.plain[reply]) &&
 			rejectedInLua.MatchString(d.got[reply])
@@ -39,24 +39,24 @@ var inRedis = []rule{
 
 // nativeRule covers client tracking, the only feature that VegaDB's native protocol does not
 // support.
-var inNative = rule{"native clients have no CLIENT TRACKING", func(d difference) bool {
+var nativeRule = rule{"native clients have no CLIENT TRACKING", func(d difference) bool {
 	return d.way == native && d.aspect == trackedKeys
 }}
 
 // clusterRule covers a side effect of delivering the invalidation for a client's own write together
 // with the reply: the key may be invalidated even if the write left it unchanged. Because a key is
 // invalidated only once per read, its next real change then causes no invalidation.
-var inCluster = rule{"in a cluster, a write may invalidate a key that it names and leaves unchanged", func(d difference) bool {
+var clusterRule = rule{"in a cluster, a write may invalidate a key that it names and leaves unchanged", func(d difference) bool {
 	if d.way != proxy || d.aspect != trackedKeys {
 		return false
 	}
 	want := keysIn(d.plain[trackedKeys])
 	got := keysIn(d.got[trackedKeys])
 	for _, key := range want {
-		if !slices.Contains(got, key) && !d.early[key] {
+		if !slices.Contains(got, key) && !d.invalidatedEarly[key] {
 			return false
 		}
-		delete(d.early, key)
+		delete(d.invalidatedEarly, key)
 	}
 	for _, key := range got {
 		if slices.Contains(want, key) {
@@ -65,14 +65,14 @@ var inCluster = rule{"in a cluster, a write may invalidate a key that it names a
 		if !slices.Contains(d.args[1:], key) {
 			return false
 		}
-		d.early[key] = true
+		d.invalidatedEarly[key] = true
 	}
 	return true
 }}
 
 // idleTimeRule covers OBJECT IDLETIME, the only reply that does not follow the test's stopped
 // clock. See decision 0140.
-var ofIdleTime = rule{"idle time follows the real clock, and a cluster needs a setting for it", func(d difference) bool {
+var idleTimeRule = rule{"idle time follows the real clock, and a cluster needs a setting for it", func(d difference) bool {
 	asks := strings.HasPrefix(strings.Join(d.args, " "), "OBJECT IDLETIME ")
 	return asks && d.aspect == reply && idleReply.MatchString(d.plain[reply]) && idleReply.MatchString(d.got[reply])
 }}
@@ -87,9 +87,9 @@ func keysIn(list string) []string {
 // rules returns the rules that apply to the server under test.
 func rules() []rule {
 	if *redisServer != "" {
-		return inRedis
+		return redisRules
 	}
-	return append(slices.Clone(inRedis), inNative, inCluster, ofIdleTime)
+	return append(slices.Clone(redisRules), nativeRule, clusterRule, idleTimeRule)
 }
 
 // explain returns the name of the first rule that accepts a difference, or "".

@@ -74,10 +74,10 @@ func (o *observer) expectOK(conn *resptest.Client, line string) {
 
 // collect returns the effects observed since the previous call.
 func (o *observer) collect() outcome {
-	count := [][]string{{"INFO", "stats", "commandstats"}, {"CONFIG", "RESETSTAT"}}
-	info := o.control.Pipeline(append(count, []string{"SET", marker, "1"}))[0]
+	statsCommands := [][]string{{"INFO", "stats", "commandstats"}, {"CONFIG", "RESETSTAT"}}
+	info := o.control.Pipeline(append(statsCommands, []string{"SET", marker, "1"}))[0]
 	if o.proxy != nil {
-		info += o.proxy.Pipeline(count)[0]
+		info += o.proxy.Pipeline(statsCommands)[0]
 	}
 	published, invalidated := o.readPushes(o.listener, true)
 	_, tracked := o.readPushes(o.redirect, false)
@@ -144,10 +144,10 @@ func counters(info string) string {
 }
 
 // joinLookups takes a result of counters and replaces the hits and misses with their sum.
-func joinLookups(counted string) string {
+func joinLookups(stats string) string {
 	var calls []string
 	lookups := 0
-	for _, field := range strings.Fields(counted) {
+	for _, field := range strings.Fields(stats) {
 		name, value, _ := strings.Cut(field, "=")
 		if !strings.HasPrefix(name, "keyspace_") {
 			calls = append(calls, field)

@@ -17,7 +17,7 @@ import (
 func TestCommands_ReplyTheSameWithTwelvePartitions(t *testing.T) {
 	steps := readSteps(t)
 	now := time.Now().Truncate(time.Second).Round(0)
-	for _, w := range []way{plain, multi, besideScript, lua, native} {
+	for _, w := range []way{plain, multi, multiWithScript, lua, native} {
 		t.Run(string(w), func(t *testing.T) {
 			t.Parallel()
 			want := replies(t, w, startServer(t, w, now), steps)

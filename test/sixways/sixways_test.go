@@ -24,17 +24,17 @@ var conformanceFiles = []string{
 // A step is one line of a conformance file, which is a script of Redis commands. It either runs a
 // command or advances the clock.
 type step struct {
-	place   string // file and line
+	pos     string // file and line
 	first   bool   // first step of its file, which starts with no data
 	args    []string
 	advance time.Duration // if args is nil, advance the clock by this much
 	// clockAdvanced is set once the file has advanced the clock. From then on, a background sweep
 	// may remove expired keys at any time, so events and invalidations are not compared.
-	late bool
+	clockAdvanced bool
 	// fieldsMayExpire is set if clockAdvanced is set and the file makes hash fields expire. A hash
 	// whose fields have all expired counts as a hit until the sweep removes it, and as a miss
 	// afterward.
-	lateFields bool
+	fieldsMayExpire bool
 }
 
 // expiresFields matches the commands that may set an expiration time on a hash field.
@@ -109,27 +109,27 @@ func sortRandomReply(args []string, text string) string {
 // compare reports the differences that no rule explains. It records in used the rules that
 // explained a difference.
 func compare(t *testing.T, w way, a aspect, steps []step, want, got []outcome, used map[string]bool) {
-	const mostShown = 10
+	const maxShown = 10
 	n := 0
 	early := map[string]bool{}
 	for i, st := range steps {
-		if want[i][a] == got[i][a] || (st.late && a != reply && a != statistics) {
+		if want[i][a] == got[i][a] || (st.clockAdvanced && a != reply && a != statistics) {
 			continue
 		}
-		if st.lateFields && a == statistics && joinLookups(want[i][a]) == joinLookups(got[i][a]) {
+		if st.fieldsMayExpire && a == statistics && joinLookups(want[i][a]) == joinLookups(got[i][a]) {
 			continue
 		}
-		d := difference{way: w, aspect: a, args: st.args, plain: want[i], got: got[i], early: early}
+		d := difference{way: w, aspect: a, args: st.args, plain: want[i], got: got[i], invalidatedEarly: early}
 		if name := explain(d); name != "" {
 			used[name] = true
 			continue
 		}
 		n++
-		if n <= mostShown || testing.Verbose() {
-			t.Errorf("%s: %.100q: %s\n\tplain: %.200q\n\t%s: %.200q", st.place, st.args, a, want[i][a], w, got[i][a])
+		if n <= maxShown || testing.Verbose() {
+			t.Errorf("%s: %.100q: %s\n\tplain: %.200q\n\t%s: %.200q", st.pos, st.args, a, want[i][a], w, got[i][a])
 		}
 	}
-	if n > mostShown {
+	if n > maxShown {
 		t.Errorf("%s, %s: %d differences in total (use -v to see them all)", w, a, n)
 	}
 }
@@ -157,11 +157,11 @@ func readFile(t *testing.T, path string) (steps []step) {
 		t.Fatal(err)
 	}
 	inRun := false
-	late := false
-	fields := expiresFields.Match(text)
+	clockAdvanced := false
+	hasFieldExpiry := expiresFields.Match(text)
 	for i, line := range strings.Split(string(text), "\n") {
-		st := step{place: fmt.Sprint(filepath.Base(path), ":", i+1), first: len(steps) == 0, late: late}
-		st.lateFields = late && fields
+		st := step{pos: fmt.Sprint(filepath.Base(path), ":", i+1), first: len(steps) == 0, clockAdvanced: clockAdvanced}
+		st.fieldsMayExpire = clockAdvanced && hasFieldExpiry
 		duration, advances := strings.CutPrefix(line, "advance ")
 		switch {
 		case line == "run" || line == "----":
@@ -171,12 +171,12 @@ func readFile(t *testing.T, path string) (steps []step) {
 			st.args, err = split(line)
 		case advances:
 			st.advance, err = time.ParseDuration(duration)
-			late = true
+			clockAdvanced = true
 		default:
 			continue
 		}
 		if err != nil {
-			t.Fatalf("%s: cannot parse the line: %v", st.place, err)
+			t.Fatalf("%s: cannot parse the line: %v", st.pos, err)
 		}
 		steps = append(steps, st)
 	}

@@ -29,19 +29,19 @@ var redisServer = flag.String("redis-server", "", "path to a redis-server binary
 type way string
 
 const (
-	plain        way = "plain"
-	multi        way = "MULTI"
-	besideScript way = "MULTI beside a script"
-	lua          way = "Lua"
-	native       way = "native"
-	proxy        way = "client port"
+	plain           way = "plain"
+	multi           way = "MULTI"
+	multiWithScript way = "MULTI beside a script"
+	lua             way = "Lua"
+	native          way = "native"
+	proxy           way = "client port"
 )
 
 func ways() []way {
 	if *redisServer != "" {
-		return []way{plain, multi, besideScript, lua}
+		return []way{plain, multi, multiWithScript, lua}
 	}
-	return []way{plain, multi, besideScript, lua, native, proxy}
+	return []way{plain, multi, multiWithScript, lua, native, proxy}
 }
 
 // A server is a node, a cluster or a real Redis that is dedicated to one way.
@@ -110,7 +110,7 @@ func sender(t *testing.T, w way, s server, conn *resptest.Client) func(args []st
 	switch w {
 	case multi:
 		return func(args []string) string { return transact(conn, args) }
-	case besideScript:
+	case multiWithScript:
 		return func(args []string) string { return transact(conn, args, []string{"EVAL", "return 1", "0"}) }
 	case lua:
 		return func(args []string) string {

@@ -28,7 +28,7 @@ import (
 	"github.com/prakashpandey/vegadb/vegadbtest"
 )
 
-const place = "s3://bucket/archive"
+const archiveURL = "s3://bucket/archive"
 
 var errDown = errors.New("the store is down")
 
@@ -37,7 +37,7 @@ var errDown = errors.New("the store is down")
 //
 // For each partition, the archive contains base snapshots (".base" and ".snap" objects) and the log
 // records that follow them (".records" objects).
-type world struct {
+type archiveEnv struct {
 	*testing.T
 	dir backup.Folder // direct access to the store, without faults
 	// fault is called before each List and Put by a node, and fails the request if it returns an
@@ -47,17 +47,17 @@ type world struct {
 	timeline string // timeline to read; empty if there is only one
 }
 
-func newWorld(t *testing.T) *world {
-	w := &world{T: t, dir: backup.Local(vfs.NewMem(), "/archive")}
+func newArchiveEnv(t *testing.T) *archiveEnv {
+	w := &archiveEnv{T: t, dir: backup.Local(vfs.NewMem(), "/archive")}
 	w.heal()
 	return w
 }
 
-func (w *world) inject(fault func(path string) error) { w.fault.Store(&fault) }
-func (w *world) heal()                                { w.inject(func(string) error { return nil }) }
+func (w *archiveEnv) inject(fault func(path string) error) { w.fault.Store(&fault) }
+func (w *archiveEnv) heal()                                { w.inject(func(string) error { return nil }) }
 
 // failPaths makes every request whose path contains part fail. An empty part matches all requests.
-func (w *world) failPaths(part string) {
+func (w *archiveEnv) failPaths(part string) {
 	w.inject(func(path string) error {
 		if strings.Contains(path, part) {
 			return errDown
@@ -67,21 +67,21 @@ func (w *world) failPaths(part string) {
 }
 
 // faultyFolder is a backup.Folder that calls the fixture's fault hook before listing or writing.
-type faulty struct {
+type faultyFolder struct {
 	backup.Folder
-	w *world
+	w *archiveEnv
 }
 
-func (f faulty) Sub(name string) backup.Folder { return faulty{f.Folder.Sub(name), f.w} }
+func (f faultyFolder) Sub(name string) backup.Folder { return faultyFolder{f.Folder.Sub(name), f.w} }
 
-func (f faulty) List() ([]string, error) {
+func (f faultyFolder) List() ([]string, error) {
 	if err := (*f.w.fault.Load())(f.String()); err != nil {
 		return nil, err
 	}
 	return f.Folder.List()
 }
 
-func (f faulty) Put(name string, write func(io.Writer) error) error {
+func (f faultyFolder) Put(name string, write func(io.Writer) error) error {
 	if err := (*f.w.fault.Load())(f.Path(name)); err != nil {
 		return err
 	}
@@ -89,37 +89,37 @@ func (f faulty) Put(name string, write func(io.Writer) error) error {
 }
 
 // useStore is a node option that selects the fixture's object store and two partitions.
-func (w *world) useStore(c *vegadb.Config) {
+func (w *archiveEnv) useStore(c *vegadb.Config) {
 	c.Fsync = "never"
 	c.Partitions = 2
-	c.ObjectStore = func(context.Context, string) (backup.Folder, error) { return faulty{w.dir, w}, nil }
+	c.ObjectStore = func(context.Context, string) (backup.Folder, error) { return faultyFolder{w.dir, w}, nil }
 }
 
 // start starts a single node with two partitions, and connects to it.
-func (w *world) start(dataDir string, more ...func(*vegadb.Config)) *vegadb.Node {
+func (w *archiveEnv) start(dataDir string, options ...func(*vegadb.Config)) *vegadb.Node {
 	onDisk := func(c *vegadb.Config) { c.InMemory, c.DataDir = false, dataDir }
-	node := vegadbtest.Start(w.T, append([]func(*vegadb.Config){w.useStore, onDisk}, more...)...)
+	node := vegadbtest.Start(w.T, append([]func(*vegadb.Config){w.useStore, onDisk}, options...)...)
 	w.connect(node.Addr())
 	return node
 }
 
-func (w *world) connect(addrs ...string) { w.db = connect(w, addrs...) }
+func (w *archiveEnv) connect(addrs ...string) { w.db = connect(w, addrs...) }
 
 // trySet changes a cluster setting.
-func (w *world) trySet(key, value string) error {
+func (w *archiveEnv) trySet(key, value string) error {
 	request := wire.AdminRequest{Op: wire.AdminSettings, Key: key, Value: value}
 	_, err := w.db.Admin(w.Context(), request.Append(nil))
 	return err
 }
 
 // set changes a cluster setting, retrying until it succeeds.
-func (w *world) set(key, value string) {
+func (w *archiveEnv) set(key, value string) {
 	w.Helper()
 	suite.EventuallySucceeds(w, func() error { return w.trySet(key, value) })
 }
 
 // awaitStatus waits until the archive status satisfies cond.
-func (w *world) awaitStatus(wanted func(s *wire.ArchiveStatus) bool) {
+func (w *archiveEnv) awaitStatus(cond func(s *wire.ArchiveStatus) bool) {
 	w.Helper()
 	suite.EventuallySucceeds(w, func() error {
 		var s wire.ClusterStatus
@@ -127,36 +127,36 @@ func (w *world) awaitStatus(wanted func(s *wire.ArchiveStatus) bool) {
 		if err == nil {
 			err = json.Unmarshal(reply, &s)
 		}
-		if err == nil && (s.Archive == nil || !wanted(s.Archive)) {
+		if err == nil && (s.Archive == nil || !cond(s.Archive)) {
 			err = fmt.Errorf("unexpected archive status %+v", s.Archive)
 		}
 		return err
 	})
 }
 
-func (w *world) awaitError(text string) {
+func (w *archiveEnv) awaitError(text string) {
 	w.Helper()
 	w.awaitStatus(func(s *wire.ArchiveStatus) bool { return strings.Contains(s.Error, text) })
 }
 
-func (w *world) awaitProblem(text string) {
+func (w *archiveEnv) awaitProblem(text string) {
 	w.Helper()
 	w.awaitStatus(func(s *wire.ArchiveStatus) bool { return strings.Contains(s.Problem, text) })
 }
 
 // awaitUploads waits until the status reports that the archive contains every write made before the
 // call.
-func (w *world) awaitUploads() {
+func (w *archiveEnv) awaitUploads() {
 	w.Helper()
 	since := time.Now().Add(traffic.ClockError)
 	for {
-		asked := time.Now()
+		queriedAt := time.Now()
 		lag := time.Duration(0)
 		w.awaitStatus(func(s *wire.ArchiveStatus) bool {
 			lag = time.Duration(s.LagMs) * time.Millisecond
 			return s.Complete && s.Error == "" && s.Problem == ""
 		})
-		if asked.Add(-lag).After(since) {
+		if queriedAt.Add(-lag).After(since) {
 			return
 		}
 		if time.Since(since) > 3*time.Minute {
@@ -168,7 +168,7 @@ func (w *world) awaitUploads() {
 	}
 }
 
-func (w *world) do(args ...string) string {
+func (w *archiveEnv) do(args ...string) string {
 	w.Helper()
 	raw := make([][]byte, len(args))
 	for i := range args {
@@ -182,7 +182,7 @@ func (w *world) do(args ...string) string {
 }
 
 // tryWrite is like write but returns any error, because a cluster may be electing a leader.
-func (w *world) tryWrite(value string) error {
+func (w *archiveEnv) tryWrite(value string) error {
 	reply, err := w.db.DoRaw(w.Context(), bytes.Fields([]byte("MSET a "+value+" b "+value)), false, 2)
 	if err == nil && reply[0] == '-' {
 		err = errors.New(string(reply))
@@ -192,7 +192,7 @@ func (w *world) tryWrite(value string) error {
 
 // write sets the keys "a" and "b", which are in partitions 1 and 0, to value in one transaction. It
 // returns a time between this write and the next one.
-func (w *world) write(value string) time.Time {
+func (w *archiveEnv) write(value string) time.Time {
 	w.Helper()
 	w.do("MSET", "a", value, "b", value)
 	at := time.Now().Add(traffic.ClockError)
@@ -200,11 +200,13 @@ func (w *world) write(value string) time.Time {
 	return at
 }
 
-func (w *world) open() *archive.Reader { return must(archive.Open(w.Context(), w.dir, w.timeline)) }
+func (w *archiveEnv) open() *archive.Reader {
+	return must(archive.Open(w.Context(), w.dir, w.timeline))
+}
 
 // valuesAt restores the archive to target and returns the values of "a" and "b", formatted as "[x]
 // [y]".
-func (w *world) valuesAt(target undo.Target) (string, error) {
+func (w *archiveEnv) valuesAt(target undo.Target) (string, error) {
 	r, err := archive.Open(w.Context(), w.dir, w.timeline)
 	if err != nil {
 		return "", err
@@ -214,14 +216,14 @@ func (w *world) valuesAt(target undo.Target) (string, error) {
 }
 
 // expect checks that "a" and "b" both equal value when the archive is restored to target.
-func (w *world) expect(target undo.Target, value string) {
+func (w *archiveEnv) expect(target undo.Target, value string) {
 	w.Helper()
 	if got, err := w.valuesAt(target); err != nil || got != fmt.Sprintf("[%s] [%[1]s]", value) {
 		w.Errorf("restored values = %s, %v; want both to be %s", got, err, value)
 	}
 }
 
-func (w *world) expectError(err error, text string) {
+func (w *archiveEnv) expectError(err error, text string) {
 	w.Helper()
 	if err == nil || !strings.Contains(err.Error(), text) {
 		w.Errorf("got error %v, want one that contains %q", err, text)
@@ -229,13 +231,13 @@ func (w *world) expectError(err error, text string) {
 }
 
 // latest returns the plan for restoring the most recent state.
-func (w *world) latest() *undo.Plan {
+func (w *archiveEnv) latest() *undo.Plan {
 	return must(undo.FromArchive(w.open()).Plan(w.Context(), undo.Latest()))
 }
 
 // awaitFork waits until opening the archive fails with ErrFork, and returns the timelines listed in
 // the error, newest first.
-func (w *world) awaitFork() (timelines []string) {
+func (w *archiveEnv) awaitFork() (timelines []string) {
 	w.Helper()
 	suite.EventuallySucceeds(w, func() error {
 		_, err := archive.Open(w.Context(), w.dir, "")
@@ -261,38 +263,38 @@ func removeAll(dir backup.Folder) {
 }
 
 // problems verifies the archive and returns all problems as one error.
-func (w *world) problems() error {
+func (w *archiveEnv) problems() error {
 	problems, err := w.open().Verify(w.Context(), nil)
 	return errors.Join(append(problems, err)...)
 }
 
 // An archiveObject is an object in the archive.
-type file struct {
+type archiveObject struct {
 	dir  backup.Folder
 	name string
 }
 
 // files returns a partition's objects whose names have the given suffix, in ascending order.
-func (w *world) files(partition int, suffix string) (all []file) {
+func (w *archiveEnv) files(partition int, suffix string) (all []archiveObject) {
 	dirs := []backup.Folder{w.dir.Sub(fmt.Sprintf("p%05d", partition))}
 	for i := 0; i < len(dirs); i++ {
 		for _, name := range must(dirs[i].List()) {
 			if !strings.Contains(name, ".") {
 				dirs = append(dirs, dirs[i].Sub(name))
 			}
-			all = append(all, file{dirs[i], name})
+			all = append(all, archiveObject{dirs[i], name})
 		}
 	}
-	return slices.DeleteFunc(all, func(f file) bool { return !strings.HasSuffix(f.name, suffix) })
+	return slices.DeleteFunc(all, func(f archiveObject) bool { return !strings.HasSuffix(f.name, suffix) })
 }
 
-func (f file) read() []byte {
+func (f archiveObject) read() []byte {
 	in := must(f.dir.Open(f.name))
 	defer in.Close()
 	return must(io.ReadAll(io.NewSectionReader(in, 0, must(in.Size()))))
 }
 
-func (f file) replace(content []byte) {
+func (f archiveObject) replace(content []byte) {
 	must(0, f.dir.Put(f.name, func(out io.Writer) error {
 		_, err := out.Write(content)
 		return err

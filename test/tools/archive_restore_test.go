@@ -31,14 +31,14 @@ import (
 func TestRestore_SkipsABaseWithAPartialTransaction(t *testing.T) {
 	for name, nodes := range map[string]int{"a single node": 1, "a cluster": 2, "a node joins": 1} {
 		bubble.Run(t, name, func(t *testing.T) {
-			w := newWorld(t)
+			w := newArchiveEnv(t)
 			mode := inprocess.StandaloneIfAlone(nodes)
 			if name == "a node joins" {
 				mode = func(*vegadb.Config) {}
 			}
 			cluster := vegadbtest.StartCluster(t, nodes, w.useStore, mode)
 			w.connect(cluster.Addrs()...)
-			w.set("archive", place)
+			w.set("archive", archiveURL)
 			w.awaitUploads()
 			suite.EventuallySucceeds(w, func() error { return w.tryWrite("whole") })
 			suite.EventuallySucceeds(w, func() error {
@@ -57,7 +57,7 @@ func TestRestore_SkipsABaseWithAPartialTransaction(t *testing.T) {
 			w.set("archive-keep", "1s")
 			suite.EventuallySucceeds(w, func() error {
 				_, _ = w.db.Put(t.Context(), "{a}more", nil) // a new base requires new records
-				isNew := func(f file) bool {
+				isNew := func(f archiveObject) bool {
 					return must(strconv.ParseInt(strings.Split(f.name, "-")[3], 10, 64)) > written
 				}
 				if !slices.ContainsFunc(w.files(1, ".base"), isNew) {
@@ -75,9 +75,9 @@ func TestRestore_SkipsABaseWithAPartialTransaction(t *testing.T) {
 func TestReader_ReportsAMissingOrCorruptObject(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newArchiveEnv(t)
 		node := w.start(t.TempDir())
-		w.set("archive", place)
+		w.set("archive", archiveURL)
 		w.awaitUploads()
 		for _, value := range []string{"1", "2"} {
 			w.write(value)
@@ -86,9 +86,9 @@ func TestReader_ReportsAMissingOrCorruptObject(t *testing.T) {
 		vegadbtest.Stop(t, node)
 		objects := w.files(1, ".records")
 		newest := objects[len(objects)-1]
-		named := must(w.dir.Sub("progress").List())[0]
-		for text, f := range map[string]file{
-			"is missing its newest records": newest, "progress lacks": {w.dir.Sub("progress"), named},
+		reportName := must(w.dir.Sub("progress").List())[0]
+		for text, f := range map[string]archiveObject{
+			"is missing its newest records": newest, "progress lacks": {w.dir.Sub("progress"), reportName},
 		} {
 			content := f.read()
 			must(0, f.dir.Remove(f.name))
@@ -127,9 +127,9 @@ func TestReader_ReportsAMissingOrCorruptObject(t *testing.T) {
 func TestReader_ReportsAChildPartitionWithoutObjects(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newArchiveEnv(t)
 		w.connect(vegadbtest.StartCluster(t, 3, w.useStore).Addrs()...)
-		w.set("archive", place)
+		w.set("archive", archiveURL)
 		w.write("before")
 		w.awaitUploads()
 		child := len(w.open().Ends)
@@ -152,9 +152,9 @@ func TestReader_ReportsAChildPartitionWithoutObjects(t *testing.T) {
 func TestRestore_ReportsTheLatestCompleteTime(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		bubble.Run(t, fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
-			w := newWorld(t)
+			w := newArchiveEnv(t)
 			w.connect(vegadbtest.StartCluster(t, nodes, w.useStore, inprocess.StandaloneIfAlone(nodes)).Addrs()...)
-			w.set("archive", place)
+			w.set("archive", archiveURL)
 			w.write("1")
 			w.awaitUploads()
 			idleSince := time.Now()
@@ -192,9 +192,9 @@ func TestRestore_ReportsTheLatestCompleteTime(t *testing.T) {
 func TestRestore_WarnsIfTheReportsAreLost(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newArchiveEnv(t)
 		node := w.start(t.TempDir())
-		w.set("archive", place)
+		w.set("archive", archiveURL)
 		w.write("1")
 		w.awaitUploads()
 		vegadbtest.Stop(t, node)

@@ -26,7 +26,7 @@ import (
 func TestStatus_WaitsForTheBaseOfAPartitionThatWasJustSplitOff(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newArchiveEnv(t)
 		w.connect(vegadbtest.StartCluster(t, 3, w.useStore).Addrs()...)
 		w.write("before")
 		split(w, w.db, 0)
@@ -36,7 +36,7 @@ func TestStatus_WaitsForTheBaseOfAPartitionThatWasJustSplitOff(t *testing.T) {
 			}
 			return nil
 		})
-		w.set("archive", place)
+		w.set("archive", archiveURL)
 		suite.EventuallySucceeds(w, func() error {
 			if len(w.files(0, ".base")) == 0 {
 				return errors.New("the parent partition has no base yet")
@@ -62,9 +62,9 @@ func TestStatus_WaitsForTheBaseOfAPartitionThatWasJustSplitOff(t *testing.T) {
 func TestStatus_FailsUntilALostObjectIsReplaced(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newArchiveEnv(t)
 		w.start(t.TempDir())
-		w.set("archive", place)
+		w.set("archive", archiveURL)
 		w.write("1")
 		w.awaitUploads()
 		w.failPaths(".snap")
@@ -79,10 +79,10 @@ func TestStatus_FailsUntilALostObjectIsReplaced(t *testing.T) {
 func TestStatus_FailsUntilANewLocationHasItsFirstUploads(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newArchiveEnv(t)
 		w.start(t.TempDir())
 		w.write("1")
-		w.set("archive", place)
+		w.set("archive", archiveURL)
 		w.awaitStatus(func(s *wire.ArchiveStatus) bool { return s.Problem == "" })
 		w.expect(undo.Latest(), "1")
 	})
@@ -94,21 +94,21 @@ func TestStatus_FailsUntilANewLocationHasItsFirstUploads(t *testing.T) {
 func TestStatus_FailsIfTheNodesSeeDifferentDirectories(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newArchiveEnv(t)
 		open := func(context.Context, string) (backup.Folder, error) {
-			claimed := must(w.dir.List())
-			if len(claimed) == 0 {
+			names := must(w.dir.List())
+			if len(names) == 0 {
 				return w.dir, nil
 			}
-			own := backup.Local(vfs.NewMem(), "/archive")
-			must(own.Make())
-			file{own, claimed[0]}.replace(file{w.dir, claimed[0]}.read())
-			return own, nil
+			private := backup.Local(vfs.NewMem(), "/archive")
+			must(private.Make())
+			archiveObject{private, names[0]}.replace(archiveObject{w.dir, names[0]}.read())
+			return private, nil
 		}
 		cluster := vegadbtest.StartCluster(t, 2, w.useStore, func(c *vegadb.Config) { c.ObjectStore = open })
 		w.connect(cluster.Addrs()...)
 		w.set("leaders", "spread") // only leaders upload
-		w.set("archive", place)
+		w.set("archive", archiveURL)
 		w.awaitProblem("all nodes must have access to the same location")
 	})
 }

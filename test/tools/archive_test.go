@@ -39,10 +39,10 @@ const archivedLibrary = "#!lua name=lib\nredis.register_function('hello', functi
 func TestArchive_RestoresAllDataOfALostSingleNode(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newArchiveEnv(t)
 		dataDir := t.TempDir()
 		node := w.start(dataDir)
-		w.set("archive", place)
+		w.set("archive", archiveURL)
 		w.write("early")
 		must(0, w.db.Flush(t.Context()))
 		w.awaitUploads()
@@ -67,12 +67,12 @@ func TestArchive_RestoresAllDataOfALostSingleNode(t *testing.T) {
 			t.Error(err)
 		}
 
-		w.start(t.TempDir(), func(c *vegadb.Config) { c.Import, c.Partitions = place+"/", 3 })
+		w.start(t.TempDir(), func(c *vegadb.Config) { c.Import, c.Partitions = archiveURL+"/", 3 })
 		got := w.do("GET", "a") + w.do("HGET", "h", "field") + w.do("STRLEN", "large") + w.do("FCALL", "hello", "0")
 		if want := "$4\r\nlast\r\n$5\r\nvalue\r\n:600000\r\n$5\r\nworld\r\n"; got != want {
 			t.Errorf("replies after the import = %q, want %q", got, want)
 		}
-		w.expectError(w.trySet("archive", place), "is the archive of another cluster")
+		w.expectError(w.trySet("archive", archiveURL), "is the archive of another cluster")
 
 		// The imported keys do not appear in any log record, so the new archive needs base
 		// snapshots.
@@ -87,9 +87,9 @@ func TestArchive_RestoresAllDataOfALostSingleNode(t *testing.T) {
 func TestArchive_IdleNodeUploadsOnlyProgressReports(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newArchiveEnv(t)
 		w.start(t.TempDir())
-		w.set("archive", place)
+		w.set("archive", archiveURL)
 		w.write("1")
 		w.awaitUploads()
 		var uploads atomic.Int64
@@ -111,20 +111,20 @@ func TestArchive_IdleNodeUploadsOnlyProgressReports(t *testing.T) {
 func TestSetting_RejectsAnUnusableArchiveLocation(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newArchiveEnv(t)
 		w.start(t.TempDir())
 		w.expectError(w.trySet("archive", "relative/path"), "absolute path")
 		w.failPaths("")
-		w.expectError(w.trySet("archive", place), errDown.Error())
+		w.expectError(w.trySet("archive", archiveURL), errDown.Error())
 		w.heal()
 		must(w.dir.Make())
-		file{w.dir, "notes.txt"}.replace(nil)
-		w.expectError(w.trySet("archive", place), "is not empty")
+		archiveObject{w.dir, "notes.txt"}.replace(nil)
+		w.expectError(w.trySet("archive", archiveURL), "is not empty")
 
 		w.start(t.TempDir(), func(c *vegadb.Config) { c.ObjectStore = nil })
-		w.expectError(w.trySet("archive", place), "does not support object storage")
+		w.expectError(w.trySet("archive", archiveURL), "does not support object storage")
 		w.start(t.TempDir(), func(c *vegadb.Config) { c.History = 0 })
-		w.expectError(w.trySet("archive", place), "keeps no change log")
+		w.expectError(w.trySet("archive", archiveURL), "keeps no change log")
 	})
 }
 
@@ -133,10 +133,10 @@ func TestSetting_RejectsAnUnusableArchiveLocation(t *testing.T) {
 func TestArchive_CatchesUpAfterAnOutageAFailoverAndASplit(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newArchiveEnv(t)
 		cluster := vegadbtest.StartCluster(t, 3, w.useStore)
 		w.connect(cluster.Addrs()...)
-		w.set("archive", place)
+		w.set("archive", archiveURL)
 		w.awaitUploads()
 		seed := suite.Seed(t)
 		work := traffic.Start(t, w.db, traffic.Options{Seed: seed, Pause: 40 * time.Millisecond})
@@ -183,15 +183,15 @@ func TestArchive_CatchesUpAfterAnOutageAFailoverAndASplit(t *testing.T) {
 func TestArchive_ReportsAGapAndHealsIt(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newArchiveEnv(t)
 		dataDir := t.TempDir()
 		node := w.start(dataDir)
-		w.set("archive", place)
+		w.set("archive", archiveURL)
 		before := w.write("before")
 		w.write("last archived")
 		w.awaitUploads()
 		w.failPaths("")
-		within := w.write("never archived")
+		inGap := w.write("never archived")
 		w.write("only in a base")
 		must(0, node.Snapshot(t.Context()))
 		vegadbtest.Stop(t, node)
@@ -228,7 +228,7 @@ func TestArchive_ReportsAGapAndHealsIt(t *testing.T) {
 		w.awaitUploads()
 		w.expect(undo.Latest(), "after")
 		w.expect(undo.At(before), "before")
-		_, err = w.valuesAt(undo.At(within))
+		_, err = w.valuesAt(undo.At(inGap))
 		w.expectError(err, "has a gap")
 		w.expectError(w.problems(), "partition 1 has a gap")
 	})
@@ -239,9 +239,9 @@ func TestArchive_ReportsAGapAndHealsIt(t *testing.T) {
 func TestRetention_DeletesOnlyWhatIsTooOld(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newArchiveEnv(t)
 		node := w.start(t.TempDir())
-		w.set("archive", place)
+		w.set("archive", archiveURL)
 		old := w.write("old")
 		w.write("new")
 		w.awaitUploads()
@@ -275,30 +275,30 @@ func TestRetention_DeletesOnlyWhatIsTooOld(t *testing.T) {
 // Each case deletes or truncates part of the archive while the node is running. The node must
 // notice and upload enough to make the latest state restorable again.
 func TestArchive_ReplacesALostObjectWithinTenSeconds(t *testing.T) {
-	remove := func(f file) { must(0, f.dir.Remove(f.name)) }
-	truncate := func(f file) { f.replace(f.read()[:len(f.read())/2]) }
-	for name, lose := range map[string]func(w *world){
-		"half a marker":   func(w *world) { truncate(file{w.dir, must(w.dir.List())[0]}) },
-		"half a snapshot": func(w *world) { truncate(w.files(1, ".snap")[0]) },
+	remove := func(f archiveObject) { must(0, f.dir.Remove(f.name)) }
+	truncate := func(f archiveObject) { f.replace(f.read()[:len(f.read())/2]) }
+	for name, lose := range map[string]func(w *archiveEnv){
+		"half a marker":   func(w *archiveEnv) { truncate(archiveObject{w.dir, must(w.dir.List())[0]}) },
+		"half a snapshot": func(w *archiveEnv) { truncate(w.files(1, ".snap")[0]) },
 
-		"marker":      func(w *world) { remove(file{w.dir, must(w.dir.List())[0]}) },
-		"base":        func(w *world) { remove(w.files(1, ".base")[0]) },
-		"snapshot":    func(w *world) { remove(w.files(1, ".snap")[0]) },
-		"records":     func(w *world) { remove(w.files(1, ".records")[0]) },
-		"last object": func(w *world) { remove(w.files(1, ".records")[len(w.files(1, ".records"))-1]) },
-		"partition": func(w *world) {
+		"marker":      func(w *archiveEnv) { remove(archiveObject{w.dir, must(w.dir.List())[0]}) },
+		"base":        func(w *archiveEnv) { remove(w.files(1, ".base")[0]) },
+		"snapshot":    func(w *archiveEnv) { remove(w.files(1, ".snap")[0]) },
+		"records":     func(w *archiveEnv) { remove(w.files(1, ".records")[0]) },
+		"last object": func(w *archiveEnv) { remove(w.files(1, ".records")[len(w.files(1, ".records"))-1]) },
+		"partition": func(w *archiveEnv) {
 			removeAll(w.dir.Sub("p00001"))
-			remove(file{w.dir, "p00001"})
+			remove(archiveObject{w.dir, "p00001"})
 		},
-		"functions":  func(w *world) { removeAll(w.dir.Sub("functions")) },
-		"progress":   func(w *world) { removeAll(w.dir.Sub("progress")) },
-		"everything": func(w *world) { removeAll(w.dir) },
+		"functions":  func(w *archiveEnv) { removeAll(w.dir.Sub("functions")) },
+		"progress":   func(w *archiveEnv) { removeAll(w.dir.Sub("progress")) },
+		"everything": func(w *archiveEnv) { removeAll(w.dir) },
 	} {
 		bubble.Run(t, name, func(t *testing.T) {
-			w := newWorld(t)
+			w := newArchiveEnv(t)
 			w.start(t.TempDir())
 			w.write("in the base")
-			w.set("archive", place)
+			w.set("archive", archiveURL)
 			for _, value := range []string{"1", "2", "3"} {
 				w.awaitUploads()
 				w.write(value)
@@ -329,11 +329,11 @@ func TestArchive_ReplacesALostObjectWithinTenSeconds(t *testing.T) {
 func TestArchive_KeepsBothTimelinesAfterARollback(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newArchiveEnv(t)
 		dataDir := t.TempDir()
 		copied := t.TempDir()
 		node := w.start(dataDir)
-		w.set("archive", place)
+		w.set("archive", archiveURL)
 		w.write("shared")
 		vegadbtest.Stop(t, node)
 		must(0, os.CopyFS(copied, os.DirFS(dataDir)))
@@ -374,28 +374,28 @@ func TestArchive_KeepsBothTimelinesAfterARollback(t *testing.T) {
 // other's, so they never disagree about an index. The archive must still detect the fork and keep
 // their writes apart.
 func TestArchive_DoesNotMixACopyWithItsRunningOriginal(t *testing.T) {
-	for name, b := range map[string]string{"the original is idle": "shared",
+	for name, wantB := range map[string]string{"the original is idle": "shared",
 		"the original writes to another partition": "original"} {
 		bubble.Run(t, name, func(t *testing.T) {
-			w := newWorld(t)
+			w := newArchiveEnv(t)
 			dataDir := t.TempDir()
 			copied := t.TempDir()
 			node := w.start(dataDir)
-			w.set("archive", place)
+			w.set("archive", archiveURL)
 			w.write("shared")
 			vegadbtest.Stop(t, node)
 			must(0, os.CopyFS(copied, os.DirFS(dataDir)))
-			trial := w.start(copied)
+			copyNode := w.start(copied)
 			w.awaitUploads()
-			trialDB := w.db
+			copyDB := w.db
 			w.start(dataDir)
 			w.awaitUploads()
-			must(trialDB.Put(t.Context(), "a", []byte("trial")))
-			if b != "shared" {
-				w.do("SET", "b", b)
+			must(copyDB.Put(t.Context(), "a", []byte("trial")))
+			if wantB != "shared" {
+				w.do("SET", "b", wantB)
 			}
 			w.awaitProblem("it has forked")
-			vegadbtest.Stop(t, trial)
+			vegadbtest.Stop(t, copyNode)
 			stoppedAt := time.Now()
 			// Wait for the original to report again, which makes its timeline the newest.
 			suite.EventuallySucceeds(w, func() error {
@@ -409,7 +409,7 @@ func TestArchive_DoesNotMixACopyWithItsRunningOriginal(t *testing.T) {
 			must(0, archive.Choose(t.Context(), w.dir, w.timeline))
 			w.awaitUploads()
 			w.timeline = ""
-			if got, err := w.valuesAt(undo.Latest()); got != "[shared] ["+b+"]" {
+			if got, err := w.valuesAt(undo.Latest()); got != "[shared] ["+wantB+"]" {
 				t.Errorf("restored values = %s, %v; want only the original's writes", got, err)
 			}
 		})
@@ -421,7 +421,7 @@ func TestArchive_DoesNotMixACopyWithItsRunningOriginal(t *testing.T) {
 func TestUpload_RestartsIfTheStoreLosesIt(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newArchiveEnv(t)
 		w.start(t.TempDir())
 		w.write("1")
 		loseOnce := func(part string) {
@@ -434,18 +434,18 @@ func TestUpload_RestartsIfTheStoreLosesIt(t *testing.T) {
 			})
 		}
 		loseOnce("p00001")
-		w.set("archive", place)
+		w.set("archive", archiveURL)
 		w.awaitUploads()
 		w.expect(undo.Latest(), "1")
 
 		disk := vfs.NewMem()
 		loseOnce("taken")
-		must(backup.Take(t.Context(), w.db, faulty{backup.Local(disk, "/taken"), w}, backup.Options{}))
+		must(backup.Take(t.Context(), w.db, faultyFolder{backup.Local(disk, "/taken"), w}, backup.Options{}))
 		loseOnce("composed")
 		plan := must(undo.FromArchive(w.open()).Plan(t.Context(), undo.Latest()))
-		must(plan.Write(t.Context(), faulty{backup.Local(disk, "/composed"), w}, undo.Selection{}, backup.Options{}))
+		must(plan.Write(t.Context(), faultyFolder{backup.Local(disk, "/composed"), w}, undo.Selection{}, backup.Options{}))
 		for _, dir := range []string{"/taken", "/composed"} {
-			equal(t, contents(t, open(t, disk, dir)), map[string]string{"a": "1", "b": "1"})
+			checkEntries(t, contents(t, open(t, disk, dir)), map[string]string{"a": "1", "b": "1"})
 		}
 	})
 }

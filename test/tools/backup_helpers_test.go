@@ -53,7 +53,7 @@ type backupHook func(partition int, body *wire.BackupBody, reply *wire.Response)
 // withHook wraps db so that hook runs before each BACKUP request, the request with which a backup
 // fetches the next piece of a partition's snapshot. Tests use it to inject failures in the middle
 // of a backup.
-func hooked(db backup.Cluster, hook backupHook) backup.Cluster {
+func withHook(db backup.Cluster, hook backupHook) backup.Cluster {
 	// Embed db one level deeper, so that the new Handle shadows the one in db.
 	type inner struct{ backup.Cluster }
 	return struct {
@@ -96,7 +96,7 @@ func contents(t testing.TB, b *backup.Backup) map[string]string {
 }
 
 // checkEntries checks that two sets of entries are equal. It reports only the first wrong value.
-func equal(t testing.TB, got, want map[string]string) {
+func checkEntries(t testing.TB, got, want map[string]string) {
 	t.Helper()
 	for k, v := range want {
 		if got[k] != v {
@@ -124,7 +124,7 @@ func open(t testing.TB, fs vfs.FS, dir string) *backup.Backup {
 }
 
 // flipBit inverts one bit in the byte at the given offset of a file.
-func flip(t testing.TB, fs vfs.FS, path string, at int64) {
+func flipBit(t testing.TB, fs vfs.FS, path string, at int64) {
 	t.Helper()
 	f, err := fs.OpenReadWrite(path)
 	if err != nil {

@@ -22,9 +22,9 @@ import (
 func TestRestore_AcceptsMaximumSizeKeysAndValues(t *testing.T) {
 	t.Parallel()
 	const maxValue = 256 << 10
-	small := func(c *vegadb.Config) { c.MaxValueBytes, c.LogSegmentBytes = maxValue, 4<<20 }
-	from := serve(t, 1, small)
-	to := serve(t, 2, small)
+	lowLimits := func(c *vegadb.Config) { c.MaxValueBytes, c.LogSegmentBytes = maxValue, 4<<20 }
+	source := serve(t, 1, lowLimits)
+	target := serve(t, 2, lowLimits)
 	do := func(db *client.Client, args ...string) []byte {
 		t.Helper()
 		var words [][]byte
@@ -39,28 +39,28 @@ func TestRestore_AcceptsMaximumSizeKeysAndValues(t *testing.T) {
 	}
 	key := func(kind string) string { return kind + strings.Repeat("k", wire.MaxKeyBytes-len(kind)) }
 	value := func(i int) string { return fmt.Sprint(i) + strings.Repeat("v", maxValue-1) }
-	do(from, "SET", key("string"), value(0))
+	do(source, "SET", key("string"), value(0))
 	for i := range 6 {
-		do(from, "HSET", key("hash"), value(i), value(i))
-		do(from, "SADD", key("set"), value(i))
-		do(from, "ZADD", key("sorted"), "-inf", value(i))
-		do(from, "RPUSH", key("list"), value(i))
-		do(from, "XADD", key("stream"), "*", value(i), value(i))
+		do(source, "HSET", key("hash"), value(i), value(i))
+		do(source, "SADD", key("set"), value(i))
+		do(source, "ZADD", key("sorted"), "-inf", value(i))
+		do(source, "RPUSH", key("list"), value(i))
+		do(source, "XADD", key("stream"), "*", value(i), value(i))
 	}
 	for i := range 20 {
-		do(from, "HSETEX", key("hash"), "EX", "100000", "FIELDS", "1", fmt.Sprint(i), "v")
-		do(from, "XADD", key("stream"), "*", "f", "v")
+		do(source, "HSETEX", key("hash"), "EX", "100000", "FIELDS", "1", fmt.Sprint(i), "v")
+		do(source, "XADD", key("stream"), "*", "f", "v")
 	}
 	// Confirm that the keys really have the maximum size: one more byte is rejected.
-	if _, err := from.Put(t.Context(), key("string")+"k", nil); !errors.Is(err, client.ErrTooLarge) {
+	if _, err := source.Put(t.Context(), key("string")+"k", nil); !errors.Is(err, client.ErrTooLarge) {
 		t.Errorf("Put with an oversized key = %v, want ErrTooLarge", err)
 	}
 
 	fs := vfs.NewMem()
-	if _, err := backup.Take(t.Context(), from, backup.Local(fs, "/b"), backup.Options{}); err != nil {
+	if _, err := backup.Take(t.Context(), source, backup.Local(fs, "/b"), backup.Options{}); err != nil {
 		t.Fatal(err)
 	}
-	store := loader.StoreIn(to, false)
+	store := loader.StoreIn(target, false)
 	restored := 0
 	for e, err := range open(t, fs, "/b").All(t.Context()) {
 		if err == nil {
@@ -72,7 +72,7 @@ func TestRestore_AcceptsMaximumSizeKeysAndValues(t *testing.T) {
 		if err != nil {
 			t.Fatalf("restoring the key %.6s failed: %.200v", e.Key, err)
 		}
-		if !bytes.Equal(do(from, "DUMP", string(e.Key)), do(to, "DUMP", string(e.Key))) {
+		if !bytes.Equal(do(source, "DUMP", string(e.Key)), do(target, "DUMP", string(e.Key))) {
 			t.Errorf("DUMP of key %.6s differs after the restore", e.Key)
 		}
 		restored++

@@ -56,9 +56,9 @@ func fillTypes(t testing.TB, db *client.Client) {
 
 // expectCopy starts a node that imports the data at source, and checks that it matches the
 // original, which fillTypes has filled with 201 keys.
-func expectCopy(t *testing.T, original *client.Client, place string) {
+func expectCopy(t *testing.T, original *client.Client, source string) {
 	t.Helper()
-	db := serve(t, 3, func(c *vegadb.Config) { c.Import = place })
+	db := serve(t, 3, func(c *vegadb.Config) { c.Import = source })
 	scan := func(db *client.Client) map[string]string {
 		all := map[string]string{}
 		_, err := backup.Scan(t.Context(), db, backup.Options{}, func(e backup.Entry) error {
@@ -70,7 +70,7 @@ func expectCopy(t *testing.T, original *client.Client, place string) {
 		}
 		return all
 	}
-	equal(t, scan(db), scan(original))
+	checkEntries(t, scan(db), scan(original))
 	if got := call(t, db, "LLEN", "list") + call(t, db, "FCALL", "f", "0"); got != ":4000\r\n:7\r\n" {
 		t.Errorf("LLEN and FCALL after the import = %q, want 4000 and 7", got)
 	}
@@ -78,7 +78,7 @@ func expectCopy(t *testing.T, original *client.Client, place string) {
 
 // fetchRDB sends the given commands followed by SYNC. It returns the RDB file, or the first error
 // reply.
-func synchronize(t *testing.T, addr string, commands ...string) (file []byte, errReply string) {
+func fetchRDB(t *testing.T, addr string, commands ...string) (file []byte, errReply string) {
 	t.Helper()
 	conn, err := bubble.Dial(t, addr)
 	if err != nil {
@@ -104,7 +104,7 @@ func synchronize(t *testing.T, addr string, commands ...string) (file []byte, er
 }
 
 // rdbOnly is the command with which redis-cli asks for an RDB file without a replication stream.
-const fileOnly = "REPLCONF capa eof rdb-only 1"
+const rdbOnly = "REPLCONF capa eof rdb-only 1"
 
 func TestSync_SendsTheWholeClusterAtEachPort(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
@@ -112,14 +112,14 @@ func TestSync_SendsTheWholeClusterAtEachPort(t *testing.T) {
 		db := connect(t, cluster.Addrs()...)
 		fillTypes(t, db)
 		for _, addr := range []string{cluster.RedisClusterAddrs()[0], cluster.Addrs()[1]} {
-			file, errReply := synchronize(t, addr, fileOnly)
+			file, errReply := fetchRDB(t, addr, rdbOnly)
 			path := filepath.Join(t.TempDir(), "dump.rdb")
 			if err := os.WriteFile(path, file, 0o600); err != nil || errReply != "" {
 				t.Fatalf("WriteFile returned %v and SYNC returned the error %q, want no errors", err, errReply)
 			}
 			expectCopy(t, db, path)
 		}
-		file, _ := synchronize(t, cluster.Addrs()[0], fileOnly, "REPLCONF rdb-filter-only functions")
+		file, _ := fetchRDB(t, cluster.Addrs()[0], rdbOnly, "REPLCONF rdb-filter-only functions")
 		if !bytes.Contains(file, []byte("name=lib")) || len(file) > 200 {
 			t.Errorf("file with rdb-filter-only functions = %.200q, want only the library", file)
 		}
@@ -134,11 +134,11 @@ func TestSync_RejectsReplicasAndUnauthorizedUsers(t *testing.T) {
 		"-ERR SYNC is supported only for redis-cli --rdb, version 6.2 or later. Instead of --cluster backup": {},
 		"-ERR SYNC is supported only for": {"REPLCONF capa eof"},
 		"-ERR Unrecognized":               {"REPLCONF listening-port 6379"},
-		"-NOPERM User reader":             {"ACL SETUSER reader on nopass ~* +@read +replconf", "AUTH reader p", fileOnly},
-		"-ERR Command not allow":          {fileOnly, "MULTI"},
-		"":                                {"ACL SETUSER saver on nopass +sync +replconf", "AUTH saver p", fileOnly},
+		"-NOPERM User reader":             {"ACL SETUSER reader on nopass ~* +@read +replconf", "AUTH reader p", rdbOnly},
+		"-ERR Command not allow":          {rdbOnly, "MULTI"},
+		"":                                {"ACL SETUSER saver on nopass +sync +replconf", "AUTH saver p", rdbOnly},
 	} {
-		if _, got := synchronize(t, addr, commands...); !strings.HasPrefix(got, want) || (want == "" && got != "") {
+		if _, got := fetchRDB(t, addr, commands...); !strings.HasPrefix(got, want) || (want == "" && got != "") {
 			t.Errorf("SYNC after %q returned %q, want %q", commands, got, want)
 		}
 	}
@@ -153,7 +153,7 @@ func TestScan_NeverMixesTwoPointsInTime(t *testing.T) {
 		lost := false
 		entries := 0
 		_, err := backup.Scan(t.Context(),
-			hooked(db, func(p int, body *wire.BackupBody, reply *wire.Response) (bool, error) {
+			withHook(db, func(p int, body *wire.BackupBody, reply *wire.Response) (bool, error) {
 				if lost || p != partition || body.Offset == 0 {
 					return false, nil
 				}
@@ -180,8 +180,8 @@ func TestImport_LoadsABackupUnlessItIsCorrupt(t *testing.T) {
 	}
 	expectCopy(t, db, dir)
 
-	flip(t, vfs.OS(), filepath.Join(dir, "partition-00001.snap"), 200)
-	for place, want := range map[string]string{
+	flipBit(t, vfs.OS(), filepath.Join(dir, "partition-00001.snap"), 200)
+	for source, want := range map[string]string{
 		dir:             "partition-00001.snap",
 		t.TempDir():     "contains no backup",
 		"gs://bucket/x": "a local path or s3://",
@@ -192,9 +192,9 @@ func TestImport_LoadsABackupUnlessItIsCorrupt(t *testing.T) {
 		c.AdminAddr = ""
 		c.PeerAddr = ""
 		c.InMemory = true
-		c.Import = place
+		c.Import = source
 		if _, err := vegadb.Start(c); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("importing %s: Start() = %v, want an error that contains %q", place, err, want)
+			t.Errorf("importing %s: Start() = %v, want an error that contains %q", source, err, want)
 		}
 	}
 }

@@ -29,7 +29,7 @@ func daily(day int) backup.Options {
 
 // checkSeries checks that /b contains exactly the given backups, and that each is complete and
 // intact.
-func wantSeries(t *testing.T, fs vfs.FS, want ...string) {
+func checkSeries(t *testing.T, fs vfs.FS, want ...string) {
 	t.Helper()
 	names, err := fs.List("/b")
 	if err != nil {
@@ -53,10 +53,10 @@ func TestSeries_RemovesOldBackupsOnlyAfterANewOneIsComplete(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	wantSeries(t, fs, "2030-01-02T040000Z", "2030-01-03T040000Z")
+	checkSeries(t, fs, "2030-01-02T040000Z", "2030-01-03T040000Z")
 
 	// Make the second partition fail, which leaves a partial backup behind.
-	failing := hooked(db, func(partition int, _ *wire.BackupBody, reply *wire.Response) (bool, error) {
+	failing := withHook(db, func(partition int, _ *wire.BackupBody, reply *wire.Response) (bool, error) {
 		*reply = wire.Response{Status: wire.PermissionDenied}
 		return partition == 1, nil
 	})
@@ -75,15 +75,15 @@ func TestSeries_RemovesOldBackupsOnlyAfterANewOneIsComplete(t *testing.T) {
 	if _, _, err := backup.TakeNext(t.Context(), db, backup.Local(fs, "/b"), 2, daily(5)); err != nil {
 		t.Fatal(err)
 	}
-	wantSeries(t, fs, "2030-01-03T040000Z", "2030-01-05T040000Z")
+	checkSeries(t, fs, "2030-01-03T040000Z", "2030-01-05T040000Z")
 }
 
 // Pruning must not remove another server's backup, or a backup that has a custom name.
 func TestSeries_LeavesOtherFilesAlone(t *testing.T) {
 	db := serve(t, 1)
-	other := serve(t, 1)
+	otherDB := serve(t, 1)
 	fs := vfs.NewMem()
-	if _, _, err := backup.TakeNext(t.Context(), other, backup.Local(fs, "/b"), 1, daily(1)); err != nil {
+	if _, _, err := backup.TakeNext(t.Context(), otherDB, backup.Local(fs, "/b"), 1, daily(1)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := backup.Take(t.Context(), db, backup.Local(fs, "/b/before-the-upgrade"), backup.Options{}); err != nil {
@@ -94,7 +94,7 @@ func TestSeries_LeavesOtherFilesAlone(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	wantSeries(t, fs, "2030-01-01T040000Z", "2030-01-04T040000Z", "before-the-upgrade")
+	checkSeries(t, fs, "2030-01-01T040000Z", "2030-01-04T040000Z", "before-the-upgrade")
 
 	// If someone has added a file to an old backup, TakeNext reports it and keeps both the file and
 	// the backup.
@@ -112,7 +112,7 @@ func TestSeries_LeavesOtherFilesAlone(t *testing.T) {
 func TestSeries_OneBackupOfASeriesAtATime(t *testing.T) {
 	db := serve(t, 1)
 	fs := vfs.NewMem()
-	second := hooked(db, func(int, *wire.BackupBody, *wire.Response) (bool, error) {
+	second := withHook(db, func(int, *wire.BackupBody, *wire.Response) (bool, error) {
 		if _, _, err := backup.TakeNext(t.Context(), db, backup.Local(fs, "/b"), 1, daily(2)); !errors.Is(err, backup.ErrRunning) {
 			t.Errorf("concurrent TakeNext = %v, want ErrRunning", err)
 		}
@@ -140,7 +140,7 @@ func TestSeries_WithoutALockLeavesARunningBackupAlone(t *testing.T) {
 		}
 	}
 	var once sync.Once
-	slow := hooked(db, func(partition int, _ *wire.BackupBody, _ *wire.Response) (bool, error) {
+	slow := withHook(db, func(partition int, _ *wire.BackupBody, _ *wire.Response) (bool, error) {
 		if partition == 1 {
 			once.Do(func() { takeOn(2) })
 		}
@@ -151,14 +151,14 @@ func TestSeries_WithoutALockLeavesARunningBackupAlone(t *testing.T) {
 	if _, _, err := backup.TakeNext(t.Context(), slow, dir, 5, o); err != nil {
 		t.Fatal(err)
 	}
-	wantSeries(t, fs, "2030-01-01T040000Z", "2030-01-02T040000Z")
+	checkSeries(t, fs, "2030-01-01T040000Z", "2030-01-02T040000Z")
 
 	if err := dir.Sub("2030-01-01T040000Z").Rename("BACKUP.json", "BACKUP.partial.json"); err != nil {
 		t.Fatal(err)
 	}
 	// A week later, the partial backup is considered abandoned.
 	takeOn(9)
-	wantSeries(t, fs, "2030-01-02T040000Z", "2030-01-09T040000Z")
+	checkSeries(t, fs, "2030-01-02T040000Z", "2030-01-09T040000Z")
 }
 
 // The test simulates a power loss before each disk change while a new backup replaces an old one.
@@ -181,7 +181,7 @@ func TestSeries_PowerLossKeepsACompleteBackup(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i, clone := range clones {
-		whole := 0
+		complete := 0
 		for day := 1; day <= 2; day++ {
 			b, err := backup.Open(backup.Local(clone, fmt.Sprintf("/b/2030-01-%02dT040000Z", day)))
 			if errors.Is(err, backup.ErrIncomplete) || errors.Is(err, backup.ErrNoBackup) {
@@ -193,9 +193,9 @@ func TestSeries_PowerLossKeepsACompleteBackup(t *testing.T) {
 			if problems, err := b.Verify(t.Context(), nil); err != nil || len(problems) > 0 {
 				t.Fatalf("crash %d: Verify = %v, %v; want no problems", i, problems, err)
 			}
-			whole++
+			complete++
 		}
-		if whole == 0 {
+		if complete == 0 {
 			t.Fatalf("crash %d of %d left no complete backup", i, len(clones))
 		}
 	}
@@ -203,7 +203,7 @@ func TestSeries_PowerLossKeepsACompleteBackup(t *testing.T) {
 	if _, _, err := backup.TakeNext(t.Context(), db, backup.Local(clones[len(clones)-1], "/b"), 1, daily(3)); err != nil {
 		t.Fatal(err)
 	}
-	wantSeries(t, clones[len(clones)-1], "2030-01-03T040000Z")
+	checkSeries(t, clones[len(clones)-1], "2030-01-03T040000Z")
 }
 
 func TestMetrics_DescribeABackup(t *testing.T) {

@@ -30,7 +30,7 @@ func TestBackup_IsCompleteAfterOrDuringASplit(t *testing.T) {
 		if _, err := backup.Take(t.Context(), db, backup.Local(fs, "/after"), backup.Options{}); err != nil {
 			t.Fatal(err)
 		}
-		equal(t, contents(t, open(t, fs, "/after")), want)
+		checkEntries(t, contents(t, open(t, fs, "/after")), want)
 
 		// splitting returns a client that splits the partition once the backup has begun to read.
 		// The split happens after the backup's point in time, so the parent partition's file still
@@ -38,7 +38,7 @@ func TestBackup_IsCompleteAfterOrDuringASplit(t *testing.T) {
 		splitting := func(partition int) backup.Cluster {
 			var splitting longlock.Mutex // makes the other partitions' readers wait for the split
 			var once sync.Once
-			return hooked(db, func(_ int, body *wire.BackupBody, _ *wire.Response) (bool, error) {
+			return withHook(db, func(_ int, body *wire.BackupBody, _ *wire.Response) (bool, error) {
 				if body.Offset > 0 {
 					splitting.Lock()
 					defer splitting.Unlock()
@@ -50,7 +50,7 @@ func TestBackup_IsCompleteAfterOrDuringASplit(t *testing.T) {
 		if _, err := backup.Take(t.Context(), splitting(1), backup.Local(fs, "/during"), backup.Options{}); err != nil {
 			t.Fatal(err)
 		}
-		equal(t, contents(t, open(t, fs, "/during")), want)
+		checkEntries(t, contents(t, open(t, fs, "/during")), want)
 
 	})
 }

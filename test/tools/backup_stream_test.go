@@ -48,30 +48,30 @@ func extract(t *testing.T, archive io.Reader, fs vfs.FS, dir string) error {
 func TestArchive_StreamedBackupSurvivesLeaderChanges(t *testing.T) {
 	db := serve(t, 3, func(c *vegadb.Config) { c.InMemory, c.DataDir = false, t.TempDir() })
 	want := fill(t, db, 300)
-	var forgotten atomic.Int64
+	var interruptions atomic.Int64
 	var archive bytes.Buffer
 	m, err := backup.Stream(t.Context(),
-		hooked(db, func(_ int, body *wire.BackupBody, reply *wire.Response) (bool, error) {
-			if body.Offset > 600 && forgotten.Load() < 6 {
-				forgotten.Add(1)
+		withHook(db, func(_ int, body *wire.BackupBody, reply *wire.Response) (bool, error) {
+			if body.Offset > 600 && interruptions.Load() < 6 {
+				interruptions.Add(1)
 				*reply = wire.Response{Status: wire.NotFound}
 				return true, nil
 			}
 			return false, nil
 		}), &archive, backup.Options{})
-	if err != nil || forgotten.Load() != 6 || m.Entries != 300 {
+	if err != nil || interruptions.Load() != 6 || m.Entries != 300 {
 		t.Fatalf("Stream returned error %v after %d interruptions, with manifest %+v; want success, 6 "+
-			"interruptions and 300 entries", err, forgotten.Load(), m)
+			"interruptions and 300 entries", err, interruptions.Load(), m)
 	}
-	whole := archive.Bytes()
+	data := archive.Bytes()
 	fs := vfs.NewMem()
-	if err := extract(t, bytes.NewReader(whole), fs, "/b"); err != nil {
+	if err := extract(t, bytes.NewReader(data), fs, "/b"); err != nil {
 		t.Fatal(err)
 	}
-	equal(t, contents(t, open(t, fs, "/b")), want)
+	checkEntries(t, contents(t, open(t, fs, "/b")), want)
 
 	// Ignore the error, because tar does not notice a truncation between two files.
-	_ = extract(t, bytes.NewReader(whole[:len(whole)*9/10]), fs, "/cut")
+	_ = extract(t, bytes.NewReader(data[:len(data)*9/10]), fs, "/cut")
 	if _, err := backup.Open(backup.Local(fs, "/cut")); err == nil {
 		t.Error("Open accepted a truncated archive as a backup")
 	}

@@ -52,7 +52,7 @@ func TestBackup_ContainsAllEntries(t *testing.T) {
 					"entries in 5 files", m, last)
 			}
 			b := open(t, fs, "/backups/one")
-			equal(t, contents(t, b), want)
+			checkEntries(t, contents(t, b), want)
 			expiring := 0
 			for e := range b.All(t.Context()) {
 				if e.ExpireAt != 0 {
@@ -77,7 +77,7 @@ func TestBackup_EmptyClusterCanBeBackedUp(t *testing.T) {
 	if _, err := backup.Take(t.Context(), db, backup.Local(fs, "/b"), backup.Options{}); err != nil {
 		t.Fatal(err)
 	}
-	equal(t, contents(t, open(t, fs, "/b")), nil)
+	checkEntries(t, contents(t, open(t, fs, "/b")), nil)
 }
 
 func TestBackup_NothingIsOverwritten(t *testing.T) {
@@ -107,11 +107,11 @@ func TestBackup_NothingIsOverwritten(t *testing.T) {
 
 // interruptBackup starts a backup of six partitions in /b and cancels it after three files are
 // complete.
-func interrupt(t *testing.T, db backup.Cluster, fs vfs.FS) {
+func interruptBackup(t *testing.T, db backup.Cluster, fs vfs.FS) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	_, err := backup.Take(ctx, hooked(db, func(partition int, body *wire.BackupBody, _ *wire.Response) (bool, error) {
+	_, err := backup.Take(ctx, withHook(db, func(partition int, body *wire.BackupBody, _ *wire.Response) (bool, error) {
 		if partition == 3 && body.Offset > 0 {
 			cancel()
 		}
@@ -128,7 +128,7 @@ func resume(t *testing.T, db backup.Cluster, fs vfs.FS) string {
 	var mu sync.Mutex
 	requested := map[int]bool{}
 	_, err := backup.Take(t.Context(),
-		hooked(db, func(partition int, _ *wire.BackupBody, _ *wire.Response) (bool, error) {
+		withHook(db, func(partition int, _ *wire.BackupBody, _ *wire.Response) (bool, error) {
 			mu.Lock()
 			defer mu.Unlock()
 			requested[partition] = true
@@ -144,7 +144,7 @@ func TestBackup_InterruptedBackupIsDetectedAndResumed(t *testing.T) {
 	db := serve(t, 6)
 	want := fill(t, db, 600)
 	fs := vfs.NewMem()
-	interrupt(t, db, fs)
+	interruptBackup(t, db, fs)
 	if _, err := backup.Open(backup.Local(fs, "/b")); !errors.Is(err, backup.ErrIncomplete) || !strings.Contains(err.Error(), "3 of 6 partitions") {
 		t.Errorf("Open = %v, want ErrIncomplete with 3 of 6 partitions", err)
 	}
@@ -155,16 +155,16 @@ func TestBackup_InterruptedBackupIsDetectedAndResumed(t *testing.T) {
 	if requested := resume(t, db, fs); requested != "[3 4 5]" {
 		t.Errorf("the resumed backup requested partitions %s, want [3 4 5]", requested)
 	}
-	equal(t, contents(t, open(t, fs, "/b")), want)
+	checkEntries(t, contents(t, open(t, fs, "/b")), want)
 }
 
 func TestBackup_ResumeStartsOverIfASnapshotIsGone(t *testing.T) {
 	db := serve(t, 6)
 	want := fill(t, db, 600)
 	fs := vfs.NewMem()
-	interrupt(t, db, fs)
+	interruptBackup(t, db, fs)
 	// Corrupt a finished file. The node has already released the snapshot that it came from.
-	flip(t, fs, "/b/partition-00001.snap", 200)
+	flipBit(t, fs, "/b/partition-00001.snap", 200)
 	for key := range want {
 		want[key] = "new"
 		execute(t, db, "SET", key, "new")
@@ -172,13 +172,13 @@ func TestBackup_ResumeStartsOverIfASnapshotIsGone(t *testing.T) {
 	if requested := resume(t, db, fs); requested != "[0 1 2 3 4 5]" {
 		t.Errorf("the resumed backup requested partitions %s, want all six", requested)
 	}
-	equal(t, contents(t, open(t, fs, "/b")), want)
+	checkEntries(t, contents(t, open(t, fs, "/b")), want)
 }
 
 func TestBackup_ResumesOnlyFromTheSameCluster(t *testing.T) {
 	fs := vfs.NewMem()
 	ctx, cancel := context.WithCancel(t.Context())
-	_, err := backup.Take(ctx, hooked(serve(t, 2), func(p int, _ *wire.BackupBody, _ *wire.Response) (bool, error) {
+	_, err := backup.Take(ctx, withHook(serve(t, 2), func(p int, _ *wire.BackupBody, _ *wire.Response) (bool, error) {
 		if p == 1 {
 			cancel()
 		}
@@ -200,12 +200,12 @@ func TestBackup_SurvivesLeaderChanges(t *testing.T) {
 	db := serve(t, 3, func(c *vegadb.Config) { c.InMemory, c.DataDir = false, t.TempDir() })
 	want := fill(t, db, suite.Size(180, 300))
 	fs := vfs.NewMem()
-	var n, forgotten, busy atomic.Int64
+	var n, notFound, busy atomic.Int64
 	_, err := backup.Take(t.Context(),
-		hooked(db, func(_ int, body *wire.BackupBody, reply *wire.Response) (bool, error) {
+		withHook(db, func(_ int, body *wire.BackupBody, reply *wire.Response) (bool, error) {
 			switch i := n.Add(1); {
-			case body.Offset > 0 && i%9 == 0 && forgotten.Load() < 6:
-				forgotten.Add(1)
+			case body.Offset > 0 && i%9 == 0 && notFound.Load() < 6:
+				notFound.Add(1)
 				*reply = wire.Response{Status: wire.NotFound}
 				return true, nil
 			case i%4 == 0:
@@ -220,10 +220,10 @@ func TestBackup_SurvivesLeaderChanges(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if forgotten.Load() == 0 || busy.Load() == 0 {
+	if notFound.Load() == 0 || busy.Load() == 0 {
 		t.Fatal("not every kind of failure was injected, so the test did not exercise retries")
 	}
-	equal(t, contents(t, open(t, fs, "/b")), want)
+	checkEntries(t, contents(t, open(t, fs, "/b")), want)
 }
 
 func TestBackup_FailsWhenAPartitionCannotBeServed(t *testing.T) {
@@ -238,15 +238,18 @@ func TestBackup_FailsWhenAPartitionCannotBeServed(t *testing.T) {
 		"forgetful": func(r *wire.Response) error { *r = wire.Response{Status: wire.NotFound}; return nil },
 		"nonsense":  func(r *wire.Response) error { *r = wire.Response{Status: wire.OK, Body: []byte("x")}; return nil },
 		"not a file": func(r *wire.Response) error {
-			*r = wire.Response{Status: wire.OK, Body: piece(7, 3, "abc")}
+			*r = wire.Response{Status: wire.OK, Body: encodePiece(7, 3, "abc")}
 			return nil
 		},
-		"empty": func(r *wire.Response) error { *r = wire.Response{Status: wire.OK, Body: piece(7, 0, "")}; return nil },
+		"empty": func(r *wire.Response) error {
+			*r = wire.Response{Status: wire.OK, Body: encodePiece(7, 0, "")}
+			return nil
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			fs := vfs.NewMem()
 			_, err := backup.Take(t.Context(),
-				hooked(db, func(p int, _ *wire.BackupBody, reply *wire.Response) (bool, error) {
+				withHook(db, func(p int, _ *wire.BackupBody, reply *wire.Response) (bool, error) {
 					return p == 1, respond(reply)
 				}), backup.Local(fs, "/b"), backup.Options{RetryTimeout: time.Millisecond, Parallel: 1})
 			if err == nil || !strings.Contains(err.Error(), "partition 1: ") {
@@ -265,7 +268,7 @@ func TestBackup_FailsWhenAPartitionCannotBeServed(t *testing.T) {
 
 // encodePiece returns the body of a BACKUP reply that carries data from a snapshot of the given
 // size.
-func piece(token, size uint64, data string) []byte {
+func encodePiece(token, size uint64, data string) []byte {
 	p := wire.BackupPiece{Token: token, Size: size}
 	return append(p.AppendHeader(nil), data...)
 }
@@ -278,7 +281,7 @@ func TestBackup_FailedStartLeavesNothing(t *testing.T) {
 	}
 	for _, dir := range []string{"/there", "/new"} {
 		_, err := backup.Take(t.Context(),
-			hooked(db, func(_ int, _ *wire.BackupBody, reply *wire.Response) (bool, error) {
+			withHook(db, func(_ int, _ *wire.BackupBody, reply *wire.Response) (bool, error) {
 				*reply = wire.Response{Status: wire.PermissionDenied}
 				return true, nil
 			}), backup.Local(fs, dir), backup.Options{})
@@ -302,7 +305,7 @@ func TestBackup_FailedStartLeavesNothing(t *testing.T) {
 func TestBackup_FailedStartCanBeRetriedAfterPowerLoss(t *testing.T) {
 	t.Parallel()
 	db := serve(t, 2)
-	denied := hooked(db, func(_ int, _ *wire.BackupBody, reply *wire.Response) (bool, error) {
+	denied := withHook(db, func(_ int, _ *wire.BackupBody, reply *wire.Response) (bool, error) {
 		*reply = wire.Response{Status: wire.PermissionDenied}
 		return true, nil
 	})
@@ -337,19 +340,19 @@ func TestBackup_PowerLossLeavesACompleteBackupOrNone(t *testing.T) {
 	seed := int64(suite.Seed(t))
 	rng := rand.New(rand.NewSource(seed))
 	var clones []*vfs.Mem
-	cut := func() {
+	recordCrash := func() {
 		clones = append(clones, disk.CrashClone(nil), disk.CrashClone(rng))
 	}
 	fs := vfs.Inject(disk, func(op vfs.Op) error {
 		if op.Kind.Changes() {
-			cut()
+			recordCrash()
 		}
 		return nil
 	})
 	if _, err := backup.Take(t.Context(), db, backup.Local(fs, "/backups/b"), backup.Options{Parallel: 1}); err != nil {
 		t.Fatal(err)
 	}
-	cut()
+	recordCrash()
 	finished := 0
 	for i, clone := range clones {
 		b, err := backup.Open(backup.Local(clone, "/backups/b"))
@@ -359,7 +362,7 @@ func TestBackup_PowerLossLeavesACompleteBackupOrNone(t *testing.T) {
 				if _, err := backup.Take(t.Context(), db, backup.Local(clone, "/backups/b"), backup.Options{Resume: true}); err != nil {
 					t.Fatalf("seed %d, crash %d: resuming failed: %v", seed, i, err)
 				}
-				equal(t, contents(t, open(t, clone, "/backups/b")), want)
+				checkEntries(t, contents(t, open(t, clone, "/backups/b")), want)
 			}
 			continue
 		}
@@ -370,7 +373,7 @@ func TestBackup_PowerLossLeavesACompleteBackupOrNone(t *testing.T) {
 		if problems, err := b.Verify(t.Context(), nil); err != nil || len(problems) > 0 {
 			t.Fatalf("seed %d, crash %d: Verify = %v, %v; want no problems", seed, i, problems, err)
 		}
-		equal(t, contents(t, b), want)
+		checkEntries(t, contents(t, b), want)
 	}
 	if finished < 2 {
 		t.Errorf("%d of %d crashes left a complete backup, want at least 2", finished, len(clones))
@@ -397,12 +400,12 @@ func TestBackup_FullDiskIsReportedAndLeavesNoCompleteBackup(t *testing.T) {
 func TestBackup_CorruptionErrorsNameTheFile(t *testing.T) {
 	db := serve(t, 3)
 	fill(t, db, 300)
-	taken := vfs.NewMem()
-	if _, err := backup.Take(t.Context(), db, backup.Local(taken, "/b"), backup.Options{}); err != nil {
+	intact := vfs.NewMem()
+	if _, err := backup.Take(t.Context(), db, backup.Local(intact, "/b"), backup.Options{}); err != nil {
 		t.Fatal(err)
 	}
-	other := vfs.NewMem()
-	if _, err := backup.Take(t.Context(), serve(t, 3), backup.Local(other, "/b"), backup.Options{}); err != nil {
+	otherCluster := vfs.NewMem()
+	if _, err := backup.Take(t.Context(), serve(t, 3), backup.Local(otherCluster, "/b"), backup.Options{}); err != nil {
 		t.Fatal(err)
 	}
 	const victim = "/b/partition-00001.snap"
@@ -414,18 +417,18 @@ func TestBackup_CorruptionErrorsNameTheFile(t *testing.T) {
 		return info.Size
 	}
 	for name, corrupt := range map[string]func(fs *vfs.Mem) error{
-		"header bit flip": func(fs *vfs.Mem) error { flip(t, fs, victim, 20); return nil },
-		"middle bit flip": func(fs *vfs.Mem) error { flip(t, fs, victim, size(fs)/2); return nil },
-		"footer bit flip": func(fs *vfs.Mem) error { flip(t, fs, victim, size(fs)-3); return nil },
+		"header bit flip": func(fs *vfs.Mem) error { flipBit(t, fs, victim, 20); return nil },
+		"middle bit flip": func(fs *vfs.Mem) error { flipBit(t, fs, victim, size(fs)/2); return nil },
+		"footer bit flip": func(fs *vfs.Mem) error { flipBit(t, fs, victim, size(fs)-3); return nil },
 		"truncated":       func(fs *vfs.Mem) error { return truncate(fs, victim, size(fs)-1) },
 		"empty":           func(fs *vfs.Mem) error { return truncate(fs, victim, 0) },
 		"missing":         func(fs *vfs.Mem) error { return fs.Remove(victim) },
-		"wrong partition": func(fs *vfs.Mem) error { return replace(fs, victim, fs, "/b/partition-00002.snap") },
-		"wrong cluster":   func(fs *vfs.Mem) error { return replace(fs, victim, other, victim) },
+		"wrong partition": func(fs *vfs.Mem) error { return copyFile(fs, victim, fs, "/b/partition-00002.snap") },
+		"wrong cluster":   func(fs *vfs.Mem) error { return copyFile(fs, victim, otherCluster, victim) },
 		"trailing bytes":  func(fs *vfs.Mem) error { return truncate(fs, victim, size(fs)+1) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			fs := taken.CrashClone(nil)
+			fs := intact.CrashClone(nil)
 			if err := corrupt(fs); err != nil {
 				t.Fatal(err)
 			}
@@ -458,7 +461,7 @@ func truncate(fs vfs.FS, path string, size int64) error {
 }
 
 // copyFile overwrites path in fs with the contents of source in from.
-func replace(fs vfs.FS, path string, from vfs.FS, source string) error {
+func copyFile(fs vfs.FS, path string, from vfs.FS, source string) error {
 	text, err := readFile(from, source)
 	if err != nil {
 		return err

@@ -153,8 +153,8 @@ func TestBackup_RestoresAllTypes(t *testing.T) {
 			continue
 		}
 		do(to, "RESTORE", string(e.Key), strconv.FormatInt(e.ExpireAt, 10), string(e.Value), "ABSTTL")
-		if was, is := do(from, "DUMP", string(e.Key)), do(to, "DUMP", string(e.Key)); was != is {
-			t.Errorf("DUMP %s = %.100q in the source but %.100q after the restore", e.Key, was, is)
+		if want, got := do(from, "DUMP", string(e.Key)), do(to, "DUMP", string(e.Key)); want != got {
+			t.Errorf("DUMP %s = %.100q in the source but %.100q after the restore", e.Key, want, got)
 		}
 	}
 	// There are seven types in two sizes, plus one string.

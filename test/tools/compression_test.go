@@ -26,20 +26,20 @@ const compressedLimit = 4 << 20
 
 // enableCompression is a node option that turns on in-memory compression of values and sets a small
 // memory limit.
-func compressing(c *vegadb.Config) {
+func enableCompression(c *vegadb.Config) {
 	c.Compression = true
 	c.MemoryLimit = compressedLimit
 }
 
 // compressibleText returns n compressible bytes.
-func prose(n int) string { return strings.Repeat("some words ", n/11+1)[:n] }
+func compressibleText(n int) string { return strings.Repeat("some words ", n/11+1)[:n] }
 
 // withCompression runs a test on a standalone node and on a cluster.
 func withCompression(t *testing.T, test func(t *testing.T, c *resptest.Client, nodes []*vegadb.Node)) {
 	for _, nodes := range []int{1, 3} {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
-				cluster, _ := start(t, nodes, 2, compressing)
+				cluster, _ := start(t, nodes, 2, enableCompression)
 				test(t, resptest.Dial(t, cluster.Addrs()[0]), cluster.Nodes())
 			})
 		})
@@ -66,8 +66,8 @@ func TestCompression_OnlyCommandsThatNeedAValueDecompressIt(t *testing.T) {
 			`EVAL "return redis.call('EXPIRE', KEYS[1], 9)" 1 {k}`,
 		} {
 			for _, write := range [][]any{
-				{"SET", "{k}", prose(50_000)}, {"HSET", "{k}", "field", prose(500)},
-				{"RPUSH", "{k}", prose(500)}, {"RPUSH", "{k}", prose(5000)},
+				{"SET", "{k}", compressibleText(50_000)}, {"HSET", "{k}", "field", compressibleText(500)},
+				{"RPUSH", "{k}", compressibleText(500)}, {"RPUSH", "{k}", compressibleText(5000)},
 			} {
 				c.Do("DEL {k}")
 				c.Do(write...)
@@ -81,8 +81,8 @@ func TestCompression_OnlyCommandsThatNeedAValueDecompressIt(t *testing.T) {
 				}
 			}
 		}
-		c.Want("+OK", "SET", "{k}", prose(1000))
-		if c.Do("GET {k}") != resptest.Bulk(prose(1000)) || decompressions() != 1 || c.Int("MEMORY USAGE {k}") > 200 {
+		c.Want("+OK", "SET", "{k}", compressibleText(1000))
+		if c.Do("GET {k}") != resptest.Bulk(compressibleText(1000)) || decompressions() != 1 || c.Int("MEMORY USAGE {k}") > 200 {
 			t.Errorf("after one GET: %d decompressions and MEMORY USAGE %d; want the original value, 1 "+
 				"decompression and at most 200 bytes", decompressions(), c.Int("MEMORY USAGE {k}"))
 		}
@@ -96,10 +96,10 @@ func TestCompression_EditsObeyTheMemoryLimit(t *testing.T) {
 	// The keys use a tenth of the limit when compressed, and 1.5 times the limit otherwise.
 	const keys = 24
 	withCompression(t, func(t *testing.T, c *resptest.Client, nodes []*vegadb.Node) {
-		end := compression.MaxValueBytes // longer strings are not compressed
+		maxLen := compression.MaxValueBytes // longer strings are not compressed
 		for _, edit := range []string{
-			"APPEND %s x", fmt.Sprintf("SETRANGE %%s %d x", end), fmt.Sprintf("SETBIT %%s %d 1", 8*end),
-			fmt.Sprintf("BITFIELD %%s SET u8 %d 1", 8*end), "RENAME %s %[1]s+; APPEND %[1]s+ x",
+			"APPEND %s x", fmt.Sprintf("SETRANGE %%s %d x", maxLen), fmt.Sprintf("SETBIT %%s %d 1", 8*maxLen),
+			fmt.Sprintf("BITFIELD %%s SET u8 %d 1", 8*maxLen), "RENAME %s %[1]s+; APPEND %[1]s+ x",
 		} {
 			var lines []string
 			script := ""
@@ -115,7 +115,7 @@ func TestCompression_EditsObeyTheMemoryLimit(t *testing.T) {
 			} {
 				c.Want("+OK", "FLUSHALL")
 				for i := range keys {
-					suite.Eventually(t, "SET succeeds", func() bool { return c.Do("SET", fmt.Sprint("{k}", i), prose(end)) == "+OK\r\n" })
+					suite.Eventually(t, "SET succeeds", func() bool { return c.Do("SET", fmt.Sprint("{k}", i), compressibleText(maxLen)) == "+OK\r\n" })
 				}
 				replies := c.DoAll(request...)
 				for _, node := range nodes {
@@ -135,7 +135,7 @@ func TestCompression_ReplicasAgreeAfterEverythingThatMovesData(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		// There are this many keys of each type. Uncompressed, they would use four times the limit.
 		const keys = 300
-		cluster := vegadbtest.StartCluster(t, 1, compressing, func(c *vegadb.Config) {
+		cluster := vegadbtest.StartCluster(t, 1, enableCompression, func(c *vegadb.Config) {
 			c.Partitions = 1
 			c.Eviction = "volatile-lru"
 		})
@@ -149,10 +149,10 @@ func TestCompression_ReplicasAgreeAfterEverythingThatMovesData(t *testing.T) {
 		}
 		fill := func() {
 			for i := range keys {
-				write("SET", fmt.Sprint("string", i), prose(20_000))
+				write("SET", fmt.Sprint("string", i), compressibleText(20_000))
 				write("SETRANGE", fmt.Sprint("string", i), 0, "edit")
-				write("HSET", fmt.Sprint("doc", i), "body", prose(400+i%2*20_000))
-				write("JSON.SET", fmt.Sprint("json", i), "$", `{"a":["`+prose(1500)+`"],"b":"`+prose(20_000)+`"}`)
+				write("HSET", fmt.Sprint("doc", i), "body", compressibleText(400+i%2*20_000))
+				write("JSON.SET", fmt.Sprint("json", i), "$", `{"a":["`+compressibleText(1500)+`"],"b":"`+compressibleText(20_000)+`"}`)
 			}
 		}
 		write("FT.CREATE", "docs", "PREFIX", 1, "doc", "SCHEMA", "body", "TEXT")
@@ -174,7 +174,7 @@ func TestCompression_ReplicasAgreeAfterEverythingThatMovesData(t *testing.T) {
 		snapshots.Wait()
 		split(t, db, 0)
 		for i := 0; first.Facts().Node.Evicted == 0; i++ {
-			write("SET", fmt.Sprint("cache", i), prose(200_000), "EX", 100_000)
+			write("SET", fmt.Sprint("cache", i), compressibleText(200_000), "EX", 100_000)
 		}
 		must(0, cluster.Stop(t.Context(), 1))
 		restarted := must(cluster.Restart(1))
@@ -214,7 +214,7 @@ func TestCompression_ReplicasAgreeAfterEverythingThatMovesData(t *testing.T) {
 		time.Sleep(time.Second) // simulated time
 		write("FLUSHALL")
 		past := must(checker.Restored(t.Context(), must(undo.Open(t.Context(), db)), undo.At(beforeFlush)))
-		if got, want := past["string7"], "edit"+prose(20_000)[4:]; !slices.Equal(got, []string{want}) {
+		if got, want := past["string7"], "edit"+compressibleText(20_000)[4:]; !slices.Equal(got, []string{want}) {
 			t.Errorf("undo restored %.40q, want %.40q", got, want)
 		}
 	})

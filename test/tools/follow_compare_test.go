@@ -16,10 +16,10 @@ import (
 // and must not count a key twice.
 func TestCompare_SampleCountsEachKeyOnceAndCoversASmallDataSet(t *testing.T) {
 	const keys = 200
-	var sides [2]redis.Server
-	for i := range sides {
-		sides[i] = redis.Server{Address: vegadbtest.Start(t).Addr()}
-		c, err := sides[i].Dial(t.Context())
+	var servers [2]redis.Server
+	for i := range servers {
+		servers[i] = redis.Server{Address: vegadbtest.Start(t).Addr()}
+		c, err := servers[i].Dial(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -34,7 +34,7 @@ func TestCompare_SampleCountsEachKeyOnceAndCoversASmallDataSet(t *testing.T) {
 	}
 	// A random sample of 199 out of 200 keys contains about 126 distinct keys.
 	for _, c := range []struct{ sample, least, most int }{{10_000, keys, keys}, {keys, keys, keys}, {keys - 1, 20, 180}} {
-		r, err := follow.Compare(t.Context(), []follow.Shard{{Server: sides[0]}}, sides[1], c.sample, func(int64) {})
+		r, err := follow.Compare(t.Context(), []follow.Shard{{Server: servers[0]}}, servers[1], c.sample, func(int64) {})
 		if err != nil || len(r.Differences) > 0 || r.Keys < int64(c.least) || r.Keys > int64(c.most) {
 			t.Errorf("Compare with a sample of %d = %+v, %v; want no differences and %d to %d keys",
 				c.sample, r, err, c.least, c.most)

@@ -20,13 +20,13 @@ import (
 
 // followUntilRetry runs a Follower until it either fails or announces a retry. It returns the error
 // or message, and whether it was a retry.
-func followUntilRetry(old *oldServer, vega *rig) (text string, retries bool) {
+func followUntilRetry(old *fakeRedis, vega *vegaNode) (text string, retries bool) {
 	ctx, cancel := context.WithCancel(vega.Context())
 	defer cancel()
 	err := follow.New(follow.Options{
 		Source: old.Server, Target: redis.Server{Address: vega.address, Timeout: old.Timeout},
 		Client: vega.db, Replace: true, Load: loader.LoadOptions{Store: loader.StoreIn(vega.db, false)},
-		Tell: func(format string, args ...any) {
+		Logf: func(format string, args ...any) {
 			if strings.Contains(format, "trying again") || strings.HasPrefix(format, "reading keys") {
 				text = fmt.Sprintf(format, args...)
 				retries = true
@@ -58,8 +58,8 @@ func bloomModule(args string) string {
 func TestFollow_RetriesOnlyTemporaryErrors(t *testing.T) {
 	t.Parallel()
 	// rdbTrailer is the end-of-file opcode of an RDB file, followed by a zero checksum.
-	const end = "\xff\x00\x00\x00\x00\x00\x00\x00\x00"
-	old := startOld(t)
+	const rdbTrailer = "\xff\x00\x00\x00\x00\x00\x00\x00\x00"
+	old := startFakeRedis(t)
 	vega := startVega(t)
 	for _, c := range []struct {
 		command, reply, want string
@@ -70,12 +70,12 @@ func TestFollow_RetriesOnlyTemporaryErrors(t *testing.T) {
 		{"PSYNC", "-ERR unknown command 'PSYNC'\r\n", "load a snapshot", false},
 		{"PSYNC", "-NOPERM no permissions to run 'psync'\r\n", "PSYNC: NOPERM", false},
 		{"PSYNC", "+OK\r\n", "cannot be followed: PSYNC: +OK", false},
-		{"PSYNC", snapshotReply("REDIS0099" + end), "rdbchecksum yes", false},
-		{"PSYNC", snapshotReply("REDIS0015\xf2" + end), "compact hashes", false},
-		{"PSYNC", snapshotReply("REDIS0015\x00\x01k\x01v\x3e\x01u" + end), "keys written to VegaDB: 1", false},
-		{"PSYNC", snapshotReply("REDIS0012\x6b\x28" + end), "record type 107", false},
-		{"PSYNC", snapshotReply("REDIS0012\xfe\x10\x00\x01k\x01v" + end), "database 16", false},
-		{"PSYNC", snapshotReply("REDIS0012"+end) + "*x\r\n", "its commands at offset 0", false},
+		{"PSYNC", snapshotReply("REDIS0099" + rdbTrailer), "rdbchecksum yes", false},
+		{"PSYNC", snapshotReply("REDIS0015\xf2" + rdbTrailer), "compact hashes", false},
+		{"PSYNC", snapshotReply("REDIS0015\x00\x01k\x01v\x3e\x01u" + rdbTrailer), "keys written to VegaDB: 1", false},
+		{"PSYNC", snapshotReply("REDIS0012\x6b\x28" + rdbTrailer), "record type 107", false},
+		{"PSYNC", snapshotReply("REDIS0012\xfe\x10\x00\x01k\x01v" + rdbTrailer), "database 16", false},
+		{"PSYNC", snapshotReply("REDIS0012"+rdbTrailer) + "*x\r\n", "its commands at offset 0", false},
 		{"CONFIG GET", encode([]string{"bf-initial-size 100 bf-error-rate 0.0001"}), "bf-error-rate 0.0001", false},
 
 		{"PING", "-LOADING Redis is loading the dataset in memory\r\n", "LOADING", true},
@@ -98,7 +98,7 @@ func TestFollow_RetriesOnlyTemporaryErrors(t *testing.T) {
 
 func TestFollow_FailsWithoutPermissionToFetchAKey(t *testing.T) {
 	t.Parallel()
-	old := startOld(t)
+	old := startFakeRedis(t)
 	old.setReply("PSYNC", snapshotReply("REDIS0004\xff")+encode([]string{"SORT l STORE l"}))
 	old.setReply("DUMP l", "-NOPERM no permissions to run 'dump'\r\n")
 	if text, retries := followUntilRetry(old, startVega(t)); retries || !strings.Contains(text, "NOPERM") {
@@ -124,7 +124,7 @@ func TestSurvey_ReportsObstaclesToFollowing(t *testing.T) {
 		{[]string{"CONFIG GET", "*0\r\n", "MODULE LIST", bloomModule("CF_MAX_EXPANSIONS 4 INITIAL_SIZE 400")},
 			1, "INITIAL_SIZE 400"},
 	} {
-		old := startOld(t)
+		old := startFakeRedis(t)
 		old.write("SET k v")
 		for i := 0; i < len(c.replies); i += 2 {
 			old.setReply(c.replies[i], c.replies[i+1])

@@ -32,9 +32,9 @@ import (
 
 // A fakeRedis is a fake Redis master with one replica, used as the source of a migration. It stores
 // its data in a VegaDB node, and the test controls the contents of its replication stream.
-type oldServer struct {
+type fakeRedis struct {
 	redis.Server
-	data *rig
+	data *vegaNode
 
 	mu       sync.Mutex // guards the fields below
 	stream   []byte
@@ -43,13 +43,13 @@ type oldServer struct {
 	replies  map[string]string // canned replies, keyed by command and first argument
 }
 
-func startOld(t *testing.T) *oldServer {
+func startFakeRedis(t *testing.T) *fakeRedis {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { l.Close() })
-	o := &oldServer{
+	o := &fakeRedis{
 		Server: redis.Server{Address: l.Addr().String(), Timeout: time.Minute}, data: startVega(t),
 		settings: map[string]string{"min-replicas-to-write": "0", "min-replicas-max-lag": "10"}, replies: map[string]string{},
 	}
@@ -61,16 +61,16 @@ func startOld(t *testing.T) *oldServer {
 	return o
 }
 
-func startVega(t *testing.T, options ...func(*vegadb.Config)) *rig {
+func startVega(t *testing.T, options ...func(*vegadb.Config)) *vegaNode {
 	small := func(c *vegadb.Config) { c.Partitions, c.InMemory = 2, true }
-	return newRig(t, vegadbtest.Start(t, append(options, small)...).Addr())
+	return newVegaNode(t, vegadbtest.Start(t, append(options, small)...).Addr())
 }
 
 // write executes commands and sends them to the replica.
-func (o *oldServer) write(lines ...string) { o.writeAs(lines, lines...) }
+func (o *fakeRedis) write(lines ...string) { o.writeAs(lines, lines...) }
 
 // writeAs executes one list of commands and sends a different list to the replica.
-func (o *oldServer) writeAs(executed []string, logged ...string) {
+func (o *fakeRedis) writeAs(executed []string, logged ...string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for _, line := range executed {
@@ -83,19 +83,19 @@ func (o *oldServer) writeAs(executed []string, logged ...string) {
 	}
 }
 
-func (o *oldServer) setReply(command, reply string) {
+func (o *fakeRedis) setReply(command, reply string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.replies[command] = reply
 }
 
-func (o *oldServer) setting(name string) string {
+func (o *fakeRedis) setting(name string) string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.settings[name]
 }
 
-func (o *oldServer) serve(conn net.Conn) {
+func (o *fakeRedis) serve(conn net.Conn) {
 	defer conn.Close()
 	data, err := (&redis.Server{Address: o.data.address, Timeout: time.Minute}).Dial(o.data.Context())
 	if err != nil {
@@ -142,7 +142,7 @@ func (o *oldServer) serve(conn net.Conn) {
 // sync returns the reply to PSYNC. The fake's replication ID is "history". A replica that presents
 // this ID continues from its offset, and any other receives a full RDB file. The caller must hold
 // o.mu.
-func (o *oldServer) sync(args []string) string {
+func (o *fakeRedis) sync(args []string) string {
 	if next, _ := strconv.Atoi(args[2]); args[1] == "history" {
 		return "+CONTINUE\r\n" + string(o.stream[next-1:])
 	}
@@ -158,7 +158,7 @@ func (o *oldServer) sync(args []string) string {
 
 // execute returns the reply to a command. It prefers a canned reply, simulates the replication and
 // configuration commands, and forwards everything else to data. The caller must hold o.mu.
-func (o *oldServer) execute(data *redis.Conn, args []string) string {
+func (o *fakeRedis) execute(data *redis.Conn, args []string) string {
 	command := strings.Join(args[:min(2, len(args))], " ")
 	if reply, ok := o.replies[command]; ok {
 		return reply
@@ -204,13 +204,13 @@ func encodeReply(v *resp.Value) string {
 
 // A migrationTest is a VegaDB node that follows a source server.
 type migrationTest struct {
-	*rig
+	*vegaNode
 	source redis.Server
 	stop   func()
 }
 
 func startMigration(t *testing.T, source redis.Server, options ...func(*vegadb.Config)) *migrationTest {
-	m := &migrationTest{rig: startVega(t, options...), source: source}
+	m := &migrationTest{vegaNode: startVega(t, options...), source: source}
 	m.follow()
 	return m
 }
@@ -229,19 +229,19 @@ func (m *migrationTest) shards() []follow.Shard {
 func (m *migrationTest) follow() {
 	ctx, cancel := context.WithCancel(m.Context())
 	migration := follow.Migration{Options: follow.Options{
-		Source: m.source, Target: m.target(), Client: m.db, Tell: m.Logf,
+		Source: m.source, Target: m.target(), Client: m.db, Logf: m.Logf,
 		Load: loader.LoadOptions{Store: loader.StoreIn(m.db, false)},
 	}}
-	var running sync.WaitGroup
+	var wg sync.WaitGroup
 	shards := m.shards()
-	running.Go(func() {
+	wg.Go(func() {
 		if err := migration.Run(ctx, shards); err != nil && ctx.Err() == nil {
 			m.Errorf("Migration.Run failed: %v", err)
 		}
 	})
 	m.stop = func() {
 		cancel()
-		running.Wait()
+		wg.Wait()
 	}
 	m.Cleanup(m.stop)
 	// Check the phase first, because the state key below may be left over from an earlier
@@ -295,15 +295,15 @@ func (m *migrationTest) expectEqual() {
 }
 
 // A vegaNode is a VegaDB node with a native client and a RESP connection.
-type rig struct {
+type vegaNode struct {
 	*testing.T
 	address string
 	db      *client.Client
 	conn    *redis.Conn
 }
 
-func newRig(t *testing.T, address string) *rig {
-	r := &rig{T: t, address: address}
+func newVegaNode(t *testing.T, address string) *vegaNode {
+	r := &vegaNode{T: t, address: address}
 	var err error
 	r.db, err = client.Open(t.Context(), client.Options{Addresses: []string{address}})
 	r.must(err)
@@ -313,7 +313,7 @@ func newRig(t *testing.T, address string) *rig {
 	return r
 }
 
-func (r *rig) must(err error) {
+func (r *vegaNode) must(err error) {
 	if r.Helper(); err != nil {
 		r.Fatal(err)
 	}
@@ -321,7 +321,7 @@ func (r *rig) must(err error) {
 
 // expect runs commands and checks their replies. Its arguments alternate between a command and the
 // expected reply.
-func (r *rig) expect(pairs ...string) {
+func (r *vegaNode) expect(pairs ...string) {
 	r.Helper()
 	for pair := range slices.Chunk(pairs, 2) {
 		if got, err := r.conn.Do(strings.Fields(pair[0])...); err != nil || got.Describe() != pair[1] {

@@ -34,7 +34,7 @@ func TestFollower_LeavesVegaDBAloneAfterTheSwitchOver(t *testing.T) {
 	if started, err := follow.Started(t.Context(), shards, target); !started || err == nil {
 		t.Errorf("Started after the switchover = %v, %v; want true and an error", started, err)
 	}
-	f := follow.New(follow.Options{Source: source, Target: target, Client: db, Replace: true, Tell: t.Logf})
+	f := follow.New(follow.Options{Source: source, Target: target, Client: db, Replace: true, Logf: t.Logf})
 	if err := f.Run(t.Context()); err == nil || !strings.Contains(err.Error(), "switch-over") {
 		t.Errorf("Run after the switchover = %v, want an error that mentions the switchover", err)
 	}

@@ -21,7 +21,7 @@ import (
 // it reject writes, by raising min-replicas-to-write), waits for the follower to catch up, and
 // fails if any data is missing from VegaDB. The source is a fakeRedis.
 
-var large = strings.Repeat("x", 2000)
+var oversizedValue = strings.Repeat("x", 2000)
 
 func smallValues(c *vegadb.Config) { c.MaxValueBytes = 1 << 10 }
 
@@ -30,11 +30,11 @@ func smallValues(c *vegadb.Config) { c.MaxValueBytes = 1 << 10 }
 // deleted or overwritten with smaller values.
 func TestSwitch_ReportsMissingKeysUntilTheyAreGone(t *testing.T) {
 	t.Parallel()
-	old := startOld(t)
-	old.write("SET early "+large, "SET late small")
+	old := startFakeRedis(t)
+	old.write("SET early "+oversizedValue, "SET late small")
 	m := startMigration(t, old.Server, smallValues)
-	old.write("SET late "+large, "COPY early copied", "RPUSH long a")
-	old.write(slices.Repeat([]string{"RPUSH long " + large[:900]}, 3)...)
+	old.write("SET late "+oversizedValue, "COPY early copied", "RPUSH long a")
+	old.write(slices.Repeat([]string{"RPUSH long " + oversizedValue[:900]}, 3)...)
 	m.expectMissing(`"early"`, `"late"`, `"copied"`)
 	m.expect("EXISTS late", ":0")
 	if required := old.setting("min-replicas-to-write"); required != "0" {
@@ -54,26 +54,26 @@ func TestSwitch_ReportsMissingKeysUntilTheyAreGone(t *testing.T) {
 // switchover resets them.
 func TestSwitch_ResetsIdleTimes(t *testing.T) {
 	t.Parallel()
-	old := startOld(t)
+	old := startFakeRedis(t)
 	m := startMigration(t, old.Server)
 	old.write("SELECT 3", "SET popular 1")
 	c := resptest.Dial(t, m.address, "SELECT 3")
 	m.await(func() bool { return c.Int("EXISTS popular") == 1 && c.Int("OBJECT IDLETIME popular") >= 2 })
 
-	began := time.Now()
+	start := time.Now()
 	_, err := m.switchOver(false)
 	m.must(err)
 	idle := c.Int("OBJECT IDLETIME popular")
-	if most := int(time.Since(began).Seconds()); idle > most {
-		t.Errorf("after the switch, OBJECT IDLETIME = %d, want at most %d", idle, most)
+	if maxIdle := int(time.Since(start).Seconds()); idle > maxIdle {
+		t.Errorf("after the switch, OBJECT IDLETIME = %d, want at most %d", idle, maxIdle)
 	}
 }
 
 func TestSwitch_CountsMissingKeysBeyondTheListLimit(t *testing.T) {
 	t.Parallel()
-	old := startOld(t)
+	old := startFakeRedis(t)
 	for i := range 50 {
-		old.write(fmt.Sprint("SET key", i, " ", large))
+		old.write(fmt.Sprint("SET key", i, " ", oversizedValue))
 	}
 	r, err := startMigration(t, old.Server, smallValues).switchOver(false)
 	if n := len(r.Missing); !errors.Is(err, follow.ErrMissing) || r.Missing[n-1].Reason != fmt.Sprint(50-(n-1),
@@ -84,7 +84,7 @@ func TestSwitch_CountsMissingKeysBeyondTheListLimit(t *testing.T) {
 
 func TestSwitch_RequiresForceAfterASkippedCommand(t *testing.T) {
 	t.Parallel()
-	old := startOld(t)
+	old := startFakeRedis(t)
 	m := startMigration(t, old.Server)
 	old.writeAs(nil, "WIPE", "FUNCTION LOAD #!js·name=l")
 	m.expectMissing("WIPE", "name=l")
@@ -98,7 +98,7 @@ func TestSwitch_RequiresForceAfterASkippedCommand(t *testing.T) {
 
 func TestSwitch_NoticesAKeyThatWasDeletedInVegaDB(t *testing.T) {
 	t.Parallel()
-	old := startOld(t)
+	old := startFakeRedis(t)
 	old.write("MSET a 1 b 2")
 	m := startMigration(t, old.Server)
 	m.expect("DEL a", ":1")
@@ -109,8 +109,8 @@ func TestSwitch_NoticesAKeyThatWasDeletedInVegaDB(t *testing.T) {
 // Switch must first check that the primary has the same replication ID.
 func TestSwitch_FencesThePrimaryOfAReplica(t *testing.T) {
 	t.Parallel()
-	primary := startOld(t)
-	replica := startOld(t)
+	primary := startFakeRedis(t)
+	replica := startFakeRedis(t)
 	primary.settings["min-replicas-to-write"] = "1"
 	primary.settings["min-replicas-max-lag"] = "0"
 	host, port, _ := net.SplitHostPort(primary.Address)
@@ -135,7 +135,7 @@ func TestSwitch_FencesThePrimaryOfAReplica(t *testing.T) {
 
 func TestSwitch_FailsWithoutAFence(t *testing.T) {
 	t.Parallel()
-	old := startOld(t)
+	old := startFakeRedis(t)
 	m := startMigration(t, old.Server)
 	// The second reply claims success, but the setting does not change.
 	for _, reply := range []string{"-ERR unknown command\r\n", "+OK\r\n"} {
@@ -163,7 +163,7 @@ func TestFollower_KeepsKeysThatWereRenewedDuringLag(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			old := startOld(t)
+			old := startFakeRedis(t)
 			m := startMigration(t, old.Server)
 			old.writeAs([]string{"SELECT 2", "SET k v", renew}, logged...)
 			m.expectEqual()
@@ -173,7 +173,7 @@ func TestFollower_KeepsKeysThatWereRenewedDuringLag(t *testing.T) {
 
 func TestFollower_FetchesAStreamAfterAnInexactTrim(t *testing.T) {
 	t.Parallel()
-	old := startOld(t)
+	old := startFakeRedis(t)
 	m := startMigration(t, old.Server)
 	old.write("XADD s 1-1 f v", "XADD s 2-1 f v")
 	old.writeAs([]string{"XTRIM s MINID 2"}, "XTRIM s MINID = 1-1 ACKED")
@@ -182,15 +182,15 @@ func TestFollower_FetchesAStreamAfterAnInexactTrim(t *testing.T) {
 
 // splitSlots makes two fake servers report that they form a cluster. a owns the slots below
 // boundary, and b owns the rest.
-func divide(a, b *oldServer, border int) {
-	entry := func(first, last int, o *oldServer) string {
+func splitSlots(a, b *fakeRedis, boundary int) {
+	entry := func(first, last int, o *fakeRedis) string {
 		host, port, _ := net.SplitHostPort(o.Address)
 		return fmt.Sprintf("*3\r\n:%d\r\n:%d\r\n*2\r\n%s:%s\r\n", first, last, resptest.Bulk(host), port)
 	}
-	for _, o := range []*oldServer{a, b} {
+	for _, o := range []*fakeRedis{a, b} {
 		o.setReply("INFO cluster", resptest.Bulk("cluster_enabled:1"))
 		o.setReply("CLUSTER NODES", resptest.Bulk(""))
-		o.setReply("CLUSTER SLOTS", "*2\r\n"+entry(0, border-1, a)+entry(border, 16383, b))
+		o.setReply("CLUSTER SLOTS", "*2\r\n"+entry(0, boundary-1, a)+entry(boundary, 16383, b))
 	}
 }
 
@@ -198,14 +198,14 @@ func divide(a, b *oldServer, border int) {
 // in slot 15495.
 func TestMigration_KeepsTheKeysOfASlotThatMoves(t *testing.T) {
 	t.Parallel()
-	giver := startOld(t)
-	receiver := startOld(t)
-	divide(giver, receiver, 8192)
-	giver.write("RPUSH b x")
-	m := startMigration(t, giver.Server)
+	donor := startFakeRedis(t)
+	receiver := startFakeRedis(t)
+	splitSlots(donor, receiver, 8192)
+	donor.write("RPUSH b x")
+	m := startMigration(t, donor.Server)
 	receiver.writeAs([]string{"RPUSH b x"}, "CLUSTER SYNCSLOTS ESTABLISH", "RPUSH b x")
-	divide(giver, receiver, 3300)
-	giver.write("UNLINK b")
+	splitSlots(donor, receiver, 3300)
+	donor.write("UNLINK b")
 	m.await(func() bool {
 		_, err := m.switchOver(false)
 		return err == nil
@@ -215,9 +215,9 @@ func TestMigration_KeepsTheKeysOfASlotThatMoves(t *testing.T) {
 
 func TestMigration_IgnoresKeysInTheSlotsOfOtherNodes(t *testing.T) {
 	t.Parallel()
-	first := startOld(t)
-	owner := startOld(t)
-	divide(first, owner, 8192)
+	first := startFakeRedis(t)
+	owner := startFakeRedis(t)
+	splitSlots(first, owner, 8192)
 	first.setReply("CLUSTER COUNTKEYSINSLOT", ":1\r\n")
 	owner.write("SET a owner")
 	m := startMigration(t, first.Server)
@@ -229,9 +229,9 @@ func TestMigration_IgnoresKeysInTheSlotsOfOtherNodes(t *testing.T) {
 
 func TestCompare_IgnoresUnreplicatedStreamMetadata(t *testing.T) {
 	t.Parallel()
-	old := startOld(t)
+	old := startFakeRedis(t)
 	vega := startVega(t)
-	for _, side := range []*rig{old.data, vega} {
+	for _, side := range []*vegaNode{old.data, vega} {
 		side.expect("XADD s 1-1 f v", `$"1-1"`, "XGROUP CREATE s g 0", `+"OK"`)
 		_, err := side.conn.Do(strings.Fields("XCLAIM s g a 0 1-1 TIME 5 RETRYCOUNT 1 FORCE LASTID 1-1")...)
 		side.must(err)
@@ -244,7 +244,7 @@ func TestCompare_IgnoresUnreplicatedStreamMetadata(t *testing.T) {
 	old.write("SET six placeholder")
 	old.setReply("DUMP six",
 		resptest.Bulk(string(rdb.Seal([]byte("\x0f\x00\x00\x01\x01"+"\x01\x01g\x01\x01\x00\x00"), 9))))
-	m := migrationTest{rig: vega, source: old.Server}
+	m := migrationTest{vegaNode: vega, source: old.Server}
 	r, err := follow.Compare(t.Context(), m.shards(), m.target(), 0, func(int64) {})
 	if err != nil || len(r.Differences) > 0 || r.Keys != 2 {
 		t.Errorf("Compare = %+v, %v; want 2 keys without differences", r, err)
@@ -256,7 +256,7 @@ func TestCompare_IgnoresUnreplicatedStreamMetadata(t *testing.T) {
 func TestFollower_ExecutesLoggedCommandsOfTheNewestServers(t *testing.T) {
 	t.Parallel()
 	future := time.Now().Add(time.Hour).UnixMilli()
-	old := startOld(t)
+	old := startFakeRedis(t)
 	r := startMigration(t, old.Server)
 	// The source holds only the hash, so the follower cannot hide a failed command by fetching the
 	// other keys from it.
@@ -288,7 +288,7 @@ func TestFollower_ExecutesLoggedCommandsOfTheNewestServers(t *testing.T) {
 
 func TestSwitch_ReportsAnUnsupportedDatabaseNumber(t *testing.T) {
 	t.Parallel()
-	old := startOld(t)
+	old := startFakeRedis(t)
 	m := startMigration(t, old.Server)
 	old.setReply("INFO keyspace", resptest.Bulk("# Keyspace\r\ndb16:keys=2,expires=2\r\n"))
 	m.expectMissing("database 16 has 2 keys")

@@ -60,7 +60,7 @@ func TestFormats_FilesOfEachReleaseAreRead(t *testing.T) {
 	}
 	for _, release := range releases {
 		// read runs a subtest on its own copy of the files.
-		read := func(name string, test func(w *world, dir string)) {
+		read := func(name string, test func(w *archiveEnv, dir string)) {
 			bubble.Run(t, filepath.Base(release)+" "+name, func(t *testing.T) {
 				files := must(zip.OpenReader(release))
 				defer files.Close()
@@ -69,7 +69,7 @@ func TestFormats_FilesOfEachReleaseAreRead(t *testing.T) {
 				// Every bubble (a test that runs on a simulated clock) starts at the same time, so
 				// advance this one past the end of the recording.
 				time.Sleep(10 * time.Minute)
-				w := worldIn(t, dir)
+				w := archiveEnvIn(t, dir)
 				test(w, dir)
 				w.expectReleasedValues()
 				if filepath.Base(release) != "0.1.0.zip" { // 0.1.0 did not support search
@@ -77,20 +77,20 @@ func TestFormats_FilesOfEachReleaseAreRead(t *testing.T) {
 				}
 			})
 		}
-		read("single node", func(w *world, dir string) {
+		read("single node", func(w *archiveEnv, dir string) {
 			w.expectReleasedNode(w.start(dir+"/single", smallLog).Addr())
 		})
-		read("cluster", func(w *world, dir string) {
+		read("cluster", func(w *archiveEnv, dir string) {
 			w.expectReleasedNode(w.startClusterIn(dir + "/cluster").Addrs()[0])
 			w.awaitUploads() // the archive setting is still in effect
 		})
-		read("recovered cluster", func(w *world, dir string) {
+		read("recovered cluster", func(w *archiveEnv, dir string) {
 			paths := vnode.LastCopyPaths{From: must(filepath.Glob(dir + "/cluster/node*")), To: dir + "/new"}
 			must(vnode.RecoverLastCopy(w.Context(), vnode.Options{Commands: types.Table()}, paths))
 			w.start(paths.To, smallLog)
 		})
 		for _, name := range []string{"backup", "archive"} {
-			read(name, func(w *world, dir string) {
+			read(name, func(w *archiveEnv, dir string) {
 				w.start(w.TempDir(), func(c *vegadb.Config) { c.Import = dir + "/" + name })
 			})
 		}
@@ -98,7 +98,7 @@ func TestFormats_FilesOfEachReleaseAreRead(t *testing.T) {
 }
 
 // expectReleasedValues checks the keys and the function library that writeReleasedData wrote.
-func (w *world) expectReleasedValues() {
+func (w *archiveEnv) expectReleasedValues() {
 	for _, prefix := range []string{"snapshot:", "log:"} {
 		for _, v := range releasedValues {
 			reply := w.do(strings.Fields(strings.ReplaceAll(v.read, "KEY", prefix+v.key))...)
@@ -117,7 +117,7 @@ func (w *world) expectReleasedValues() {
 }
 
 // expectReleasedNode checks the users and the change log, which exist only in a data directory.
-func (w *world) expectReleasedNode(address string) {
+func (w *archiveEnv) expectReleasedNode(address string) {
 	if _, err := dial(w.T, address).Do("AUTH", "shop", "password"); err != nil {
 		w.Errorf("AUTH as the recorded user failed: %v", err)
 	}
@@ -130,13 +130,13 @@ func (w *world) expectReleasedNode(address string) {
 // recordRelease writes this version's zip file to releasedFiles. It runs only with -record-formats.
 func recordRelease(t *testing.T) {
 	dir := t.TempDir()
-	w := worldIn(t, dir)
+	w := archiveEnvIn(t, dir)
 	single := w.start(dir+"/single", smallLog)
 	w.writeReleasedData(single)
 	vegadbtest.Stop(t, single)
 
 	cluster := w.startClusterIn(dir + "/cluster")
-	w.set("archive", place)
+	w.set("archive", archiveURL)
 	w.writeReleasedData(cluster.Nodes()...)
 	must(backup.Take(t.Context(), w.db, backup.Local(vfs.OS(), dir+"/backup"), backup.Options{}))
 	w.awaitUploads()
@@ -150,7 +150,7 @@ func recordRelease(t *testing.T) {
 	must(0, file.Close())
 }
 
-func (w *world) writeReleasedData(nodes ...*vegadb.Node) {
+func (w *archiveEnv) writeReleasedData(nodes ...*vegadb.Node) {
 	w.do("SET", "flushed", "1")
 	must(0, w.db.Flush(w.Context()))
 	w.do("FUNCTION", "LOAD", archivedLibrary)
@@ -164,7 +164,7 @@ func (w *world) writeReleasedData(nodes ...*vegadb.Node) {
 	w.writeReleasedValues("log:")
 }
 
-func (w *world) writeReleasedValues(prefix string) {
+func (w *archiveEnv) writeReleasedValues(prefix string) {
 	for _, v := range releasedValues {
 		w.do(strings.Fields(strings.ReplaceAll(v.write, "KEY", prefix+v.key))...)
 	}
@@ -174,8 +174,8 @@ func (w *world) writeReleasedValues(prefix string) {
 }
 
 // archiveEnvIn returns a fixture whose archive is stored under dir.
-func worldIn(t *testing.T, dir string) *world {
-	w := newWorld(t)
+func archiveEnvIn(t *testing.T, dir string) *archiveEnv {
+	w := newArchiveEnv(t)
 	w.dir = backup.Local(vfs.OS(), dir+"/archive")
 	return w
 }
@@ -184,7 +184,7 @@ func smallLog(c *vegadb.Config) { c.LogSegmentBytes, c.MaxValueBytes = 4<<20, 64
 
 // startClusterIn starts three nodes with their data in dir, which may be new or already contain a
 // cluster, and connects to them.
-func (w *world) startClusterIn(dir string) *vegadb.DevCluster {
+func (w *archiveEnv) startClusterIn(dir string) *vegadb.DevCluster {
 	c := vegadb.DefaultConfig()
 	w.useStore(&c)
 	smallLog(&c)

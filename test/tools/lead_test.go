@@ -30,8 +30,8 @@ import (
 // compares the two.
 func TestLead_VegaDBFollowsAnother(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		first := redis.Server{Dialer: bubble.Dialer(t), Address: vegadbtest.Start(t).Addr()}
-		second := redis.Server{Dialer: bubble.Dialer(t), Address: vegadbtest.Start(t).Addr()}
+		source := redis.Server{Dialer: bubble.Dialer(t), Address: vegadbtest.Start(t).Addr()}
+		target := redis.Server{Dialer: bubble.Dialer(t), Address: vegadbtest.Start(t).Addr()}
 		open := func(s redis.Server) *client.Client {
 			return inprocess.Open(t, client.Options{Addresses: []string{s.Address}})
 		}
@@ -40,14 +40,14 @@ func TestLead_VegaDBFollowsAnother(t *testing.T) {
 			t.Fatal(err)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
-		var work sync.WaitGroup
-		defer work.Wait()
+		var wg sync.WaitGroup
+		defer wg.Wait()
 		defer cancel()
-		work.Go(func() {
-			_ = lead.Serve(ctx, l, lead.Options{Client: open(first), Password: "secret", Tell: t.Logf})
+		wg.Go(func() {
+			_ = lead.Serve(ctx, l, lead.Options{Client: open(source), Password: "secret", Logf: t.Logf})
 		})
 
-		c, err := first.Dial(ctx)
+		c, err := source.Dial(ctx)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -69,10 +69,10 @@ func TestLead_VegaDBFollowsAnother(t *testing.T) {
 		}
 		write(0)
 		f := follow.New(follow.Options{
-			Source: redis.Server{Dialer: bubble.Dialer(t), Address: l.Addr().String(), Password: "secret"}, Target: second, Client: open(second), Tell: t.Logf,
-			Load: loader.LoadOptions{Store: loader.StoreIn(open(second), false)},
+			Source: redis.Server{Dialer: bubble.Dialer(t), Address: l.Addr().String(), Password: "secret"}, Target: target, Client: open(target), Logf: t.Logf,
+			Load: loader.LoadOptions{Store: loader.StoreIn(open(target), false)},
 		})
-		work.Go(func() {
+		wg.Go(func() {
 			if err := f.Run(ctx); ctx.Err() == nil {
 				t.Errorf("Run() = %v, want the follower to run until the end of the test", err)
 				cancel()
@@ -85,7 +85,7 @@ func TestLead_VegaDBFollowsAnother(t *testing.T) {
 			write(round)
 		}
 		write(-1)
-		if r, err := follow.Compare(ctx, []follow.Shard{{Server: first}}, second, 0, func(int64) {}); err != nil || len(r.Differences) > 0 {
+		if r, err := follow.Compare(ctx, []follow.Shard{{Server: source}}, target, 0, func(int64) {}); err != nil || len(r.Differences) > 0 {
 			t.Errorf("Compare found %+v, %v; want no differences", r.Differences, err)
 		}
 		for _, db := range []string{"2", "0"} {
@@ -95,7 +95,7 @@ func TestLead_VegaDBFollowsAnother(t *testing.T) {
 				}
 			}
 			for began := time.Now(); ; {
-				r, err := follow.Compare(ctx, []follow.Shard{{Server: first}}, second, 0, func(int64) {})
+				r, err := follow.Compare(ctx, []follow.Shard{{Server: source}}, target, 0, func(int64) {})
 				if err == nil && len(r.Differences) == 0 && r.Keys > 40 {
 					break
 				}
@@ -123,12 +123,12 @@ func TestLead_NothingFollowsTheSnapshotUntilTheReplicaAcknowledgesIt(t *testing.
 		l, err := bubble.Listen(t, "127.0.0.1:0")
 		must(err)
 		ctx, cancel := context.WithCancel(t.Context())
-		var work sync.WaitGroup
-		defer work.Wait()
+		var wg sync.WaitGroup
+		defer wg.Wait()
 		defer cancel()
 		messages := make(chan string, 8)
-		tell := func(format string, args ...any) { messages <- fmt.Sprintf(format, args...) }
-		work.Go(func() { _ = lead.Serve(ctx, l, lead.Options{Client: db, Tell: tell}) })
+		logf := func(format string, args ...any) { messages <- fmt.Sprintf(format, args...) }
+		wg.Go(func() { _ = lead.Serve(ctx, l, lead.Options{Client: db, Logf: logf}) })
 
 		conn, err := bubble.Dial(t, l.Addr().String())
 		must(err)
@@ -194,7 +194,7 @@ func TestLead_FailsWithoutPermissionToReadAllKeys(t *testing.T) {
 		replica.Go(func() {
 			_, _ = (&redis.Server{Dialer: bubble.Dialer(t), Address: l.Addr().String()}).Sync(ctx, "", 0)
 		})
-		err = lead.Serve(ctx, l, lead.Options{Client: db, Tell: t.Logf})
+		err = lead.Serve(ctx, l, lead.Options{Client: db, Logf: t.Logf})
 		if !errors.Is(err, client.ErrPermission) {
 			t.Errorf("Serve() = %v, want ErrPermission", err)
 		}

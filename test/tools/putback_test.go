@@ -41,7 +41,7 @@ func tightLimits(c *vegadb.Config) { c.MaxValueBytes, c.WorkLimit = smallestValu
 // oversizedValueScripts maps each type to a Lua snippet that runs 40 times, with n = 1, 2 and so
 // on. The snippet grows the key k beyond the size that tightLimits allows for one request. The
 // variable big is an element of exactly the maximum size.
-var extremes = map[string]string{
+var oversizedValueScripts = map[string]string{
 	"string": `if n == 1 then call('SETBIT', k, 8 * 8000 - 1, 1) call('SETRANGE', k, 16000, 'x') end
 		call('APPEND', k, big)`,
 	"list": `call('RPUSH', k, big, '', n, -n)`,
@@ -67,11 +67,11 @@ var extremes = map[string]string{
 
 // fillOversizedValues creates one key of each type. The keys are in different databases and have
 // unusual names.
-func fillExtremes(t *testing.T, db *client.Client) {
+func fillOversizedValues(t *testing.T, db *client.Client) {
 	t.Helper()
 	names := []string{"{}", "}{", "{a}{b}", "", "\x00db3", "\x00db-staging-\x00", "{{", strings.Repeat("k", wire.MaxKeyBytes)}
 	for i, typ := range types.Table().Types() {
-		lua, ok := extremes[typ.Name]
+		lua, ok := oversizedValueScripts[typ.Name]
 		if !ok {
 			t.Fatalf("oversizedValueScripts has no entry for type %s", typ.Name)
 		}
@@ -105,14 +105,14 @@ func TestPutBack_RestoresTheExtremesOfEveryType(t *testing.T) {
 		_, to := start(t, 1, 3, tightLimits)
 		_, early := start(t, 1, 2, tightLimits)
 		_, late := start(t, 1, 2, tightLimits)
-		fillExtremes(t, from)
+		fillOversizedValues(t, from)
 		following := startFollower(t, &standby.Follower{Source: to, Target: early})
 		following.await()
 		result, err := putback.Put(t.Context(), to, backUp(t, from), putback.Options{Now: time.Now})
-		if counts := result.Total(); err != nil || counts.Missing != len(extremes) || counts.Gone != 0 {
+		if counts := result.Total(); err != nil || counts.Missing != len(oversizedValueScripts) || counts.Gone != 0 {
 			t.Fatalf("Put = %+v, %.300v; want all keys counted as missing, and none as gone", counts, err)
 		}
-		if err := difference(t.Context(), from, to); err != nil {
+		if err := diffClusters(t.Context(), from, to); err != nil {
 			t.Errorf("the clusters differ after Put: %.600v", err)
 		}
 		following.awaitEqual()
@@ -197,16 +197,16 @@ func TestStage_InterruptedValueLeavesNothingBehind(t *testing.T) {
 		n := startNode(t, 1)
 		key := []byte("jobs")
 		steps := 0
-		gone := errors.New("the client is gone")
+		errGone := errors.New("the client is gone")
 		var next [][]byte
 		_, err := loader.Stage(key, longList(1000), func(args [][]byte) error {
 			if steps++; steps == 3 {
 				next = args
-				return gone
+				return errGone
 			}
 			return send(t.Context(), n.db, args)
 		})
-		if err != gone || n.Facts().Memory.UsedBytes < 400_000 {
+		if err != errGone || n.Facts().Memory.UsedBytes < 400_000 {
 			t.Fatalf("Stage returned %v with %d bytes in use, want the injected error and at least 400,000 bytes",
 				err, n.Facts().Memory.UsedBytes)
 		}
@@ -215,12 +215,12 @@ func TestStage_InterruptedValueLeavesNothingBehind(t *testing.T) {
 		}
 		value, buffer := database.StagingKeys(key)
 		for _, hidden := range []string{string(value), string(buffer)} {
-			_, read := n.db.Do(t.Context(), "TYPE", hidden)
-			_, written := n.db.Put(t.Context(), hidden, nil)
-			_, wrapped := n.db.Do(t.Context(), "VEGA", "EXEC", 1, "k", "*", 2, "TYPE", hidden)
-			if !errors.Is(read, client.ErrInvalidArgument) || !errors.Is(written, client.ErrInvalidArgument) || wrapped == nil {
+			_, readErr := n.db.Do(t.Context(), "TYPE", hidden)
+			_, writeErr := n.db.Put(t.Context(), hidden, nil)
+			_, execErr := n.db.Do(t.Context(), "VEGA", "EXEC", 1, "k", "*", 2, "TYPE", hidden)
+			if !errors.Is(readErr, client.ErrInvalidArgument) || !errors.Is(writeErr, client.ErrInvalidArgument) || execErr == nil {
 				t.Errorf("accessing the staging key %q returned %v, %v, %v; want three errors",
-					hidden, read, written, wrapped)
+					hidden, readErr, writeErr, execErr)
 			}
 		}
 		conn := dial(t, n.Addr())
@@ -244,8 +244,8 @@ func TestPutBack_FillsMostOfTheMemoryWithOneValueOrKeepsTheOldOne(t *testing.T) 
 			_, db := start(t, 1, 1, func(c *vegadb.Config) { c.MemoryLimit, c.Eviction = 4<<20, policy })
 			store := func(elements int) (err error) {
 				r := loader.Record{Key: []byte("jobs"), Value: rdb.Dump(longList(elements)), Typed: true}
-				failed := loader.StoreIn(db, false)(t.Context(), []loader.Record{r}, func(_ int, recordErr error) { err = recordErr })
-				return errors.Join(err, failed)
+				storeErr := loader.StoreIn(db, false)(t.Context(), []loader.Record{r}, func(_ int, recordErr error) { err = recordErr })
+				return errors.Join(err, storeErr)
 			}
 			run(t, db, words("RPUSH", "jobs", "old"))
 			if err := store(6000); err == nil || run(t, db, words("LLEN", "jobs")) != int64(1) {
@@ -295,11 +295,11 @@ func TestLoad_NonAdministratorIsLimitedToOneRequestPerValue(t *testing.T) {
 				Addresses: []string{n.Addr()}, Username: "writer", Password: "password", Timeout: time.Minute,
 			})
 			r := loader.Record{Key: []byte("jobs"), Value: rdb.Dump(longList(elements)), Typed: true}
-			failed := loader.StoreIn(writer, false)(t.Context(), []loader.Record{r}, func(_ int, recordErr error) { err = recordErr })
+			storeErr := loader.StoreIn(writer, false)(t.Context(), []loader.Record{r}, func(_ int, recordErr error) { err = recordErr })
 			if err == nil && run(t, writer, words("LLEN", "jobs")) != int64(elements) {
 				t.Errorf("the list of %d elements is incomplete", elements)
 			}
-			return errors.Join(err, failed)
+			return errors.Join(err, storeErr)
 		}
 		if err := store(func(c *vegadb.Config) { c.MaxValueBytes = 32 << 20 }, 17_000); err != nil {
 			t.Errorf("storing a 17 MB list failed: %v", err)

@@ -95,7 +95,7 @@ func TestReleasedLog_ReplayReproducesTheReleasesData(t *testing.T) {
 			}
 
 			sinceStart := time.Until(time.UnixMilli(want.EndMs))
-			node := newWorld(t).start(dir+"/data", smallLog, func(c *vegadb.Config) {
+			node := newArchiveEnv(t).start(dir+"/data", smallLog, func(c *vegadb.Config) {
 				c.Partitions = 1
 				c.Machine = &vnode.Machine{Network: bubble.Network(t), Clock: func() time.Time {
 					return time.Now().Add(sinceStart)

@@ -39,9 +39,9 @@ func expectIndexes(t *testing.T, db *client.Client, when, want string) {
 func TestIndexes_SurviveABackupAnArchiveAndAStandby(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		w := newWorld(t)
+		w := newArchiveEnv(t)
 		node := w.start(t.TempDir())
-		w.set("archive", place)
+		w.set("archive", archiveURL)
 		run(t, w.db, createIndex("early"))
 
 		_, target := start(t, 1, 3)
@@ -66,7 +66,7 @@ func TestIndexes_SurviveABackupAnArchiveAndAStandby(t *testing.T) {
 
 		w.awaitUploads()
 		vegadbtest.Stop(t, node)
-		w.start(t.TempDir(), func(c *vegadb.Config) { c.Import = place + "/" })
+		w.start(t.TempDir(), func(c *vegadb.Config) { c.Import = archiveURL + "/" })
 		expectIndexes(t, w.db, "after the import of the archive", "[early late]")
 	})
 }
@@ -146,7 +146,7 @@ func TestIndexes_DoNotAppearAsKeysInTheFeedOrADump(t *testing.T) {
 
 func TestSwitch_NamesEachSearchIndexUntilItIsDropped(t *testing.T) {
 	t.Parallel()
-	old := startOld(t)
+	old := startFakeRedis(t)
 	old.write("HSET book:1 t title")
 	m := startMigration(t, old.Server)
 	old.writeAs(nil, "FT._CREATEIFNX books SCHEMA t TEXT", "_FT._CREATEIFNX films SCHEMA t TEXT",

@@ -170,7 +170,7 @@ func TestFollower_KeepsAKeyWhoseExpiryWasChangedInTime(t *testing.T) {
 		for _, nodes := range []int{1, 3} {
 			_, source := start(t, 1, 1)
 			_, target := start(t, nodes, 4)
-			for ttl, late := 800, true; late; ttl *= 2 {
+			for ttl, tooSlow := 800, true; tooSlow; ttl *= 2 {
 				f := startFollower(t, &standby.Follower{Source: source, Target: target})
 				run(t, source, words("HSET", "h", "f", 1), words("HPEXPIRE", "h", ttl, "FIELDS", 1, "f"),
 					words("SET", "a", 1, "PX", ttl), words("SET", "b", 2, "PX", ttl), words("SET", "gone", 3, "PX", ttl))
@@ -179,7 +179,7 @@ func TestFollower_KeepsAKeyWhoseExpiryWasChangedInTime(t *testing.T) {
 				run(t, source, words("SWAPDB", 4, 5)) // writes an entry to every partition first
 				run(t, source, words("PERSIST", "a"), words("COPY", "b", "c", "REPLACE"), words("PERSIST", "c"),
 					words("HPERSIST", "h", "FIELDS", 1, "f"))
-				late = run(t, source, words("EXISTS", "h", "a", "c")) != int64(3)
+				tooSlow = run(t, source, words("EXISTS", "h", "a", "c")) != int64(3)
 			}
 			suite.EventuallySucceeds(t, func() error {
 				if n, err := target.Do(t.Context(), "EVAL", "return redis.call('EXISTS', unpack(KEYS))", 3, "a", "b", "gone"); n != int64(0) {
@@ -280,36 +280,36 @@ func TestUndo_OnAStandbyRejectsATimeWithLaterWrites(t *testing.T) {
 func TestFollower_DetectsARollbackOfItsSource(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		for _, runs := range []bool{false, true} {
+		for _, keepRunning := range []bool{false, true} {
 			source := startNode(t, 1)
-			old := t.TempDir()
+			oldDir := t.TempDir()
 			_, target := start(t, 1, 1)
 			f := startFollower(t, &standby.Follower{Source: source.db, Target: target})
 			f.await()
 			source.restart(func(*vegadb.Config) { // the node is stopped during this call
-				if err := os.CopyFS(old, os.DirFS(source.dir)); err != nil {
+				if err := os.CopyFS(oldDir, os.DirFS(source.dir)); err != nil {
 					t.Fatal(err)
 				}
 			})
 			run(t, source.db, words("SET", "lost", 1))
 			f.await()
-			if !runs {
+			if !keepRunning {
 				f.stop()
 			}
 			// Extend the copy's log before the follower sees it, so that its length does not reveal
 			// the rollback.
-			other := vegadbtest.Start(t, func(c *vegadb.Config) { c.InMemory, c.DataDir, c.Partitions = false, old, 1 })
-			db := connect(t, other.Addr())
+			oldNode := vegadbtest.Start(t, func(c *vegadb.Config) { c.InMemory, c.DataDir, c.Partitions = false, oldDir, 1 })
+			db := connect(t, oldNode.Addr())
 			for i := range 10 {
 				run(t, db, words("SET", i, 1))
 			}
-			vegadbtest.Stop(t, other)
+			vegadbtest.Stop(t, oldNode)
 			source.restart(func(*vegadb.Config) {
-				if err := errors.Join(os.RemoveAll(source.dir), os.CopyFS(source.dir, os.DirFS(old))); err != nil {
+				if err := errors.Join(os.RemoveAll(source.dir), os.CopyFS(source.dir, os.DirFS(oldDir))); err != nil {
 					t.Fatal(err)
 				}
 			})
-			if !runs {
+			if !keepRunning {
 				f = startFollower(t, &standby.Follower{Source: source.db, Target: target})
 			}
 			if err := f.result(); !errors.Is(err, standby.ErrNeedsCopy) || !strings.Contains(err.Error(), "has lost") {

@@ -102,7 +102,7 @@ type runningFollower struct {
 
 func startFollower(t *testing.T, f *standby.Follower) *runningFollower {
 	ctx, cancel := context.WithCancel(t.Context())
-	f.Tell = t.Logf
+	f.Logf = t.Logf
 	r := &runningFollower{Follower: f, t: t, cancel: cancel, done: make(chan struct{})}
 	go func() {
 		defer close(r.done)
@@ -150,12 +150,12 @@ func (f *runningFollower) await() {
 func (f *runningFollower) awaitEqual() {
 	f.t.Helper()
 	f.await()
-	suite.EventuallySucceeds(f.t, func() error { return difference(f.t.Context(), f.Source, f.Target) })
+	suite.EventuallySucceeds(f.t, func() error { return diffClusters(f.t.Context(), f.Source, f.Target) })
 }
 
 // A storedValue is a key's value and expiration time. If typed is set, bytes holds a DUMP payload
 // rather than a plain string.
-type value struct {
+type storedValue struct {
 	bytes    string
 	typed    bool
 	expireAt int64
@@ -163,23 +163,23 @@ type value struct {
 
 // diffClusters returns an error that describes one difference between the two clusters, or nil if
 // they are equal. It ignores the standby's state key and keys that expire within a second.
-func difference(ctx context.Context, source, target *client.Client) error {
-	var all [2]map[string]value
+func diffClusters(ctx context.Context, source, target *client.Client) error {
+	var all [2]map[string]storedValue
 	var errs [2]error
-	var both sync.WaitGroup
+	var wg sync.WaitGroup
 	soon := time.Now().Add(time.Second).UnixMilli()
 	for i, db := range []*client.Client{source, target} {
-		all[i] = map[string]value{}
-		both.Go(func() {
+		all[i] = map[string]storedValue{}
+		wg.Go(func() {
 			_, errs[i] = backup.Scan(ctx, db, backup.Options{}, func(e backup.Entry) error {
 				if string(e.Key) != standby.Key && (e.ExpireAt == 0 || e.ExpireAt > soon) {
-					all[i][string(e.Key)] = value{string(e.Value), e.Typed, e.ExpireAt}
+					all[i][string(e.Key)] = storedValue{string(e.Value), e.Typed, e.ExpireAt}
 				}
 				return nil
 			})
 		})
 	}
-	both.Wait()
+	wg.Wait()
 	if err := errors.Join(errs[:]...); err != nil {
 		return err
 	}
@@ -197,7 +197,7 @@ func difference(ctx context.Context, source, target *client.Client) error {
 
 // equal reports whether two values have the same contents. Equal collections may have different
 // DUMP payloads, so payloads that differ are decoded and compared.
-func (v value) equal(other value) bool {
+func (v storedValue) equal(other storedValue) bool {
 	if v == other || !v.typed || !other.typed || v.expireAt != other.expireAt {
 		return v == other
 	}

@@ -206,7 +206,7 @@ func TestSwitch_LosesNoAcknowledgedWrite(t *testing.T) {
 					for t.Context().Err() == nil {
 						if _, err := source.Do(t.Context(), write[0].(string), write[1:]...); err == nil {
 							acknowledged.Add(1)
-						} else if errors.Is(err, client.ErrReadOnly) && promoted(f) {
+						} else if errors.Is(err, client.ErrReadOnly) && followerExited(f) {
 							return
 						}
 						time.Sleep(suite.Size[time.Duration](20, 1) * time.Millisecond)
@@ -263,7 +263,7 @@ func TestSwitch_OldFollowerExitsCleanlyIfTheDirectionIsReversed(t *testing.T) {
 	})
 }
 
-func promoted(f *runningFollower) bool {
+func followerExited(f *runningFollower) bool {
 	select {
 	case <-f.done:
 		return true

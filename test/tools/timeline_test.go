@@ -55,8 +55,8 @@ func (s *site) restart(change func(i int, dir string) error) {
 	}
 	for i, dir := range s.dirs {
 		err = errors.Join(err, change(i, dir))
-		_, failure := s.Restart(i)
-		err = errors.Join(err, failure)
+		_, restartErr := s.Restart(i)
+		err = errors.Join(err, restartErr)
 	}
 	if err := errors.Join(err, s.WaitSettled(s.t.Context())); err != nil {
 		s.t.Fatal(err)
@@ -65,7 +65,7 @@ func (s *site) restart(change func(i int, dir string) error) {
 }
 
 // backupPosition takes a backup, discards its data, and returns its change feed position.
-func (s *site) backUp() string {
+func (s *site) backupPosition() string {
 	s.t.Helper()
 	m, err := backup.Scan(s.t.Context(), s.db, backup.Options{}, func(backup.Entry) error { return nil })
 	if err != nil {
@@ -130,7 +130,7 @@ func TestPosition_IsRejectedOnlyIfItsWritesWereRolledBack(t *testing.T) {
 				t.Fatal(err)
 			}
 			run(t, s.db, words("SET", "other", "in the backup"))
-			kept := s.backUp()
+			kept := s.backupPosition()
 			s.restart(func(i int, dir string) error { return os.CopyFS(copyOf(i), os.DirFS(dir)) })
 			run(t, s.db, words("SET", "k", "lost"))
 			lost := s.expectInFeed(kept, "[SET k lost]")
@@ -170,12 +170,12 @@ func TestFeed_ResumesAfterCompactionUnlessItMissedAChange(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		for _, nodes := range []int{1, 3} {
 			s := startSite(t, nodes, 2)
-			missed := s.backUp()
+			missed := s.backupPosition()
 			run(t, s.db, words("MSET", "a", 1, "b", 1))
-			position := s.backUp()
+			position := s.backupPosition()
 
 			run(t, s.db, words("SETNX", "a", 2), words("MSETNX", "a", 2, "b", 2), words("DEL", "absent"))
-			s.backUp() // in a cluster, this logs a barrier in every partition
+			s.backupPosition() // in a cluster, this logs a barrier in every partition
 			if nodes > 1 {
 				split := wire.AdminRequest{Op: wire.AdminSplit, Partition: new(0)}
 				if _, err := s.db.Admin(t.Context(), split.Append(nil)); err != nil {
@@ -187,7 +187,7 @@ func TestFeed_ResumesAfterCompactionUnlessItMissedAChange(t *testing.T) {
 					}
 					return s.WaitSettled(t.Context())
 				})
-				s.backUp()
+				s.backupPosition()
 			}
 			for _, n := range s.Nodes() {
 				if err := n.Snapshot(t.Context()); err != nil {
@@ -211,14 +211,14 @@ func TestFeed_RejectsAPositionWithAMissingPartition(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		s := startSite(t, 3, 2)
-		before := s.backUp()
+		before := s.backupPosition()
 		split(t, s.db, 0)
-		after := s.backUp()
+		after := s.backupPosition()
 		run(t, s.db, words("SET", "k", "new"))
 		s.expectInFeed(before, "[SET k new]")
-		cluster, whole, _ := changelog.ParsePosition(after)
-		for i := range whole {
-			position := slices.Delete(slices.Clone(whole), i, i+1).Text(cluster)
+		cluster, complete, _ := changelog.ParsePosition(after)
+		for i := range complete {
+			position := slices.Delete(slices.Clone(complete), i, i+1).Text(cluster)
 			if _, err := s.db.Feed(t.Context(), client.After(position)); !errors.Is(err, client.ErrInvalidArgument) {
 				t.Errorf("Feed after %s returned %v, want ErrInvalidArgument", position, err)
 			}
@@ -241,7 +241,7 @@ func TestSwitch_RejectsAStandbyOnAnotherTimeline(t *testing.T) {
 		f := startFollower(t, &standby.Follower{Source: s.db, Target: target})
 		f.awaitEqual()
 		f.stop()
-		position := s.backUp()
+		position := s.backupPosition()
 		s.restart(func(_ int, dir string) error { return errors.Join(os.RemoveAll(dir), os.CopyFS(dir, os.DirFS(saved))) })
 		run(t, s.db, words("SET", "k", "new"))
 

@@ -42,15 +42,15 @@ func (d corruptingSource) Read(ctx context.Context, partition int, after uint64)
 func (d corruptingSource) OpenBase(ctx context.Context, base changelog.BaseSnapshot) (snapshot.File, error) {
 	f, err := d.Source.OpenBase(ctx, base)
 	if err == nil && base.Holder == d.holder {
-		f = flipped{f}
+		f = corruptFile{f}
 	}
 	return f, err
 }
 
 // corruptFile is a snapshot.File in whose middle byte one bit is flipped.
-type flipped struct{ snapshot.File }
+type corruptFile struct{ snapshot.File }
 
-func (f flipped) ReadAt(p []byte, offset int64) (int, error) {
+func (f corruptFile) ReadAt(p []byte, offset int64) (int, error) {
 	n, err := f.File.ReadAt(p, offset)
 	if at := must(f.Size())/2 - offset; at >= 0 && at < int64(n) {
 		p[at] ^= 1
@@ -137,9 +137,9 @@ func TestEvents_DoNotWaitAtAGapForANodeThatIsDown(t *testing.T) {
 		must(0, cluster.Stop(t.Context(), 2))
 		do("SET", "key", "after the failover")
 		past := must(undo.Open(t.Context(), db))
-		began := time.Now()
+		startTime := time.Now()
 		events := must(past.Events(t.Context()))
-		if took := time.Since(began); len(events) != 1 || took > 10*time.Second {
+		if took := time.Since(startTime); len(events) != 1 || took > 10*time.Second {
 			t.Errorf("Events() returned %+v after %v, want one event within 10s", events, took)
 		}
 	})

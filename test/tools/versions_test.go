@@ -27,14 +27,14 @@ import (
 // this by adding an offset, which loader.Announce raises, to the versions that it reports.
 
 // A tokenChecker checks that a lock's fencing tokens keep increasing.
-type tokens struct {
+type tokenChecker struct {
 	*testing.T
 	last uint64
 }
 
 // acquire acquires the lock and checks its token. It then releases the lock, so that no backup
 // contains the key.
-func (k *tokens) take(db *client.Client, when string) {
+func (k *tokenChecker) acquire(db *client.Client, when string) {
 	k.Helper()
 	token := must(db.Put(k.Context(), "lock", nil, client.IfAbsent()))
 	must(db.Delete(k.Context(), "lock", client.IfVersion(token)))
@@ -50,13 +50,13 @@ func TestVersions_IncreaseAfterASwitchAndAPromotion(t *testing.T) {
 		_, first := start(t, 1, 1)
 		_, second := start(t, 3, 4)
 		_, third := start(t, 1, 2)
-		k := tokens{T: t}
+		k := tokenChecker{T: t}
 		for range 100 {
-			k.take(first, "at the start")
+			k.acquire(first, "at the start")
 		}
 		startFollower(t, &standby.Follower{Source: first, Target: second}).await()
 		must(standby.Switch(t.Context(), first, second, time.Minute))
-		k.take(second, "after the switch")
+		k.acquire(second, "after the switch")
 
 		f := startFollower(t, &standby.Follower{Source: second, Target: third})
 		f.await()
@@ -64,22 +64,22 @@ func TestVersions_IncreaseAfterASwitchAndAPromotion(t *testing.T) {
 		time.Sleep(time.Second)
 		f.stop()
 		for range 100 {
-			k.take(second, "without a follower")
+			k.acquire(second, "without a follower")
 		}
 		must(standby.Promote(t.Context(), third, false))
-		k.take(third, "after the promotion")
+		k.acquire(third, "after the promotion")
 	})
 }
 
 func TestVersions_IncreaseAfterEachImport(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		k := tokens{T: t}
+		k := tokenChecker{T: t}
 		db := startNode(t, 1).db
 		dir := ""
 		for _, source := range []string{"a backup", "a backup of that", "the same backup", "an undo"} {
 			for range 20 {
-				k.take(db, "before "+source)
+				k.acquire(db, "before "+source)
 			}
 			if source != "the same backup" {
 				dir = t.TempDir()
@@ -93,13 +93,13 @@ func TestVersions_IncreaseAfterEachImport(t *testing.T) {
 			default:
 				must(backup.Take(t.Context(), db, location, backup.Options{}))
 			}
-			k.take(db, "after "+source+" was made")
+			k.acquire(db, "after "+source+" was made")
 
 			data := t.TempDir()
 			durable := func(c *vegadb.Config) { c.InMemory, c.DataDir, c.Partitions = false, data, 3 }
 			vegadbtest.Stop(t, vegadbtest.Start(t, durable, func(c *vegadb.Config) { c.Import = dir }))
 			db = connect(t, vegadbtest.Start(t, durable).Addr())
-			k.take(db, "after the import of "+source+" and a restart")
+			k.acquire(db, "after the import of "+source+" and a restart")
 		}
 	})
 }
@@ -188,15 +188,15 @@ func checkVersionRoutes(t *testing.T, db *client.Client, offset uint64) {
 func TestVersions_IncreaseAfterImportingAnArchive(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		k := tokens{T: t}
+		w := newArchiveEnv(t)
+		k := tokenChecker{T: t}
 		old := w.start(t.TempDir())
-		w.set("archive", place)
+		w.set("archive", archiveURL)
 		must(loader.Announce(t.Context(), w.db, "", 1<<40))
-		k.take(w.db, "in the old cluster")
+		k.acquire(w.db, "in the old cluster")
 		w.awaitUploads()
 		vegadbtest.Stop(t, old)
-		w.start(t.TempDir(), func(c *vegadb.Config) { c.Import = place + "/" })
-		k.take(w.db, "after the import")
+		w.start(t.TempDir(), func(c *vegadb.Config) { c.Import = archiveURL + "/" })
+		k.acquire(w.db, "after the import")
 	})
 }

@@ -31,13 +31,13 @@ var (
 	server = flag.String("server", "", "address of a running server to test; by default each file gets a new node")
 )
 
-const all = "type/string type/incr type/hash type/list type/list-3 type/set type/zset type/stream " +
+const defaultFiles = "type/string type/incr type/hash type/list type/list-3 type/set type/zset type/stream " +
 	"type/stream-cgroups expire hashexpire scan sort geo bitops bitfield hyperloglog keyspace multi " +
 	"pubsub tracking scripting functions acl acl-v2"
 
 // fileTimeout is the timeout for one file. Most files take a few seconds, but "scripting" and
 // "functions" load thousands of libraries, each of which must be confirmed by all nodes.
-const perFile = 30 * time.Minute
+const fileTimeout = 30 * time.Minute
 
 // An outcome maps each test's name to its failure message, or to "" if it passed. A test that runs
 // several times must pass every time.
@@ -47,7 +47,7 @@ type outcome map[string]string
 // Valkey must pass on VegaDB, unless it is listed as a known difference.
 func TestSuite_PassesEveryTestThatValkeyPasses(t *testing.T) {
 	if *files == "" {
-		*files = all
+		*files = defaultFiles
 	}
 	suite := os.Getenv("VALKEY_SUITE")
 	newValkey := func(t *testing.T, settings []string) string {
@@ -58,7 +58,7 @@ func TestSuite_PassesEveryTestThatValkeyPasses(t *testing.T) {
 		differences = append(differences, readDifferences(t, "testdata/differences_cluster.txt")...)
 	}
 	passed := 0
-	possible := 0
+	total := 0
 	for _, file := range strings.Fields(*files) {
 		t.Run(file, func(t *testing.T) {
 			address := *server
@@ -69,19 +69,19 @@ func TestSuite_PassesEveryTestThatValkeyPasses(t *testing.T) {
 			}
 			want := run(t, suite, newValkey(t, nil), file, newValkey)
 			got := run(t, suite, address, file, startNode)
-			good := 0
-			count := 0
+			filePassed := 0
+			fileTotal := 0
 			for name, failure := range want {
 				if failure != "" {
 					continue
 				}
-				count++
+				fileTotal++
 				failure, ran := got[name]
 				switch {
 				case !ran:
 					failure = "    the test did not run\n"
 				case failure == "":
-					good++
+					filePassed++
 					continue
 				}
 				if slices.ContainsFunc(differences, func(d *regexp.Regexp) bool { return d.MatchString(file + " " + name) }) {
@@ -90,15 +90,15 @@ func TestSuite_PassesEveryTestThatValkeyPasses(t *testing.T) {
 					t.Errorf("%s failed and is not listed as a known difference:\n%s", name, failure)
 				}
 			}
-			t.Logf("%d of %d tests passed", good, count)
-			passed += good
-			possible += count
+			t.Logf("%d of %d tests passed", filePassed, fileTotal)
+			passed += filePassed
+			total += fileTotal
 		})
 	}
-	if possible == 0 {
+	if total == 0 {
 		t.Errorf("no test in %q matches %q and passes on Valkey", *files, *only)
 	}
-	t.Logf("%d of %d tests passed in total", passed, possible)
+	t.Logf("%d of %d tests passed in total", passed, total)
 }
 
 // A starter starts a server configured by lines in Valkey's configuration file format, and returns
@@ -117,9 +117,9 @@ func run(t *testing.T, suite, address, file string, start starter) outcome {
 	cmd.Dir = filepath.Join(suite, "source")
 	cmd.WaitDelay = time.Second
 	cmd.Env = append(os.Environ(), "VALKEY_BIN_DIR="+filepath.Join(suite, "server/bin"))
-	limit := time.AfterFunc(perFile, func() { cmd.Process.Kill() })
+	limit := time.AfterFunc(fileTimeout, func() { cmd.Process.Kill() })
 	defer limit.Stop()
-	output, err := converse(t, cmd, start)
+	output, err := runDriver(t, cmd, start)
 	if err != nil {
 		t.Errorf("running %s against %s failed: %v\n%s", file, address, err, output[max(0, len(output)-500):])
 	}
@@ -129,7 +129,7 @@ func run(t *testing.T, suite, address, file string, start starter) outcome {
 // runDriver runs the Tcl driver and returns its output. When the driver prints a "start" line,
 // runDriver starts a server with the settings on that line and writes its port to the driver's
 // standard input.
-func converse(t *testing.T, cmd *exec.Cmd, start starter) (output []byte, err error) {
+func runDriver(t *testing.T, cmd *exec.Cmd, start starter) (output []byte, err error) {
 	in, inErr := cmd.StdinPipe()
 	out, outErr := cmd.StdoutPipe()
 	cmd.Stderr = cmd.Stdout

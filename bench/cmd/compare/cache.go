@@ -19,7 +19,7 @@ import (
 // eviction. See the package comment for the terms row, side and round.
 func cacheRows() []row {
 	set := func(size, connections, requests int, at port) step {
-		c := commands{text: setKey, numbers: 20, size: size, connections: connections, pipeline: 1, port: at}
+		c := commands{text: setKey, keyspace: 20, size: size, connections: connections, pipeline: 1, port: at}
 		return step{c, requests}
 	}
 	var mixed []step
@@ -27,30 +27,30 @@ func cacheRows() []row {
 		mixed = append(mixed, set(size, 10, 60, atLeader))
 	}
 	onOneNode := []test{
-		{work: "SET of 10 kB, 50 connections", load: inTurn(set(10_000, 50, 10_000, atLeader))},
-		{work: "SET of 100 kB, 50 connections", load: inTurn(set(100_000, 50, 2000, atLeader))},
-		{work: "SET of 1 MB, 10 connections", load: inTurn(set(1_000_000, 10, 200, atLeader))},
-		{work: "SET of 0.6 to 1.2 MB in turn, 10 connections", load: inTurn(mixed...)},
+		{desc: "SET of 10 kB, 50 connections", load: cycle(set(10_000, 50, 10_000, atLeader))},
+		{desc: "SET of 100 kB, 50 connections", load: cycle(set(100_000, 50, 2000, atLeader))},
+		{desc: "SET of 1 MB, 10 connections", load: cycle(set(1_000_000, 10, 200, atLeader))},
+		{desc: "SET of 0.6 to 1.2 MB in turn, 10 connections", load: cycle(mixed...)},
 	}
 	// Send two thirds of the requests to a follower, as a load balancer would.
 	onThreeNodes := []test{
 		{
-			work: "SET of 100 kB, 12 connections",
-			load: inTurn(set(100_000, 12, 160, atLeader), set(100_000, 12, 320, atFollower)),
+			desc: "SET of 100 kB, 12 connections",
+			load: cycle(set(100_000, 12, 160, atLeader), set(100_000, 12, 320, atFollower)),
 		},
 		{
-			work: "SET of 1 MB, 6 connections",
-			load: inTurn(set(1_000_000, 6, 16, atLeader), set(1_000_000, 6, 32, atFollower)),
+			desc: "SET of 1 MB, 6 connections",
+			load: cycle(set(1_000_000, 6, 16, atLeader), set(1_000_000, 6, 32, atFollower)),
 		},
 	}
-	sketches := inTurn(
+	sketches := cycle(
 		step{commands{text: "COPY start sketch REPLACE", fill: "PFADD start __rand_int__",
-			numbers: 2000, connections: 1, pipeline: 1}, 1},
-		step{commands{text: "PFADD sketch __rand_int__", numbers: 1e9, connections: 4, pipeline: 50}, 10_000},
+			keyspace: 2000, connections: 1, pipeline: 1}, 1},
+		step{commands{text: "PFADD sketch __rand_int__", keyspace: 1e9, connections: 4, pipeline: 50}, 10_000},
 	)
-	intersections := inTurn(step{commands{
+	intersections := cycle(step{commands{
 		text: "SINTER a b", fill: "SADD a both:__rand_1st__ a:__rand_1st__ ; SADD b both:__rand_1st__ b:__rand_1st__",
-		numbers: 500, connections: 4, pipeline: 5,
+		keyspace: 500, connections: 4, pipeline: 5,
 	}, 1000})
 	var traces []test
 	for _, policy := range []string{"allkeys-lru", "allkeys-lfu"} {
@@ -61,11 +61,11 @@ func cacheRows() []row {
 			// At a miss rate of 66%, two extra percentage points are a ratio of 1.03. The same
 			// ratio is a stricter target when the miss rate is lower.
 			traces = append(traces,
-				test{work: policy + ": " + t.name, load: t.load, targets: targets{misses: {ratio: 1.03}}})
+				test{desc: policy + ": " + t.name, load: t.load, targets: targets{misses: {ratio: 1.03}}})
 		}
 	}
 	mean := func(work string, ratio float64) test {
-		return test{work: work + ": geometric mean", targets: targets{cpu: {ratio: ratio}}}
+		return test{desc: work + ": geometric mean", targets: targets{cpu: {ratio: ratio}}}
 	}
 	return []row{
 		{name: "large-writes", onlyRedis: true, tests: onOneNode, mean: mean("one node in memory", 1.4)},
@@ -74,11 +74,11 @@ func cacheRows() []row {
 		{name: "large-cluster", onlyRedis: true, tests: onThreeNodes, mean: mean("three nodes", 2.2),
 			setup: setup{fsync: "always", replicas: 2, partitions: 1}},
 		{name: "pfadd-sinter", onlyRedis: true, mean: mean("PFADD and SINTER", 1.6), tests: []test{
-			{work: "PFADD, from 2,000 to 12,000 elements", load: sketches},
-			{work: "SINTER of two sets of 1,000", load: intersections},
+			{desc: "PFADD, from 2,000 to 12,000 elements", load: sketches},
+			{desc: "SINTER of two sets of 1,000", load: intersections},
 		}},
 		{name: "mass-expiry", onlyRedis: true, tests: []test{{
-			work: "a million keys expire together: until nine tenths are gone",
+			desc: "a million keys expire together: until nine tenths are gone",
 			load: massExpiry, targets: targets{seconds: {ratio: 1}},
 		}}},
 		{name: "hit-rate", onlyRedis: true, tests: traces},
@@ -90,8 +90,8 @@ func cacheRows() []row {
 func massExpiry(ctx context.Context, b *bench, s *side) (round, error) {
 	keys := b.scaled(1_000_000)
 	return func() ([]sample, error) {
-		deadline := time.Now().Add(4 * b.each)
-		c := commands{fill: fmt.Sprint(setKey, " PXAT ", deadline.UnixMilli()), numbers: keys}
+		deadline := time.Now().Add(4 * b.roundTime)
+		c := commands{fill: fmt.Sprint(setKey, " PXAT ", deadline.UnixMilli()), keyspace: keys}
 		if err := c.prepare(ctx, b, s); err != nil {
 			return nil, err
 		}
@@ -141,28 +141,28 @@ func valueSize(key int) int {
 // same memory limit would not be fair. Instead, each server's limit is adjusted until the server
 // holds cacheBytes of values.
 func (t trace) load(ctx context.Context, b *bench, s *side) (round, error) {
-	return func() (_ []sample, failure error) {
+	return func() (_ []sample, firstErr error) {
 		c, err := s.flushAll(ctx)
 		if err != nil {
 			return nil, err
 		}
 		do := func(args ...string) resp.Value {
 			reply, err := c.Do(args...)
-			failure = cmp.Or(failure, err, ctx.Err())
+			firstErr = cmp.Or(firstErr, err, ctx.Err())
 			return reply
 		}
 		limit := int(cacheBytes)
 		do("CONFIG", "SET", "maxmemory-policy", t.policy, "maxmemory", fmt.Sprint(limit))
-		popular := rand.NewZipf(rand.New(rand.NewPCG(1, 1)), 1.01, 3, 30_000)
-		var missed, heldSum float64
-		for i := 1; i <= traceRequests && failure == nil; i++ {
-			key := int(popular.Uint64()) + i/10_000*t.shift
+		zipf := rand.NewZipf(rand.New(rand.NewPCG(1, 1)), 1.01, 3, 30_000)
+		var missed, cachedBytesSum float64
+		for i := 1; i <= traceRequests && firstErr == nil; i++ {
+			key := int(zipf.Uint64()) + i/10_000*t.shift
 			if i%5000 < t.scan {
 				key = 1e6 + i
 			}
 			if i == traceWarmUp+1 {
 				missed = 0
-				heldSum = 0
+				cachedBytesSum = 0
 			}
 			if do("GET", fmt.Sprint(key)).Bulk == nil {
 				missed++
@@ -173,19 +173,19 @@ func (t trace) load(ctx context.Context, b *bench, s *side) (round, error) {
 			}
 			// Redis tracks idle times with a resolution of one second, so running the trace without
 			// pauses would put it at a disadvantage.
-			timeutil.Sleep(ctx, b.each/30)
-			held := 0
+			timeutil.Sleep(ctx, b.roundTime/30)
+			cachedBytes := 0
 			for _, name := range do("KEYS", "*").Elements {
 				key, _ := strconv.Atoi(string(name.Bulk))
-				held += valueSize(key)
+				cachedBytes += valueSize(key)
 			}
-			heldSum += float64(held)
+			cachedBytesSum += float64(cachedBytes)
 			if i > traceWarmUp/2 { // by now, the cache is full
-				limit += (cacheBytes - held) / 2
+				limit += (cacheBytes - cachedBytes) / 2
 				do("CONFIG", "SET", "maxmemory", fmt.Sprint(limit))
 			}
 		}
 		const counted = traceRequests - traceWarmUp
-		return []sample{{misses, 100 * missed / counted}, {heldData, heldSum * tracePeriod / counted / 1e6}}, failure
+		return []sample{{misses, 100 * missed / counted}, {heldData, cachedBytesSum * tracePeriod / counted / 1e6}}, firstErr
 	}, nil
 }

@@ -18,17 +18,17 @@ type chart struct {
 }
 
 const (
-	aboutRates     = "Operations per second. Higher is better. Each workload has its own scale."
-	aboutLatencies = "Median (solid) and 99th percentile (pale). Lower is better. Each workload has its own scale."
-	aboutCapacity  = "Keys and values stored before the first rejected write. Higher is better."
+	rateSubtitle     = "Operations per second. Higher is better. Each workload has its own scale."
+	latencySubtitle  = "Median (solid) and 99th percentile (pale). Lower is better. Each workload has its own scale."
+	capacitySubtitle = "Keys and values stored before the first rejected write. Higher is better."
 )
 
 var charts = []chart{
-	{"throughput-node.svg", "Single-node throughput", aboutRates, rate, oneNode, 0},
-	{"throughput-cluster.svg", "Three-node throughput", aboutRates, rate, threeNodes, 0},
-	{"latency-alone.svg", "Latency with a single client", aboutLatencies, medianLatency, oneClient, 0},
-	{"latency-loaded.svg", "Latency with 50 busy clients", aboutLatencies, medianLatency, manyClients, 0},
-	{"capacity.svg", "Data that fits in 1 GiB", aboutCapacity, capacity, "", containerBytes >> 20},
+	{"throughput-node.svg", "Single-node throughput", rateSubtitle, rate, oneNode, 0},
+	{"throughput-cluster.svg", "Three-node throughput", rateSubtitle, rate, threeNodes, 0},
+	{"latency-alone.svg", "Latency with a single client", latencySubtitle, medianLatency, oneClient, 0},
+	{"latency-loaded.svg", "Latency with 50 busy clients", latencySubtitle, medianLatency, manyClients, 0},
+	{"capacity.svg", "Data that fits in 1 GiB", capacitySubtitle, capacity, "", containerBytes >> 20},
 }
 
 // Layout dimensions, in pixels.
@@ -64,8 +64,8 @@ func (c *canvas) text(x, y int, class, text string) {
 
 // bar draws a bar whose length is the given fraction of the full width, and returns the x
 // coordinate of its end.
-func (c *canvas) bar(y int, class string, share float64) int {
-	width := max(int(share*barWidth), 1)
+func (c *canvas) bar(y int, class string, fraction float64) int {
+	width := max(int(fraction*barWidth), 1)
 	fmt.Fprintf(c, `<rect x="%d" y="%d" width="%d" height="14" rx="2" class="%s"/>`+"\n", barLeft, y, width, class)
 	return barLeft + width
 }
@@ -75,11 +75,11 @@ func (c chart) draw(figures []figure, footer string) string {
 	var body canvas
 	body.text(margin, 38, "title", c.title)
 	body.text(margin, 60, "faint", c.subtitle)
-	compared := "Relative result"
+	ratioHeading := "Relative result"
 	if c.metric == medianLatency {
-		compared = "Relative median"
+		ratioHeading = "Relative median"
 	}
-	body.text(chartWidth-margin, 60, "faint end", compared)
+	body.text(chartWidth-margin, 60, "faint end", ratioHeading)
 	y := headerHeight
 	for _, f := range figures {
 		// With a single client, throughput is just the inverse of latency, which has its own chart.

@@ -17,11 +17,11 @@ type commands struct {
 	// text holds the commands to send, separated by " ; ". __rand_int__ is replaced with a random
 	// 12-digit number, and __data__ with a value. If script is set, text holds the arguments that
 	// follow "EVALSHA sha 1".
-	text    string
-	script  string
-	fill    string // optional setup command, run once for each value in the keyspace
-	numbers int    // distinct values of __rand_int__; the default is 1,000
-	size    int    // value size in bytes; the default is valueBytes
+	text     string
+	script   string
+	fill     string // optional setup command, run once for each value in the keyspace
+	keyspace int    // distinct values of __rand_int__; the default is 1,000
+	size     int    // value size in bytes; the default is valueBytes
 
 	connections, pipeline int
 	port                  port
@@ -33,7 +33,7 @@ const valueBytes = 64
 // load prepares the servers of one product (s), and returns a function that measures one round,
 // which lasts about b.roundTime.
 func (c commands) load(ctx context.Context, b *bench, s *side) (round, error) {
-	c.numbers = b.scaled(cmp.Or(c.numbers, 1000))
+	c.keyspace = b.scaled(cmp.Or(c.keyspace, 1000))
 	if err := c.prepare(ctx, b, s); err != nil {
 		return nil, err
 	}
@@ -54,14 +54,14 @@ func (c commands) load(ctx context.Context, b *bench, s *side) (round, error) {
 			return nil, err
 		}
 		// valkey-benchmark reports an infinite rate for a run that took less than a millisecond.
-		if float64(trial) >= last.perSecond*b.each.Seconds()/10 {
+		if float64(trial) >= last.perSecond*b.roundTime.Seconds()/10 {
 			break
 		}
 	}
 	measure := s.withCPU(func() (int64, float64, error) {
 		// Recompute the request count from the latest rate, so that a stall during the warm-up does
 		// not make every round too short.
-		requests := (int(last.perSecond*b.each.Seconds())/inFlight + 1) * inFlight
+		requests := (int(last.perSecond*b.roundTime.Seconds())/inFlight + 1) * inFlight
 		var err error
 		last, err = c.send(ctx, b, s, requests)
 		if math.IsInf(last.perSecond, 0) {
@@ -88,8 +88,8 @@ func (c commands) prepare(ctx context.Context, b *bench, s *side) error {
 	}
 	c.text = c.fill
 	c.connections = 1
-	c.pipeline = min(c.numbers, 100)
-	_, err := c.send(ctx, b, s, c.numbers*c.count(), "--sequential")
+	c.pipeline = min(c.keyspace, 100)
+	_, err := c.send(ctx, b, s, c.keyspace*c.count(), "--sequential")
 	return err
 }
 
@@ -101,7 +101,7 @@ type step struct {
 
 // cycle returns a load that runs the steps repeatedly for the duration of a round. It reports only
 // CPU time, because throughput would be skewed by starting valkey-benchmark for each step.
-func inTurn(steps ...step) load {
+func cycle(steps ...step) load {
 	return func(ctx context.Context, b *bench, s *side) (round, error) {
 		for _, step := range steps {
 			if err := step.prepare(ctx, b, s); err != nil {
@@ -109,7 +109,7 @@ func inTurn(steps ...step) load {
 			}
 		}
 		measure := onlyCPU(s.withCPU(func() (requests int64, _ float64, err error) {
-			for start := time.Now(); time.Since(start) < b.each; {
+			for start := time.Now(); time.Since(start) < b.roundTime; {
 				for _, step := range steps {
 					if _, err := step.send(ctx, b, s, step.requests); err != nil {
 						return 0, 0, err
@@ -129,11 +129,11 @@ type timing struct{ perSecond, median, p99 float64 }
 
 // send runs valkey-benchmark once.
 func (c commands) send(ctx context.Context, b *bench, s *side, requests int, flags ...string) (timing, error) {
-	ctx, cancel := context.WithTimeout(ctx, b.each+5*time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, b.roundTime+5*time.Minute)
 	defer cancel()
 	program := []string{valkeyRelease.installDir(b.dir) + "/bin/valkey-benchmark"}
 	args := fmt.Sprintf("-u redis://%s -c %d -P %d -n %d -r %d -d %d --csv -- %s",
-		s.addrs[c.port], c.connections, c.pipeline, requests, c.numbers, cmp.Or(c.size, valueBytes), c.text)
+		s.addrs[c.port], c.connections, c.pipeline, requests, c.keyspace, cmp.Or(c.size, valueBytes), c.text)
 	out, err := output(ctx, slices.Concat(program, flags, strings.Fields(args))...)
 	if err != nil {
 		return timing{}, err

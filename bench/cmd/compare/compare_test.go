@@ -30,7 +30,7 @@ func TestTableLine_ChecksTargetAgainstBestPeer(t *testing.T) {
 		{cpu, targets{rate: {ratio: 1}}, ") |  |  |"},
 	} {
 		r := result{test{targets: c.targets}, c.metric,
-			[]measured{{"ours", series{1, 3, 2}}, {"low", series{1, 1, 1}}, {"high 8.8.0", series{2, 1, 8}}}}
+			[]sideResult{{"ours", series{1, 3, 2}}, {"low", series{1, 1, 1}}, {"high 8.8.0", series{2, 1, 8}}}}
 		r.sortPeers()
 		if got := r.tableLine("row"); !strings.HasSuffix(got, c.want+"\n") {
 			t.Errorf("tableLine() = %swant suffix %s", got, c.want)
@@ -67,14 +67,14 @@ func TestRunTest_RotatesSidesBetweenRounds(t *testing.T) {
 // lines are found and replaced, the page must then report all targets as missed.
 func TestUpdateDocs_ReplacesEachRowAndCountsAllTargets(t *testing.T) {
 	root := copyOfDocs(t)
-	all := 0
+	numTargets := 0
 	for _, r := range allRows() {
 		var results []result
 		for _, test := range append(r.tests, r.mean) {
-			all += len(test.targets)
+			numTargets += len(test.targets)
 			for _, m := range []metric{rate, cpu, seconds, bytesPerEntry, misses} {
 				bad := map[bool]float64{true: 0.01, false: 1000}[m == rate]
-				sides := []measured{{"ours", series{bad}}, {"Valkey 9", series{0.5}}, {"Redis 8", series{1}}}
+				sides := []sideResult{{"ours", series{bad}}, {"Valkey 9", series{0.5}}, {"Redis 8", series{1}}}
 				results = append(results, result{test, m, sides})
 			}
 		}
@@ -82,12 +82,12 @@ func TestUpdateDocs_ReplacesEachRowAndCountsAllTargets(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if all > 41 {
+	if numTargets > 41 {
 		t.Errorf("there are %d targets, which is too many to maintain; replace an existing target "+
-			"instead of adding one", all)
+			"instead of adding one", numTargets)
 	}
 	table, _ := os.ReadFile(root + "/bench/README.md")
-	if want := fmt.Sprintf(" 0 were met and %d missed", all); !strings.Contains(string(table), want) {
+	if want := fmt.Sprintf(" 0 were met and %d missed", numTargets); !strings.Contains(string(table), want) {
 		t.Errorf("bench/README.md does not contain %q", want)
 	}
 }
@@ -101,16 +101,16 @@ func TestSweep_EveryCaseRunsWithoutAnError(t *testing.T) {
 	smallest := regexp.MustCompile(` at (1|5|10|1000)x16$`)
 	ran := 0
 	for _, test := range sweepRow().tests {
-		if !smallest.MatchString(test.work) {
+		if !smallest.MatchString(test.desc) {
 			continue
 		}
 		// The side has no server process whose CPU time could end the round, so use an expired
 		// context to end it after the first request.
 		ctx, cancel := context.WithTimeout(t.Context(), 0)
-		_, err := test.load(ctx, &bench{each: time.Second}, s)
+		_, err := test.load(ctx, &bench{roundTime: time.Second}, s)
 		cancel()
 		if !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("%s: load returned %v, want context.DeadlineExceeded after the first request", test.work, err)
+			t.Errorf("%s: load returned %v, want context.DeadlineExceeded after the first request", test.desc, err)
 		}
 		ran++
 	}

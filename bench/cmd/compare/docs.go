@@ -34,8 +34,8 @@ func updateDocs(root, row, origin string, results []result) error {
 	table := root + "/bench/README.md"
 	var lines string
 	for i, r := range results {
-		if i > 0 && r.work == results[i-1].work {
-			r.work = "" // do not repeat the description of the previous line
+		if i > 0 && r.desc == results[i-1].desc {
+			r.desc = "" // do not repeat the description of the previous line
 		}
 		lines += r.tableLine(row)
 	}

@@ -47,7 +47,7 @@ func (r row) inGuide() bool { return strings.HasPrefix(r.name, "guide-") }
 
 func (b *bench) origin(ctx context.Context) (origin, error) {
 	version, versionErr := output(ctx, b.server, "version")
-	program, programErr := os.ReadFile(b.server)
+	binary, binaryErr := os.ReadFile(b.server)
 	cpus, cpusErr := os.ReadFile("/proc/cpuinfo")
 	model := runtime.GOARCH
 	if match := regexp.MustCompile(`model name\s*: (.*)`).FindSubmatch(cpus); match != nil {
@@ -55,12 +55,12 @@ func (b *bench) origin(ctx context.Context) (origin, error) {
 	}
 	return origin{
 		Version: version,
-		SHA256:  fmt.Sprintf("%x", sha256.Sum256(program)),
+		SHA256:  fmt.Sprintf("%x", sha256.Sum256(binary)),
 		Peers:   fmt.Sprintf("Redis %s and Valkey %s", redisRelease.version, valkeyRelease.version),
 		Machine: fmt.Sprintf("%d cores (%s)", runtime.NumCPU(), model),
 		Rounds:  b.rounds,
-		Each:    b.each,
-	}, errors.Join(versionErr, programErr, cpusErr)
+		Each:    b.roundTime,
+	}, errors.Join(versionErr, binaryErr, cpusErr)
 }
 
 func readGuide(root string) (g guide, err error) {
@@ -82,10 +82,10 @@ func openGuide(root string, o origin, rows []row) (guide, error) {
 	if saved.Origin == o {
 		return saved, nil
 	}
-	leftOut := func(wanted row) bool {
+	isOmitted := func(wanted row) bool {
 		return !slices.ContainsFunc(rows, func(r row) bool { return r.name == wanted.name })
 	}
-	if slices.ContainsFunc(rows, row.inGuide) && slices.ContainsFunc(guideRows(), leftOut) {
+	if slices.ContainsFunc(rows, row.inGuide) && slices.ContainsFunc(guideRows(), isOmitted) {
 		return guide{}, fmt.Errorf("the guide cannot mix results from different builds, machines or round "+
 			"settings; measure all of it with --rows guide\nsaved: %v\nnow:   %v", saved.Origin, o)
 	}
@@ -96,7 +96,7 @@ func openGuide(root string, o origin, rows []row) (guide, error) {
 func (g guide) save(root, row string, results []result) error {
 	g.Rows[row] = nil
 	for _, r := range results {
-		f := figure{r.work, r.metric, map[string]series{}}
+		f := figure{r.desc, r.metric, map[string]series{}}
 		for _, side := range r.sides {
 			f.Values[releaseNumber.ReplaceAllString(side.name, "")] = side.values
 		}
@@ -130,11 +130,11 @@ func drawGuide(root string) error {
 	}
 	release := regexp.MustCompile(`\d[^+ ]*`).FindString(g.Origin.Version) // without the commit
 	versions := fmt.Sprintf("VegaDB %s, %s", release, g.Origin.Peers)
-	folder := root + "/docs/performance"
-	err = os.MkdirAll(folder, 0o755)
+	dir := root + "/docs/performance"
+	err = os.MkdirAll(dir, 0o755)
 	for _, c := range charts {
 		svg := c.draw(figures, versions+" on "+g.Origin.Machine)
-		err = errors.Join(err, os.WriteFile(folder+"/"+c.file, []byte(svg), 0o644))
+		err = errors.Join(err, os.WriteFile(dir+"/"+c.file, []byte(svg), 0o644))
 	}
 	method := fmt.Sprintf("We measured %s on %s, on a machine with %s. Each throughput and latency figure "+
 		"is the median of %d rounds. In each round, the servers run one after another for about %g s each.\n",

@@ -27,7 +27,7 @@ const (
 // each row, so that the snapshots they trigger do not affect the other tests.
 func guideRows() []row {
 	request := func(text string, at port, connections, pipeline int) load {
-		c := commands{text: text, numbers: 100_000, connections: connections, pipeline: pipeline, port: at}
+		c := commands{text: text, keyspace: 100_000, connections: connections, pipeline: pipeline, port: at}
 		c.latency = pipeline == 1
 		if text == getKey {
 			c.fill = setKey
@@ -35,24 +35,24 @@ func guideRows() []row {
 		return c.load
 	}
 	single := func(work, text string, at port) test {
-		return test{work: work + oneClient, load: request(text, at, 1, 1)}
+		return test{desc: work + oneClient, load: request(text, at, 1, 1)}
 	}
 	many := func(work, text string, at port) test {
-		return test{work: work + manyClients, load: request(text, at, 50, 1)}
+		return test{desc: work + manyClients, load: request(text, at, 50, 1)}
 	}
 	pipelined := func(work, text string) test {
-		return test{work: work + inPipelines, load: request(text, atLeader, 50, 16)}
+		return test{desc: work + inPipelines, load: request(text, atLeader, 50, 16)}
 	}
 	script := func(work, text, key string) test {
 		c := commands{script: text, text: key + ":__rand_int__ 100", connections: 4, pipeline: 4}
-		return test{work: work + ", 4 clients, 4 scripts at a time", load: c.load}
+		return test{desc: work + ", 4 clients, 4 scripts at a time", load: c.load}
 	}
 	bullMQ := func(ctx context.Context, b *bench, s *side) (round, error) {
 		longer := *b
-		longer.each *= 2 // each round starts Node.js, which needs time to warm up
+		longer.roundTime *= 2 // each round starts Node.js, which needs time to warm up
 		return blockedWorkers(ctx, &longer, s)
 	}
-	largeValues := commands{text: setKey, numbers: 20, size: 100_000, connections: 12, pipeline: 1}
+	largeValues := commands{text: setKey, keyspace: 20, size: 100_000, connections: 12, pipeline: 1}
 	goReads := calls{kind: workload.Read, callers: 1000, valueBytes: valueBytes}
 	return []row{
 		{name: "guide-node", tests: []test{
@@ -74,11 +74,11 @@ func guideRows() []row {
 			many(threeNodes+"GET at the leader", getKey, atLeader),
 			many(threeNodes+"GET at a follower", getKey, atFollower),
 			pipelined(threeNodes+"pipelined GET", getKey),
-			{work: threeNodes + "GET from 1,000 goroutines, our Go client; rueidis for the others", load: goReads.load},
-			{work: threeNodes + "BullMQ jobs, 4 producers, 8 workers", load: bullMQ},
+			{desc: threeNodes + "GET from 1,000 goroutines, our Go client; rueidis for the others", load: goReads.load},
+			{desc: threeNodes + "BullMQ jobs, 4 producers, 8 workers", load: bullMQ},
 			many(threeNodes+"SET", setKey, atLeader),
 			pipelined(threeNodes+"pipelined SET", setKey),
-			{work: threeNodes + "SET of 100 kB, 12 clients", load: largeValues.load},
+			{desc: threeNodes + "SET of 100 kB, 12 clients", load: largeValues.load},
 		}},
 		capacityRow("guide-fill-node-100", oneNode, 0, 100),
 		capacityRow("guide-fill-node-4000", oneNode, 0, 4000),
@@ -99,7 +99,7 @@ func capacityRow(name, servers string, replicas, size int) row {
 	}
 	work := fmt.Sprintf("%svalues of %s bytes, 1 GiB for each server", servers, format(float64(size)))
 	return row{
-		name: name, once: true, tests: []test{{work: work, load: fill}},
+		name: name, once: true, tests: []test{{desc: work, load: fill}},
 		setup: setup{snapshots: true, replicas: replicas, inContainers: true},
 	}
 }

@@ -18,13 +18,13 @@ import (
 // fresh process, the restart time, and the failover time. Each function is a load: it prepares the
 // servers of one product (a side) and returns a function that takes one measurement (a round).
 
-const manyEntries = 5_000_000
+const datasetEntries = 5_000_000
 
 // memory measures a server's total resident memory per entry. Each round starts a new process,
 // because servers do not return all freed memory to the operating system.
 func memory(ctx context.Context, b *bench, s *side) (round, error) {
 	server := s.processes[0]
-	entries := b.scaled(manyEntries)
+	entries := b.scaled(datasetEntries)
 	return func() ([]sample, error) {
 		server.Kill()
 		if err := server.Start(ctx); err != nil {
@@ -33,7 +33,7 @@ func memory(ctx context.Context, b *bench, s *side) (round, error) {
 		if _, err := s.fill(ctx, records(entries, valueBytes)); err != nil {
 			return nil, err
 		}
-		timeutil.Sleep(ctx, b.each) // let hash tables finish resizing in the background
+		timeutil.Sleep(ctx, b.roundTime) // let hash tables finish resizing in the background
 		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", server.Pid()))
 		if err != nil {
 			return nil, err
@@ -49,7 +49,7 @@ func memory(ctx context.Context, b *bench, s *side) (round, error) {
 // has to be read from disk.
 func restart(ctx context.Context, b *bench, s *side) (round, error) {
 	server := s.processes[0]
-	entries := b.scaled(manyEntries)
+	entries := b.scaled(datasetEntries)
 	_, err := s.fill(ctx, records(entries, valueBytes))
 	if err == nil {
 		_, err = s.do(ctx, "SAVE")

@@ -64,7 +64,7 @@ func (c calls) load(ctx context.Context, b *bench, s *side) (round, error) {
 	cfg.Mix.Shares[c.kind] = 1
 	cfg.Callers = c.callers
 	cfg.Batch = c.batch
-	cfg.Duration = b.each
+	cfg.Duration = b.roundTime
 	return s.withCPU(func() (int64, float64, error) {
 		run, err := runWorkload(ctx, library, cfg)
 		if err != nil {

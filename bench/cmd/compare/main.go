@@ -57,7 +57,7 @@ import (
 type bench struct {
 	// These fields are set by the command-line flags; see main.
 	rounds          int
-	each            time.Duration
+	roundTime       time.Duration
 	quick           bool
 	server, against string
 	dir, libraries  string
@@ -80,7 +80,7 @@ func main() {
 	redraw := flag.Bool("redraw", false, "regenerate the performance guide from the saved results and exit")
 	flag.StringVar(&b.cgroup, "cgroup", "", "create cgroups under this `directory` (default: the current cgroup)")
 	flag.IntVar(&b.rounds, "rounds", 5, "number of rounds per test; each server runs once per round")
-	flag.DurationVar(&b.each, "each", 3*time.Second, "how long each server runs in each round")
+	flag.DurationVar(&b.roundTime, "each", 3*time.Second, "how long each server runs in each round")
 	flag.BoolVar(&b.quick, "quick", false, "use a tenth of the data and time (for trial runs only)")
 	flag.StringVar(&b.server, "server", repository+"/vega-server", "vega-server binary to measure")
 	flag.StringVar(&b.against, "against", "", "compare with this vega-server instead of the peers; pass "+
@@ -97,7 +97,7 @@ func main() {
 	if *list {
 		for _, r := range allRows() {
 			for _, t := range r.tests {
-				fmt.Printf("%-20s %s\n", r.name, t.work)
+				fmt.Printf("%-20s %s\n", r.name, t.desc)
 			}
 		}
 		return
@@ -182,7 +182,7 @@ func chooseRows(names string) (chosen []row, err error) {
 
 // prepare validates the options and installs the peers.
 func (b *bench) prepare(ctx context.Context) (err error) {
-	if b.rounds < 1 || b.each <= 0 {
+	if b.rounds < 1 || b.roundTime <= 0 {
 		return errors.New("--rounds and --each must be positive")
 	}
 	fullRun := !b.quick && b.only.String() == "" && b.hasTargets()
@@ -191,7 +191,7 @@ func (b *bench) prepare(ctx context.Context) (err error) {
 			"--against or --server-profiles")
 	}
 	if b.quick {
-		b.each /= 10
+		b.roundTime /= 10
 	}
 	for _, path := range []*string{&b.dir, &b.libraries} {
 		if *path, err = filepath.Abs(*path); err != nil {
@@ -281,17 +281,17 @@ func (b *bench) runRow(ctx context.Context, r row) (results []result, err error)
 		sides = append(sides, s)
 	}
 	for _, t := range r.tests {
-		if !b.only.MatchString(t.work) {
+		if !b.only.MatchString(t.desc) {
 			r.mean = test{} // the mean is meaningful only if all tests run
 			continue
 		}
 		measured, err := b.runTest(ctx, t, sides, b.roundsOf(r))
 		if err != nil {
-			return results, fmt.Errorf("%s: %w", t.work, err)
+			return results, fmt.Errorf("%s: %w", t.desc, err)
 		}
 		results = append(results, measured...)
 	}
-	if r.mean.work != "" {
+	if r.mean.desc != "" {
 		results = append(results, geometricMeans(r.mean, results)...)
 	}
 	for i := range results {
@@ -319,8 +319,8 @@ func (b *bench) runTest(ctx context.Context, t test, sides []*side, count int) (
 		}
 	}
 	for first := range count {
-		for turn := range sides {
-			i := (first + turn) % len(sides)
+		for offset := range sides {
+			i := (first + offset) % len(sides)
 			runtime.GC() // do not charge one client library for another's garbage
 			samples, err := rounds[i]()
 			if err != nil {
@@ -331,7 +331,7 @@ func (b *bench) runTest(ctx context.Context, t test, sides []*side, count int) (
 					return nil, fmt.Errorf("%s completed no work in a round; increase --each", sides[i].name)
 				}
 				if j == len(results) {
-					results = append(results, result{t, sample.metric, make([]measured, len(sides))})
+					results = append(results, result{t, sample.metric, make([]sideResult, len(sides))})
 				}
 				m := &results[j].sides[i]
 				m.name = sides[i].name

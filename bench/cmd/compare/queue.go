@@ -57,7 +57,7 @@ func (q queue) load(ctx context.Context, b *bench, s *side) (round, error) {
 	}
 	cfg := records(1, 0)
 	cfg.Callers = producers + workers
-	cfg.Duration = b.each
+	cfg.Duration = b.roundTime
 	return s.withCPU(func() (int64, float64, error) {
 		target := &queueTarget{queue: q, addr: s.addrs[q.port], prefix: fmt.Sprintf("{q}%d:", time.Now().UnixNano())}
 		defer target.Close()
@@ -157,7 +157,7 @@ const programs = repository + "/test/programs"
 
 // removalProgram is a Node.js program that either adds 4,000 jobs to a BullMQ queue or removes all
 // of them concurrently.
-const removal = `
+const removalProgram = `
 const [libraries, url, action] = process.argv.slice(1);
 const { Queue } = require(libraries + '/node/node_modules/bullmq');
 const queue = new Queue('removal', { connection: { url } });
@@ -174,7 +174,7 @@ const ids = Array.from({ length: 4000 }, (_, i) => 'job' + i);
 // scripts in one pipeline, and their keys have no hash tag.
 func removeJobs(ctx context.Context, b *bench, s *side) (round, error) {
 	run := func(action string) error {
-		_, err := output(ctx, b.libraries+"/tools/bin/node", "-e", removal, b.libraries, "redis://"+s.addrs[atLeader], action)
+		_, err := output(ctx, b.libraries+"/tools/bin/node", "-e", removalProgram, b.libraries, "redis://"+s.addrs[atLeader], action)
 		return err
 	}
 	// Report only CPU time, because throughput would include the startup time of Node.js.
@@ -196,7 +196,7 @@ var workersProgram string
 func blockedWorkers(ctx context.Context, b *bench, s *side) (round, error) {
 	_, err := output(ctx, programs+"/install.sh", b.libraries)
 	return printedRate(ctx, b.libraries+"/tools/bin/node", "-e", workersProgram,
-		b.libraries, "redis://"+s.addrs[atLeader], fmt.Sprint(b.each.Milliseconds())), err
+		b.libraries, "redis://"+s.addrs[atLeader], fmt.Sprint(b.roundTime.Milliseconds())), err
 }
 
 // printedRate returns a round that runs a command and parses its output as operations per second.
@@ -220,6 +220,6 @@ func jobs(library string, at port) load {
 			_, err = output(ctx, "go", "-C", programs, "build", "-o", b.dir+"/jobs")
 		}
 		return printedRate(ctx, b.dir+"/jobs", "--tools", b.libraries, "--addr", s.addrs[at],
-			"--rate", b.each.String(), library), err
+			"--rate", b.roundTime.String(), library), err
 	}
 }

@@ -52,7 +52,7 @@ func (s series) median() float64 {
 
 // dividedBy returns the ratio of s to other for each round. Dividing per round cancels out noise
 // that affected both sides.
-func (s series) over(other series) (ratios series) {
+func (s series) dividedBy(other series) (ratios series) {
 	for i := range s {
 		ratios = append(ratios, s[i]/other[i])
 	}
@@ -77,7 +77,7 @@ func format(v float64) string {
 }
 
 // sideResult holds one side's measurements of one metric.
-type measured struct {
+type sideResult struct {
 	name   string
 	values series
 }
@@ -87,13 +87,13 @@ type measured struct {
 type result struct {
 	test
 	metric metric
-	sides  []measured // VegaDB comes first
+	sides  []sideResult // VegaDB comes first
 }
 
 // sortPeers sorts the peers from best to worst, so that targets are checked against the best one.
 func (r result) sortPeers() {
 	peers := r.sides[1:]
-	slices.SortFunc(peers, func(a, b measured) int { return cmp.Compare(a.values.median(), b.values.median()) })
+	slices.SortFunc(peers, func(a, b sideResult) int { return cmp.Compare(a.values.median(), b.values.median()) })
 	if r.metric.higherIsBetter() {
 		slices.Reverse(peers)
 	}
@@ -103,7 +103,7 @@ func (r result) sortPeers() {
 // peers.
 func (r result) ratio() float64 {
 	peer := r.sides[min(1, len(r.sides)-1)]
-	return r.sides[0].values.over(peer.values).median()
+	return r.sides[0].values.dividedBy(peer.values).median()
 }
 
 // geometricMeans returns the geometric means of the tests' throughput and CPU time.
@@ -142,7 +142,7 @@ func (r result) verdict() string {
 	limit := target.absolute
 	text := fmt.Sprint(limit)
 	if target.ratio > 0 {
-		values = values.over(r.sides[1].values)
+		values = values.dividedBy(r.sides[1].values)
 		limit = target.ratio
 		text = fmt.Sprint(limit, " ×")
 	}
@@ -168,8 +168,8 @@ func (r result) tableLine(row string) string {
 	var ratios []string
 	for _, peer := range r.sides[1:] {
 		name := releaseNumber.ReplaceAllString(peer.name, "")
-		ratios = append(ratios, name+": "+ours.over(peer.values).String())
+		ratios = append(ratios, name+": "+ours.dividedBy(peer.values).String())
 	}
 	return fmt.Sprintf("| `%s` | %s | %s %s | %s | %s\n",
-		row, r.work, format(ours.median()), r.metric, strings.Join(ratios, "; "), r.verdict())
+		row, r.desc, format(ours.median()), r.metric, strings.Join(ratios, "; "), r.verdict())
 }

@@ -36,7 +36,7 @@ type row struct {
 // test is a single workload and its performance targets. desc describes the workload, and
 // identifies it in the saved results.
 type test struct {
-	work    string
+	desc    string
 	load    load
 	targets targets
 }
@@ -60,7 +60,7 @@ const (
 
 func oneNodeRows() []row {
 	resp := func(text string, pipeline int) load {
-		return commands{text: text, fill: setKey, numbers: 1_000_000, connections: 50, pipeline: pipeline}.load
+		return commands{text: text, fill: setKey, keyspace: 1_000_000, connections: 50, pipeline: pipeline}.load
 	}
 	respRow := func(pipeline int, get, set targets) row {
 		work := fmt.Sprintf(", 50 connections, pipeline %d, in memory", pipeline)
@@ -77,21 +77,21 @@ func oneNodeRows() []row {
 		}}
 	}
 	synced := setup{fsync: "always"}
-	level := targets{rate: {ratio: 1}}
-	ahead := targets{rate: {ratio: 1.3}, cpu: {ratio: 0.7}}
+	parity := targets{rate: {ratio: 1}}
+	faster := targets{rate: {ratio: 1.3}, cpu: {ratio: 0.7}}
 	return []row{
 		{name: "fsync-always", setup: synced, tests: []test{{
 			"RESP SET, 50 connections, no pipeline, fsync always", resp(setKey, 1),
 			targets{rate: {ratio: 1.15}, cpu: {ratio: 0.95}},
 		}}},
-		respRow(1, level, level),
-		respRow(16, ahead, ahead),
+		respRow(1, parity, parity),
+		respRow(16, faster, faster),
 		respRow(100, nil, targets{cpu: {ratio: 0.6}}),
 		nativeRow("native", 1000, 1, targets{rate: {ratio: 2}}),
 		nativeRow("native-batch", 16, 100, targets{rate: {ratio: 4}}),
 		{name: "jobs", setup: synced, tests: []test{
-			{"asynq, every write synced", jobs("asynq", atLeader), level},
-			{"bullmq, every write synced", jobs("bullmq", atLeader), level},
+			{"asynq, every write synced", jobs("asynq", atLeader), parity},
+			{"bullmq, every write synced", jobs("bullmq", atLeader), parity},
 		}},
 		{name: "restart", setup: setup{snapshots: true}, tests: []test{{
 			"restart after kill -9 with 5,000,000 entries", restart,
@@ -109,8 +109,8 @@ func oneNodeRows() []row {
 func typesRow() row {
 	r := row{name: "types"}
 	add := func(work, text, fill string) {
-		c := commands{text: text, fill: fill, numbers: 100_000, connections: 4, pipeline: 100}
-		r.tests = append(r.tests, test{work: work + ", 4 connections, pipeline 100", load: c.load})
+		c := commands{text: text, fill: fill, keyspace: 100_000, connections: 4, pipeline: 100}
+		r.tests = append(r.tests, test{desc: work + ", 4 connections, pipeline 100", load: c.load})
 	}
 	for _, t := range []struct{ name, write, read string }{
 		{"a large hash", "HSET hash __rand_int__ __data__", "HGET hash __rand_int__"},
@@ -143,8 +143,8 @@ func clusterRows() []row {
 	writes := calls{kind: workload.Update, callers: 1000, valueBytes: 100}
 	reads := calls{kind: workload.Read, callers: 1000, valueBytes: 100}
 	queues := []test{
-		{work: "a queue: two shared connections to a follower", load: queue{atFollower, true}.load},
-		{work: "a queue: 20 connections to the leader", load: queue{atLeader, false}.load},
+		{desc: "a queue: two shared connections to a follower", load: queue{atFollower, true}.load},
+		{desc: "a queue: 20 connections to the leader", load: queue{atLeader, false}.load},
 	}
 	return []row{
 		{name: "quorum-writes", setup: twoReplicas, withEtcd: true, tests: []test{{
@@ -166,11 +166,11 @@ func clusterRows() []row {
 			"a queue, each sync 20 ms slower: geometric mean", nil, targets{rate: {ratio: 1}},
 		}},
 		{name: "cluster-jobs", setup: oneGroup, tests: []test{
-			{work: "asynq, at the leader", load: jobs("asynq", atLeader)},
-			{work: "bullmq, at the leader", load: jobs("bullmq", atLeader)},
+			{desc: "asynq, at the leader", load: jobs("asynq", atLeader)},
+			{desc: "bullmq, at the leader", load: jobs("bullmq", atLeader)},
 		}},
 		{name: "blocked-workers", setup: oneGroup, tests: []test{
-			{work: "bullmq with eight workers, at the leader", load: blockedWorkers},
+			{desc: "bullmq with eight workers, at the leader", load: blockedWorkers},
 		}},
 		{name: "failover", setup: manyGroups(), withoutRedis: true, tests: []test{{
 			"node killed, 12 times: the longest time until each partition takes a write", failover,
@@ -188,24 +188,24 @@ func pipelineRows() []row {
 		name, _, _ := strings.Cut(text, " ")
 		work := fmt.Sprintf("%s at %s, connections × pipeline: %d × %d", name, portNames[at], connections, pipeline)
 		c := commands{
-			text: text, fill: setKey, numbers: 100_000, connections: connections, pipeline: pipeline, port: at,
+			text: text, fill: setKey, keyspace: 100_000, connections: connections, pipeline: pipeline, port: at,
 		}
-		return test{work: work, load: c.load, targets: t}
+		return test{desc: work, load: c.load, targets: t}
 	}
 	return []row{
 		{name: "plain-clients", setup: oneGroup, tests: []test{
 			pipelined(getKey, atLeader, 50, 1, nil),
 			pipelined(setKey, atLeader, 50, 1, nil),
-		}, mean: test{work: "GET and SET without a pipeline: geometric mean"}},
+		}, mean: test{desc: "GET and SET without a pipeline: geometric mean"}},
 		{name: "pipelined-writes", setup: oneGroup, tests: []test{
 			pipelined(setKey, atLeader, 20, 50, nil),
 			pipelined("HSET hash __rand_int__ __data__", atLeader, 20, 50, nil),
 			pipelined("RPUSH list __rand_int__", atLeader, 20, 50, nil),
-		}, mean: test{work: "three kinds of write: geometric mean", targets: targets{cpu: {ratio: 1}}}},
+		}, mean: test{desc: "three kinds of write: geometric mean", targets: targets{cpu: {ratio: 1}}}},
 		{name: "pipelined-reads", setup: oneGroup, tests: []test{
 			pipelined(getKey, atLeader, 50, 16, nil),
 			pipelined(getKey, atLeader, 20, 50, nil),
-		}, mean: test{work: "linearizable reads: geometric mean", targets: targets{cpu: {ratio: 1.6}}}},
+		}, mean: test{desc: "linearizable reads: geometric mean", targets: targets{cpu: {ratio: 1.6}}}},
 		{name: "follower", setup: oneGroup, tests: []test{
 			pipelined("LPUSH list __data__", atFollower, 1, 50, nil),
 			pipelined(getKey, atFollower, 4, 50, targets{cpu: {ratio: 2.2}}),
@@ -213,7 +213,7 @@ func pipelineRows() []row {
 		{name: "12-partitions", setup: manyGroups(), withoutRedis: true, baseline: "one partition", tests: []test{
 			pipelined(setKey, atLeader, 20, 50, targets{cpu: {ratio: 1.5}}),
 			pipelined(getKey, atLeader, 20, 50, targets{cpu: {ratio: 1.5}}),
-			{work: "BullMQ removes 4,000 jobs at once", load: removeJobs, targets: targets{cpu: {ratio: 2}}},
+			{desc: "BullMQ removes 4,000 jobs at once", load: removeJobs, targets: targets{cpu: {ratio: 2}}},
 		}},
 	}
 }

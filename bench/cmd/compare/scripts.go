@@ -57,10 +57,10 @@ func addToFilter(ctx context.Context, b *bench, s *side) (round, error) {
 		capacity = 1000
 	}
 	return commands{
-		script:  "return redis.call('BF.ADD', KEYS[1], ARGV[1])",
-		text:    key + " __rand_int__:__rand_int__",
-		fill:    fmt.Sprintf("BF.INSERT %s CAPACITY %d ERROR 0.01 ITEMS first", key, capacity),
-		numbers: 20_000, connections: 4, pipeline: 1,
+		script:   "return redis.call('BF.ADD', KEYS[1], ARGV[1])",
+		text:     key + " __rand_int__:__rand_int__",
+		fill:     fmt.Sprintf("BF.INSERT %s CAPACITY %d ERROR 0.01 ITEMS first", key, capacity),
+		keyspace: 20_000, connections: 4, pipeline: 1,
 	}.load(ctx, b, s)
 }
 
@@ -69,7 +69,7 @@ func addToFilter(ctx context.Context, b *bench, s *side) (round, error) {
 func scriptRows() []row {
 	script := func(work, text, key string, connections, pipeline int) test {
 		c := commands{script: text, text: key + ":__rand_int__ 100", connections: connections, pipeline: pipeline}
-		return test{work: fmt.Sprintf("%s, %d connections, pipeline %d", work, connections, pipeline), load: c.load}
+		return test{desc: fmt.Sprintf("%s, %d connections, pipeline %d", work, connections, pipeline), load: c.load}
 	}
 	lua := func(work, text string) test { return script("Lua: "+work, text, "{lua}", 2, 10) }
 	return []row{{
@@ -80,7 +80,7 @@ func scriptRows() []row {
 			script("a token bucket", limiterScript, "{limiter}", 4, 100),
 			script("a job's life in one script", jobScript, "{job}", 4, 16),
 		},
-		mean: test{work: "four kinds of script: geometric mean", targets: targets{cpu: {ratio: 1.3}}},
+		mean: test{desc: "four kinds of script: geometric mean", targets: targets{cpu: {ratio: 1.3}}},
 	}, {
 		name: "lua", // scripts that do not call any commands
 		tests: []test{
@@ -104,11 +104,11 @@ for i = 1, 20 do
 end
 return n`),
 		},
-		mean: test{work: "six kinds of pure Lua: geometric mean"},
+		mean: test{desc: "six kinds of pure Lua: geometric mean"},
 	}, {
 		name: "large-value", setup: setup{partitions: 1}, withoutRedis: true, baseline: "filters of 1 kB",
 		tests: []test{{
-			work: "BF.ADD in a script, a filter of 27 MB, 4 connections, no pipeline",
+			desc: "BF.ADD in a script, a filter of 27 MB, 4 connections, no pipeline",
 			load: addToFilter, targets: targets{cpu: {ratio: 2}},
 		}},
 	}}

@@ -32,7 +32,7 @@ func sweepRow() row {
 		for size := range strings.FieldsSeq(lines[0]) {
 			for _, line := range lines[2:] {
 				c := sweepCase{size: size, fill: lines[1], text: line}
-				r.tests = append(r.tests, test{work: fmt.Sprintf("`%s` at %s", line, size), load: c.load})
+				r.tests = append(r.tests, test{desc: fmt.Sprintf("`%s` at %s", line, size), load: c.load})
 			}
 		}
 	}
@@ -75,7 +75,7 @@ func (c sweepCase) load(ctx context.Context, b *bench, s *side) (_ round, err er
 		var requests int
 		var used time.Duration
 		start, err := s.cpuTime()
-		for used < b.each/300 && err == nil {
+		for used < b.roundTime/300 && err == nil {
 			sent, sendErr := c.send(c.text, mathrand.IntN(c.elements), pipeline)
 			now, clockErr := s.cpuTime()
 			if now-start-used < time.Millisecond {

@@ -25,16 +25,16 @@ func restartable(_ context.Context, c *clustertest.Cluster, rng *rand.Rand) (*cl
 // injectFaults cycles through the kinds of fault until the run ends. After each fault, it waits for
 // the cluster to recover.
 func (r *run) injectFaults(ctx context.Context) {
-	const lasting = 8 * time.Second
+	const duration = 8 * time.Second
 	faults := []clustertest.Fault{
-		clustertest.Kill(restartable, lasting),
-		clustertest.Pause(clustertest.AnyNode, lasting),
-		clustertest.Isolate(clustertest.AnyNode, lasting),
+		clustertest.Kill(restartable, duration),
+		clustertest.Pause(clustertest.AnyNode, duration),
+		clustertest.Isolate(clustertest.AnyNode, duration),
 		clustertest.Transfer(),
 		clustertest.Terminate(restartable, 0),
-		clustertest.StalledDisk(clustertest.AnyNode, lasting),
-		clustertest.Triangle(clustertest.AnyNode, lasting),
-		{Name: "drain", For: lasting, Inject: drain},
+		clustertest.StalledDisk(clustertest.AnyNode, duration),
+		clustertest.Triangle(clustertest.AnyNode, duration),
+		{Name: "drain", For: duration, Inject: drain},
 	}
 	r.repeat(ctx, r.faultEvery, func(i int) error {
 		seed := r.seed + uint64(i)

@@ -7,16 +7,16 @@ import "fmt"
 const Admin = "~* &* +@all"
 
 // applicationRules allows every command except those that affect other clients.
-const application = "+@all -@admin -flushall -flushdb -swapdb -migrate -memory|purge +role " +
+const applicationRules = "+@all -@admin -flushall -flushdb -swapdb -migrate -memory|purge +role " +
 	"-script|flush -script|kill -function|flush -function|kill -function|restore"
 
 // Writer returns the rules for an application that reads and writes the keys and channels that
 // start with prefix. An empty prefix allows all keys and channels.
 func Writer(prefix string) string {
 	if prefix == "" {
-		return "~* &* " + application
+		return "~* &* " + applicationRules
 	}
-	return fmt.Sprintf("~%s* &%[1]s** %s -function|load -function|delete", prefix, application)
+	return fmt.Sprintf("~%s* &%[1]s** %s -function|load -function|delete", prefix, applicationRules)
 }
 
 // Reader is like Writer but denies writes. It adds a selector for EVAL, EVALSHA and FCALL, because

@@ -19,9 +19,9 @@ type Pause struct{ next time.Duration }
 // Next returns the current delay and doubles it for the next call, up to b.Last. If the bounds
 // change between calls, the delay continues from its current value instead of starting over.
 func (p *Pause) Next(b Bounds) time.Duration {
-	now := max(p.next, b.First)
-	p.next = min(2*now, max(b.Last, now))
-	return now
+	delay := max(p.next, b.First)
+	p.next = min(2*delay, max(b.Last, delay))
+	return delay
 }
 
 // NextJittered is like Next but applies Jitter to the delay, so that many clients do not all retry

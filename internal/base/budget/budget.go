@@ -35,7 +35,7 @@ func (b *Budget) Limit() int64 { return b.limit() }
 
 // Within registers b with the process-wide memory budget, and returns a function that unregisters
 // it. The base function supplies the value for Base. Within must be called before any other method.
-func (b *Budget) Within(process *footprint.Budget, base func() int64) (leave func()) {
+func (b *Budget) Within(process *footprint.Budget, base func() int64) (unregister func()) {
 	b.process = process
 	b.base = base
 	return process.TrackBuffers(b.Used)
@@ -50,8 +50,8 @@ func (b *Budget) Base() int64 { return min(b.base(), b.process.MaxData()) }
 // process can currently spare. That reduction always leaves some memory for requests, however much
 // the Pool holds.
 func (b *Budget) Capacity() int64 {
-	least := b.Pool.Used() + b.process.MinBufferCapacity()
-	return min(b.limit(), max(b.process.BufferCapacity(b.base()), least))
+	minCapacity := b.Pool.Used() + b.process.MinBufferCapacity()
+	return min(b.limit(), max(b.process.BufferCapacity(b.base()), minCapacity))
 }
 
 // MinCapacity returns the capacity that remains even when the process has no free memory.
@@ -131,11 +131,11 @@ func (a *Account) Take(n int) bool { return a.take(n, false) }
 // TakeReserve is like Take but may use the reserve regardless of the account's size.
 func (a *Account) TakeReserve(n int) bool { return a.take(n, true) }
 
-func (a *Account) take(n int, reserve bool) bool {
+func (a *Account) take(n int, useReserve bool) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	limit := a.budget.unreserved()
-	if reserve || int64(n) <= Small-a.held.Load() {
+	if useReserve || int64(n) <= Small-a.held.Load() {
 		// The capacity may have shrunk below the bytes already in use. Allow up to half of the
 		// process's headroom on top of it, so that small requests still succeed.
 		limit = min(a.budget.Limit(), a.budget.Capacity()+a.budget.process.Headroom()/2)

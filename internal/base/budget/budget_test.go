@@ -12,15 +12,15 @@ import (
 func TestTake_GrantsExactlyTheUnreservedPartToConcurrentCallers(t *testing.T) {
 	b := New(func() int64 { return 8000 })
 	var granted atomic.Int64
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	for range 8 {
-		all.Go(func() {
+		wg.Go(func() {
 			for b.Take(10) {
 				granted.Add(10)
 			}
 		})
 	}
-	all.Wait()
+	wg.Wait()
 	if granted.Load() != 7000 || b.Used() != 7000 || b.Available() != 0 || b.Take(math.MaxInt) {
 		t.Errorf("granted %d bytes, Used() = %d, Available() = %d, want 7000, 7000 and 0, with "+
 			"further Takes failing", granted.Load(), b.Used(), b.Available())

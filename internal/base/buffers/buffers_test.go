@@ -102,7 +102,7 @@ func TestPut_ExposesMisuseOnlyWithInvariants(t *testing.T) {
 		f()
 		return false
 	}
-	for name, isExposed := range map[string]func(b []byte) bool{
+	for name, detected := range map[string]func(b []byte) bool{
 		"read after Put": func(b []byte) bool { return string(b) != "secret" },
 		"a second Put":   func(b []byte) bool { return panics(func() { Put(b) }) },
 		"write after Put": func(b []byte) bool {
@@ -113,7 +113,7 @@ func TestPut_ExposesMisuseOnlyWithInvariants(t *testing.T) {
 		emptyPool(1 << 20)
 		b := append(Get(2*Small), "secret"...)
 		Put(b)
-		if got := isExposed(b); got != invariants.Enabled {
+		if got := detected(b); got != invariants.Enabled {
 			t.Errorf("%s: detected = %v, want %v", name, got, invariants.Enabled)
 		}
 	}

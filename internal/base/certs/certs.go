@@ -29,8 +29,8 @@ type Certificates struct {
 	files   Files
 	current atomic.Pointer[tls.Config]
 
-	mu   sync.Mutex
-	read [][]byte // contents of the files in use; guarded by mu
+	mu       sync.Mutex
+	contents [][]byte // contents of the files in use; guarded by mu
 }
 
 // Load reads and parses the given files.
@@ -49,15 +49,15 @@ func (c *Certificates) Reload() error {
 func (c *Certificates) reload() (changed bool, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	read, err := c.files.read()
-	if err != nil || slices.EqualFunc(read, c.read, bytes.Equal) {
+	contents, err := c.files.read()
+	if err != nil || slices.EqualFunc(contents, c.contents, bytes.Equal) {
 		return false, err
 	}
-	config, err := c.files.parse(read)
+	config, err := c.files.parse(contents)
 	if err != nil {
 		return false, err
 	}
-	c.read = read
+	c.contents = contents
 	c.current.Store(config)
 	return true, nil
 }

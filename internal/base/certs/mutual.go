@@ -18,7 +18,7 @@ func (c *Certificates) Mutual() (*tls.Config, error) {
 	if c.files.ClientCA == "" {
 		return nil, errors.New("TLS between nodes requires a CA certificate: set peer-tls-ca")
 	}
-	newest := func(*tls.ClientHelloInfo) (*tls.Config, error) {
+	serverConfig := func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		config := c.current.Load().Clone()
 		config.VerifyConnection = c.verify
 		// A resumed session would skip certificate verification.
@@ -28,7 +28,7 @@ func (c *Certificates) Mutual() (*tls.Config, error) {
 	return &tls.Config{
 		MinVersion:         c.current.Load().MinVersion,
 		ClientAuth:         tls.RequireAndVerifyClientCert,
-		GetConfigForClient: newest,
+		GetConfigForClient: serverConfig,
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			return &c.current.Load().Certificates[0], nil
 		},

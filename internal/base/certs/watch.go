@@ -23,10 +23,10 @@ const (
 // error only after two consecutive failures.
 func (c *Certificates) Watch(ctx context.Context, logger *slog.Logger) {
 	logger = logger.With("certificate", c.files.Cert)
-	var warned time.Time // zero if there has been none
+	var lastWarning time.Time // zero if there has been none
 	for failures := 0; ; {
-		if time.Until(c.Expires()) < warnBefore && time.Since(warned) >= warningInterval {
-			warned = time.Now()
+		if time.Until(c.Expires()) < warnBefore && time.Since(lastWarning) >= warningInterval {
+			lastWarning = time.Now()
 			c.warn(logger)
 		}
 		if !timeutil.Sleep(ctx, reloadInterval) {
@@ -42,7 +42,7 @@ func (c *Certificates) Watch(ctx context.Context, logger *slog.Logger) {
 			}
 		}
 		if changed {
-			warned = time.Time{}
+			lastWarning = time.Time{}
 			logger.Info("TLS certificates reloaded", "expires", c.Expires())
 		}
 	}

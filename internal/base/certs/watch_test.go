@@ -22,13 +22,13 @@ import (
 
 // newSelfSignedCert returns a self-signed certificate that expires after lifetime, and its key, in
 // PEM format.
-func create(t *testing.T, life time.Duration) (cert, key []byte) {
+func newSelfSignedCert(t *testing.T, lifetime time.Duration) (cert, key []byte) {
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: time.Now(), NotAfter: time.Now().Add(life)}
+	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: time.Now(), NotAfter: time.Now().Add(lifetime)}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, private.Public(), private)
 	if err != nil {
 		t.Fatal(err)
@@ -40,7 +40,7 @@ func create(t *testing.T, life time.Duration) (cert, key []byte) {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER})
 }
 
-func write(t *testing.T, name string, content []byte) {
+func writeFile(t *testing.T, name string, content []byte) {
 	t.Helper()
 	if err := os.WriteFile(name, content, 0o600); err != nil {
 		t.Fatal(err)
@@ -74,9 +74,9 @@ func TestWatch_ReloadsChangedFilesAndWarnsOfExpiry(t *testing.T) {
 	const day = 24 * time.Hour
 	files := Files{Cert: filepath.Join(t.TempDir(), "cert.pem"), Key: filepath.Join(t.TempDir(), "key.pem")}
 	synctest.Test(t, func(t *testing.T) {
-		cert, key := create(t, warnBefore+time.Hour)
-		write(t, files.Cert, cert)
-		write(t, files.Key, key)
+		cert, key := newSelfSignedCert(t, warnBefore+time.Hour)
+		writeFile(t, files.Cert, cert)
+		writeFile(t, files.Key, key)
 		c, err := Load(files)
 		if err != nil {
 			t.Fatal(err)
@@ -87,7 +87,7 @@ func TestWatch_ReloadsChangedFilesAndWarnsOfExpiry(t *testing.T) {
 		watch.Go(func() { c.Watch(ctx, slog.New(slog.NewTextHandler(log, nil))) })
 		// wantLogAfter advances the clock by wait, and checks that exactly the given messages were
 		// logged in that time.
-		after := func(wait time.Duration, messages ...string) {
+		wantLogAfter := func(wait time.Duration, messages ...string) {
 			t.Helper()
 			time.Sleep(wait)
 			synctest.Wait()
@@ -99,23 +99,23 @@ func TestWatch_ReloadsChangedFilesAndWarnsOfExpiry(t *testing.T) {
 				t.Errorf("logged %q, want messages containing %q", got, messages)
 			}
 		}
-		after(30 * time.Minute)
-		after(25*time.Hour, "expires soon", "expires soon") // once a day
+		wantLogAfter(30 * time.Minute)
+		wantLogAfter(25*time.Hour, "expires soon", "expires soon") // once a day
 
-		newCert, newKey := create(t, 90*day)
-		write(t, files.Cert, newCert)
-		after(reloadInterval) // no error yet, since the key may be written next
-		after(10*reloadInterval, "still using the previous certificates")
-		write(t, files.Key, newKey)
-		after(reloadInterval, "TLS certificates reloaded")
+		newCert, newKey := newSelfSignedCert(t, 90*day)
+		writeFile(t, files.Cert, newCert)
+		wantLogAfter(reloadInterval) // no error yet, since the key may be written next
+		wantLogAfter(10*reloadInterval, "still using the previous certificates")
+		writeFile(t, files.Key, newKey)
+		wantLogAfter(reloadInterval, "TLS certificates reloaded")
 		if left := time.Until(c.Expires()); left < 89*day {
 			t.Errorf("after the reload, the certificate expires in %v, want about 90 days", left)
 		}
 
-		old, oldKey := create(t, -time.Hour)
-		write(t, files.Cert, old)
-		write(t, files.Key, oldKey)
-		after(reloadInterval, "TLS certificates reloaded", "has expired")
+		old, oldKey := newSelfSignedCert(t, -time.Hour)
+		writeFile(t, files.Cert, old)
+		writeFile(t, files.Key, oldKey)
+		wantLogAfter(reloadInterval, "TLS certificates reloaded", "has expired")
 		cancel()
 		watch.Wait()
 	})

@@ -11,15 +11,15 @@ const LargeBytes = 64 << 10
 // MeasuresEach reports whether any SLOWLOG or COMMANDLOG threshold is low enough that each command
 // must be measured individually.
 func (c *Server) MeasuresEach() bool {
-	low := func(limit, usual int) bool { return limit >= 0 && limit < usual }
-	return low(c.SlowAfter, DefaultSlowAfter) ||
-		low(c.LargeRequestBytes, LargeBytes) || low(c.LargeReplyBytes, LargeBytes)
+	isLow := func(threshold, cutoff int) bool { return threshold >= 0 && threshold < cutoff }
+	return isLow(c.SlowAfter, DefaultSlowAfter) ||
+		isLow(c.LargeRequestBytes, LargeBytes) || isLow(c.LargeReplyBytes, LargeBytes)
 }
 
 // commandLogSettings returns the settings for SLOWLOG and COMMANDLOG, which record slow commands,
 // large requests and large replies. The returned rows store their values in c.
 func commandLogSettings(c *Server) []*Setting {
-	const cost = "With a value below 64 KiB, each command is measured individually, as with a low " +
+	const costDetail = "With a value below 64 KiB, each command is measured individually, as with a low " +
 		"`slowlog-log-slower-than`."
 	return []*Setting{
 		{
@@ -39,7 +39,7 @@ func commandLogSettings(c *Server) []*Setting {
 		},
 		{
 			Name: "commandlog-request-larger-than", Example: "100000", Runtime: true,
-			Help: "Record requests of at least this many bytes in COMMANDLOG. Use -1 to disable", Detail: cost,
+			Help: "Record requests of at least this many bytes in COMMANDLOG. Use -1 to disable", Detail: costDetail,
 			value: intValue(&c.LargeRequestBytes, -1, 1<<40),
 		},
 		{
@@ -50,7 +50,7 @@ func commandLogSettings(c *Server) []*Setting {
 		{
 			Name: "commandlog-reply-larger-than", Example: "100000", Runtime: true,
 			Help:   "Record commands with replies of at least this many bytes in COMMANDLOG. Use -1 to disable",
-			Detail: cost,
+			Detail: costDetail,
 			value:  intValue(&c.LargeReplyBytes, -1, 1<<40),
 		},
 		{

@@ -11,9 +11,9 @@ func TestCommon_ExcludesMachineSpecificSettings(t *testing.T) {
 	if common["fsync"] != FsyncEverySec || common["max-value-bytes"] == "" {
 		t.Errorf("Common() = %v, want fsync everysec and a value for max-value-bytes", common)
 	}
-	for _, own := range []string{"addr", "data-dir", "advertise-addr", "zone", "capacity", "tls-key", "users-file"} {
-		if value, ok := common[own]; ok {
-			t.Errorf("Common() includes %s = %s, want machine-specific settings to be excluded", own, value)
+	for _, name := range []string{"addr", "data-dir", "advertise-addr", "zone", "capacity", "tls-key", "users-file"} {
+		if value, ok := common[name]; ok {
+			t.Errorf("Common() includes %s = %s, want machine-specific settings to be excluded", name, value)
 		}
 	}
 }

@@ -57,18 +57,18 @@ func TestFitMemory_KeepsSettingsAndStaysValid(t *testing.T) {
 		{"--buffer-limit", "300MiB", "--log-queue-bytes", "32MiB"},
 	} {
 		for _, container := range []int64{32 << 20, 512 << 20, 64 << 30} {
-			given, err := loadSettings(ServerTable(), args, nil, nil)
+			original, err := loadSettings(ServerTable(), args, nil, nil)
 			if err != nil {
 				t.Fatal(err)
 			}
-			fitted := given
+			fitted := original
 			fitted.FitMemory(Memory{Bytes: container, Dedicated: true}, originsOf(t, ServerTable(), args...))
 			if err := fitted.checkFront(); err != nil {
 				t.Errorf("%v in %d MiB: the fitted settings are invalid: %v", args, container>>20, err)
 			}
 			for _, s := range Settings() {
 				isSet := slices.Contains(args, "--"+s.Name)
-				if isSet && s.Get(&fitted) != s.Get(&given) {
+				if isSet && s.Get(&fitted) != s.Get(&original) {
 					t.Errorf("%v in %d MiB: FitMemory changed %s to %s, want the explicit value to be kept",
 						args, container>>20, s.Name, s.Get(&fitted))
 				}

@@ -26,21 +26,21 @@ func (v eventsValue) Set(text string) error {
 		return fmt.Errorf("%q is not an event class: use letters from %s (or A for all of them), plus K, E or both",
 			excerpt(other), AllKeyspaceEvents)
 	}
-	set := ""
+	canonical := ""
 	for _, class := range AllKeyspaceEvents {
 		if strings.ContainsRune(text, class) {
-			set += string(class)
+			canonical += string(class)
 		}
 	}
-	if set == AllKeyspaceEvents || strings.Contains(text, "A") {
-		set = "A"
+	if canonical == AllKeyspaceEvents || strings.Contains(text, "A") {
+		canonical = "A"
 	}
 	for _, other := range otherEventLetters {
 		if strings.ContainsRune(text, other) {
-			set += string(other)
+			canonical += string(other)
 		}
 	}
-	*v.p = set
+	*v.p = canonical
 	return nil
 }
 

@@ -30,10 +30,10 @@ func (t *Table[T]) ApplyFile(c *T, path string, data []byte) ([]string, error) {
 	}
 	raw := map[string]any{}
 	if err := toml.Unmarshal(data, &raw); err != nil {
-		var at *toml.DecodeError
-		if errors.As(err, &at) {
-			line, _ := at.Position()
-			return nil, fmt.Errorf("%s: line %d: %s", path, line, excerpt(strings.TrimPrefix(at.Error(), "toml: ")))
+		var decodeErr *toml.DecodeError
+		if errors.As(err, &decodeErr) {
+			line, _ := decodeErr.Position()
+			return nil, fmt.Errorf("%s: line %d: %s", path, line, excerpt(strings.TrimPrefix(decodeErr.Error(), "toml: ")))
 		}
 		return nil, fmt.Errorf("%s: %s", path, excerpt(err.Error()))
 	}
@@ -69,12 +69,12 @@ func scalarText(v any) (string, error) {
 
 // excerpt truncates text to a single short line, so that it can be included in an error message.
 func excerpt(text string) string {
-	const longest = 120
+	const maxLen = 120
 	if i := strings.IndexAny(text, "\r\n"); i >= 0 {
 		text = text[:i]
 	}
-	if len(text) > longest {
-		text = strings.ToValidUTF8(text[:longest], "") + "…"
+	if len(text) > maxLen {
+		text = strings.ToValidUTF8(text[:maxLen], "") + "…"
 	}
 	return text
 }

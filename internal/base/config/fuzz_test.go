@@ -23,10 +23,10 @@ func FuzzFile(f *testing.F) {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		got, err := loadSettings(ServerTable(), []string{"--config=f"}, nil,
-			files(map[string]string{"f": string(data)}))
+			fakeFiles(map[string]string{"f": string(data)}))
 		runtime.ReadMemStats(&after)
-		if spent := after.TotalAlloc - before.TotalAlloc; spent > allocationCeiling {
-			t.Errorf("loading a %d-byte file allocated %d bytes, want at most allocationCeiling", len(data), spent)
+		if allocated := after.TotalAlloc - before.TotalAlloc; allocated > allocationCeiling {
+			t.Errorf("loading a %d-byte file allocated %d bytes, want at most allocationCeiling", len(data), allocated)
 		}
 		if err != nil {
 			if strings.ContainsAny(err.Error(), "\n\r") {
@@ -38,8 +38,8 @@ func FuzzFile(f *testing.F) {
 			t.Errorf("loadSettings returned settings that Validate rejects: %v", err)
 		}
 		for _, s := range Settings() {
-			again := got
-			if err := s.Set(&again, s.Get(&got)); err != nil || again != got {
+			roundTripped := got
+			if err := s.Set(&roundTripped, s.Get(&got)); err != nil || roundTripped != got {
 				t.Errorf("%s = %q does not round-trip through Get and Set (error: %v)", s.Name, s.Get(&got), err)
 			}
 		}
@@ -64,10 +64,10 @@ func TestLoad_HostileFilesCostLittle(t *testing.T) {
 	} {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		_, err := loadSettings(ServerTable(), []string{"--config=f"}, nil, files(map[string]string{"f": text}))
+		_, err := loadSettings(ServerTable(), []string{"--config=f"}, nil, fakeFiles(map[string]string{"f": text}))
 		runtime.ReadMemStats(&after)
-		if spent := after.TotalAlloc - before.TotalAlloc; spent > allocationCeiling {
-			t.Errorf("%s: loading a %d-byte file allocated %d MiB, want at most 64 MiB", name, len(text), spent>>20)
+		if allocated := after.TotalAlloc - before.TotalAlloc; allocated > allocationCeiling {
+			t.Errorf("%s: loading a %d-byte file allocated %d MiB, want at most 64 MiB", name, len(text), allocated>>20)
 		}
 		if err != nil && len(err.Error()) > 500 {
 			t.Errorf("%s: the error is %d bytes long, want at most 500", name, len(err.Error()))

@@ -35,7 +35,7 @@ func (l *Live) Current() *Server { return l.current.Load() }
 
 // WhileUnchanged calls f with the current settings and blocks any changes until f returns. It
 // returns the error from f.
-func (l *Live) WhileUnchanged(f func(now *Server) error) error {
+func (l *Live) WhileUnchanged(f func(current *Server) error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return f(l.current.Load())
@@ -47,28 +47,28 @@ func (l *Live) WhileUnchanged(f func(now *Server) error) error {
 //
 // If apply is not nil, Set calls it with the old and new settings before publishing them, while
 // other calls to Set are blocked. If apply returns an error, the settings are left unchanged.
-func (l *Live) Set(pairs []Pair, apply func(old, now *Server) error) (name string, err error) {
+func (l *Live) Set(pairs []Pair, apply func(old, updated *Server) error) (name string, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	old := l.current.Load()
-	now := *old
+	updated := *old
 	for _, p := range pairs {
 		if s := Lookup(p.Name); s != nil && !s.Runtime {
 			return p.Name, fmt.Errorf("%s: %w", p.Name, ErrFixed)
 		}
-		if err := SetParameter(&now, p.Name, p.Value); err != nil {
+		if err := SetParameter(&updated, p.Name, p.Value); err != nil {
 			return p.Name, err
 		}
 		name = p.Name
 	}
-	if err := now.Validate(); err != nil {
+	if err := updated.Validate(); err != nil {
 		return name, err
 	}
 	if apply != nil {
-		if err := apply(old, &now); err != nil {
+		if err := apply(old, &updated); err != nil {
 			return name, err
 		}
 	}
-	l.current.Store(&now)
+	l.current.Store(&updated)
 	return "", nil
 }

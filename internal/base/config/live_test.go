@@ -38,8 +38,8 @@ func TestSet_ChangesAllPairsOrNone(t *testing.T) {
 			t.Fatalf("Set(%v) failed but still changed the memory limit", tc.pairs)
 		}
 	}
-	boom := errors.New("boom")
-	if _, err := l.Set([]Pair{{"memory-limit", "1g"}}, func(old, now *Server) error { return boom }); !errors.Is(err, boom) {
+	errApply := errors.New("boom")
+	if _, err := l.Set([]Pair{{"memory-limit", "1g"}}, func(old, now *Server) error { return errApply }); !errors.Is(err, errApply) {
 		t.Error(err)
 	}
 	if l.Current().MemoryLimit != 100<<20 {
@@ -74,7 +74,7 @@ func TestParameters_UseRedisFormatForRedisNames(t *testing.T) {
 	c.IdleTimeout = 90e9
 	got := map[string]string{}
 	for _, p := range Parameters(&c, func(string) bool { return true }) {
-		if _, twice := got[p.Name]; twice {
+		if _, duplicate := got[p.Name]; duplicate {
 			t.Errorf("%s is listed twice", p.Name)
 		}
 		got[p.Name] = p.Value
@@ -88,8 +88,8 @@ func TestParameters_UseRedisFormatForRedisNames(t *testing.T) {
 			t.Errorf("%s = %q (present: %v), want %q", name, v, ok, want)
 		}
 	}
-	some := Parameters(&c, func(n string) bool { return n == "save" })
-	if !slices.Equal(some, []Pair{{"save", ""}}) {
-		t.Errorf("Parameters(save) = %v, want only save with an empty value", some)
+	filtered := Parameters(&c, func(n string) bool { return n == "save" })
+	if !slices.Equal(filtered, []Pair{{"save", ""}}) {
+		t.Errorf("Parameters(save) = %v, want only save with an empty value", filtered)
 	}
 }

@@ -33,9 +33,9 @@ const FileFlag = "config"
 // Resolve to obtain the values.
 func (t *Table[T]) AddFlags(flags *pflag.FlagSet) {
 	flags.String(FileFlag, "", "Path of a TOML configuration file")
-	shown := t.defaults()
+	defaults := t.defaults()
 	for _, s := range t.Rows {
-		v := s.bind(&shown)
+		v := s.bind(&defaults)
 		f := flags.VarPF(v, s.Name, "", s.Help)
 		if v.Type() == "bool" {
 			f.NoOptDefVal = "true"
@@ -51,55 +51,55 @@ func (t *Table[T]) AddFlags(flags *pflag.FlagSet) {
 // format as os.Environ. A configuration file is read only if --config or VEGA_CONFIG names one.
 func (t *Table[T]) Resolve(
 	flags *pflag.FlagSet, env []string, readFile func(string) ([]byte, error),
-) (none T, _ Origins, _ error) {
+) (zero T, _ Origins, _ error) {
 	c := t.defaults()
-	from := Origins{}
+	origins := Origins{}
 	for _, s := range t.Rows {
-		from[s.Name] = FromDefault
+		origins[s.Name] = FromDefault
 	}
 
 	vars, path, err := t.readEnv(flags, env)
 	if err != nil {
-		return none, nil, err
+		return zero, nil, err
 	}
 	if path != "" {
 		data, err := readFile(path)
 		if err != nil {
-			return none, nil, fmt.Errorf("cannot read the configuration file: %w", err)
+			return zero, nil, fmt.Errorf("cannot read the configuration file: %w", err)
 		}
 		keys, err := t.ApplyFile(&c, path, data)
 		if err != nil {
-			return none, nil, err
+			return zero, nil, err
 		}
 		for _, k := range keys {
-			from[k] = FromFile
+			origins[k] = FromFile
 		}
 	}
 	for _, s := range t.Rows {
-		if text, ok := vars[t.variable(s.Name)]; ok {
+		if text, ok := vars[t.envVar(s.Name)]; ok {
 			if err := s.bind(&c).Set(text); err != nil {
-				return none, nil, fmt.Errorf("%s: %w", t.variable(s.Name), err)
+				return zero, nil, fmt.Errorf("%s: %w", t.envVar(s.Name), err)
 			}
-			from[s.Name] = FromEnv
+			origins[s.Name] = FromEnv
 		}
 		if f := flags.Lookup(s.Name); f != nil && f.Changed {
 			if err := s.bind(&c).Set(f.Value.String()); err != nil {
-				return none, nil, fmt.Errorf("--%s: %w", s.Name, err)
+				return zero, nil, fmt.Errorf("--%s: %w", s.Name, err)
 			}
-			from[s.Name] = FromFlag
+			origins[s.Name] = FromFlag
 		}
 	}
-	err = t.applyBindAndPort(flags, &c, from)
+	err = t.applyBindAndPort(flags, &c, origins)
 	if err == nil && t.Adjust != nil {
-		err = t.Adjust(&c, from)
+		err = t.Adjust(&c, origins)
 	}
 	if err == nil {
 		err = t.validate(&c)
 	}
 	if err != nil {
-		return none, nil, err
+		return zero, nil, err
 	}
-	return c, from, nil
+	return c, origins, nil
 }
 
 // FilePath returns the path of the configuration file that Resolve read, or "" if there is none.
@@ -117,22 +117,22 @@ func (t *Table[T]) FilePath(flags *pflag.FlagSet, env []string) string {
 func (t *Table[T]) readEnv(flags *pflag.FlagSet, env []string) (vars map[string]string, file string, err error) {
 	known := map[string]bool{}
 	for _, s := range t.Rows {
-		known[t.variable(s.Name)] = true
+		known[t.envVar(s.Name)] = true
 	}
 	vars = map[string]string{}
 	for _, e := range env {
 		name, text, ok := strings.Cut(e, "=")
 		switch {
 		case !ok || !strings.HasPrefix(name, t.EnvPrefix):
-		case name == t.variable(FileFlag):
+		case name == t.envVar(FileFlag):
 			file = text
 		case name == EnvPrefix+"ADDR" && strings.Contains(text, ","):
 			// A server has only one address, so a list of addresses must be meant for vega-client.
 		case known[name]:
 			vars[name] = text
-		case !t.foreignEnv(name):
+		case !t.isForeignEnv(name):
 			return nil, "", fmt.Errorf("unknown environment variable %s%s",
-				name, t.suggestion(name, t.variable, t.variable(FileFlag)))
+				name, t.suggestion(name, t.envVar, t.envVar(FileFlag)))
 		}
 	}
 	if flags.Changed(FileFlag) {
@@ -145,7 +145,7 @@ func (t *Table[T]) readEnv(flags *pflag.FlagSet, env []string) (vars map[string]
 // program. It may be a vega-client or vega-router setting. It may also be one of the variables that
 // Kubernetes sets in every container when a service's name starts with "vega", such as
 // VEGA_SERVICE_HOST, VEGA_PORT, VEGA_PORT_8342_TCP_ADDR or VEGA_DB_SERVICE_PORT.
-func (t *Table[T]) foreignEnv(name string) bool {
+func (t *Table[T]) isForeignEnv(name string) bool {
 	if slices.Contains(clientVariables, strings.TrimPrefix(name, EnvPrefix)) {
 		return true
 	}

@@ -12,7 +12,7 @@ import (
 
 // fakeFiles returns a substitute for os.ReadFile that serves content, which maps paths to file
 // contents.
-func files(content map[string]string) func(string) ([]byte, error) {
+func fakeFiles(content map[string]string) func(string) ([]byte, error) {
 	return func(path string) ([]byte, error) {
 		if text, ok := content[path]; ok {
 			return []byte(text), nil
@@ -53,7 +53,7 @@ func TestLoad_FlagsOverrideEnvironmentOverridesFileOverridesDefault(t *testing.T
 		{"config flag over config variable", []string{"--config", "f"}, []string{"VEGA_CONFIG=missing"}, 8},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			c, err := loadSettings(ServerTable(), tc.args, tc.env, files(map[string]string{"f": file}))
+			c, err := loadSettings(ServerTable(), tc.args, tc.env, fakeFiles(map[string]string{"f": file}))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -71,7 +71,7 @@ func TestLoad_FlagsOverrideEnvironmentOverridesFileOverridesDefault(t *testing.T
 
 // requiredWith lists, for each setting, the other settings that must be set for its example to be
 // valid. Each list alternates between names and values.
-var companions = map[string][]string{
+var requiredWith = map[string][]string{
 	"tls-cert":            {"tls-key", "k"},
 	"tls-key":             {"tls-cert", "c"},
 	"tls-optional":        {"tls-cert", "c", "tls-key", "k"},
@@ -94,11 +94,11 @@ func TestLoad_EverySettingRoundTripsThroughFlagEnvironmentAndFile(t *testing.T) 
 		var args, env []string
 		var file strings.Builder
 		line := func(name, text string) { file.WriteString(name + " = " + `"` + text + `"` + "\n") }
-		for i := 0; i+1 < len(companions[s.Name]); i += 2 {
-			name := companions[s.Name][i]
-			text := companions[s.Name][i+1]
+		for i := 0; i+1 < len(requiredWith[s.Name]); i += 2 {
+			name := requiredWith[s.Name][i]
+			text := requiredWith[s.Name][i+1]
 			args = append(args, "--"+name+"="+text)
-			env = append(env, ServerTable().variable(Lookup(name).Name)+"="+text)
+			env = append(env, ServerTable().envVar(Lookup(name).Name)+"="+text)
 			line(name, text)
 			if err := Lookup(name).Set(&want, text); err != nil {
 				t.Fatal(err)
@@ -108,36 +108,36 @@ func TestLoad_EverySettingRoundTripsThroughFlagEnvironmentAndFile(t *testing.T) 
 			t.Fatal(err)
 		}
 		line(s.Name, s.Get(&want)) // the canonical form must be accepted too
-		for way, load := range map[string]func() (Server, error){
+		for source, load := range map[string]func() (Server, error){
 			"flag": func() (Server, error) {
-				return loadSettings(ServerTable(), append(args, "--"+s.Name, s.Example), nil, files(nil))
+				return loadSettings(ServerTable(), append(args, "--"+s.Name, s.Example), nil, fakeFiles(nil))
 			},
 			"env": func() (Server, error) {
-				return loadSettings(ServerTable(), nil, append(env, ServerTable().variable(s.Name)+"="+s.Example),
-					files(nil))
+				return loadSettings(ServerTable(), nil, append(env, ServerTable().envVar(s.Name)+"="+s.Example),
+					fakeFiles(nil))
 			},
 			"file": func() (Server, error) {
 				return loadSettings(ServerTable(), []string{"--config=f"}, nil,
-					files(map[string]string{"f": file.String()}))
+					fakeFiles(map[string]string{"f": file.String()}))
 			},
 		} {
-			if s.Type() == "bool" && way == "flag" {
+			if s.Type() == "bool" && source == "flag" {
 				load = func() (Server, error) {
-					return loadSettings(ServerTable(), append(args, "--"+s.Name), nil, files(nil))
+					return loadSettings(ServerTable(), append(args, "--"+s.Name), nil, fakeFiles(nil))
 				}
 			}
 			got, err := load()
 			if err != nil {
-				t.Errorf("setting %s by %s failed: %v", s.Name, way, err)
+				t.Errorf("setting %s by %s failed: %v", s.Name, source, err)
 			} else if got != want {
-				t.Errorf("setting %s by %s:\n got %+v\nwant %+v", s.Name, way, got, want)
+				t.Errorf("setting %s by %s:\n got %+v\nwant %+v", s.Name, source, got, want)
 			}
 		}
 	}
 }
 
 func TestLoad_FileTakesBareNumbersAndBooleans(t *testing.T) {
-	c, err := loadSettings(ServerTable(), []string{"--config=f"}, nil, files(map[string]string{
+	c, err := loadSettings(ServerTable(), []string{"--config=f"}, nil, fakeFiles(map[string]string{
 		"f": "in-memory = true\nmemory-limit = 1073741824\nidle-timeout = 90\ntls-min-version = 1.2\n",
 	}))
 	if err != nil {
@@ -196,7 +196,7 @@ func TestLoad_ErrorsAreOneLineAndNameTheMistake(t *testing.T) {
 			if tc.file != "" {
 				args = append(args, "--config=f")
 			}
-			_, err := loadSettings(ServerTable(), args, tc.env, files(map[string]string{"f": tc.file}))
+			_, err := loadSettings(ServerTable(), args, tc.env, fakeFiles(map[string]string{"f": tc.file}))
 			if err == nil {
 				t.Fatal("loadSettings succeeded, want an error")
 			}
@@ -214,7 +214,7 @@ func TestLoad_ErrorsAreOneLineAndNameTheMistake(t *testing.T) {
 
 func TestLoad_MissingFileWrapsErrNotExist(t *testing.T) {
 	if _, err := loadSettings(ServerTable(), []string{"--config=missing"}, nil,
-		files(nil)); !errors.Is(err, fs.ErrNotExist) {
+		fakeFiles(nil)); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("error = %v, want it to wrap fs.ErrNotExist", err)
 	}
 }
@@ -225,19 +225,19 @@ func TestLoad_IgnoresOtherProgramsVariables(t *testing.T) {
 	c, err := loadSettings(ServerTable(), nil, []string{
 		"VEGA_ADDR=a:8342,b:8342", "VEGA_USER=u", "VEGA_PASSWORD=x", "VEGA_PASSWORD_FILE=p", "VEGA_TLS_CA=ca.crt", "VEGA_CONTEXT=shop", "VEGA_SERVICE_HOST=10.0.0.1", "VEGA_SERVICE_PORT=8342", "VEGA_PORT=tcp://10.0.0.1:8342",
 		"VEGA_PORT_8342_TCP_ADDR=10.0.0.1", "VEGA_DB_SERVICE_PORT_DATA=8342", "VEGA_DB_PORT=tcp://x", "VEGAS=1", "HOME=/root", "odd",
-	}, files(nil))
+	}, fakeFiles(nil))
 	if err != nil || c != Default() {
 		t.Errorf("loadSettings() returned error %v and %+v, want the defaults", err, c)
 	}
 }
 
-func TestLoad_OriginsSayWhereEachValueCameFrom(t *testing.T) {
+func TestLoad_ReportsTheOriginOfEachValue(t *testing.T) {
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	ServerTable().AddFlags(flags)
 	if err := flags.Parse([]string{"--config=f", "--addr=127.0.0.1:1"}); err != nil {
 		t.Fatal(err)
 	}
-	_, from, err := ServerTable().Resolve(flags, []string{"VEGA_PARTITIONS=2"}, files(map[string]string{"f": "partitions = 1\nfsync = \"never\""}))
+	_, from, err := ServerTable().Resolve(flags, []string{"VEGA_PARTITIONS=2"}, fakeFiles(map[string]string{"f": "partitions = 1\nfsync = \"never\""}))
 	if err != nil {
 		t.Fatal(err)
 	}

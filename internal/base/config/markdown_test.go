@@ -28,14 +28,14 @@ func (t *Table[T]) markdown(level string) string {
 				b.WriteString("| setting | type | default | meaning |\n| --- | --- | --- | --- |\n")
 			}
 			fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n",
-				s.Name, strings.ReplaceAll(s.Type(), "|", ", "), code(s.Get(&c)), meaning(s, &c))
+				s.Name, strings.ReplaceAll(s.Type(), "|", ", "), codeSpan(s.Get(&c)), describe(s, &c))
 		}
 	}
 	return b.String()
 }
 
 // codeSpan formats text as inline Markdown code, unless it is empty.
-func code(text string) string {
+func codeSpan(text string) string {
 	if text == "" {
 		return ""
 	}
@@ -44,9 +44,9 @@ func code(text string) string {
 
 // describe returns the description column for a setting. It combines the help text, the valid
 // range, the details, an example and the Redis name.
-func meaning[T any](s *SettingOf[T], c *T) string {
+func describe[T any](s *SettingOf[T], c *T) string {
 	parts := []string{strings.ToUpper(s.Help[:1]) + s.Help[1:] + "."}
-	if l := limits(s.bind(c)); l != "" {
+	if l := describeRange(s.bind(c)); l != "" {
 		parts = append(parts, l+".")
 	}
 	if s.Detail != "" {
@@ -67,9 +67,9 @@ func meaning[T any](s *SettingOf[T], c *T) string {
 
 // describeRange describes the valid range of a numeric value. It returns "" for other values and
 // for sizes without a meaningful bound.
-func limits(v value) string {
-	between := func(lo, hi string, open bool) string {
-		if open {
+func describeRange(v value) string {
+	between := func(lo, hi string, unbounded bool) string {
+		if unbounded {
 			return "Minimum: " + lo
 		}
 		return lo + " to " + hi

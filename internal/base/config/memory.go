@@ -15,8 +15,8 @@ const (
 // queue is counted twice because the log fills one queue while it writes out the other. Each queue
 // always accepts at least one write, however large.
 func (c *Server) HeapBytes() int64 {
-	const most = maxSize / 4 // keeps the sum from overflowing
-	buffers := min(c.BufferLimit, most)
+	const maxBuffers = maxSize / 4 // keeps the sum from overflowing
+	buffers := min(c.BufferLimit, maxBuffers)
 	idleBuffers := buffers / 4
 	changeLog := min(4*max(c.LogQueueBytes, minQueueBytes), 128<<20)
 	return buffers + idleBuffers + 2*max(c.LogQueueBytes, c.MaxValueBytes) + changeLog + runtimeBytes
@@ -47,14 +47,14 @@ func (c *Server) FitMemory(m Memory, from Origins) {
 	if m.Dedicated && c.MemoryLimit == 0 {
 		// Set aside memory for everything other than the data: a quarter of the total, or more in a
 		// small process.
-		rest := max(m.Bytes/4, m.Bytes/5+50<<20)
+		reserved := max(m.Bytes/4, m.Bytes/5+50<<20)
 		// A leader finds out only after a delay that a follower is low on memory, so leave space
 		// for the writes that are already in flight.
 		if c.HasPeers() {
 			const queuesInFlight = 6
-			rest += queuesInFlight * c.LogQueueBytes
+			reserved += queuesInFlight * c.LogQueueBytes
 		}
-		c.MemoryLimit = max(m.Bytes-rest, m.Bytes/8)
+		c.MemoryLimit = max(m.Bytes-reserved, m.Bytes/8)
 		from["memory-limit"] = FromDefault // an explicit zero also selects the default
 	}
 }
@@ -117,9 +117,9 @@ func GuessOrigins(c *Server) Origins {
 
 // lowerDefault reduces *setting to at most limit, unless the user set it. It checks the origin
 // rather than the value, because the user may have explicitly chosen the default value.
-func lowerDefault(setting *int64, origin Origin, to int64) {
+func lowerDefault(setting *int64, origin Origin, limit int64) {
 	if origin == FromDefault {
-		*setting = min(*setting, to)
+		*setting = min(*setting, limit)
 	}
 }
 

@@ -17,17 +17,17 @@ import (
 
 // derivedParameter describes a Redis parameter that has no corresponding VegaDB setting. CONFIG GET
 // reports a value that is either constant or computed from the settings.
-type derived struct {
+type derivedParameter struct {
 	name string
 	get  func(*Server) string
 	set  func(c *Server, text string) error // nil if CONFIG SET rejects the parameter
 }
 
-func derivedParameters() []derived {
+func derivedParameters() []derivedParameter {
 	fixed := func(text string) func(*Server) string {
 		return func(*Server) string { return text }
 	}
-	return []derived{
+	return []derivedParameter{
 		{"appendonly", func(c *Server) string { return boolValue{new(!c.InMemory)}.redis() }, setAppendOnly},
 		{"save", fixed(""), setSave},
 		{"client-output-buffer-limit", func(c *Server) string {
@@ -61,7 +61,7 @@ func setAppendOnly(c *Server, text string) error {
 func setSave(c *Server, text string) error {
 	words := strings.Fields(text)
 	switch {
-	case len(words)%2 != 0 || slices.ContainsFunc(words, func(w string) bool { return !digits(w) }):
+	case len(words)%2 != 0 || slices.ContainsFunc(words, func(w string) bool { return !isDigits(w) }):
 		return errors.New("must be pairs of seconds and changes")
 	case len(words) > 0 && c.InMemory:
 		return errInMemory
@@ -113,7 +113,7 @@ func SetParameter(c *Server, name, text string) error {
 		return nil
 	}
 	all := derivedParameters()
-	i := slices.IndexFunc(all, func(d derived) bool { return d.name == name })
+	i := slices.IndexFunc(all, func(d derivedParameter) bool { return d.name == name })
 	switch {
 	case i < 0:
 		return fmt.Errorf("%s: %w", name, ErrUnknown)
@@ -131,7 +131,7 @@ func CanChange(name string) bool {
 	if s := Lookup(name); s != nil {
 		return s.Runtime
 	}
-	settable := func(d derived) bool { return d.name == name && d.set != nil }
+	settable := func(d derivedParameter) bool { return d.name == name && d.set != nil }
 	return IsTuning(name) || slices.ContainsFunc(derivedParameters(), settable)
 }
 

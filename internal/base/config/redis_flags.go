@@ -57,7 +57,7 @@ func (t *Table[T]) applyBindAndPort(flags *pflag.FlagSet, c *T, from Origins) er
 // returns the addresses that the server will not listen on, unless all of the addresses are
 // loopback addresses.
 func BindHost(addresses []string) (host string, others []string) {
-	var local, outside []string
+	var local, external []string
 	for _, address := range addresses {
 		// In Redis, a leading "-" marks an address as optional.
 		address = strings.TrimPrefix(address, "-")
@@ -67,12 +67,12 @@ func BindHost(addresses []string) (host string, others []string) {
 		case IsLoopback(address):
 			local = append(local, address)
 		default:
-			outside = append(outside, address)
+			external = append(external, address)
 		}
 	}
 	switch {
-	case len(outside) > 0:
-		return outside[0], append(outside[1:], local...)
+	case len(external) > 0:
+		return external[0], append(external[1:], local...)
 	case len(local) > 0:
 		return local[0], nil
 	}

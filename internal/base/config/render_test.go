@@ -62,7 +62,7 @@ func TestPrintedSettings_RoundTrip(t *testing.T) {
 	c.InMemory = true
 	c.IdleTimeout = 90 * time.Second
 	text := ServerTable().FileText(&c, Origins{"data-dir": FromFlag})
-	got, err := loadSettings(ServerTable(), []string{"--config=f"}, nil, files(map[string]string{"f": text}))
+	got, err := loadSettings(ServerTable(), []string{"--config=f"}, nil, fakeFiles(map[string]string{"f": text}))
 	if err != nil || got != c {
 		t.Errorf("loading the printed settings (error: %v):\n got %+v\nwant %+v\n%s", err, got, c, text)
 	}
@@ -81,12 +81,12 @@ func TestRequirePass_IsNeitherPrintedNorQuoted(t *testing.T) {
 		t.Errorf("FileText reveals the password:\n%s", text)
 	}
 	for _, file := range []string{text, `requirepass = "hunter2\n"`, `requirepass = hunter2`, `requirepass = "hunter2`} {
-		_, err := loadSettings(ServerTable(), []string{"--config=f"}, nil, files(map[string]string{"f": file}))
+		_, err := loadSettings(ServerTable(), []string{"--config=f"}, nil, fakeFiles(map[string]string{"f": file}))
 		if err == nil || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("loadSettings(%.30q) returned error %v, want one without the password", file, err)
 		}
 	}
-	if _, err := loadSettings(ServerTable(), []string{"--requirepass=hunter2\n"}, nil, files(nil)); err == nil ||
+	if _, err := loadSettings(ServerTable(), []string{"--requirepass=hunter2\n"}, nil, fakeFiles(nil)); err == nil ||
 		strings.Contains(err.Error(), "hunter2") {
 		t.Errorf("loadSettings with an invalid --requirepass returned error %v, want one without the password", err)
 	}

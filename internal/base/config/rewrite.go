@@ -9,7 +9,7 @@ import (
 )
 
 // rewriteHeader is the comment that Rewrite puts above the lines it appends.
-const rewritten = "# Added by CONFIG REWRITE\n"
+const rewriteHeader = "# Added by CONFIG REWRITE\n"
 
 // Rewrite implements CONFIG REWRITE. It returns the configuration file in data, updated to match
 // the settings in c. Only the values that differ are replaced, so comments, ordering and formatting
@@ -37,10 +37,10 @@ func (t *Table[T]) Rewrite(path string, data []byte, defaults T, c *T) ([]byte, 
 		key.Next()
 		name := string(key.Node().Data)
 		if i := slices.Index(rows, t.row(name)); i >= 0 {
-			at := e.Value().Raw
-			out.Write(data[written:at.Offset])
+			span := e.Value().Raw
+			out.Write(data[written:span.Offset])
 			out.WriteString(tomlValue(rows[i].bind(c)))
-			written = int(at.Offset + at.Length)
+			written = int(span.Offset + span.Length)
 			rows = slices.Delete(rows, i, i+1)
 		}
 	}
@@ -49,13 +49,13 @@ func (t *Table[T]) Rewrite(path string, data []byte, defaults T, c *T) ([]byte, 
 		appendLines(&out, tomlLines(rows, c))
 	}
 	// Parse the result again to verify that it yields the intended settings.
-	again := defaults
-	if _, err := t.ApplyFile(&again, path, out.Bytes()); err != nil {
+	reparsed := defaults
+	if _, err := t.ApplyFile(&reparsed, path, out.Bytes()); err != nil {
 		return nil, err
 	}
-	if wrong := t.Differing(&again, c); len(wrong) > 0 {
+	if mismatched := t.Differing(&reparsed, c); len(mismatched) > 0 {
 		return nil, fmt.Errorf("%s: cannot update %s in this file, which contains %d settings",
-			path, wrong[0].Name, len(names))
+			path, mismatched[0].Name, len(names))
 	}
 	return out.Bytes(), nil
 }
@@ -66,11 +66,11 @@ func appendLines(out *bytes.Buffer, lines string) {
 	if text := out.Bytes(); len(text) > 0 && text[len(text)-1] != '\n' {
 		out.WriteByte('\n')
 	}
-	if !bytes.Contains(out.Bytes(), []byte(rewritten)) {
+	if !bytes.Contains(out.Bytes(), []byte(rewriteHeader)) {
 		if out.Len() > 0 {
 			out.WriteByte('\n')
 		}
-		out.WriteString(rewritten)
+		out.WriteString(rewriteHeader)
 	}
 	out.WriteString(lines)
 }

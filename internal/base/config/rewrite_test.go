@@ -43,25 +43,25 @@ func TestRewrite_PreservesCommentsAndFormatting(t *testing.T) {
 // random subset. The result must load as the second subset and keep every comment.
 func TestRewrite_RewrittenFileReadsBack(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
-		draw := func(c *Server, what string) (lines []string) {
+		draw := func(c *Server, label string) (lines []string) {
 			for _, s := range Settings() {
-				if rapid.IntRange(0, 3).Draw(t, what+" "+s.Name) == 0 && s.Set(c, s.Example) == nil {
+				if rapid.IntRange(0, 3).Draw(t, label+" "+s.Name) == 0 && s.Set(c, s.Example) == nil {
 					lines = append(lines, s.Name+" = "+tomlValue(s.bind(c)))
 				}
 			}
 			return lines
 		}
 		old := Default()
-		now := Default()
+		updated := Default()
 		file := strings.Join(rapid.Permutation(draw(&old, "old")).Draw(t, "order"), " # why\n")
-		draw(&now, "now")
-		text, err := ServerTable().Rewrite("f", []byte(file), Default(), &now)
+		draw(&updated, "now")
+		text, err := ServerTable().Rewrite("f", []byte(file), Default(), &updated)
 		if err != nil {
 			t.Fatal(err)
 		}
 		got := Default()
-		if _, err := ServerTable().ApplyFile(&got, "f", text); err != nil || got != now {
-			t.Fatalf("loading the rewritten file (error: %v) gave %+v, want %+v\n%s", err, got, now, text)
+		if _, err := ServerTable().ApplyFile(&got, "f", text); err != nil || got != updated {
+			t.Fatalf("loading the rewritten file (error: %v) gave %+v, want %+v\n%s", err, got, updated, text)
 		}
 		if strings.Count(string(text), "# why") != strings.Count(file, "# why") {
 			t.Fatalf("Rewrite lost some comments:\n%s", text)

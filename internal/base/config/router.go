@@ -140,13 +140,13 @@ func frontRows() []*SettingOf[Router] {
 		"log-format", "log-level", "shutdown-timeout",
 	}
 	// These help texts replace the server's.
-	helps := map[string]string{"max-pipeline-bytes": "Maximum total size of one connection's in-flight requests"}
+	helpOverrides := map[string]string{"max-pipeline-bytes": "Maximum total size of one connection's in-flight requests"}
 	var rows []*SettingOf[Router]
 	for _, name := range names {
 		s := Lookup(name)
 		row := &SettingOf[Router]{
 			Name: s.Name, Redis: s.Redis, Group: s.Group,
-			Help:    cmp.Or(helps[name], s.Help),
+			Help:    cmp.Or(helpOverrides[name], s.Help),
 			Example: s.Example,
 			bind:    func(r *Router) value { return s.bind(&r.Front) },
 		}

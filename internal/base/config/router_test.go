@@ -12,7 +12,7 @@ func TestRouter_DefaultsNeedOnlyTheCluster(t *testing.T) {
 	if err := r.Validate(); err == nil || !strings.Contains(err.Error(), "--cluster") {
 		t.Errorf("Validate() without a cluster = %v, want an error that mentions --cluster", err)
 	}
-	got, err := loadSettings(RouterTable(), []string{"--cluster", "a:1, b:2,"}, nil, files(nil))
+	got, err := loadSettings(RouterTable(), []string{"--cluster", "a:1, b:2,"}, nil, fakeFiles(nil))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -23,7 +23,7 @@ func TestRouter_DefaultsNeedOnlyTheCluster(t *testing.T) {
 
 // routerRequiredWith lists, for each setting, the other flags that must be set for its example to
 // be valid.
-var routerCompanions = map[string][]string{
+var routerRequiredWith = map[string][]string{
 	"tls-cert":                {"--tls-key=k"},
 	"tls-key":                 {"--tls-cert=c"},
 	"tls-optional":            {"--tls-cert=c", "--tls-key=k"},
@@ -43,11 +43,11 @@ func TestRouter_EverySettingWorksAsFlagVariableAndFileKey(t *testing.T) {
 		if s.Get(&defaults) == s.Example {
 			t.Errorf("the example for %s equals its default, want a different value", s.Name)
 		}
-		args := routerCompanions[s.Name]
+		args := routerRequiredWith[s.Name]
 		if s.Name != "cluster" {
 			args = append(args, "--cluster=n:1")
 		}
-		want, err := loadSettings(table, append(args, "--"+s.Name+"="+s.Example), nil, files(nil))
+		want, err := loadSettings(table, append(args, "--"+s.Name+"="+s.Example), nil, fakeFiles(nil))
 		if err != nil {
 			t.Errorf("setting %s by flag failed: %v", s.Name, err)
 			continue
@@ -56,12 +56,12 @@ func TestRouter_EverySettingWorksAsFlagVariableAndFileKey(t *testing.T) {
 			t.Errorf("setting %s by flag had no effect", s.Name)
 		}
 		byEnv, err := loadSettings(table, args, []string{"VEGA_ROUTER_" +
-			strings.ToUpper(strings.ReplaceAll(s.Name, "-", "_")) + "=" + s.Example}, files(nil))
+			strings.ToUpper(strings.ReplaceAll(s.Name, "-", "_")) + "=" + s.Example}, fakeFiles(nil))
 		if err != nil || byEnv != want {
 			t.Errorf("setting %s by environment variable (error: %v):\n got %+v\nwant %+v", s.Name, err, byEnv, want)
 		}
 		text := strings.Replace(table.FileText(&want, nil), hiddenPassword, `"`+s.Example+`"`, 1)
-		byFile, err := loadSettings(table, []string{"--config=f"}, nil, files(map[string]string{"f": text}))
+		byFile, err := loadSettings(table, []string{"--config=f"}, nil, fakeFiles(map[string]string{"f": text}))
 		if err != nil || byFile != want {
 			t.Errorf("setting %s by file (error: %v):\n got %+v\nwant %+v", s.Name, err, byFile, want)
 		}
@@ -84,7 +84,7 @@ func TestRouter_ErrorsAreOneLineAndNameTheMistake(t *testing.T) {
 		{"unknown variable", nil, []string{"VEGA_ROUTER_CLUSTR=a:1"}, "VEGA_ROUTER_CLUSTER"},
 		{"output smaller than a value", []string{"--cluster=a:1", "--output-limit=1MiB"}, nil, "output-limit"},
 	} {
-		_, err := loadSettings(RouterTable(), tc.args, tc.env, files(nil))
+		_, err := loadSettings(RouterTable(), tc.args, tc.env, fakeFiles(nil))
 		if err == nil || !strings.Contains(err.Error(), tc.want) || strings.Contains(err.Error(), "\n") {
 			t.Errorf("%s: error = %v, want a single line containing %q", tc.name, err, tc.want)
 		}
@@ -93,11 +93,11 @@ func TestRouter_ErrorsAreOneLineAndNameTheMistake(t *testing.T) {
 
 func TestRouter_ServerAndRouterLeaveEachOthersVariablesAlone(t *testing.T) {
 	if _, err := loadSettings(ServerTable(), nil, []string{"VEGA_ROUTER_CLUSTER=a:1", "VEGA_ROUTER_NONSENSE=1"},
-		files(nil)); err != nil {
+		fakeFiles(nil)); err != nil {
 		t.Errorf("loading the server's settings with router variables failed: %v", err)
 	}
 	env := []string{"VEGA_ADDR=1", "VEGA_ROUTER_CLUSTER=a:1", "VEGA_ROUTER_SERVICE_HOST=10.0.0.1", "VEGA_ROUTER_PORT=tcp://10.0.0.1:8350"}
-	if r, err := loadSettings(RouterTable(), nil, env, files(nil)); err != nil ||
+	if r, err := loadSettings(RouterTable(), nil, env, fakeFiles(nil)); err != nil ||
 		r.Cluster != "a:1" || r.Front.Addr != "127.0.0.1:8350" {
 		t.Errorf("loading the router's settings returned error %v and %+v, want only "+
 			"VEGA_ROUTER_CLUSTER to apply", err, r)
@@ -118,7 +118,7 @@ func TestRouter_ParametersUseRedisFormatForRedisNames(t *testing.T) {
 	r := DefaultRouter()
 	got := map[string]string{}
 	for _, p := range RouterTable().Parameters(&r, func(string) bool { return true }) {
-		if _, twice := got[p.Name]; twice {
+		if _, duplicate := got[p.Name]; duplicate {
 			t.Errorf("%s is listed twice", p.Name)
 		}
 		got[p.Name] = p.Value
@@ -144,15 +144,15 @@ func TestRouters_DocumentationMatchesSettingsTable(t *testing.T) {
 	if !ok || !ok2 {
 		t.Fatalf("%s is missing the settings:begin or settings:end marker", path)
 	}
-	own := RouterTable()
-	own.Groups = []string{groupCluster}
+	table := RouterTable()
+	table.Groups = []string{groupCluster}
 	var shared []string
 	for _, s := range frontRows() {
 		shared = append(shared, "`"+s.Name+"`")
 	}
-	others := "\n### Clients and the process\n" +
+	sharedSection := "\n### Clients and the process\n" +
 		"\nThe following settings work [the same way as on a server](configuration.md): " + strings.Join(shared, ", ") + ".\n\n"
-	golden(t, path, before+begin+own.markdown("###")+others+end+after)
+	golden(t, path, before+begin+table.markdown("###")+sharedSection+end+after)
 }
 
 func TestRouters_HelpMatchesGoldenFile(t *testing.T) {

@@ -19,7 +19,7 @@ func TestSettings_DefaultsAreValid(t *testing.T) {
 func TestSettings_EachFieldHasExactlyOneSetting(t *testing.T) {
 	// setBy maps each field to the setting that sets it. Two fields have no setting, because they
 	// come from redis.conf.
-	bound := map[string]string{"InlineUsers": "the lines of a redis.conf", "RemovedCommands": "rename-command"}
+	setBy := map[string]string{"InlineUsers": "the lines of a redis.conf", "RemovedCommands": "rename-command"}
 	for _, s := range Settings() {
 		c := Default()
 		if err := s.Set(&c, s.Example); err != nil {
@@ -38,13 +38,13 @@ func TestSettings_EachFieldHasExactlyOneSetting(t *testing.T) {
 			t.Errorf("setting %s to its example changed the fields %v, want exactly one", s.Name, changed)
 			continue
 		}
-		if other, ok := bound[changed[0]]; ok {
+		if other, ok := setBy[changed[0]]; ok {
 			t.Errorf("%s and %s both set %s", other, s.Name, changed[0])
 		}
-		bound[changed[0]] = s.Name
+		setBy[changed[0]] = s.Name
 	}
 	for i, typ := 0, reflect.TypeFor[Server](); i < typ.NumField(); i++ {
-		if typ.Field(i).IsExported() && bound[typ.Field(i).Name] == "" {
+		if typ.Field(i).IsExported() && setBy[typ.Field(i).Name] == "" {
 			t.Errorf("no setting sets Server.%s", typ.Field(i).Name)
 		}
 	}

@@ -35,7 +35,7 @@ func ParseSize(text string) (int64, error) {
 	}
 	// The number is not an integer, so try a plain decimal fraction such as "1.5". The digit checks
 	// exclude the signs and exponents that ParseFloat would accept.
-	if whole, frac, ok := strings.Cut(s, "."); ok && knownUnit && digits(whole) && digits(frac) && len(s) <= 24 {
+	if whole, frac, ok := strings.Cut(s, "."); ok && knownUnit && isDigits(whole) && isDigits(frac) && len(s) <= 24 {
 		f, err := strconv.ParseFloat(s, 64)
 		if b := f * float64(factor); err == nil && b < 1<<62 {
 			return int64(b), nil
@@ -45,7 +45,7 @@ func ParseSize(text string) (int64, error) {
 }
 
 // isDigits reports whether s consists of one or more decimal digits.
-func digits(s string) bool { return s != "" && strings.Trim(s, "0123456789") == "" }
+func isDigits(s string) bool { return s != "" && strings.Trim(s, "0123456789") == "" }
 
 // FormatSize formats n without rounding, using the largest unit that divides it evenly. For
 // example, 2048 is formatted as "2KiB" but 1536 as "1536".

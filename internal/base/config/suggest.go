@@ -25,8 +25,8 @@ var redisSettings = map[string]string{
 
 // Suggestion returns ` (did you mean "x"?)`, where x is the element of names most similar to input.
 // It returns "" if none is similar enough.
-func Suggestion(written string, names []string) string {
-	return didYouMean(closest(written, names))
+func Suggestion(input string, names []string) string {
+	return didYouMean(closest(input, names))
 }
 
 func didYouMean(name string) string {
@@ -40,21 +40,21 @@ func didYouMean(name string) string {
 // names, so that "maxmemory" suggests "memory-limit". The spell function converts a setting's name
 // to the form that the user must write, such as an environment variable. Any other candidates must
 // already be in that form.
-func (t *Table[T]) suggestion(written string, spell func(name string) string, other ...string) string {
+func (t *Table[T]) suggestion(input string, spell func(name string) string, other ...string) string {
 	var names []string
 	// suggestionFor maps each candidate to the name to suggest, which differs for a Redis alias.
-	meant := map[string]string{}
+	suggestionFor := map[string]string{}
 	add := func(name, setting string) {
 		names = append(names, name)
-		meant[name] = setting
+		suggestionFor[name] = setting
 	}
 	for _, name := range other {
 		add(name, name)
 	}
 	for _, s := range t.Rows {
-		own := spell(s.Name)
-		if !slices.Contains(riskySettings, s.Name) || (len(written) <= maxTyped && typos(written, own) <= 1) {
-			add(own, own)
+		spelled := spell(s.Name)
+		if !slices.Contains(riskySettings, s.Name) || (len(input) <= maxTypoInput && typos(input, spelled) <= 1) {
+			add(spelled, spelled)
 		}
 	}
 	for _, s := range t.Rows {
@@ -63,11 +63,11 @@ func (t *Table[T]) suggestion(written string, spell func(name string) string, ot
 		}
 	}
 	for name, setting := range redisSettings {
-		if fold(written) == fold(spell(name)) {
-			return didYouMean(meant[spell(setting)])
+		if fold(input) == fold(spell(name)) {
+			return didYouMean(suggestionFor[spell(setting)])
 		}
 	}
-	return didYouMean(meant[closest(written, names)])
+	return didYouMean(suggestionFor[closest(input, names)])
 }
 
 // asWritten is the spell function for flags and file keys, which use a setting's name unchanged.
@@ -75,18 +75,18 @@ func asWritten(name string) string { return name }
 
 // maxTypoInput is the length in bytes of the longest input that is treated as a possible typo. It
 // bounds the cost of distance, which is quadratic.
-const maxTyped = 64
+const maxTypoInput = 64
 
 // closest returns the name most similar to input, or "" if none is similar enough. It tolerates
 // roughly one typo for every three bytes of input.
-func closest(written string, names []string) string {
-	if len(written) > maxTyped {
+func closest(input string, names []string) string {
+	if len(input) > maxTypoInput {
 		return ""
 	}
 	best := ""
-	bestDistance := len(written)/3 + 2
+	bestDistance := len(input)/3 + 2
 	for _, name := range names {
-		if d := typos(written, name); d < bestDistance {
+		if d := typos(input, name); d < bestDistance {
 			best = name
 			bestDistance = d
 		}
@@ -95,7 +95,7 @@ func closest(written string, names []string) string {
 }
 
 // typos returns the edit distance between input and name, ignoring case and treating "_" as "-".
-func typos(written, name string) int { return distance(fold(written), fold(name)) }
+func typos(input, name string) int { return distance(fold(input), fold(name)) }
 
 func fold(name string) string { return strings.ReplaceAll(strings.ToLower(name), "_", "-") }
 

@@ -41,7 +41,7 @@ func (t *Table[T]) SkipValidation() { t.validate = func(*T) error { return nil }
 
 // envVar returns the environment variable that corresponds to a flag, such as VEGA_MEMORY_LIMIT for
 // memory-limit.
-func (t *Table[T]) variable(name string) string {
+func (t *Table[T]) envVar(name string) string {
 	return t.EnvPrefix + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
 }
 

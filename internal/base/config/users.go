@@ -24,10 +24,10 @@ func (c *Server) HasPasswords() bool {
 // users. The assumption does not hold if the node uses client certificates instead of passwords, or
 // if protected-mode is off and the admin port is not public.
 func (c *Server) ExpectsPasswords() bool {
-	adminIsLocal, _ := loopback(c.AdminAddr)
-	waived := c.Unprotected() && (adminIsLocal || c.AdminAddr == "")
-	getsUsersOfCluster := c.Join != "" && c.TLSClientCA == "" && !waived
-	return c.HasPasswords() || getsUsersOfCluster
+	adminIsLocal, _ := isLoopbackAddr(c.AdminAddr)
+	loginOptional := c.Unprotected() && (adminIsLocal || c.AdminAddr == "")
+	inheritsUsers := c.Join != "" && c.TLSClientCA == "" && !loginOptional
+	return c.HasPasswords() || inheritsUsers
 }
 
 // Unprotected reports whether protected-mode is off.

@@ -96,7 +96,7 @@ func (c *Server) checkClusterAddresses() error {
 // checkPeers checks that a node with peers advertises a reachable address and authenticates other
 // nodes.
 func (c *Server) checkPeers() error {
-	_, badPeerAddr := loopback(c.PeerAddr)
+	_, peerAddrErr := isLoopbackAddr(c.PeerAddr)
 	switch {
 	case c.Join != "" && c.InMemory:
 		return invalid("join", "an in-memory node cannot have peers")
@@ -107,8 +107,8 @@ func (c *Server) checkPeers() error {
 	case c.AdvertiseAddr == "" && isWildcard(c.Addr):
 		return invalid("addr", "%s is a wildcard address: set --advertise-addr to the address that "+
 			"clients of the cluster can reach", c.Addr)
-	case c.PeerAddr != PeerAuto && badPeerAddr != nil:
-		return invalid("peer-addr", "%w, auto or none", badPeerAddr)
+	case c.PeerAddr != PeerAuto && peerAddrErr != nil:
+		return invalid("peer-addr", "%w, auto or none", peerAddrErr)
 	case c.PeerTLSCert == "" && c.ClusterSecretFile == "" && !c.AllowNoAuth:
 		return errors.New("cluster-secret-file: not set, so peers are not authenticated and anyone who can " +
 			"reach the peer port could read and write all data; set it to a file, which the first node " +
@@ -176,8 +176,8 @@ func (c *Server) RaiseLimits() {
 
 // checkFront validates the client-facing TLS settings and limits, which servers and routers share.
 func (c *Server) checkFront() error {
-	request := c.MaxValueBytes + queryOverheadBytes
-	buffers := requestCopies * c.MaxValueBytes
+	requestBytes := c.MaxValueBytes + queryOverheadBytes
+	bufferBytes := requestCopies * c.MaxValueBytes
 	tooSmall := func(problem string, limit, needed int64) error {
 		return fmt.Errorf(problem+": raise it to %s or lower max-value-bytes (%s)",
 			FormatSize(limit), FormatSize(needed), FormatSize(c.MaxValueBytes))
@@ -195,15 +195,15 @@ func (c *Server) checkFront() error {
 			"TLS would bypass the certificate check")
 	case c.AdminTLS && c.TLSCert == "":
 		return errors.New("admin-tls: requires tls-cert and tls-key")
-	case c.MaxQueryBytes < request:
-		return tooSmall("max-query-bytes: %s is too small to receive the largest value", c.MaxQueryBytes, request)
-	case c.OutputLimit < request:
-		return tooSmall("output-limit: %s is too small to reply with the largest value", c.OutputLimit, request)
+	case c.MaxQueryBytes < requestBytes:
+		return tooSmall("max-query-bytes: %s is too small to receive the largest value", c.MaxQueryBytes, requestBytes)
+	case c.OutputLimit < requestBytes:
+		return tooSmall("output-limit: %s is too small to reply with the largest value", c.OutputLimit, requestBytes)
 	case c.BufferLimit < c.OutputLimit:
 		return fmt.Errorf("buffer-limit: %s is below output-limit (%s)",
 			FormatSize(c.BufferLimit), FormatSize(c.OutputLimit))
-	case c.BufferLimit < buffers:
-		return tooSmall("buffer-limit: %s is too small to write the largest value", c.BufferLimit, buffers)
+	case c.BufferLimit < bufferBytes:
+		return tooSmall("buffer-limit: %s is too small to write the largest value", c.BufferLimit, bufferBytes)
 	}
 	return nil
 }
@@ -211,12 +211,12 @@ func (c *Server) checkFront() error {
 // checkExposure validates the listening addresses. Unless hasPasswords is true or the user has
 // opted out of authentication, they must not be reachable from other machines. The error recommends
 // passwordFlags as the way to configure passwords.
-func (c *Server) checkExposure(passwords bool, flags string) error {
+func (c *Server) checkExposure(hasPasswords bool, passwordFlags string) error {
 	if c.Addr == "" {
 		return invalid("addr", "must not be empty: clients need an address to connect to")
 	}
 	checkPort := func(setting, addr string, mayBePublic bool) error {
-		local, err := loopback(addr)
+		local, err := isLoopbackAddr(addr)
 		if err != nil {
 			return &ValueError{setting, err}
 		}
@@ -224,10 +224,10 @@ func (c *Server) checkExposure(passwords bool, flags string) error {
 			return nil
 		}
 		return invalid(setting, "%s is reachable from other machines but no password is set: use %s, or "+
-			"use --allow-no-auth to allow access without a password", addr, flags)
+			"use --allow-no-auth to allow access without a password", addr, passwordFlags)
 	}
 	// Client certificates and protected-mode do not apply to the admin port.
-	publicAdmin := passwords || c.AllowNoAuth
+	publicAdmin := hasPasswords || c.AllowNoAuth
 	publicData := publicAdmin || c.TLSClientCA != "" || c.Unprotected()
 
 	err := checkPort("addr", c.Addr, publicData)
@@ -260,7 +260,7 @@ func isWildcard(addr string) bool {
 // isLoopbackAddr reports whether addr is reachable only from this machine. It returns an error if
 // addr is not a valid host:port. Any host name other than localhost is assumed to be reachable from
 // outside, because the address that it resolves to may change.
-func loopback(addr string) (bool, error) {
+func isLoopbackAddr(addr string) (bool, error) {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
 		return false, fmt.Errorf("%q is not host:port", addr)

@@ -61,16 +61,16 @@ func TestValidate_PublicAddressRequiresPasswordOrAllowNoAuth(t *testing.T) {
 		}, exposed},
 		{"TLS without a password", func(c *Server) { c.Addr, c.TLSCert, c.TLSKey = ":1", "c", "k" }, exposed},
 	} {
-		t.Run(tc.name, func(t *testing.T) { expect(t, tc.change, tc.want) })
+		t.Run(tc.name, func(t *testing.T) { checkValidate(t, tc.change, tc.want) })
 	}
 }
 
 func TestValidate_NameIsOneShortWord(t *testing.T) {
 	for _, name := range []string{"", "7", "db-1.eu_west.Example", strings.Repeat("a", 64)} {
-		expect(t, func(c *Server) { c.Name = name }, "")
+		checkValidate(t, func(c *Server) { c.Name = name }, "")
 	}
 	for _, name := range []string{"-db", "db 1", "db:7012", "db/3f2a", "dé", strings.Repeat("a", 65)} {
-		expect(t, func(c *Server) { c.Name = name }, "is not a valid name")
+		checkValidate(t, func(c *Server) { c.Name = name }, "is not a valid name")
 	}
 }
 
@@ -117,13 +117,13 @@ func TestValidate_RejectsInconsistentSettings(t *testing.T) {
 		{"unknown word set in code", func(c *Server) { c.Fsync = "sometimes" }, "fsync"},
 		{"empty struct", func(c *Server) { *c = Server{} }, "proxy-timeout"},
 	} {
-		t.Run(tc.name, func(t *testing.T) { expect(t, tc.change, tc.want) })
+		t.Run(tc.name, func(t *testing.T) { checkValidate(t, tc.change, tc.want) })
 	}
 }
 
 // checkValidate applies change to the default settings and validates them. It checks that the error
 // contains want or, if want is empty, that there is no error.
-func expect(t *testing.T, change func(*Server), want string) {
+func checkValidate(t *testing.T, change func(*Server), want string) {
 	t.Helper()
 	c := Default()
 	change(&c)

@@ -206,8 +206,8 @@ type enumValue struct {
 
 func (v enumValue) Set(text string) error {
 	w := strings.ToLower(text)
-	if ours, ok := v.synonyms[w]; ok {
-		w = ours
+	if canonical, ok := v.synonyms[w]; ok {
+		w = canonical
 	}
 	if !slices.Contains(v.words, w) {
 		return fmt.Errorf("%q is not one of %s", excerpt(text), strings.Join(v.words, ", "))
@@ -224,9 +224,9 @@ func (v enumValue) check() error {
 	return fmt.Errorf("%q is not one of %s", *v.p, strings.Join(v.words, ", "))
 }
 func (v enumValue) redis() string {
-	for theirs, ours := range v.synonyms {
-		if ours == *v.p {
-			return theirs
+	for redisWord, canonical := range v.synonyms {
+		if canonical == *v.p {
+			return redisWord
 		}
 	}
 	return *v.p

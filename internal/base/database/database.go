@@ -13,21 +13,21 @@ const Count = 16
 const All = -1
 
 const (
-	mark      = "\x00db"
-	digits    = "0123456789abcdef"
-	prefixLen = len(mark) + 1
+	keyMarker = "\x00db"
+	hexDigits = "0123456789abcdef"
+	prefixLen = len(keyMarker) + 1
 )
 
 // AppendKey appends the stored form of key in database db to dst and returns the extended slice.
 func AppendKey(dst []byte, db int, key []byte) []byte {
 	if db != 0 || !Plain(key) {
-		dst = append(append(dst, mark...), digits[db])
+		dst = append(append(dst, keyMarker...), hexDigits[db])
 	}
 	return append(dst, key...)
 }
 
 // Plain reports whether a key in database 0 is stored unchanged, without a prefix.
-func Plain(key []byte) bool { return len(key) == 0 || key[0] != mark[0] || !ambiguous(key) }
+func Plain(key []byte) bool { return len(key) == 0 || key[0] != keyMarker[0] || !ambiguous(key) }
 
 // ambiguous reports whether a key in database 0 must be escaped. That is the case if, after any
 // leading "\x00db0" prefixes are removed, it looks like a staging key or a stored key of another
@@ -48,10 +48,10 @@ func ambiguous(key []byte) bool {
 
 // prefixOf returns the database number in the prefix of key, or -1 if key has no prefix.
 func prefixOf(key []byte) int {
-	if len(key) < prefixLen || string(key[:len(mark)]) != mark {
+	if len(key) < prefixLen || string(key[:len(keyMarker)]) != keyMarker {
 		return -1
 	}
-	return bytes.IndexByte([]byte(digits), key[len(mark)])
+	return bytes.IndexByte([]byte(hexDigits), key[len(keyMarker)])
 }
 
 // Split is the inverse of AppendKey. It returns the database of a stored key and the key that
@@ -77,7 +77,7 @@ func Prefix(db int) []byte {
 // StoredPrefixes returns a set of stored-key prefixes that together cover every key in database db
 // that starts with prefix. They may also match keys in other databases.
 func StoredPrefixes(db int, prefix string) []string {
-	marked := mark + digits[db:db+1] + prefix
+	marked := keyMarker + hexDigits[db:db+1] + prefix
 	if db == 0 {
 		return []string{prefix, marked}
 	}
@@ -98,10 +98,10 @@ func StoredPrefixes(db int, prefix string) []string {
 // key therefore has the same slot as its real key.
 
 const (
-	stagingMark = mark + "-staging-"
+	stagingMark = keyMarker + "-staging-"
 	// numStagingDBs is the number of pseudo-databases used for staging keys, two for each real
 	// database.
-	stagingNumbers = 2 * Count
+	numStagingDBs = 2 * Count
 )
 
 // StagingKeys returns the two staging keys of a stored key.
@@ -115,6 +115,6 @@ func StagingKeys(stored []byte) (first, second []byte) {
 
 // IsStaging reports whether stored is a staging key.
 func IsStaging(stored []byte) bool {
-	return len(stored) > len(stagingMark) && stored[0] == mark[0] &&
-		string(stored[:len(stagingMark)]) == stagingMark && stored[len(stagingMark)] < stagingNumbers
+	return len(stored) > len(stagingMark) && stored[0] == keyMarker[0] &&
+		string(stored[:len(stagingMark)]) == stagingMark && stored[len(stagingMark)] < numStagingDBs
 }

@@ -35,10 +35,10 @@ func TestStoredKeys_EncodeTheirDatabase(t *testing.T) {
 }
 
 // keyFragment generates key fragments, chosen so that random keys often resemble database prefixes.
-var part = rapid.SampledFrom([]string{"\x00", "\x00db", "\x00db0", "\x00db1", "\x00dbf", "\x00dbg", "0", "1", "a", "{t}"})
+var keyFragment = rapid.SampledFrom([]string{"\x00", "\x00db", "\x00db0", "\x00db1", "\x00dbf", "\x00dbg", "0", "1", "a", "{t}"})
 
 func drawKey(t *rapid.T) (key []byte) {
-	for _, p := range rapid.SliceOfN(part, 0, 6).Draw(t, "parts") {
+	for _, p := range rapid.SliceOfN(keyFragment, 0, 6).Draw(t, "parts") {
 		key = append(key, p...)
 	}
 	return key
@@ -58,11 +58,11 @@ func TestStoredKeys_RoundTrip(t *testing.T) {
 		if !bytes.HasPrefix(stored, Prefix(db)) {
 			t.Fatalf("stored key %q does not start with its database's prefix %q", stored, Prefix(db))
 		}
-		any := drawKey(t)
-		ofDB, of := Split(any)
-		if again := AppendKey(nil, ofDB, of); !bytes.Equal(again, any) {
+		raw := drawKey(t)
+		rawDB, rawKey := Split(raw)
+		if restored := AppendKey(nil, rawDB, rawKey); !bytes.Equal(restored, raw) {
 			t.Fatalf("Split(%q) returned key %q in database %d, but AppendKey stores that key as %q",
-				any, of, ofDB, again)
+				raw, rawKey, rawDB, restored)
 		}
 	})
 }

@@ -32,9 +32,9 @@ const (
 	unlimited = 1 << 60
 	// overheadBytes, plus 1% of the total memory, is set aside for the executable's code and the
 	// kernel.
-	outsideBytes = 16 << 20
-	minHeadroom  = 32 << 20
-	minSize      = minHeadroom + 8<<20 // a smaller budget would block all writes
+	overheadBytes = 16 << 20
+	minHeadroom   = 32 << 20
+	minSize       = minHeadroom + 8<<20 // a smaller budget would block all writes
 )
 
 // Budget tracks a process's footprint against the amount of memory that it may use. The footprint
@@ -55,7 +55,7 @@ type Budget struct {
 	buffers []*func() int64 // one for each server in the process; guarded by mu
 
 	// The monitor updates the following fields after each sample.
-	others         atomic.Int64 // the footprint, excluding tables
+	nonTableBytes  atomic.Int64 // the footprint, excluding tables
 	bufferCapacity atomic.Int64
 	wakeAbove      atomic.Int64 // wake the monitor when tables plus indexes exceed this
 	wake           chan struct{}
@@ -64,7 +64,7 @@ type Budget struct {
 // NewBudget returns a budget for a process that has the given total amount of memory.
 func NewBudget(bytes int64, process Process) *Budget {
 	b := &Budget{
-		size:    max(bytes-outsideBytes-bytes/100, minSize),
+		size:    max(bytes-overheadBytes-bytes/100, minSize),
 		process: process,
 		sockets: func() int64 { return 0 },
 		wake:    make(chan struct{}, 1),
@@ -201,7 +201,7 @@ func (b *Budget) Used() int64 {
 	if b == nil {
 		return 0
 	}
-	return b.tables.Load() + b.others.Load()
+	return b.tables.Load() + b.nonTableBytes.Load()
 }
 
 // Available returns the number of bytes by which the footprint can grow before the level becomes

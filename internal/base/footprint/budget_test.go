@@ -46,7 +46,7 @@ func TestMonitor_CountsReservationsOnceAndIgnoresGarbage(t *testing.T) {
 
 // Buffers may borrow the memory that the data is not using, but their capacity must shrink when the
 // data grows.
-func TestBufferRoom_LendsOnlyMemoryUnusedByData(t *testing.T) {
+func TestBufferCapacity_LendsOnlyMemoryUnusedByData(t *testing.T) {
 	const base = 64 * mib
 	m := monitor{Budget: NewBudget(512*mib, HostProcess{})}
 	var buffers int64

@@ -23,10 +23,10 @@ func (s Sample) Resident() int64 { return s.Anonymous + s.Code }
 
 // Measure takes a sample of the current process without stopping other goroutines.
 func Measure() Sample {
-	var mapped, resident, fromFiles int64
+	var mapped, resident, fileBacked int64
 	statm, _ := os.ReadFile("/proc/self/statm") // on error, the counts remain zero
-	fmt.Sscan(string(statm), &mapped, &resident, &fromFiles)
-	page := int64(os.Getpagesize())
+	fmt.Sscan(string(statm), &mapped, &resident, &fileBacked)
+	pageSize := int64(os.Getpagesize())
 
 	const total, released, objects, unused, free, live, cycles = 0, 1, 2, 3, 4, 5, 6
 	samples := []metrics.Sample{
@@ -42,8 +42,8 @@ func Measure() Sample {
 	bytes := func(i int) int64 { return int64(samples[i].Value.Uint64()) }
 	held := bytes(total) - bytes(released)
 	return Sample{
-		Anonymous: (resident - fromFiles) * page,
-		Code:      fromFiles * page,
+		Anonymous: (resident - fileBacked) * pageSize,
+		Code:      fileBacked * pageSize,
 		Runtime:   held,
 		Live:      bytes(live),
 		Overhead:  held - bytes(objects) - bytes(unused) - bytes(free),

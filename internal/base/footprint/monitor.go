@@ -8,8 +8,8 @@ import (
 
 // The interval between samples depends on how close the process is to its limit.
 const (
-	busyPause = 10 * time.Millisecond // while memory is short, or growing near the limit
-	idlePause = 100 * time.Millisecond
+	busyInterval = 10 * time.Millisecond // while memory is short, or growing near the limit
+	idleInterval = 100 * time.Millisecond
 	// safeMargin is more memory than the process can allocate during one idleInterval.
 	safeMargin = 1 << 30
 )
@@ -32,8 +32,8 @@ type monitor struct {
 // not counting search indexes.
 func (b *Budget) Start(heapLimit func() int64) (stop func()) {
 	quit := make(chan struct{})
-	var running sync.WaitGroup
-	running.Go(func() {
+	var wg sync.WaitGroup
+	wg.Go(func() {
 		m := monitor{Budget: b}
 		var last Sample
 		var applied int64
@@ -46,33 +46,33 @@ func (b *Budget) Start(heapLimit func() int64) (stop func()) {
 				b.process.LimitHeap(limit)
 				applied = limit
 			}
-			if m.collect(s) {
+			if m.maybeCollect(s) {
 				continue
 			}
 			select {
 			case <-quit:
 				return
 			case <-b.wake:
-			case <-time.After(m.pause(s.Anonymous - last.Anonymous)):
+			case <-time.After(m.nextInterval(s.Anonymous - last.Anonymous)):
 			}
 			last = s
 		}
 	})
 	return func() {
 		close(quit)
-		running.Wait()
+		wg.Wait()
 		b.process.LimitHeap(math.MaxInt64)
 	}
 }
 
 // nextInterval returns the time to wait before the next sample, given the growth in resident memory
 // since the previous one.
-func (m *monitor) pause(growth int64) time.Duration {
+func (m *monitor) nextInterval(growth int64) time.Duration {
 	growsFast := growth > 64<<10 && m.Available() < safeMargin
 	if growsFast || m.Level() >= Short {
-		return busyPause
+		return busyInterval
 	}
-	return idlePause
+	return idleInterval
 }
 
 // update recomputes the footprint from a sample and the size of the tables when the sample was
@@ -90,9 +90,9 @@ func (m *monitor) update(s Sample, tables, heapLimit int64) int64 {
 	measured := needed + uncounted + max(buffers+indexes-m.reserved, 0)
 	// A reservation may not be allocated until long after it was made, so count it even if no
 	// garbage collection has seen it.
-	promised := s.Overhead + buffers + indexes
+	withReservations := s.Overhead + buffers + indexes
 	sockets := m.sockets()
-	m.others.Store(max(measured, promised) + sockets)
+	m.nonTableBytes.Store(max(measured, withReservations) + sockets)
 	// Let buffers grow into four fifths of the available memory, and sample again early if the
 	// tables and indexes grow by half of the margin.
 	margin := m.Headroom() / 8
@@ -105,21 +105,21 @@ func (m *monitor) update(s Sample, tables, heapLimit int64) int64 {
 // maybeCollect forces a garbage collection if the process needs the memory, and reports whether it
 // did so. While writes are waiting for memory, there may be no allocations to trigger a collection,
 // and a stale Sample.Live would keep the writes waiting.
-func (m *monitor) collect(s Sample) bool {
-	const minPause, lowPause = 50 * time.Millisecond, 5 * time.Second
-	began := time.Now()
-	overdue := began.Sub(m.collectAfter)
+func (m *monitor) maybeCollect(s Sample) bool {
+	const minInterval, staleInterval = 50 * time.Millisecond, 5 * time.Second
+	start := time.Now()
+	overdue := start.Sub(m.collectAfter)
 	// Collect promptly if memory is short or many buffers have been released since the last
 	// collection. If memory is merely tight and the live heap is large, collect only occasionally.
 	released := m.reserved - m.reservedBuffers() - m.indexes.Load()
-	loanEnded := released > m.Headroom()/2
-	urgent := m.Level() >= Short || loanEnded || s.Anonymous > m.size
-	mayBeOutdated := s.Live-m.indexes.Load() > m.Headroom()/4 && m.Available() < m.Headroom()
-	if overdue < 0 || !(urgent || (mayBeOutdated && overdue > lowPause)) {
+	releasedMuch := released > m.Headroom()/2
+	urgent := m.Level() >= Short || releasedMuch || s.Anonymous > m.size
+	mayBeStale := s.Live-m.indexes.Load() > m.Headroom()/4 && m.Available() < m.Headroom()
+	if overdue < 0 || !(urgent || (mayBeStale && overdue > staleInterval)) {
 		return false
 	}
 	m.process.Collect(true)
 	// Spend at most a fifth of the time on forced collections.
-	m.collectAfter = time.Now().Add(max(4*time.Since(began), minPause))
+	m.collectAfter = time.Now().Add(max(4*time.Since(start), minInterval))
 	return true
 }

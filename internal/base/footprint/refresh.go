@@ -13,6 +13,6 @@ func (b *Budget) Refresh() {
 	if b != nil {
 		b.process.Collect(false)
 		timeutil.Signal(b.wake)
-		time.Sleep(2 * busyPause)
+		time.Sleep(2 * busyInterval)
 	}
 }

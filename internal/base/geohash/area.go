@@ -71,16 +71,16 @@ func (a *Area) Ranges() []Range {
 // step estimates the finest grid in which the center's cell and its neighbors cover the whole area.
 // The grid has 2^step columns and 2^step rows.
 func (a *Area) step() uint8 {
-	const quarter = 20037726.37 // half the width of the Mercator map, in meters
-	reach := a.Radius
+	const halfWidth = 20037726.37 // half the width of the Mercator map, in meters
+	radius := a.Radius
 	if a.Box {
-		reach = math.Sqrt(float64(a.Width*a.Width)+float64(a.Height*a.Height)) / 2
+		radius = math.Sqrt(float64(a.Width*a.Width)+float64(a.Height*a.Height)) / 2
 	}
-	if reach == 0 {
+	if radius == 0 {
 		return maxStep
 	}
 	step := -1
-	for ; reach < quarter; reach *= 2 {
+	for ; radius < halfWidth; radius *= 2 {
 		step++
 	}
 	if math.Abs(a.Lat) > 66 { // columns get narrower toward the poles

@@ -52,11 +52,11 @@ func polynomial(x float64, t *[8]float64) (sum float64) {
 	return sum
 }
 
-func sin(x float64) float64 { return quarterTurns(x, 0) }
-func cos(x float64) float64 { return quarterTurns(x, 1) }
+func sin(x float64) float64 { return shiftedSin(x, 0) }
+func cos(x float64) float64 { return shiftedSin(x, 1) }
 
 // shiftedSin returns the sine of x + shift*π/2. It returns NaN unless |x| is less than 2^20.
-func quarterTurns(x float64, add int) float64 {
+func shiftedSin(x float64, shift int) float64 {
 	if !(math.Abs(x) < 1<<20) {
 		return math.NaN()
 	}
@@ -66,9 +66,9 @@ func quarterTurns(x float64, add int) float64 {
 	turns := math.Floor(float64(x*(2/math.Pi)) + 0.5)
 	x = x - float64(turns*part1) - float64(turns*part2) - float64(turns*part3)
 	z := float64(x * x)
-	quarter := int(turns) + add
+	quadrant := int(turns) + shift
 	var y float64
-	if quarter&1 == 0 {
+	if quadrant&1 == 0 {
 		y = x + float64(float64(x*z)*polynomial(z, &sinTerms))
 	} else {
 		half := z / 2
@@ -76,7 +76,7 @@ func quarterTurns(x float64, add int) float64 {
 		one := 1 - half
 		y = one + (1 - one - half + float64(float64(z*z)*polynomial(z, &cosTerms)))
 	}
-	if quarter&2 != 0 {
+	if quadrant&2 != 0 {
 		return -y
 	}
 	return y

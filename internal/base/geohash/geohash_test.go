@@ -11,7 +11,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/testkit/property"
 )
 
-func TestPlaces_MatchRedisScores(t *testing.T) {
+func TestEncode_MatchesRedisScores(t *testing.T) {
 	for _, test := range []struct {
 		lon, lat float64
 		score    uint64
@@ -97,28 +97,28 @@ func BenchmarkDistance(b *testing.B) {
 // point is inside the polygon, one of the polygon's geohash ranges must contain its score.
 func TestPolygon_RangesCoverTheWholePolygon(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	found := 0
+	numInside := 0
 	for range 2000 {
 		center := Point{r.Float64()*360 - 180, r.Float64()*170 - 85}
-		reach := math.Pow(10, r.Float64()*7-4)
+		maxOffset := math.Pow(10, r.Float64()*7-4)
 		near := func() Point {
-			around := func(v, limit float64) float64 { return min(max(v+reach*(2*r.Float64()-1), -limit), limit) }
+			around := func(v, limit float64) float64 { return min(max(v+maxOffset*(2*r.Float64()-1), -limit), limit) }
 			return Point{around(center.Lon, MaxLon), around(center.Lat, MaxLat)}
 		}
 		area := Polygon([]Point{near(), near(), near(), near(), near()})
 		p := near()
 		score := Encode(p.Lon, p.Lat)
 		if _, inside := area.Contains(Decode(float64(score))); inside {
-			found++
+			numInside++
 			if !slices.ContainsFunc(area.Ranges(), func(r Range) bool { return r.First <= score && score < r.After }) {
 				t.Fatalf("%v is inside the polygon %v, but not in any of its ranges", p, area.Vertices)
 			}
 		}
-		if got, want := angle(p.Lat, p.Lon), math.Atan2(p.Lat, p.Lon); math.Abs(got-want) > 1e-14 {
+		if got, want := atan2(p.Lat, p.Lon), math.Atan2(p.Lat, p.Lon); math.Abs(got-want) > 1e-14 {
 			t.Fatalf("atan2 for %v = %v, want %v", p, got, want)
 		}
 	}
-	if found < 100 {
-		t.Errorf("only %d points were inside their polygons, want at least 100", found)
+	if numInside < 100 {
+		t.Errorf("only %d points were inside their polygons, want at least 100", numInside)
 	}
 }

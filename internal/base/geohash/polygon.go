@@ -17,11 +17,11 @@ func Polygon(vertices []Point) Area {
 		z += sin(lat)
 	}
 	equatorial := math.Sqrt(float64(x*x) + float64(y*y))
-	return Area{Lon: angle(y, x) / degree, Lat: angle(z, equatorial) / degree, Vertices: vertices}
+	return Area{Lon: atan2(y, x) / degree, Lat: atan2(z, equatorial) / degree, Vertices: vertices}
 }
 
 // atan2 is like math.Atan2, but returns identical results on every architecture.
-func angle(y, x float64) float64 {
+func atan2(y, x float64) float64 {
 	xx := float64(x * x)
 	yy := float64(y * y)
 	var a float64

@@ -80,9 +80,9 @@ func (l *Clock) Reached(timestamp int64) {
 func (l *Clock) Jumped() int64 {
 	wall, mono := l.read()
 	l.observe(wall, mono)
-	before := l.offset.Swap(wall - mono)
-	if by := wall - mono - before; before != 0 && (by > Tolerance || by < -Tolerance) {
-		return by
+	prevOffset := l.offset.Swap(wall - mono)
+	if jump := wall - mono - prevOffset; prevOffset != 0 && (jump > Tolerance || jump < -Tolerance) {
+		return jump
 	}
 	return 0
 }
@@ -96,14 +96,14 @@ func (l *Clock) Jumped() int64 {
 func (l *Clock) Ago(age time.Duration) int64 {
 	wall, mono := l.read()
 	l.observe(wall, mono)
-	then := mono - age.Milliseconds()
+	cutoff := mono - age.Milliseconds()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	i := slices.IndexFunc(l.segments, func(s segment) bool { return s.lastSeen >= then })
+	i := slices.IndexFunc(l.segments, func(s segment) bool { return s.lastSeen >= cutoff })
 	if i < 0 { // another goroutine recorded an earlier reading
 		i = len(l.segments) - 1
 	}
-	return then + l.segments[i].offset
+	return cutoff + l.segments[i].offset
 }
 
 // Resume records the last timestamp from before the process restarted, for use by Ago. A node

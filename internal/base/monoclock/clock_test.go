@@ -12,20 +12,20 @@ const second, hour = int64(1000), int64(3_600_000)
 // until the wall clock catches up. It follows all other jumps immediately.
 func TestClock_SmoothsSmallJumpsAndFollowsLargeOnes(t *testing.T) {
 	var l Clock
-	at := func(wall, mono, want int64) {
+	check := func(wall, mono, want int64) {
 		t.Helper()
 		if got := l.raise(wall, wall, mono); got != want {
 			t.Errorf("at wall time %d and monotonic time %d, the clock reads %d, want %d", wall, mono, got, want)
 		}
 	}
-	at(10*hour, 0, 10*hour)
-	at(10*hour+5, 5, 10*hour+5)                            // follows the wall clock
-	at(10*hour+4*second+6, 6, 10*hour+4*second+6)          // follows a 4 s jump forward
-	at(10*hour+8, 8, 10*hour+4*second+7)                   // jump back: runs at half speed
-	at(10*hour+8*second+6, 8*second+6, 10*hour+8*second+6) // the wall clock has caught up
-	at(11*hour, 9*second, 11*hour)                         // follows a 1 h jump forward
-	at(10*hour+10*second, 10*second, 10*hour+10*second)    // follows the correction immediately
-	at(10*hour+11*second, 11*second, 10*hour+11*second)
+	check(10*hour, 0, 10*hour)
+	check(10*hour+5, 5, 10*hour+5)                            // follows the wall clock
+	check(10*hour+4*second+6, 6, 10*hour+4*second+6)          // follows a 4 s jump forward
+	check(10*hour+8, 8, 10*hour+4*second+7)                   // jump back: runs at half speed
+	check(10*hour+8*second+6, 8*second+6, 10*hour+8*second+6) // the wall clock has caught up
+	check(11*hour, 9*second, 11*hour)                         // follows a 1 h jump forward
+	check(10*hour+10*second, 10*second, 10*hour+10*second)    // follows the correction immediately
+	check(10*hour+11*second, 11*second, 10*hour+11*second)
 }
 
 func TestClock_IgnoresTimestampsFarInTheFuture(t *testing.T) {
@@ -61,16 +61,16 @@ func TestClock_ReportsEachJumpOnce(t *testing.T) {
 // step advances the true time and sets the wall clock's error, skew.
 func TestAgo_IgnoresAJumpUntilTheAgeHasPassed(t *testing.T) {
 	const start = 1_800_000_000_000
-	var running, wrongBy time.Duration
+	var elapsed, skew time.Duration
 	c := &Clock{
-		Wall:    func() time.Time { return time.UnixMilli(start).Add(running + wrongBy) },
-		Elapsed: func() time.Duration { return running },
+		Wall:    func() time.Time { return time.UnixMilli(start).Add(elapsed + skew) },
+		Elapsed: func() time.Duration { return elapsed },
 	}
 	c.Resume(start - 3*time.Hour.Milliseconds())
 	for _, step := range []struct {
-		name            string
-		passes, wrongBy time.Duration
-		want            time.Duration // Ago(time.Hour) relative to the true time
+		name          string
+		advance, skew time.Duration
+		want          time.Duration // Ago(time.Hour) relative to the true time
 	}{
 		{"after three hours of downtime", time.Second, 0, -4 * time.Hour},
 		{"an hour later", time.Hour, 0, -time.Hour},
@@ -82,9 +82,9 @@ func TestAgo_IgnoresAJumpUntilTheAgeHasPassed(t *testing.T) {
 		{"set ahead permanently", time.Second, 5 * time.Hour, -time.Hour},
 		{"an hour after the jump", time.Hour, 5 * time.Hour, 4 * time.Hour},
 	} {
-		running += step.passes
-		wrongBy = step.wrongBy
-		if got := time.Duration(c.Ago(time.Hour)-start)*time.Millisecond - running; got != step.want {
+		elapsed += step.advance
+		skew = step.skew
+		if got := time.Duration(c.Ago(time.Hour)-start)*time.Millisecond - elapsed; got != step.want {
 			t.Errorf("%s: Ago(1h) is %v from the true time, want %v", step.name, got, step.want)
 		}
 	}

@@ -17,17 +17,17 @@ type Network interface {
 }
 
 // OS returns the operating system's network. Its connections are of type *net.TCPConn.
-func OS() Network { return system{} }
+func OS() Network { return osNetwork{} }
 
 // osNetwork implements Network with package net.
-type system struct{}
+type osNetwork struct{}
 
-func (system) Listen(address string, keepAlive net.KeepAliveConfig) (net.Listener, error) {
+func (osNetwork) Listen(address string, keepAlive net.KeepAliveConfig) (net.Listener, error) {
 	config := net.ListenConfig{KeepAliveConfig: keepAlive}
 	return config.Listen(context.Background(), "tcp", address)
 }
 
-func (system) Dial(ctx context.Context, address string, keepAlive net.KeepAliveConfig) (net.Conn, error) {
+func (osNetwork) Dial(ctx context.Context, address string, keepAlive net.KeepAliveConfig) (net.Conn, error) {
 	dialer := net.Dialer{KeepAliveConfig: keepAlive}
 	return dialer.DialContext(ctx, "tcp", address)
 }

@@ -36,7 +36,7 @@ func WithRawCalls(c net.Conn) net.Conn {
 
 // maxRawBytes is the maximum number of bytes that one raw call transfers. Calls must be short,
 // because the garbage collector may have to wait for them to return.
-const rawBytes = 256 << 10
+const maxRawBytes = 256 << 10
 
 // rawConn is the net.Conn returned by WithRawCalls.
 type rawConn struct {
@@ -120,7 +120,7 @@ func (t *transfer) call(number, fd uintptr) {
 	rest := t.buf[t.n:]
 	for {
 		n, _, errno := syscall.RawSyscall(number, fd,
-			uintptr(unsafe.Pointer(&rest[0])), uintptr(min(len(rest), rawBytes)))
+			uintptr(unsafe.Pointer(&rest[0])), uintptr(min(len(rest), maxRawBytes)))
 		t.errno = errno
 		if errno == 0 {
 			t.n += int(n)

@@ -66,7 +66,7 @@ func TestRawCalls_WriteLargerThanTheSocketsBuffersArrivesWhole(t *testing.T) {
 }
 
 func TestRawCalls_ErrorsMatchPackageNet(t *testing.T) {
-	want := func(err error, op string, cause error) {
+	wantOpError := func(err error, op string, cause error) {
 		t.Helper()
 		if e, ok := errors.AsType[*net.OpError](err); !ok || e.Op != op || e.Addr == nil || !errors.Is(err, cause) {
 			t.Errorf("error = %v, want a *net.OpError for %s that wraps %v", err, op, cause)
@@ -76,18 +76,18 @@ func TestRawCalls_ErrorsMatchPackageNet(t *testing.T) {
 	b := make([]byte, 1)
 	c.SetDeadline(time.Unix(1, 0))
 	_, err := c.Read(b)
-	want(err, "read", os.ErrDeadlineExceeded)
+	wantOpError(err, "read", os.ErrDeadlineExceeded)
 	c.SetDeadline(time.Time{})
 	// With a linger time of zero, Close resets the connection.
 	other.SetLinger(0)
 	other.Close()
 	_, err = c.Read(b)
-	want(err, "read", syscall.ECONNRESET)
+	wantOpError(err, "read", syscall.ECONNRESET)
 	_, err = c.Write(b)
-	want(err, "write", syscall.EPIPE)
+	wantOpError(err, "write", syscall.EPIPE)
 	c.Close()
 	_, err = c.Write(b)
-	want(err, "write", net.ErrClosed)
+	wantOpError(err, "write", net.ErrClosed)
 }
 
 func TestRawCalls_AllocateNothing(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 const (
 	// Timer slack is the amount by which the kernel may delay a sleeping thread's wakeup. Raise
 	// changes it from defaultSlack, the kernel's default, to raisedSlack.
-	kernelDefault = 50 * time.Microsecond
-	raised        = time.Millisecond
+	defaultSlack = 50 * time.Microsecond
+	raisedSlack  = time.Millisecond
 )
 
 // Raise raises the timer slack of all existing threads, from which new threads inherit it. It does
@@ -18,8 +18,8 @@ const (
 // Failures are ignored, because their only effect is higher CPU usage. Raise is not safe for
 // concurrent use.
 func Raise() {
-	if current() == kernelDefault {
-		setInAllThreads(raised)
+	if current() == defaultSlack {
+		setInAllThreads(raisedSlack)
 	}
 }
 

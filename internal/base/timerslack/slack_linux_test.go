@@ -12,14 +12,14 @@ import (
 // test with -race covers the cgo implementation of setInAllThreads.
 func TestRaise_ChangesAllThreadsUnlessTheOperatorHasChosenASlack(t *testing.T) {
 	const chosen = 7 * time.Microsecond
-	for before, want := range map[time.Duration]time.Duration{kernelDefault: raised, chosen: chosen} {
-		setInAllThreads(before)
-		var started, ended sync.WaitGroup
+	for initial, want := range map[time.Duration]time.Duration{defaultSlack: raisedSlack, chosen: chosen} {
+		setInAllThreads(initial)
+		var started, finished sync.WaitGroup
 		check := make(chan struct{})
 		startThreads := func(when string) {
 			for range 8 {
 				started.Add(1)
-				ended.Go(func() {
+				finished.Go(func() {
 					runtime.LockOSThread()
 					started.Done()
 					<-check
@@ -34,6 +34,6 @@ func TestRaise_ChangesAllThreadsUnlessTheOperatorHasChosenASlack(t *testing.T) {
 		Raise()
 		startThreads("after")
 		close(check)
-		ended.Wait()
+		finished.Wait()
 	}
 }

@@ -10,8 +10,8 @@ import (
 // Next(period), which must fire when the total time since the start equals want.
 func TestAlignedClock_FiresAtMultiplesOfThePeriod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		began := time.Now()
-		p := AlignedClock(func() time.Duration { return time.Since(began) })
+		start := time.Now()
+		p := AlignedClock(func() time.Duration { return time.Since(start) })
 		for _, c := range []struct{ busy, period, want time.Duration }{
 			{7 * time.Millisecond, 50 * time.Millisecond, 50 * time.Millisecond},
 			{0, 50 * time.Millisecond, 100 * time.Millisecond},

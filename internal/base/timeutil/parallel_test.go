@@ -14,9 +14,9 @@ import (
 func TestParallel_LimitsConcurrencyAndStopsAtFirstError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		failure := errors.New("the second call fails")
-		var begun atomic.Int32
+		var started atomic.Int32
 		err := Parallel(t.Context(), 10, 3, func(ctx context.Context, i int) error {
-			begun.Add(1)
+			started.Add(1)
 			if i == 1 {
 				time.Sleep(time.Second)
 				return failure
@@ -24,9 +24,9 @@ func TestParallel_LimitsConcurrencyAndStopsAtFirstError(t *testing.T) {
 			<-ctx.Done()
 			return ctx.Err()
 		})
-		if err != failure || begun.Load() != 3 {
+		if err != failure || started.Load() != 3 {
 			t.Errorf("Parallel started %d calls and returned %v, want 3 calls and the first failure",
-				begun.Load(), err)
+				started.Load(), err)
 		}
 	})
 }

@@ -50,15 +50,15 @@ func Signal(c chan<- struct{}) {
 // waits for it to exit.
 func Every(period time.Duration, do func()) (stop func()) {
 	quit := make(chan struct{})
-	var running sync.WaitGroup
-	running.Go(func() {
+	var wg sync.WaitGroup
+	wg.Go(func() {
 		for range Ticks(quit, period) {
 			do()
 		}
 	})
 	return func() {
 		close(quit)
-		running.Wait()
+		wg.Wait()
 	}
 }
 
@@ -68,21 +68,21 @@ func Every(period time.Duration, do func()) (stop func()) {
 func Parallel(ctx context.Context, count, limit int, do func(ctx context.Context, i int) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	var all sync.WaitGroup
-	turns := make(chan struct{}, limit)
+	var wg sync.WaitGroup
+	sem := make(chan struct{}, limit)
 	for i := range count {
-		turns <- struct{}{}
+		sem <- struct{}{}
 		if ctx.Err() != nil {
 			break
 		}
-		all.Go(func() {
+		wg.Go(func() {
 			if err := do(ctx, i); err != nil {
 				cancel(err)
 			}
-			<-turns
+			<-sem
 		})
 	}
-	all.Wait()
+	wg.Wait()
 	return context.Cause(ctx)
 }
 

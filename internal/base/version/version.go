@@ -49,13 +49,13 @@ var build = sync.OnceValue(func() string {
 	if !ok {
 		info = &debug.BuildInfo{}
 	}
-	return nameOf(info, commit, executableSum)
+	return buildName(info, commit, executableSum)
 })
 
 // buildName implements Build. linkedCommit is the commit set by the linker, if any. sum returns the
 // executable's checksum, and is called only if the sources are modified or unknown.
-func nameOf(info *debug.BuildInfo, linkedCommit string, sum func() string) string {
-	name := cmp.Or(commitOf(info), short(linkedCommit))
+func buildName(info *debug.BuildInfo, linkedCommit string, sum func() string) string {
+	name := cmp.Or(commitOf(info), shortHash(linkedCommit))
 	if name == "" && isRelease(info) {
 		return Release
 	}
@@ -111,7 +111,7 @@ func commitOf(info *debug.BuildInfo) string {
 	for _, s := range info.Settings {
 		settings[s.Key] = s.Value
 	}
-	build := short(settings["vcs.revision"])
+	build := shortHash(settings["vcs.revision"])
 	if build == "" {
 		return pseudoCommit(info.Main.Version)
 	}
@@ -130,4 +130,4 @@ func pseudoCommit(version string) string {
 }
 
 // shortHash abbreviates a commit hash to 12 digits.
-func short(commit string) string { return commit[:min(12, len(commit))] }
+func shortHash(commit string) string { return commit[:min(12, len(commit))] }

@@ -7,14 +7,14 @@ import (
 
 func TestCommit_IsFoundHoweverTheProgramWasBuilt(t *testing.T) {
 	const hash = "0123456789abcdef0123456789abcdef01234567"
-	own := debug.Module{Path: module, Version: "(devel)"}
+	mainModule := debug.Module{Path: module, Version: "(devel)"}
 	for name, test := range map[string]struct {
 		info debug.BuildInfo
 		want string
 	}{
-		"from a repository": {debug.BuildInfo{Main: own, Settings: []debug.BuildSetting{{Key: "vcs.revision", Value: hash}}}, "0123456789ab"},
+		"from a repository": {debug.BuildInfo{Main: mainModule, Settings: []debug.BuildSetting{{Key: "vcs.revision", Value: hash}}}, "0123456789ab"},
 		"with local changes": {
-			debug.BuildInfo{Main: own, Settings: []debug.BuildSetting{{Key: "vcs.revision", Value: hash}, {Key: "vcs.modified", Value: "true"}}},
+			debug.BuildInfo{Main: mainModule, Settings: []debug.BuildSetting{{Key: "vcs.revision", Value: hash}, {Key: "vcs.modified", Value: "true"}}},
 			"0123456789ab.modified",
 		},
 		"by go install of a commit":  {debug.BuildInfo{Main: debug.Module{Path: module, Version: "v0.0.0-20261218171013-fedcba987654"}}, "fedcba987654"},
@@ -26,7 +26,7 @@ func TestCommit_IsFoundHoweverTheProgramWasBuilt(t *testing.T) {
 			},
 			"fedcba987654",
 		},
-		"without a repository": {debug.BuildInfo{Main: own}, ""},
+		"without a repository": {debug.BuildInfo{Main: mainModule}, ""},
 	} {
 		if got := commitOf(&test.info); got != test.want {
 			t.Errorf("%s: commitOf() = %q, want %q", name, got, test.want)
@@ -39,18 +39,18 @@ func TestCommit_IsFoundHoweverTheProgramWasBuilt(t *testing.T) {
 // the suffix expected after Release.
 func TestBuild_NamesTheExecutableUnlessTheSourcesAreKnown(t *testing.T) {
 	const hash = "0123456789abcdef0123456789abcdef01234567"
-	own := debug.Module{Path: module, Version: "(devel)"}
+	mainModule := debug.Module{Path: module, Version: "(devel)"}
 	modified := []debug.BuildSetting{{Key: "vcs.revision", Value: hash}, {Key: "vcs.modified", Value: "true"}}
 	for _, test := range []struct {
 		info         debug.BuildInfo
 		linked, want string
 	}{
-		{debug.BuildInfo{Main: own}, "", "+build.SUM"},
-		{debug.BuildInfo{Main: own}, hash, "+0123456789ab"},
-		{debug.BuildInfo{Main: own, Settings: modified}, hash, "+0123456789ab.modified.SUM"},
+		{debug.BuildInfo{Main: mainModule}, "", "+build.SUM"},
+		{debug.BuildInfo{Main: mainModule}, hash, "+0123456789ab"},
+		{debug.BuildInfo{Main: mainModule, Settings: modified}, hash, "+0123456789ab.modified.SUM"},
 		{debug.BuildInfo{Main: debug.Module{Path: module, Version: "v" + Release}}, "", ""},
 	} {
-		if got := nameOf(&test.info, test.linked, func() string { return "SUM" }); got != Release+test.want {
+		if got := buildName(&test.info, test.linked, func() string { return "SUM" }); got != Release+test.want {
 			t.Errorf("buildName() = %s, want %s", got, Release+test.want)
 		}
 	}

@@ -35,7 +35,7 @@ var ErrPowerCut = errors.New("the disk has lost power")
 func (m *Mem) CutPower(rng *rand.Rand) *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.off = true
+	m.poweredOff = true
 	return m.crashClone(rng)
 }
 
@@ -43,9 +43,9 @@ func (m *Mem) CutPower(rng *rand.Rand) *Mem {
 func (m *Mem) crashClone(rng *rand.Rand) *Mem {
 	c := &crash{rng: rng, out: NewMem(), dirs: map[*memDir]map[string]any{}, nodes: map[*memNode]*memNode{}}
 	c.out.limit = m.limit
-	c.out.cuts = m.cuts + 1
-	for _, op := range m.ops {
-		if c.coin() {
+	c.out.crashes = m.crashes + 1
+	for _, op := range m.unsynced {
+		if c.flipCoin() {
 			op.makeDurable(c.survivors)
 		}
 	}
@@ -63,7 +63,7 @@ type crash struct {
 
 // flipCoin randomly decides whether an unsynced change survives. It always returns false if rng is
 // nil.
-func (c *crash) coin() bool { return c.rng != nil && c.rng.Intn(2) == 0 }
+func (c *crash) flipCoin() bool { return c.rng != nil && c.rng.Intn(2) == 0 }
 
 // survivors returns the entries of d that survive the crash. The caller may modify the map to add
 // or remove entries.
@@ -101,7 +101,7 @@ func (c *crash) cloneNode(n *memNode) *memNode {
 	}
 	contents := bytes.Clone(n.durable)
 	for _, w := range n.pending {
-		contents = c.survive(w, contents)
+		contents = c.applySurviving(w, contents)
 	}
 	clone := &memNode{data: contents, durable: bytes.Clone(contents)}
 	c.nodes[n] = clone
@@ -111,7 +111,7 @@ func (c *crash) cloneNode(n *memNode) *memNode {
 
 // applySurviving applies all, none or a random subset of the sectors of an unsynced write to
 // contents, and returns the result.
-func (c *crash) survive(w memWrite, contents []byte) []byte {
+func (c *crash) applySurviving(w memWrite, contents []byte) []byte {
 	if c.rng == nil {
 		return contents
 	}
@@ -121,12 +121,12 @@ func (c *crash) survive(w memWrite, contents []byte) []byte {
 	case outcome == 1 || w.data == nil:
 		return w.apply(contents)
 	}
-	if end := w.off + int64(len(w.data)); end > int64(len(contents)) && c.coin() {
+	if end := w.off + int64(len(w.data)); end > int64(len(contents)) && c.flipCoin() {
 		contents = setLen(contents, end) // the size survives, with or without the data
 	}
 	for from := int64(0); from < int64(len(w.data)); {
 		to := min(int64(len(w.data)), from+sectorBytes-(w.off+from)%sectorBytes)
-		if c.coin() {
+		if c.flipCoin() {
 			contents = memWrite{off: w.off + from, data: w.data[from:to]}.apply(contents)
 		}
 		from = to

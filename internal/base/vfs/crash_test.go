@@ -19,7 +19,7 @@ import (
 // forEachCrash simulates power failures on m and calls check with each resulting file system, known
 // as a crash clone. The first clone is the strictest, in which no unsynced change survives. It is
 // followed by n random ones.
-func clones(m *Mem, n int, check func(*Mem)) {
+func forEachCrash(m *Mem, n int, check func(*Mem)) {
 	check(m.CrashClone(nil))
 	for seed := range n {
 		check(m.CrashClone(rand.New(rand.NewSource(int64(seed)))))
@@ -38,8 +38,8 @@ func TestCrash_KeepsSyncedContents(t *testing.T) {
 	_, err = f.WriteAt(bytes.Repeat([]byte("u"), 2000), 1000)
 	must(t, err)
 
-	clones(m, 200, func(c *Mem) {
-		got := []byte(read(t, c, "/d/a"))
+	forEachCrash(m, 200, func(c *Mem) {
+		got := []byte(readFile(t, c, "/d/a"))
 		if len(got) < 2000 || !bytes.Equal(got[:1000], bytes.Repeat([]byte("s"), 1000)) {
 			t.Fatalf("after the crash, the file has %d bytes, want at least 2000 with the "+
 				"first 1000 unchanged", len(got))
@@ -60,9 +60,9 @@ func TestCrash_TearsUnsyncedWritesAtSectors(t *testing.T) {
 	_, err = f.WriteAt(bytes.Repeat([]byte("x"), 2000), 300)
 	must(t, err)
 
-	kinds := map[string]bool{}
-	clones(m, 300, func(c *Mem) {
-		got := []byte(read(t, c, "/d/a"))
+	outcomes := map[string]bool{}
+	forEachCrash(m, 300, func(c *Mem) {
+		got := []byte(readFile(t, c, "/d/a"))
 		written := bytes.Count(got, []byte("x"))
 		for off := 0; off < 4096; off += sectorBytes {
 			inSector := bytes.Count(got[off:off+sectorBytes], []byte("x"))
@@ -74,15 +74,15 @@ func TestCrash_TearsUnsyncedWritesAtSectors(t *testing.T) {
 		}
 		switch {
 		case written == 0:
-			kinds["lost"] = true
+			outcomes["lost"] = true
 		case written == 2000:
-			kinds["whole"] = true
+			outcomes["whole"] = true
 		default:
-			kinds["torn"] = true
+			outcomes["torn"] = true
 		}
 	})
-	if len(kinds) != 3 {
-		t.Fatalf("outcomes seen: %v, want lost, whole and torn", kinds)
+	if len(outcomes) != 3 {
+		t.Fatalf("outcomes seen: %v, want lost, whole and torn", outcomes)
 	}
 }
 
@@ -96,32 +96,32 @@ func TestCutPower_KeepsEverySyncThatSucceeded(t *testing.T) {
 		must(t, m.SyncDir("/d"))
 		must(t, m.SyncDir("/"))
 		synced := 0
-		begun := make(chan struct{})
-		end := make(chan error)
+		started := make(chan struct{})
+		done := make(chan error)
 		go func() {
 			// Limit the loop by time, because a limit on the count could be reached before the main
 			// goroutine is scheduled.
-			for began := time.Now(); time.Since(began) < time.Minute; synced++ {
+			for start := time.Now(); time.Since(start) < time.Minute; synced++ {
 				if _, err := f.Write([]byte("x")); err != nil {
-					end <- err
+					done <- err
 					return
 				}
 				if err := f.Sync(); err != nil {
-					end <- err
+					done <- err
 					return
 				}
 				if synced == 0 {
-					close(begun)
+					close(started)
 				}
 			}
-			end <- nil
+			done <- nil
 		}()
-		<-begun
-		left := m.CutPower(nil)
-		if err := <-end; !errors.Is(err, ErrPowerCut) {
+		<-started
+		clone := m.CutPower(nil)
+		if err := <-done; !errors.Is(err, ErrPowerCut) {
 			t.Errorf("the writer stopped with error %v, want ErrPowerCut", err)
 		}
-		if got := len(read(t, left, "/d/a")); got != synced {
+		if got := len(readFile(t, clone, "/d/a")); got != synced {
 			t.Fatalf("the clone has %d bytes, want the %d that were synced", got, synced)
 		}
 	}
@@ -131,7 +131,7 @@ func TestCutPower_NothingWorksAfterCutPower(t *testing.T) {
 	m := newMemDirFS(t, "/d")
 	f, err := m.Create("/d/a")
 	must(t, err)
-	left := m.CutPower(nil)
+	clone := m.CutPower(nil)
 	for name, do := range map[string]func(FS) error{
 		"create":  func(fs FS) error { _, err := fs.Create("/d/b"); return err },
 		"open":    func(fs FS) error { _, err := fs.Open("/d/a"); return err },
@@ -151,7 +151,7 @@ func TestCutPower_NothingWorksAfterCutPower(t *testing.T) {
 			t.Errorf("%s after CutPower returned %v, want ErrPowerCut", name, err)
 		}
 	}
-	must(t, left.MkdirAll("/d")) // the clone is fully usable
+	must(t, clone.MkdirAll("/d")) // the clone is fully usable
 }
 
 // An unsynced creation and an unsynced rename each may or may not survive, which gives four
@@ -159,13 +159,13 @@ func TestCutPower_NothingWorksAfterCutPower(t *testing.T) {
 func TestCrash_MayLoseUnsyncedDirectoryChanges(t *testing.T) {
 	m := newMemDirFS(t, "/d")
 	must(t, m.SyncDir("/"))
-	write(t, m, "/d/kept", "1")
+	writeFile(t, m, "/d/kept", "1")
 	must(t, m.SyncDir("/d"))
-	write(t, m, "/d/created", "2")
+	writeFile(t, m, "/d/created", "2")
 	must(t, m.Rename("/d/kept", "/d/renamed"))
 
 	seen := map[string]bool{}
-	clones(m, 100, func(c *Mem) {
+	forEachCrash(m, 100, func(c *Mem) {
 		names, err := c.List("/d")
 		must(t, err)
 		if slices.Contains(names, "kept") == slices.Contains(names, "renamed") {
@@ -177,7 +177,7 @@ func TestCrash_MayLoseUnsyncedDirectoryChanges(t *testing.T) {
 		t.Fatalf("outcomes seen: %v, want all four", seen)
 	}
 	must(t, m.SyncDir("/d"))
-	clones(m, 20, func(c *Mem) {
+	forEachCrash(m, 20, func(c *Mem) {
 		names, err := c.List("/d")
 		must(t, err)
 		if !slices.Equal(names, []string{"created", "renamed"}) {
@@ -196,24 +196,24 @@ func TestCrash_MayUndoUnsyncedRemove(t *testing.T) {
 	must(t, m.SyncDir("/d"))
 	must(t, m.SyncDir("/"))
 	must(t, m.Remove("/d/a"))
-	if got := read(t, m.CrashClone(nil), "/d/a"); got != "contents" {
+	if got := readFile(t, m.CrashClone(nil), "/d/a"); got != "contents" {
 		t.Fatalf(`after a crash that lost the removal, the file contains %q, want "contents"`, got)
 	}
-	gone := 0
-	clones(m, 50, func(c *Mem) {
+	missing := 0
+	forEachCrash(m, 50, func(c *Mem) {
 		if _, err := c.Stat("/d/a"); errors.Is(err, os.ErrNotExist) {
-			gone++
+			missing++
 		}
 	})
-	if gone == 0 || gone == 51 {
-		t.Fatalf("the file is missing from %d of 51 clones, want some but not all", gone)
+	if missing == 0 || missing == 51 {
+		t.Fatalf("the file is missing from %d of 51 clones, want some but not all", missing)
 	}
 }
 
 func TestCrash_LosesDirectoryUnlessParentsAreSynced(t *testing.T) {
 	m := NewMem()
 	must(t, m.MkdirAll("/x/y"))
-	write(t, m, "/x/y/a", "1")
+	writeFile(t, m, "/x/y/a", "1")
 	must(t, m.SyncDir("/x/y"))
 	if names, err := m.CrashClone(nil).List("/"); err != nil || len(names) != 0 {
 		t.Fatalf("after the strictest crash, List(/) = %v, %v, want an empty directory", names, err)
@@ -228,16 +228,16 @@ func TestCrash_LosesDirectoryUnlessParentsAreSynced(t *testing.T) {
 func TestCrash_ClonesAreIndependentAndRepeatable(t *testing.T) {
 	m := newMemDirFS(t, "/d")
 	must(t, m.SyncDir("/"))
-	write(t, m, "/d/a", string(bytes.Repeat([]byte("x"), 10000)))
+	writeFile(t, m, "/d/a", string(bytes.Repeat([]byte("x"), 10000)))
 	must(t, m.SyncDir("/d"))
 	one := m.CrashClone(rand.New(rand.NewSource(7)))
 	two := m.CrashClone(rand.New(rand.NewSource(7)))
-	before := read(t, two, "/d/a")
-	if read(t, one, "/d/a") != before {
+	before := readFile(t, two, "/d/a")
+	if readFile(t, one, "/d/a") != before {
 		t.Fatal("two clones with the same seed differ")
 	}
-	write(t, one, "/d/a", "changed")
-	if read(t, two, "/d/a") != before || read(t, m, "/d/a") == "changed" {
+	writeFile(t, one, "/d/a", "changed")
+	if readFile(t, two, "/d/a") != before || readFile(t, m, "/d/a") == "changed" {
 		t.Fatal("writing to a clone changed another clone or the original")
 	}
 }
@@ -293,7 +293,7 @@ func TestMem_MatchesByteSliceModel(t *testing.T) {
 				synced = append([]byte(nil), model...)
 			},
 			"": func(t *rapid.T) {
-				same := func(fs FS, want []byte, what string) {
+				checkContents := func(fs FS, want []byte, what string) {
 					g, err := fs.Open("/a")
 					if err != nil {
 						t.Fatal(err)
@@ -304,8 +304,8 @@ func TestMem_MatchesByteSliceModel(t *testing.T) {
 					}
 					g.Close()
 				}
-				same(m, model, "live")
-				same(m.CrashClone(nil), synced, "after the strictest crash")
+				checkContents(m, model, "live")
+				checkContents(m.CrashClone(nil), synced, "after the strictest crash")
 			},
 		})
 	})
@@ -347,7 +347,7 @@ func TestInject_SeesAndStopsEveryOperation(t *testing.T) {
 		}
 		return nil
 	})
-	all := func() {
+	runAllOps := func() {
 		_ = fs.MkdirAll("/d")
 		if f, err := fs.Create("/d/a"); err == nil {
 			_, _ = f.Write([]byte("x"))
@@ -371,7 +371,7 @@ func TestInject_SeesAndStopsEveryOperation(t *testing.T) {
 		_ = fs.Remove("/d/b")
 		_ = fs.SyncDir("/d")
 	}
-	all()
+	runAllOps()
 	for kind := OpCreate; kind <= OpClose; kind++ {
 		if !slices.Contains(seen, kind) {
 			t.Errorf("the hook was never called for %v", kind)
@@ -386,7 +386,7 @@ func TestInject_SeesAndStopsEveryOperation(t *testing.T) {
 	if _, err := f.Write([]byte("lost")); !errors.Is(err, eio) {
 		t.Fatalf("Write() = %v, want EIO", err)
 	}
-	if got := read(t, m, "/d/a"); got != "" {
+	if got := readFile(t, m, "/d/a"); got != "" {
 		t.Fatalf("after the failed write, the file contains %q, want it to be empty", got)
 	}
 }
@@ -395,7 +395,7 @@ func TestMkdirAllSync_SurvivesAnyCrash(t *testing.T) {
 	m := NewMem()
 	for range 2 {
 		must(t, MkdirAllSync(m, "/x/y/z"))
-		clones(m, 20, func(c *Mem) {
+		forEachCrash(m, 20, func(c *Mem) {
 			if info, err := c.Stat("/x/y/z"); err != nil || !info.IsDir {
 				t.Fatalf("the directory did not survive the crash: %v", err)
 			}

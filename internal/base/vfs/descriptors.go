@@ -22,9 +22,9 @@ const (
 // openFile is like os.OpenFile, but retries for up to shortageTimeout while there are too many open
 // files.
 func openFile(name string, flag int) (f *os.File, err error) {
-	for began := time.Now(); ; time.Sleep(shortagePause) {
+	for start := time.Now(); ; time.Sleep(shortagePause) {
 		f, err = os.OpenFile(name, flag, filePerm)
-		if !OutOfDescriptors(err) || time.Since(began) > shortageTimeout {
+		if !OutOfDescriptors(err) || time.Since(start) > shortageTimeout {
 			return f, err
 		}
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // maxDirectBytes is the maximum number of bytes that one direct write copies.
-const directBytes = 1 << 20
+const maxDirectBytes = 1 << 20
 
 // directFile is a file that uses O_DIRECT. In this mode the kernel accepts only whole blocks, from
 // block-aligned memory. To write p at an arbitrary offset, directFile rewrites the earlier bytes of
@@ -54,7 +54,7 @@ func setDirect(f *os.File, on bool) error {
 // WriteAt implements io.WriterAt.
 func (d *directFile) WriteAt(p []byte, off int64) (n int, err error) {
 	for n < len(p) && !d.rejected {
-		piece := p[n:min(len(p), n+directBytes)]
+		piece := p[n:min(len(p), n+maxDirectBytes)]
 		switch err := d.write(piece, off+int64(n)); {
 		case err == nil:
 			n += len(piece)
@@ -72,24 +72,24 @@ func (d *directFile) WriteAt(p []byte, off int64) (n int, err error) {
 
 // write writes the whole blocks that cover p at offset off.
 func (d *directFile) write(p []byte, off int64) error {
-	before := int(off % BlockBytes)
-	known := d.end == off
+	prefixLen := int(off % BlockBytes)
+	prefixCached := d.end == off
 	d.end = -1
 	// Fast path: p is already aligned, so it need not be copied.
-	if before == 0 && len(p)%BlockBytes == 0 && misalignment(p) == 0 {
+	if prefixLen == 0 && len(p)%BlockBytes == 0 && misalignment(p) == 0 {
 		_, err := d.f.WriteAt(p, off)
 		return err
 	}
-	end := before + len(p)
+	end := prefixLen + len(p)
 	blocks := d.blocks(end)
-	if !known && before > 0 {
-		if _, err := d.f.ReadAt(blocks[:BlockBytes], off-int64(before)); err != nil {
+	if !prefixCached && prefixLen > 0 {
+		if _, err := d.f.ReadAt(blocks[:BlockBytes], off-int64(prefixLen)); err != nil {
 			return err
 		}
 	}
-	copy(blocks[before:], p)
+	copy(blocks[prefixLen:], p)
 	clear(blocks[end:])
-	if _, err := d.f.WriteAt(blocks, off-int64(before)); err != nil {
+	if _, err := d.f.WriteAt(blocks, off-int64(prefixLen)); err != nil {
 		return err
 	}
 	// Move the final partial block to the front of buf for the next sequential write.
@@ -103,7 +103,7 @@ func (d *directFile) write(p []byte, off int64) error {
 func (d *directFile) blocks(n int) []byte {
 	n = wholeBlocks(n)
 	if n > len(d.buf) {
-		grown := aligned(min(2*n, directBytes+BlockBytes))
+		grown := aligned(min(2*n, maxDirectBytes+BlockBytes))
 		copy(grown[:BlockBytes], d.buf)
 		d.buf = grown
 	}
@@ -112,10 +112,10 @@ func (d *directFile) blocks(n int) []byte {
 
 // ReadAt implements io.ReaderAt.
 func (d *directFile) ReadAt(p []byte, off int64) (int, error) {
-	before := int(off % BlockBytes)
-	blocks := aligned(wholeBlocks(before + len(p)))
-	n, err := d.f.ReadAt(blocks, off-int64(before))
-	if n = copy(p, blocks[min(before, n):n]); n == len(p) {
+	prefixLen := int(off % BlockBytes)
+	blocks := aligned(wholeBlocks(prefixLen + len(p)))
+	n, err := d.f.ReadAt(blocks, off-int64(prefixLen))
+	if n = copy(p, blocks[min(prefixLen, n):n]); n == len(p) {
 		return n, nil
 	}
 	return n, err

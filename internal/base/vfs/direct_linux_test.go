@@ -12,7 +12,7 @@ import (
 // flag.
 func TestDirectIO_IsUsedWhereSupported(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "file")
-	f := bypassed(t, OS(), name, make([]byte, BlockBytes))
+	f := createDirect(t, OS(), name, make([]byte, BlockBytes))
 	defer f.Close()
 	f.WriteAt([]byte("a"), 1)
 	probe, err := os.OpenFile(name, os.O_RDWR|unix.O_DIRECT, 0)
@@ -28,7 +28,7 @@ func TestDirectIO_IsUsedWhereSupported(t *testing.T) {
 func TestDirectIO_FallsBackToPageCacheWhenRejected(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "file")
 	want := make([]byte, BlockBytes)
-	f := bypassed(t, OS(), name, want)
+	f := createDirect(t, OS(), name, want)
 	defer f.Close()
 	if d, ok := f.(*osFile).content.(*directFile); ok {
 		// The kernel rejects a misaligned buffer with the same error as a block size that is too

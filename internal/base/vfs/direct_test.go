@@ -13,7 +13,7 @@ import (
 
 // createDirect creates a file with the given content and switches it to direct I/O with
 // BypassCache.
-func bypassed(t rapid.TB, fs FS, name string, content []byte) File {
+func createDirect(t rapid.TB, fs FS, name string, content []byte) File {
 	f, err := fs.Create(name)
 	if err == nil {
 		_, err = f.WriteAt(content, 0)
@@ -46,7 +46,7 @@ func TestDirectIO_AppendsThatBypassTheCacheKeepEarlierBytes(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		old := rapid.SampledFrom([]int{0, 1, BlockBytes, BlockBytes + 77}).Draw(t, "old")
 		want := append(bytes.Repeat([]byte{0xFF}, old), make([]byte, 1<<20+64*BlockBytes-old)...)
-		f := bypassed(t, OS(), name, want)
+		f := createDirect(t, OS(), name, want)
 		defer f.Close()
 		off := old
 		for i, size := range rapid.SliceOfN(sizes, 1, 8).Draw(t, "sizes") {
@@ -73,7 +73,7 @@ func TestDirectIO_AppendsThatBypassTheCacheKeepEarlierBytes(t *testing.T) {
 
 func TestDirectIO_DoesNotGrowFileThatEndsMidBlock(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "file")
-	f := bypassed(t, OS(), name, []byte("ab\x00\x00"))
+	f := createDirect(t, OS(), name, []byte("ab\x00\x00"))
 	defer f.Close()
 	f.WriteAt([]byte("c"), 2)
 	wantContent(t, OS(), name, []byte("abc\x00"))
@@ -84,7 +84,7 @@ func TestDirectIO_DoesNotGrowFileThatEndsMidBlock(t *testing.T) {
 func TestDirectIO_MemClearsTheRestOfABlockAsDirectWritesDo(t *testing.T) {
 	fs := NewMem()
 	want := bytes.Repeat([]byte{1}, 2*BlockBytes)
-	f := bypassed(t, fs, "file", want)
+	f := createDirect(t, fs, "file", want)
 	if n, err := f.WriteAt([]byte{2}, 10); n != 1 || err != nil {
 		t.Fatalf("WriteAt() = %d, %v, want 1 byte written", n, err)
 	}

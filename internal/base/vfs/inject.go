@@ -101,9 +101,9 @@ func (i *injectFS) MkdirAll(dir string) error {
 }
 
 // query calls the hook and then, if the hook succeeds, returns the result of do.
-func query[T any](i *injectFS, kind Kind, name string, do func(string) (T, error)) (none T, err error) {
+func query[T any](i *injectFS, kind Kind, name string, do func(string) (T, error)) (zero T, err error) {
 	if err := i.runHook(kind, name); err != nil {
-		return none, err
+		return zero, err
 	}
 	return do(name)
 }

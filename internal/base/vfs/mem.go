@@ -16,14 +16,14 @@ import (
 // power failure. See the package comment for the crash model, and [Mem.CrashClone] for how to
 // simulate a crash.
 type Mem struct {
-	mu    sync.Mutex // guards the fields below and all memNodes
-	root  *memDir
-	ops   []dirChange     // directory changes, oldest first
-	locks map[string]bool // names of locked files
-	limit int64           // maximum total size of all files
-	used  int64           // total size of all files
-	off   bool            // set by CutPower; fails every operation
-	cuts  int             // simulated power failures so far
+	mu         sync.Mutex // guards the fields below and all memNodes
+	root       *memDir
+	unsynced   []dirChange     // directory changes, oldest first
+	locks      map[string]bool // names of locked files
+	limit      int64           // maximum total size of all files
+	used       int64           // total size of all files
+	poweredOff bool            // set by CutPower; fails every operation
+	crashes    int             // simulated power failures so far
 }
 
 // NewMem returns a file system that contains only an empty root directory.
@@ -61,20 +61,20 @@ func split(name string) []string {
 
 // lookup returns the *memDir or *memNode at the given path. The caller must hold mu.
 func (m *Mem) lookup(name string) (any, error) {
-	if m.off {
+	if m.poweredOff {
 		return nil, ErrPowerCut
 	}
-	var at any = m.root
+	var entry any = m.root
 	for _, part := range split(name) {
-		d, ok := at.(*memDir)
+		d, ok := entry.(*memDir)
 		if !ok {
 			return nil, syscall.ENOTDIR
 		}
-		if at, ok = d.entries[part]; !ok {
+		if entry, ok = d.entries[part]; !ok {
 			return nil, os.ErrNotExist
 		}
 	}
-	return at, nil
+	return entry, nil
 }
 
 // parent returns the directory that contains name, and the last element of name. The caller must
@@ -93,7 +93,7 @@ func (m *Mem) parent(name string) (*memDir, string, error) {
 func (m *Mem) release(n *memNode) {
 	if n.links == 0 && n.open == 0 {
 		m.used -= int64(len(n.data))
-		n.gone = true
+		n.released = true
 	}
 }
 
@@ -128,11 +128,11 @@ func (m *Mem) OpenReadWrite(name string) (File, error) { return m.openExisting(n
 func (m *Mem) openExisting(name string, write bool) (File, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	at, err := m.lookup(name)
+	entry, err := m.lookup(name)
 	if err != nil {
 		return nil, pathError("open", name, err)
 	}
-	n, ok := at.(*memNode)
+	n, ok := entry.(*memNode)
 	if !ok {
 		return nil, pathError("open", name, syscall.EISDIR)
 	}
@@ -155,7 +155,7 @@ func (m *Mem) Remove(name string) error {
 	if _, ok := dir.entries[base]; !ok {
 		return pathError("remove", name, os.ErrNotExist)
 	}
-	if d, ok := dir.entries[base].(*memDir); ok && len(listed(sortedKeys(d.entries))) > 0 {
+	if d, ok := dir.entries[base].(*memDir); ok && len(visibleNames(sortedKeys(d.entries))) > 0 {
 		return pathError("remove", name, syscall.ENOTEMPTY)
 	}
 	m.change(link{dir, base, nil})
@@ -192,18 +192,18 @@ func (m *Mem) Rename(oldname, newname string) error {
 func (m *Mem) MkdirAll(dir string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.off {
+	if m.poweredOff {
 		return pathError("mkdir", dir, ErrPowerCut)
 	}
-	at := m.root
+	current := m.root
 	for _, part := range split(dir) {
-		switch next := at.entries[part].(type) {
+		switch next := current.entries[part].(type) {
 		case nil:
 			d := newMemDir()
-			m.change(link{at, part, d})
-			at = d
+			m.change(link{current, part, d})
+			current = d
 		case *memDir:
-			at = next
+			current = next
 		default:
 			return pathError("mkdir", dir, syscall.ENOTDIR)
 		}
@@ -219,16 +219,16 @@ func (m *Mem) List(dir string) ([]string, error) {
 	if err != nil {
 		return nil, pathError("list", dir, err)
 	}
-	return listed(sortedKeys(d.entries)), nil
+	return visibleNames(sortedKeys(d.entries)), nil
 }
 
 // dir returns the directory at the given path. The caller must hold mu.
 func (m *Mem) dir(name string) (*memDir, error) {
-	at, err := m.lookup(name)
+	entry, err := m.lookup(name)
 	if err != nil {
 		return nil, err
 	}
-	d, ok := at.(*memDir)
+	d, ok := entry.(*memDir)
 	if !ok {
 		return nil, syscall.ENOTDIR
 	}
@@ -239,11 +239,11 @@ func (m *Mem) dir(name string) (*memDir, error) {
 func (m *Mem) Stat(name string) (Info, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	at, err := m.lookup(name)
+	entry, err := m.lookup(name)
 	if err != nil {
 		return Info{}, pathError("stat", name, err)
 	}
-	if n, ok := at.(*memNode); ok {
+	if n, ok := entry.(*memNode); ok {
 		return Info{Size: int64(len(n.data))}, nil
 	}
 	return Info{IsDir: true}, nil
@@ -292,11 +292,11 @@ func (l *memLock) Close() error {
 func (m *Mem) Free(dir string) (uint64, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.off {
+	if m.poweredOff {
 		return 0, pathError("free", dir, ErrPowerCut)
 	}
 	return uint64(max(0, m.limit-m.used)), nil
 }
 
 // CacheID implements [FS]. The ID changes with each simulated power failure.
-func (m *Mem) CacheID(string) string { return fmt.Sprint(m.cuts) }
+func (m *Mem) CacheID(string) string { return fmt.Sprint(m.crashes) }

@@ -44,7 +44,7 @@ func (m *Mem) change(links ...link) {
 			n.links++
 		}
 	}
-	m.ops = append(m.ops, links)
+	m.unsynced = append(m.unsynced, links)
 }
 
 // SyncDir implements [FS]. It makes every unsynced change that involves dir durable. A rename
@@ -56,15 +56,15 @@ func (m *Mem) SyncDir(dir string) error {
 	if err != nil {
 		return pathError("syncdir", dir, err)
 	}
-	kept := m.ops[:0]
-	for _, op := range m.ops {
+	kept := m.unsynced[:0]
+	for _, op := range m.unsynced {
 		if slices.ContainsFunc(op, func(l link) bool { return l.dir == d }) {
 			op.makeDurable(func(d *memDir) map[string]any { return d.durable })
 		} else {
 			kept = append(kept, op)
 		}
 	}
-	m.ops = kept
+	m.unsynced = kept
 	return nil
 }
 

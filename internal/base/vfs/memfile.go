@@ -11,12 +11,12 @@ import (
 // memNode holds a file's contents independently of its names, like an inode. It is guarded by
 // Mem.mu.
 type memNode struct {
-	data    []byte     // current contents
-	durable []byte     // contents guaranteed to survive a power failure
-	pending []memWrite // changes since the last Sync, oldest first
-	links   int        // number of current directory entries for the file
-	open    int        // number of open handles
-	gone    bool       // the file was deleted and its space released
+	data     []byte     // current contents
+	durable  []byte     // contents guaranteed to survive a power failure
+	pending  []memWrite // changes since the last Sync, oldest first
+	links    int        // number of current directory entries for the file
+	open     int        // number of open handles
+	released bool       // the file was deleted and its space released
 }
 
 // memWrite is a change to a file. It writes data at off or, if data is nil, resizes the file to
@@ -49,7 +49,7 @@ func setLen(b []byte, n int64) []byte {
 
 // applyWrite applies w to the current contents of n and records it as unsynced. It returns ENOSPC
 // if the change would exceed the size limit. The caller must hold m.mu.
-func (m *Mem) do(n *memNode, w memWrite) error {
+func (m *Mem) applyWrite(n *memNode, w memWrite) error {
 	end := w.size
 	if w.data != nil {
 		end = max(w.off+int64(len(w.data)), int64(len(n.data)))
@@ -60,7 +60,7 @@ func (m *Mem) do(n *memNode, w memWrite) error {
 	}
 	n.data = w.apply(n.data)
 	n.pending = append(n.pending, w)
-	if !n.gone {
+	if !n.released {
 		m.used += grow
 	}
 	return nil
@@ -70,7 +70,7 @@ func (m *Mem) resize(n *memNode, size int64) error {
 	if size == int64(len(n.data)) {
 		return nil
 	}
-	return m.do(n, memWrite{size: size})
+	return m.applyWrite(n, memWrite{size: size})
 }
 
 // sync makes the pending writes durable.
@@ -101,7 +101,7 @@ func (f *memFile) use(op string, write bool, do func() error) (err error) {
 	f.fs.mu.Lock()
 	defer f.fs.mu.Unlock()
 	switch {
-	case f.fs.off:
+	case f.fs.poweredOff:
 		err = ErrPowerCut
 	case f.closed:
 		err = os.ErrClosed
@@ -178,7 +178,7 @@ func (f *memFile) writeAt(p []byte, off int64) error {
 	if len(p) == 0 {
 		return nil
 	}
-	return f.fs.do(f.node, memWrite{off: off, data: bytes.Clone(p)})
+	return f.fs.applyWrite(f.node, memWrite{off: off, data: bytes.Clone(p)})
 }
 
 func (f *memFile) Sync() error {

@@ -15,15 +15,15 @@ func MkdirAllSync(fs FS, dir string) error {
 	dir = filepath.Clean(dir)
 	// Collect the directories to sync: the parent of dir, and the parent of each missing ancestor.
 	parents := []string{filepath.Dir(dir)}
-	for at := parents[0]; ; at = filepath.Dir(at) {
-		_, err := fs.Stat(at)
-		if err == nil || at == filepath.Dir(at) {
+	for ancestor := parents[0]; ; ancestor = filepath.Dir(ancestor) {
+		_, err := fs.Stat(ancestor)
+		if err == nil || ancestor == filepath.Dir(ancestor) {
 			break
 		}
 		if !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
-		parents = append(parents, filepath.Dir(at))
+		parents = append(parents, filepath.Dir(ancestor))
 	}
 	if err := fs.MkdirAll(dir); err != nil {
 		return err

@@ -18,15 +18,15 @@ var incidentalNames = []string{
 
 // isIncidental reports whether name is in incidentalNames, or is a macOS attribute file, a desktop
 // trash directory, or an NFS placeholder for a file that was deleted while open.
-func incidental(name string) bool {
+func isIncidental(name string) bool {
 	return slices.Contains(incidentalNames, name) || strings.HasPrefix(name, "._") ||
 		strings.HasPrefix(name, ".Trash-") || strings.HasPrefix(name, ".nfs")
 }
 
 // visibleNames converts a directory's entries to the result of List, by removing the incidental
 // files and sorting the rest.
-func listed(names []string) []string {
-	names = slices.DeleteFunc(names, incidental)
+func visibleNames(names []string) []string {
+	names = slices.DeleteFunc(names, isIncidental)
 	slices.Sort(names)
 	return names
 }
@@ -46,16 +46,16 @@ func CheckLocal(path string) error { return CheckPath(path, "a local path") }
 
 // CheckPath is like CheckLocal, for callers that accept more than just local paths. The error uses
 // expected to describe what the user should specify instead.
-func CheckPath(path, wanted string) error {
+func CheckPath(path, expected string) error {
 	if path == "-" {
-		return fmt.Errorf("- (standard input or output) is not supported here: specify %s", wanted)
+		return fmt.Errorf("- (standard input or output) is not supported here: specify %s", expected)
 	}
 	if scheme := urlScheme.FindString(path); scheme != "" {
 		return fmt.Errorf("URLs (%s/…) are not supported: specify %s, and copy the data with another tool",
-			scheme, wanted)
+			scheme, expected)
 	}
 	if host := remotePath.FindString(path); host != "" {
-		return fmt.Errorf("paths on other machines (%s…) are not supported: specify %s", host, wanted)
+		return fmt.Errorf("paths on other machines (%s…) are not supported: specify %s", host, expected)
 	}
 	return nil
 }

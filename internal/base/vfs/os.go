@@ -39,7 +39,7 @@ func (osFS) Remove(name string) error {
 		return err
 	}
 	entries, _ := os.ReadDir(name) // on failure, the final Remove reports an error
-	if slices.ContainsFunc(entries, func(e os.DirEntry) bool { return !incidental(e.Name()) }) {
+	if slices.ContainsFunc(entries, func(e os.DirEntry) bool { return !isIncidental(e.Name()) }) {
 		return err
 	}
 	for _, e := range entries {
@@ -62,7 +62,7 @@ func (osFS) List(dir string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	return listed(names), nil
+	return visibleNames(names), nil
 }
 
 func (osFS) Stat(name string) (Info, error) {

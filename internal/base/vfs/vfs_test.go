@@ -59,7 +59,7 @@ func must(tb testing.TB, err error) {
 	}
 }
 
-func write(tb testing.TB, fs FS, name, contents string) {
+func writeFile(tb testing.TB, fs FS, name, contents string) {
 	tb.Helper()
 	f, err := fs.Create(name)
 	must(tb, err)
@@ -68,7 +68,7 @@ func write(tb testing.TB, fs FS, name, contents string) {
 	must(tb, f.Close())
 }
 
-func read(tb testing.TB, fs FS, name string) string {
+func readFile(tb testing.TB, fs FS, name string) string {
 	tb.Helper()
 	f, err := fs.Open(name)
 	must(tb, err)
@@ -110,7 +110,7 @@ func checkReadBack(t *testing.T, fs FS, dir string) {
 	}
 	must(t, f.Close())
 	must(t, fs.SyncDir(dir))
-	if got := read(t, fs, name); got != "hello world" {
+	if got := readFile(t, fs, name); got != "hello world" {
 		t.Errorf(`the file contains %q, want "hello world"`, got)
 	}
 	if info, err := fs.Stat(name); err != nil || info != (Info{Size: 11}) {
@@ -120,9 +120,9 @@ func checkReadBack(t *testing.T, fs FS, dir string) {
 
 func checkCreateTruncates(t *testing.T, fs FS, dir string) {
 	name := filepath.Join(dir, "a")
-	write(t, fs, name, "long contents")
-	write(t, fs, name, "short")
-	if got := read(t, fs, name); got != "short" {
+	writeFile(t, fs, name, "long contents")
+	writeFile(t, fs, name, "short")
+	if got := readFile(t, fs, name); got != "short" {
 		t.Errorf(`after a second Create, the file contains %q, want "short"`, got)
 	}
 }
@@ -134,19 +134,19 @@ func checkMissing(t *testing.T, fs FS, dir string) {
 	_, statErr := fs.Stat(missing)
 	_, listErr := fs.List(missing)
 	_, createErr := fs.Create(filepath.Join(missing, "file"))
-	for what, err := range map[string]error{
+	for op, err := range map[string]error{
 		"open": openErr, "open for writing": rwErr, "stat": statErr, "list": listErr, "create in it": createErr,
 		"remove": fs.Remove(missing), "rename": fs.Rename(missing, filepath.Join(dir, "b")), "sync": fs.SyncDir(missing),
 	} {
 		if !errors.Is(err, os.ErrNotExist) {
-			t.Errorf("%s on a missing path = %v, want ErrNotExist", what, err)
+			t.Errorf("%s on a missing path = %v, want ErrNotExist", op, err)
 		}
 	}
 }
 
 func checkReadOnly(t *testing.T, fs FS, dir string) {
 	name := filepath.Join(dir, "a")
-	write(t, fs, name, "x")
+	writeFile(t, fs, name, "x")
 	f, err := fs.Open(name)
 	must(t, err)
 	defer f.Close()
@@ -159,7 +159,7 @@ func checkReadOnly(t *testing.T, fs FS, dir string) {
 	if _, err := g.WriteAt([]byte("y"), 0); err != nil {
 		t.Error(err)
 	}
-	if got := read(t, fs, name); got != "y" {
+	if got := readFile(t, fs, name); got != "y" {
 		t.Errorf(`the file contains %q, want "y"`, got)
 	}
 }
@@ -167,10 +167,10 @@ func checkReadOnly(t *testing.T, fs FS, dir string) {
 func checkRename(t *testing.T, fs FS, dir string) {
 	a := filepath.Join(dir, "a")
 	b := filepath.Join(dir, "b")
-	write(t, fs, a, "from a")
-	write(t, fs, b, "from b")
+	writeFile(t, fs, a, "from a")
+	writeFile(t, fs, b, "from b")
 	must(t, fs.Rename(a, b))
-	if got := read(t, fs, b); got != "from a" {
+	if got := readFile(t, fs, b); got != "from a" {
 		t.Errorf(`after Rename, the destination contains %q, want "from a"`, got)
 	}
 	if _, err := fs.Stat(a); !errors.Is(err, os.ErrNotExist) {
@@ -180,7 +180,7 @@ func checkRename(t *testing.T, fs FS, dir string) {
 
 func checkRemoveOpen(t *testing.T, fs FS, dir string) {
 	name := filepath.Join(dir, "a")
-	write(t, fs, name, "kept")
+	writeFile(t, fs, name, "kept")
 	f, err := fs.Open(name)
 	must(t, err)
 	must(t, fs.Remove(name))
@@ -200,10 +200,10 @@ func checkList(t *testing.T, fs FS, dir string) {
 	must(t, fs.MkdirAll(filepath.Join(sub, "lost+found"))) // List must omit this
 	visited := filepath.Join(dir, "visited")
 	must(t, fs.MkdirAll(visited))
-	write(t, fs, filepath.Join(visited, ".DS_Store"), "x")
+	writeFile(t, fs, filepath.Join(visited, ".DS_Store"), "x")
 	must(t, fs.Remove(visited))
 	for _, base := range []string{"c", "a", "b", ".DS_Store", "._a", "Thumbs.db"} {
-		write(t, fs, filepath.Join(sub, base), base)
+		writeFile(t, fs, filepath.Join(sub, base), base)
 	}
 	if fs.Remove(sub) == nil {
 		t.Error("Remove of a non-empty directory succeeded, want an error")
@@ -235,7 +235,7 @@ func checkSizes(t *testing.T, fs FS, dir string) {
 		t.Error(err)
 	}
 	must(t, f.Sync())
-	if got := read(t, fs, f.Name()); got != want {
+	if got := readFile(t, fs, f.Name()); got != want {
 		t.Errorf(`the file has %d bytes starting with %q, want %d bytes: "123" followed by zeros`,
 			len(got), got[:min(len(got), 10)], len(want))
 	}
@@ -247,7 +247,7 @@ func checkHoles(t *testing.T, fs FS, dir string) {
 	defer f.Close()
 	_, err = f.WriteAt([]byte("end"), 1000)
 	must(t, err)
-	if got := read(t, fs, f.Name()); !bytes.Equal([]byte(got), append(make([]byte, 1000), "end"...)) {
+	if got := readFile(t, fs, f.Name()); !bytes.Equal([]byte(got), append(make([]byte, 1000), "end"...)) {
 		t.Errorf("the file has %d bytes, want 1000 zeros followed by %q", len(got), "end")
 	}
 	if _, err := f.WriteAt([]byte("x"), -1); err == nil {
@@ -277,12 +277,12 @@ func checkClosed(t *testing.T, fs FS, dir string) {
 	_, writeErr := f.Write([]byte("x"))
 	_, writeAtErr := f.WriteAt([]byte("x"), 0)
 	_, sizeErr := f.Size()
-	for what, err := range map[string]error{
+	for op, err := range map[string]error{
 		"read": readErr, "read at": readAtErr, "write": writeErr, "write at": writeAtErr, "size": sizeErr,
 		"sync": f.Sync(), "truncate": f.Truncate(1), "allocate": f.Allocate(0, 1), "close": f.Close(),
 	} {
 		if err == nil {
-			t.Errorf("%s on a closed file succeeded, want an error", what)
+			t.Errorf("%s on a closed file succeeded, want an error", op)
 		}
 	}
 }

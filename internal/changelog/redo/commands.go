@@ -36,7 +36,7 @@ func AsCommands(commands *command.Table, page *changelog.Page) error {
 // EachCommand converts every op of r to the command that a client would send to make the same
 // change, and passes it to fn. A "time" op yields no command, but sets the Time of the commands
 // that follow it. The command is valid only for the duration of the callback.
-func EachCommand(commands *command.Table, r *changelog.Record, each func(*changelog.Command)) (err error) {
+func EachCommand(commands *command.Table, r *changelog.Record, fn func(*changelog.Command)) (err error) {
 	var e command.Effect
 	var c changelog.Command
 	now := r.Time
@@ -53,14 +53,16 @@ func EachCommand(commands *command.Table, r *changelog.Record, each func(*change
 			return fmt.Errorf("record %d: %w", r.Index, err)
 		}
 		c.Time = now
-		each(&c)
+		fn(&c)
 	}
 	return nil
 }
 
-func number[N int | int64](n N) []byte { return strconv.AppendInt(nil, int64(n), 10) }
+func intArg[N int | int64](n N) []byte { return strconv.AppendInt(nil, int64(n), 10) }
 
-func words(name string, args ...[]byte) [][]byte { return append([][]byte{[]byte(name)}, args...) }
+func commandArgs(name string, args ...[]byte) [][]byte {
+	return append([][]byte{[]byte(name)}, args...)
+}
 
 // commandOf returns the Redis command that has the same effect as e.
 func commandOf(commands *command.Table, e *command.Effect) (c changelog.Command, err error) {
@@ -70,28 +72,28 @@ func commandOf(commands *command.Table, e *command.Effect) (c changelog.Command,
 	case "call":
 		return callOf(commands, e.Args)
 	case "flush":
-		c = changelog.Command{Database: e.A, Args: words("FLUSHDB")}
+		c = changelog.Command{Database: e.A, Args: commandArgs("FLUSHDB")}
 		if e.A == database.All {
-			c.Args = words("FLUSHALL")
+			c.Args = commandArgs("FLUSHALL")
 		}
 	case "swap":
-		c = changelog.Command{Database: database.All, Args: words("SWAPDB", number(e.A), number(e.B))}
+		c = changelog.Command{Database: database.All, Args: commandArgs("SWAPDB", intArg(e.A), intArg(e.B))}
 	case "delete":
-		c.Args = words("DEL", key)
+		c.Args = commandArgs("DEL", key)
 	case "append":
-		c.Args = words("APPEND", key, e.Value)
+		c.Args = commandArgs("APPEND", key, e.Value)
 	case "expire":
-		c.Args = words("PEXPIREAT", key, number(e.At))
+		c.Args = commandArgs("PEXPIREAT", key, intArg(e.At))
 	case "persist":
-		c.Args = words("PERSIST", key)
+		c.Args = commandArgs("PERSIST", key)
 	case "put", "store":
-		c.Args = words("SET", key, e.Value)
+		c.Args = commandArgs("SET", key, e.Value)
 		if e.Kind != store.KindString {
 			var payload []byte
 			payload, err = Dump(commands, e)
-			c.Args = words("RESTORE", key, number(e.At), payload, []byte("ABSTTL"), []byte("REPLACE"))
+			c.Args = commandArgs("RESTORE", key, intArg(e.At), payload, []byte("ABSTTL"), []byte("REPLACE"))
 		} else if e.At != 0 {
-			c.Args = append(c.Args, []byte("PXAT"), number(e.At))
+			c.Args = append(c.Args, []byte("PXAT"), intArg(e.At))
 		}
 	}
 	return c, err
@@ -113,7 +115,7 @@ func callOf(commands *command.Table, args [][]byte) (c changelog.Command, err er
 	// The log stores MOVE in an internal form, with a source key and a destination key.
 	if spec.PermissionsOf == "move" {
 		to, key := database.Split(keys.At(1))
-		c.Args = words("MOVE", key, number(to))
+		c.Args = commandArgs("MOVE", key, intArg(to))
 		c.Keys = []int{1}
 		return c, nil
 	}

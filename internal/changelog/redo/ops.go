@@ -189,7 +189,7 @@ func (d *OpReader) readOp(source *io.SectionReader) error {
 // abridge consumes the op at the start of window and returns the encoding of a shorter op with the
 // same keys.
 func (d *OpReader) abridge(source *io.SectionReader, window []byte) ([]byte, error) {
-	const argsOfOneKey = 1024 // enough to show the start of a command
+	const maxSingleKeyArgs = 1024 // enough to show the start of a command
 	head, count, isCall := command.CutOpHead(window)
 	if head == nil {
 		return nil, changelog.ErrCorrupt
@@ -203,8 +203,8 @@ func (d *OpReader) abridge(source *io.SectionReader, window []byte) ([]byte, err
 		// Any argument may be a key, so keep enough of it to hold the longest key. If the command
 		// has only one key, later arguments can be emptied or dropped.
 		keep := wire.MaxKeyBytes + 1
-		isComplete := oneKey && len(fields) >= argsOfOneKey
-		if isComplete || (oneKey && keptBytes > windowBytes) {
+		haveEnough := oneKey && len(fields) >= maxSingleKeyArgs
+		if haveEnough || (oneKey && keptBytes > windowBytes) {
 			keep = 0
 		}
 		field, err := d.readField(source, keep)
@@ -215,7 +215,7 @@ func (d *OpReader) abridge(source *io.SectionReader, window []byte) ([]byte, err
 			spec := d.Commands.Lookup(field)
 			oneKey = spec != nil && spec.OneKey()
 		}
-		if !isComplete {
+		if !haveEnough {
 			fields = append(fields, field)
 			keptBytes += len(field)
 		}

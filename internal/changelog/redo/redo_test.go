@@ -86,8 +86,8 @@ func contents(x *commandtest.Executor, versions bool) map[string]string {
 	all := map[string]string{}
 	view := x.Data.NewView()
 	defer view.Close()
-	for some := view.Next(nil); len(some) > 0; some = view.Next(some[:0]) {
-		for _, e := range some {
+	for entries := view.Next(nil); len(entries) > 0; entries = view.Next(entries[:0]) {
+		for _, e := range entries {
 			if !command.Expired(e.ExpireAt, x.Now) {
 				all[string(e.Key)] = fmt.Sprint(e.Kind, e.ExpireAt)
 				if versions {

@@ -33,7 +33,7 @@ type Env struct {
 	// ReadPassword reads a password from the terminal without echoing it.
 	ReadPassword func(prompt string) (string, error)
 	// NewLineEditor returns a line editor for the shell.
-	NewLineEditor func(aids typingAids) lineEditor
+	NewLineEditor func(aids editorHooks) lineEditor
 	// Dial, if not nil, replaces net.Dialer.DialContext. It is used by tests.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// GuardMemory, if not nil, is called before a command loads a past state of the data. It
@@ -55,7 +55,7 @@ type session struct {
 	*Env
 	shell     bool // commands are read from standard input
 	prompting bool // a user is typing the commands interactively
-	conn      connection
+	conn      connectionSettings
 	replies   replyFormat
 	broken    bool           // the last error was a connection error
 	warned    bool           // a warning about the password file's permissions was printed
@@ -67,13 +67,13 @@ type session struct {
 	clientTimeout  time.Duration
 	clientDatabase int
 
-	base    context.Context    // not canceled by Ctrl-C
-	release context.CancelFunc // restores the default handling of Ctrl-C
+	base           context.Context    // not canceled by Ctrl-C
+	stopInterrupts context.CancelFunc // restores the default handling of Ctrl-C
 }
 
 // connectionSettings holds the settings for connecting to the server, most of which come from
 // flags.
-type connection struct {
+type connectionSettings struct {
 	address      string
 	user         string
 	passwordFile string
@@ -118,8 +118,8 @@ func Run(ctx context.Context, env *Env) int {
 	s := &session{Env: env}
 	defer s.close()
 	s.base = ctx
-	ctx, s.release = env.Interruptible(ctx)
-	defer s.release()
+	ctx, s.stopInterrupts = env.Interruptible(ctx)
+	defer s.stopInterrupts()
 	return s.run(ctx, env.Args)
 }
 
@@ -129,7 +129,7 @@ func (s *session) run(ctx context.Context, args []string) int {
 	root := newRoot(a)
 	// The completion commands capture the writer when they are created, so set it first.
 	root.SetOut(s.Out)
-	args, err := forCobra(completeRoot(root), args)
+	args, err := rewriteForCobra(addCobraDefaults(root), args)
 	if err != nil {
 		return a.report(err)
 	}
@@ -159,7 +159,7 @@ func (s *session) run(ctx context.Context, args []string) int {
 // commands.
 func (s *session) tree() *cobra.Command {
 	if s.commands == nil {
-		s.commands = completeRoot(newRoot(&app{session: &session{Env: s.Env, shell: true}}))
+		s.commands = addCobraDefaults(newRoot(&app{session: &session{Env: s.Env, shell: true}}))
 	}
 	return s.commands
 }
@@ -199,8 +199,8 @@ func (s *session) bindConnection(flags *pflag.FlagSet) {
 // shell.
 func (a *app) bindOutput(flags *pflag.FlagSet) {
 	// In the shell, the default is the timeout that the shell was started with.
-	usual := cmp.Or(a.conn.timeout, 5*time.Second)
-	flags.DurationVar(&a.timeout, "timeout", usual,
+	defaultTimeout := cmp.Or(a.conn.timeout, 5*time.Second)
+	flags.DurationVar(&a.timeout, "timeout", defaultTimeout,
 		"time limit for each request; applies to Redis commands only if set explicitly")
 	flags.BoolVar(&a.json, "json", false, "print results and errors as JSON, one object per line")
 	flags.BoolVar(&a.noColor, "no-color", a.Getenv("NO_COLOR") != "", "disable colored output (env NO_COLOR)")
@@ -264,14 +264,14 @@ func (s *session) options(timeout time.Duration) (client.Options, error) {
 }
 
 // exactArgs is like cobra.ExactArgs, but its error names the missing arguments.
-func exactly(names ...string) cobra.PositionalArgs { return between(len(names), names...) }
+func exactArgs(names ...string) cobra.PositionalArgs { return rangeArgs(len(names), names...) }
 
 // rangeArgs returns a validator that accepts from minArgs to len(names) positional arguments. The
 // names are used in error messages.
-func between(least int, names ...string) cobra.PositionalArgs {
+func rangeArgs(minArgs int, names ...string) cobra.PositionalArgs {
 	return func(_ *cobra.Command, args []string) error {
 		switch {
-		case len(args) < least:
+		case len(args) < minArgs:
 			return usagef("%s is missing", names[len(args)])
 		case len(args) > len(names):
 			return usagef("unexpected argument %q; quote arguments that contain spaces", args[len(names)])
@@ -282,7 +282,7 @@ func between(least int, names ...string) cobra.PositionalArgs {
 
 // exclusive makes cmd fail with a usage error if more than one of the named flags is set.
 func exclusive(cmd *cobra.Command, names ...string) {
-	earlier := cmd.PreRunE
+	previous := cmd.PreRunE
 	cmd.PreRunE = func(cmd *cobra.Command, args []string) error {
 		var set []string
 		for _, name := range names {
@@ -293,8 +293,8 @@ func exclusive(cmd *cobra.Command, names ...string) {
 		if len(set) > 1 {
 			return usagef("%s cannot be used together", strings.Join(set, " and "))
 		}
-		if earlier != nil {
-			return earlier(cmd, args)
+		if previous != nil {
+			return previous(cmd, args)
 		}
 		return nil
 	}

@@ -26,8 +26,8 @@ const archiveFlagHelp = "read the archive at `PLACE` instead of the nodes' disks
 
 // openArchive opens the archive at location. If there is none, the error matches
 // archive.ErrNoArchive.
-func (a *app) openArchive(ctx context.Context, place string) (*archive.Reader, error) {
-	dir, err := a.backupFolder(ctx, place)
+func (a *app) openArchive(ctx context.Context, location string) (*archive.Reader, error) {
+	dir, err := a.backupFolder(ctx, location)
 	if err != nil {
 		return nil, err
 	}
@@ -64,20 +64,20 @@ first, or the archive will fork again.`,
 			if err != nil {
 				return err
 			}
-			words := fmt.Sprintf("%s now follows timeline %s", args[0], args[1])
-			return a.printResult(words, map[string]any{"dir": args[0], "timeline": args[1]})
+			message := fmt.Sprintf("%s now follows timeline %s", args[0], args[1])
+			return a.printResult(message, map[string]any{"dir": args[0], "timeline": args[1]})
 		},
 	}
 }
 
 // openBackupOrArchive opens location as a backup or, if it contains none, as an archive. On
 // success, exactly one of the results is non-nil.
-func (a *app) openBackupOrArchive(ctx context.Context, place string) (*backup.Backup, *archive.Reader, error) {
-	b, err := a.openBackup(ctx, place)
+func (a *app) openBackupOrArchive(ctx context.Context, location string) (*backup.Backup, *archive.Reader, error) {
+	b, err := a.openBackup(ctx, location)
 	if !errors.Is(err, backup.ErrNoBackup) {
 		return b, nil, err
 	}
-	r, archiveErr := a.openArchive(ctx, place)
+	r, archiveErr := a.openArchive(ctx, location)
 	if errors.Is(archiveErr, archive.ErrNoArchive) {
 		return nil, nil, err
 	}
@@ -86,8 +86,8 @@ func (a *app) openBackupOrArchive(ctx context.Context, place string) (*backup.Ba
 
 // openPast opens the change log in the archive at location or, if location is empty, the change log
 // of the running cluster. A non-nil key indicates that the caller is interested only in that key.
-func (a *app) openPast(ctx context.Context, place string, key *undo.Key) (*undo.Past, *archive.Reader, error) {
-	if place == "" {
+func (a *app) openPast(ctx context.Context, location string, key *undo.Key) (*undo.Past, *archive.Reader, error) {
+	if location == "" {
 		db, err := a.db(ctx)
 		if err != nil {
 			return nil, nil, err
@@ -99,7 +99,7 @@ func (a *app) openPast(ctx context.Context, place string, key *undo.Key) (*undo.
 		past, err := open(ctx, db)
 		return past, nil, err
 	}
-	r, err := a.openArchive(ctx, place)
+	r, err := a.openArchive(ctx, location)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -112,7 +112,7 @@ func (a *app) plan(ctx context.Context, past *undo.Past, r *archive.Reader, targ
 	a.guardMemory(past)
 	plan, err := past.Plan(ctx, target)
 	if gap, ok := errors.AsType[*changelog.GapError](err); ok {
-		hint := status.ChangeLogReach(reachOf(past), a.Now())
+		hint := status.ChangeLogReach(restorableRange(past), a.Now())
 		if r != nil && len(r.Gaps()) > 0 {
 			hint = "list the gaps with history --archive, then use undo --archive to restore a time outside them"
 		}
@@ -147,19 +147,19 @@ func explainMemory(err error) error {
 // temporaryBackup writes the state that plan describes to a temporary backup. The caller must call
 // remove, even if an error is returned.
 func (a *app) temporaryBackup(
-	ctx context.Context, plan *undo.Plan, only undo.Selection,
+	ctx context.Context, plan *undo.Plan, selection undo.Selection,
 ) (b *backup.Backup, remove func(), err error) {
 	// Keep a single key in memory, since it has to fit there anyway and the file system may be
 	// read-only.
-	if only.Key != nil {
-		b, err = a.writePlan(ctx, plan, backup.Local(vfs.NewMem(), "/key"), only)
+	if selection.Key != nil {
+		b, err = a.writePlan(ctx, plan, backup.Local(vfs.NewMem(), "/key"), selection)
 		return b, func() {}, err
 	}
 	dir, err := os.MkdirTemp("", "vega-undo-")
 	if err != nil {
 		return nil, func() {}, fmt.Errorf("%w; set TMPDIR to a writable directory", err)
 	}
-	b, err = a.writePlan(ctx, plan, backup.Local(vfs.OS(), dir), only)
+	b, err = a.writePlan(ctx, plan, backup.Local(vfs.OS(), dir), selection)
 	return b, func() { _ = os.RemoveAll(dir) }, err
 }
 
@@ -175,7 +175,7 @@ func (a *app) latestBackup(ctx context.Context, r *archive.Reader) (b *backup.Ba
 
 // verifyArchive reads every object in the archive, checks that the latest state can be restored,
 // and prints a summary.
-func (a *app) verifyArchive(ctx context.Context, r *archive.Reader, place string) error {
+func (a *app) verifyArchive(ctx context.Context, r *archive.Reader, location string) error {
 	show, stop := a.backupProgress("verified")
 	problems, err := r.Verify(ctx, show)
 	stop()
@@ -183,7 +183,7 @@ func (a *app) verifyArchive(ctx context.Context, r *archive.Reader, place string
 		return err
 	}
 	if len(problems) > 0 {
-		return a.reportProblems(problems, place+": "+countOf(len(problems), "problem"),
+		return a.reportProblems(problems, location+": "+countOf(len(problems), "problem"),
 			"points in time that depend on these objects cannot be restored; all others are unaffected")
 	}
 	past := undo.FromArchive(r)
@@ -192,12 +192,12 @@ func (a *app) verifyArchive(ctx context.Context, r *archive.Reader, place string
 		return err
 	}
 	objects, bytes := r.Size()
-	words := fmt.Sprintf("%s of cluster %s has no gaps and no corruption: %s, %s, %s; it ends with %s",
-		place, r.ClusterID[:status.ShortID], countOf(len(r.Ends), "partition"), countOf(objects, "object"),
+	message := fmt.Sprintf("%s of cluster %s has no gaps and no corruption: %s, %s, %s; it ends with %s",
+		location, r.ClusterID[:status.ShortID], countOf(len(r.Ends), "partition"), countOf(objects, "object"),
 		byteSize(bytes), plan.Describe())
 	moment, _ := plan.Complete()
-	return a.printResult(words, map[string]any{
-		"dir": place, "cluster_id": r.ClusterID, "partitions": len(r.Ends), "objects": objects, "bytes": bytes,
-		"history": reachOf(past), "moment": moment, "last_write": plan.Time.UTC(), "whole": true,
+	return a.printResult(message, map[string]any{
+		"dir": location, "cluster_id": r.ClusterID, "partitions": len(r.Ends), "objects": objects, "bytes": bytes,
+		"history": restorableRange(past), "moment": moment, "last_write": plan.Time.UTC(), "whole": true,
 	})
 }

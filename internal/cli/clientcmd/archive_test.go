@@ -22,7 +22,7 @@ import (
 func TestArchive_SupportsHistoryUndoVerifyAndRestore(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		dataDir := t.TempDir()
-		place := filepath.Join(t.TempDir(), "archive")
+		archiveDir := filepath.Join(t.TempDir(), "archive")
 		w := serve(t, func(c *vegadb.Config) {
 			c.InMemory = false
 			c.DataDir = dataDir
@@ -30,39 +30,39 @@ func TestArchive_SupportsHistoryUndoVerifyAndRestore(t *testing.T) {
 			c.Partitions = 1
 		})
 		other := serve(t)
-		other.run(t, "history", "--archive", place).want(t, exitError, "", "~has no archive")
-		w.run(t, "cluster", "settings", "archive", place).want(t, exitOK, "~"+place, "")
+		other.run(t, "history", "--archive", archiveDir).want(t, exitError, "", "~has no archive")
+		w.run(t, "cluster", "settings", "archive", archiveDir).want(t, exitOK, "~"+archiveDir, "")
 		w.run(t, "mset", "a", "old", "b", "old")
 		w.run(t, "function", "load", "#!lua name=lib\nredis.register_function('f', function() return 7 end)")
 		w.run(t, "flushall")
 		w.run(t, "set", "a", "new")
 		restored := func() bool {
-			other.run(t, "restore", place, "--into-other-cluster", "--overwrite")
+			other.run(t, "restore", archiveDir, "--into-other-cluster", "--overwrite")
 			return other.run(t, "get", "a").out == "new\n" && other.run(t, "fcall", "f", "0").out == "7\n" &&
-				strings.Contains(other.run(t, "history", "--archive", place).out, "FLUSHALL  default") &&
-				strings.Contains(w.run(t, "cluster", "status").out, "archive "+place+" is at most")
+				strings.Contains(other.run(t, "history", "--archive", archiveDir).out, "FLUSHALL  default") &&
+				strings.Contains(w.run(t, "cluster", "status").out, "archive "+archiveDir+" is at most")
 		}
 		for deadline := time.Now().Add(3 * time.Minute); !restored(); time.Sleep(100 * time.Millisecond) {
 			if time.Now().After(deadline) {
 				t.Fatal("timed out waiting for the archive to contain the last write, the function and the flush")
 			}
 		}
-		other.run(t, "restore", place).want(t, exitCondition, "", "~--into-other-cluster")
-		other.run(t, "backup", "verify", place).want(t, exitOK, "~has no gaps and no corruption", "")
-		other.run(t, "backup", "verify", place).want(t, exitOK, "~the last moment that all partitions have", "")
-		other.run(t, "backup", "choose", place, "0000abcd").want(t, exitError, "", "~has no timeline 0000abcd")
+		other.run(t, "restore", archiveDir).want(t, exitCondition, "", "~--into-other-cluster")
+		other.run(t, "backup", "verify", archiveDir).want(t, exitOK, "~has no gaps and no corruption", "")
+		other.run(t, "backup", "verify", archiveDir).want(t, exitOK, "~the last moment that all partitions have", "")
+		other.run(t, "backup", "choose", archiveDir, "0000abcd").want(t, exitError, "", "~has no timeline 0000abcd")
 
-		undo := []string{"undo", "--archive", place, "--before", "last"}
+		undo := []string{"undo", "--archive", archiveDir, "--before", "last"}
 		other.run(t, undo...).want(t, exitCondition, "", "~from another cluster")
 		other.run(t, append(undo, "--into", filepath.Join(t.TempDir(), "b"))...).want(t, exitOK, "~2 entries", "")
 		w.run(t, append(undo, "--dry-run")...).want(t, exitOK, "~missing now: 1 key", "")
 
-		flushes, _ := filepath.Glob(filepath.Join(place, "p00000", "*", "*.events"))
+		flushes, _ := filepath.Glob(filepath.Join(archiveDir, "p00000", "*", "*.events"))
 		if err := os.Truncate(flushes[0], 10); err != nil {
 			t.Fatal(err)
 		}
-		other.run(t, "backup", "verify", place).want(t, exitCheck, "", "~"+flushes[0]+" is corrupt")
-		other.run(t, "restore", place, "--into-other-cluster", "--overwrite").
+		other.run(t, "backup", "verify", archiveDir).want(t, exitCheck, "", "~"+flushes[0]+" is corrupt")
+		other.run(t, "restore", archiveDir, "--into-other-cluster", "--overwrite").
 			want(t, exitCheck, "", "~"+flushes[0]+" is corrupt")
 	})
 }

@@ -73,7 +73,7 @@ the newest N. The systemd timer vega-backup.timer uses this mode.
 
 // checkLocalPaths returns a usage error unless every argument is a local path. It rejects URLs, "-"
 // and empty strings.
-func localPaths(paths ...string) error {
+func checkLocalPaths(paths ...string) error {
 	for _, path := range paths {
 		if path == "" { // probably an unset shell variable
 			return usagef("the path is empty")
@@ -94,14 +94,14 @@ type backupJob struct {
 }
 
 // backupFolder returns the backup.Folder for a local path or an s3:// URL.
-func (a *app) backupFolder(ctx context.Context, place string) (backup.Folder, error) {
-	if err := backup.CheckPlace(place); err != nil {
+func (a *app) backupFolder(ctx context.Context, location string) (backup.Folder, error) {
+	if err := backup.CheckPlace(location); err != nil {
 		return nil, usageError{err}
 	}
-	if !backup.IsObjectURL(place) {
-		return backup.Local(vfs.OS(), place), localPaths(place)
+	if !backup.IsObjectURL(location) {
+		return backup.Local(vfs.OS(), location), checkLocalPaths(location)
 	}
-	dir, err := s3.Open(ctx, place)
+	dir, err := s3.Open(ctx, location)
 	if errors.Is(err, s3.ErrInvalid) {
 		return nil, usageError{err}
 	}
@@ -112,7 +112,7 @@ func (a *app) backupFolder(ctx context.Context, place string) (backup.Folder, er
 // the metrics file whenever a backup was completed, even if a later step failed.
 func (a *app) backup(ctx context.Context, job backupJob) error {
 	if job.metrics != "" {
-		if err := localPaths(job.metrics); err != nil {
+		if err := checkLocalPaths(job.metrics); err != nil {
 			return err
 		}
 	}
@@ -151,10 +151,10 @@ func (a *app) backup(ctx context.Context, job backupJob) error {
 		return err
 	}
 	took := a.since(begin)
-	words := fmt.Sprintf("%s with %s (%s) backed up to %s in %s\nchange feed position: %s",
+	message := fmt.Sprintf("%s with %s (%s) backed up to %s in %s\nchange feed position: %s",
 		countOf(m.Partitions, "partition"), countOf(m.Entries, "entry"),
-		byteSize(m.Bytes), dir, span(took), m.Position)
-	return a.printResult(words, map[string]any{
+		byteSize(m.Bytes), dir, formatDuration(took), m.Position)
+	return a.printResult(message, map[string]any{
 		"dir":        dir.String(),
 		"cluster_id": m.ClusterID,
 		"position":   m.Position,
@@ -221,11 +221,11 @@ time that is archived for all partitions.
 			if err := a.verifyBackup(ctx, b, args[0]); err != nil {
 				return err
 			}
-			words := fmt.Sprintf("%s of cluster %s, taken %s, is complete and correct: %s, %s, %s",
+			message := fmt.Sprintf("%s of cluster %s, taken %s, is complete and correct: %s, %s, %s",
 				args[0], b.ClusterID[:status.ShortID],
 				b.Begun.Format(time.DateTime+" MST"), countOf(b.Partitions, "partition"),
 				countOf(b.Entries, "entry"), byteSize(b.Bytes))
-			return a.printResult(words, map[string]any{
+			return a.printResult(message, map[string]any{
 				"dir":        args[0],
 				"cluster_id": b.ClusterID,
 				"partitions": b.Partitions,
@@ -241,8 +241,8 @@ time that is archived for all partitions.
 
 // openBackup opens the backup at location. If the backup is incomplete or corrupt, the error
 // includes a hint for the user.
-func (a *app) openBackup(ctx context.Context, place string) (*backup.Backup, error) {
-	dir, err := a.backupFolder(ctx, place)
+func (a *app) openBackup(ctx context.Context, location string) (*backup.Backup, error) {
+	dir, err := a.backupFolder(ctx, location)
 	if err != nil {
 		return nil, err
 	}
@@ -274,10 +274,10 @@ func (a *app) verifyBackup(ctx context.Context, b *backup.Backup, dir string) er
 // reportProblems prints the first few problems and returns an error with the given summary and
 // hint.
 func (a *app) reportProblems(problems []error, text, hint string) error {
-	const most = 20
+	const maxShown = 20
 	for i, problem := range problems {
-		if i == most {
-			a.notef("… and %s more", status.Thousands(len(problems)-most))
+		if i == maxShown {
+			a.notef("… and %s more", status.Thousands(len(problems)-maxShown))
 			break
 		}
 		a.informf("%v", problem)

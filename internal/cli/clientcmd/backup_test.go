@@ -25,13 +25,13 @@ import (
 // arguments of want are the expected exit code, standard output and standard error. A leading "~"
 // means that the output must contain the text rather than equal it (see harness_test.go).
 
-func partitions(n int) func(*vegadb.Config) {
+func withPartitions(n int) func(*vegadb.Config) {
 	return func(c *vegadb.Config) { c.Partitions = n }
 }
 
 // loadTestData fills a node with data that is easy to copy incorrectly: empty values, binary keys
 // and values, and keys that are about to expire.
-func someData(t *testing.T, w world) {
+func loadTestData(t *testing.T, w testEnv) {
 	t.Helper()
 	var lines strings.Builder
 	for i := range 1000 {
@@ -47,9 +47,9 @@ func someData(t *testing.T, w world) {
 
 func TestBackup_RestoresIntoAnyNumberOfPartitions(t *testing.T) {
 	t.Parallel()
-	from := serve(t, partitions(7))
+	from := serve(t, withPartitions(7))
 	dir := filepath.Join(t.TempDir(), "sub", "backup")
-	someData(t, from)
+	loadTestData(t, from)
 	in := from
 	in.stdin = `{"key":"a list","value_type":"list","value":["first","second"]}` + "\n"
 	in.run(t, "load", "-", "--format", "jsonl").want(t, exitOK, "", "~loaded 1 record")
@@ -57,7 +57,7 @@ func TestBackup_RestoresIntoAnyNumberOfPartitions(t *testing.T) {
 	from.run(t, "backup", "verify", dir).want(t, exitOK, "~is complete and correct: 7 partitions, 1,00", "")
 	from.run(t, "--json", "backup", "verify", dir).want(t, exitOK, `~"whole":true`, "")
 	for _, n := range []int{1, 7, 32} {
-		to := serve(t, partitions(n))
+		to := serve(t, withPartitions(n))
 		// Wait for the short-lived key to expire, so that the restore has to skip it.
 		for deadline := time.Now().Add(time.Minute); ; {
 			r := from.run(t, "ttl", "dying")
@@ -85,11 +85,11 @@ func TestBackup_RestoresIntoAnyNumberOfPartitions(t *testing.T) {
 // Restoring a backup into a cluster with a different ID must be rejected unless
 // --into-other-cluster is given.
 func TestRestore_IntoAnotherClusterRequiresAFlag(t *testing.T) {
-	from := serve(t, partitions(3))
+	from := serve(t, withPartitions(3))
 	dir := filepath.Join(t.TempDir(), "b")
 	from.run(t, "set", "k", "old").want(t, exitOK, "OK\n", "")
 	from.run(t, "backup", dir).want(t, exitOK, "~", "")
-	to := serve(t, partitions(3))
+	to := serve(t, withPartitions(3))
 	r := to.run(t, "restore", dir)
 	_, verified, _ := strings.Cut(from.run(t, "backup", "verify", dir).out, " of cluster ")
 	id, _, _ := strings.Cut(verified, ",")
@@ -130,9 +130,9 @@ func TestRestore_KeepsTheOtherSearchIndexes(t *testing.T) {
 }
 
 func TestRestore_ReportsCorruptFilesAndWritesNothing(t *testing.T) {
-	from := serve(t, partitions(4))
+	from := serve(t, withPartitions(4))
 	dir := filepath.Join(t.TempDir(), "b")
-	someData(t, from)
+	loadTestData(t, from)
 	from.run(t, "backup", dir).want(t, exitOK, "~", "")
 	last := filepath.Join(dir, "partition-00003.snap")
 	gone := filepath.Join(dir, "partition-00002.snap")
@@ -147,7 +147,7 @@ func TestRestore_ReportsCorruptFilesAndWritesNothing(t *testing.T) {
 	if err := os.Remove(gone); err != nil {
 		t.Fatal(err)
 	}
-	to := serve(t, partitions(4))
+	to := serve(t, withPartitions(4))
 	for _, args := range [][]string{{"backup", "verify", dir}, {"restore", dir, "--into-other-cluster"}} {
 		r := to.run(t, args...)
 		r.want(t, exitCheck, "", "~"+last+" is corrupt")
@@ -159,17 +159,17 @@ func TestRestore_ReportsCorruptFilesAndWritesNothing(t *testing.T) {
 }
 
 func TestBackup_InterruptedBackupIsReportedAsIncomplete(t *testing.T) {
-	w := serve(t, partitions(2))
+	w := serve(t, withPartitions(2))
 	dir := filepath.Join(t.TempDir(), "b")
 	ctx, cancel := context.WithCancel(t.Context())
-	db := &app{session: &session{Env: w.build(nil, nil, nil)}, timeout: time.Minute}
+	db := &app{session: &session{Env: w.newEnv(nil, nil, nil)}, timeout: time.Minute}
 	db.session.conn.address = w.env["VEGA_ADDR"]
 	c, err := db.db(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if _, err := backup.Take(ctx, interrupted(c, cancel), backup.Local(vfs.OS(), dir),
+	if _, err := backup.Take(ctx, withInterrupt(c, cancel), backup.Local(vfs.OS(), dir),
 		backup.Options{Parallel: 1}); err == nil {
 		t.Fatal("backup.Take succeeded, want it to be interrupted")
 	}
@@ -183,7 +183,7 @@ func TestBackup_InterruptedBackupIsReportedAsIncomplete(t *testing.T) {
 }
 
 // withInterrupt wraps db so that it calls ctrlC when partition 1 is requested.
-func interrupted(db *client.Client, ctrlC func()) backup.Cluster {
+func withInterrupt(db *client.Client, ctrlC func()) backup.Cluster {
 	return struct {
 		*client.Client
 		rawclient.Handle
@@ -203,7 +203,7 @@ func (c interruptingAPI) Forward(ctx context.Context, partition int, req *wire.R
 }
 
 func TestBackup_ManifestIsMachineReadable(t *testing.T) {
-	w := serve(t, partitions(2))
+	w := serve(t, withPartitions(2))
 	dir := filepath.Join(t.TempDir(), "b")
 	w.run(t, "set", "k", "v").want(t, exitOK, "OK\n", "")
 	w.run(t, "--json", "backup", dir, "--parallel", "1").want(t, exitOK, `~"entries":1,"partitions":2`, "")
@@ -233,7 +233,7 @@ func TestRestore_IgnoresALowerValueLimitAndNamesARejectedEntry(t *testing.T) {
 }
 
 func TestBackup_KeepsASeriesWithMetrics(t *testing.T) {
-	from := serve(t, partitions(2))
+	from := serve(t, withPartitions(2))
 	dir := t.TempDir()
 	folder := filepath.Join(dir, "backups")
 	metrics := filepath.Join(dir, "textfile", "vegadb-backup.prom")
@@ -250,7 +250,7 @@ func TestBackup_KeepsASeriesWithMetrics(t *testing.T) {
 	}
 	// A failed backup must leave the metrics unchanged, so that monitoring sees the last success
 	// grow older.
-	world{flags: []string{"--addr", "127.0.0.1:1", "--timeout", "100ms"}}.run(t, "backup", folder, "--keep", "3", "--metrics-file", metrics).want(t, exitUnreachable, "", "~")
+	testEnv{flags: []string{"--addr", "127.0.0.1:1", "--timeout", "100ms"}}.run(t, "backup", folder, "--keep", "3", "--metrics-file", metrics).want(t, exitUnreachable, "", "~")
 	if after, err := os.ReadFile(metrics); err != nil || string(after) != string(text) {
 		t.Errorf("reading the metrics returned %v and %s, want them unchanged", err, after)
 	}
@@ -261,13 +261,13 @@ func TestBackup_KeepsASeriesWithMetrics(t *testing.T) {
 
 func TestRestore_ReportsEvictedEntries(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		from := serve(t, partitions(1))
+		from := serve(t, withPartitions(1))
 		dir := filepath.Join(t.TempDir(), "b")
 		for i := range 60 {
 			from.run(t, "setrange", strconv.Itoa(i), "100000", "x")
 		}
 		from.run(t, "backup", dir).want(t, exitOK, "~60 entries", "")
-		cache := serve(t, partitions(1), func(c *vegadb.Config) { c.MemoryLimit, c.Eviction = 4<<20, "allkeys-lru" })
+		cache := serve(t, withPartitions(1), func(c *vegadb.Config) { c.MemoryLimit, c.Eviction = 4<<20, "allkeys-lru" })
 		cache.run(t, "restore", dir, "--into-other-cluster", "--concurrency", "1").
 			want(t, exitOK, "", "~evicted at the memory limit")
 	})

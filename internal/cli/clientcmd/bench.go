@@ -162,7 +162,7 @@ func classify(err error) string {
 	if failed, ok := errors.AsType[*client.Error](err); ok {
 		return failed.Status.String()
 	}
-	return cmp.Or(resp.ErrorClass(err), deepest(err))
+	return cmp.Or(resp.ErrorClass(err), rootCause(err))
 }
 
 // bench runs the workload and prints the report. A run that fails or is interrupted partway still
@@ -178,7 +178,7 @@ func (a *app) bench(ctx context.Context, b *benchFlags) error {
 	a.informf(a.errStyle().dim("workload %s on %s, %s protocol, seed %d"),
 		b.config.Mix.Name, a.conn.address, b.protocol, b.config.Seed)
 	report, err := workload.Run(ctx, target, b.config)
-	line.wipe()
+	line.erase()
 	if report == nil {
 		return err
 	}
@@ -233,13 +233,13 @@ func (a *app) showTick(line *statusLine, t workload.Tick) {
 	if t.P50 > 0 {
 		text += fmt.Sprintf("   p50 %s   p99 %s", milliseconds(float64(t.P50)/1e3), milliseconds(float64(t.P99)/1e3))
 	}
-	if t.Of > 0 {
-		text += fmt.Sprintf("   %s %3.0f %%", bar(float64(t.Done)/float64(t.Of)), 100*float64(t.Done)/float64(t.Of))
+	if t.Total > 0 {
+		text += fmt.Sprintf("   %s %3.0f %%", bar(float64(t.Done)/float64(t.Total)), 100*float64(t.Done)/float64(t.Total))
 	}
 	if t.Errors > 0 {
 		text += a.errStyle().red(fmt.Sprintf("   %s errors", status.Thousands(t.Errors)))
 	}
-	if line.on || !t.Last {
+	if line.enabled || !t.Last {
 		a.showOrPrint(line, text)
 	}
 }

@@ -15,11 +15,11 @@ func reportText(r *workload.Report, s style) string {
 	out.WriteString(describeSettings(&r.Settings))
 	if r.Load != nil {
 		fmt.Fprintf(&out, "load    %s records in %s: %s per second%s\n",
-			status.Thousands(r.Load.Ops), inSeconds(r.Load.Seconds), perSecond(r.Load), errorsOf(r.Load, s))
+			status.Thousands(r.Load.Ops), inSeconds(r.Load.Seconds), perSecond(r.Load), errorSuffix(r.Load, s))
 	}
 	if r.Run != nil {
 		fmt.Fprintf(&out, "run     %s requests in %s: %s per second%s\n",
-			status.Thousands(r.Run.Ops), inSeconds(r.Run.Seconds), s.bold(perSecond(r.Run)), errorsOf(r.Run, s))
+			status.Thousands(r.Run.Ops), inSeconds(r.Run.Seconds), s.bold(perSecond(r.Run)), errorSuffix(r.Run, s))
 		if r.Run.Misses > 0 {
 			fmt.Fprintf(&out, "        %s reads found no record: were all %s records loaded?\n",
 				status.Thousands(r.Run.Misses), status.Thousands(r.Settings.Records))
@@ -79,7 +79,7 @@ func perSecond(p *workload.PhaseReport) string { return status.Thousands(int64(p
 func inSeconds(s float64) string { return fmt.Sprintf("%.2f s", s) }
 
 // errorSuffix returns a suffix that lists the errors of a phase by class, or "" if there were none.
-func errorsOf(p *workload.PhaseReport, s style) string {
+func errorSuffix(p *workload.PhaseReport, s style) string {
 	var parts []string
 	for _, class := range p.ErrorClasses() {
 		parts = append(parts, fmt.Sprintf("%s %s", status.Thousands(p.Errors[class]), class))

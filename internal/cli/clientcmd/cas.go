@@ -85,9 +85,9 @@ message includes the current version.`,
 		Example: `  vega-client vega version counter      # prints the version, for example 17
   vega-client cas counter 17 "new value"
   vega-client cas leader 0 me --ttl 10s`,
-		Args: between(2, "KEY", "VERSION", "VALUE"),
+		Args: rangeArgs(2, "KEY", "VERSION", "VALUE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			seen, err := strconv.ParseUint(args[1], 10, 64)
+			expected, err := strconv.ParseUint(args[1], 10, 64)
 			if err != nil {
 				return usagef("VERSION %q is not a number", args[1])
 			}
@@ -99,7 +99,7 @@ message includes the current version.`,
 			if err != nil {
 				return err
 			}
-			version, err := db.CompareAndPut(cmd.Context(), args[0], seen, value, p.options()...)
+			version, err := db.CompareAndPut(cmd.Context(), args[0], expected, value, p.options()...)
 			if err != nil {
 				return fmt.Errorf("%s: %w", resp.OneLine(args[0]), err)
 			}

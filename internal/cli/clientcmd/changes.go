@@ -41,9 +41,9 @@ retains these changes for 10 minutes after the last request.`,
   vega-client changes config --json --from 17`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("prefix") {
-				return exactly()(cmd, args)
+				return exactArgs()(cmd, args)
 			}
-			return between(0, "KEY")(cmd, args)
+			return rangeArgs(0, "KEY")(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()
@@ -60,8 +60,8 @@ retains these changes for 10 minutes after the last request.`,
 			// A watch cannot start at a past time or at a feed position, so filter the change feed
 			// instead.
 			if _, _, err := changelog.ParsePosition(from); err == nil || since != "" {
-				only := &undo.Filter{Key: undo.Key{Database: a.conn.database, Name: key}, IsPrefix: len(args) == 0}
-				return a.printFeed(ctx, from, since, only, limit)
+				filter := &undo.Filter{Key: undo.Key{Database: a.conn.database, Name: key}, IsPrefix: len(args) == 0}
+				return a.printFeed(ctx, from, since, filter, limit)
 			}
 			db, err := a.selectedDB(ctx)
 			if err != nil {
@@ -115,7 +115,7 @@ func printStream[T any](stream iter.Seq2[T, error], limit int, print func(item *
 var errCannotPrint = errors.New("cannot print the changes")
 
 // omissionReason returns the reason why a change's value was omitted, or "" if it was not.
-func whyLeftOut(c *client.Change) string {
+func omissionReason(c *client.Change) string {
 	switch {
 	case c.Typed:
 		return "not a byte string"
@@ -130,7 +130,7 @@ func changeJSON(c *client.Change, position string) map[string]any {
 	fields["type"] = c.Type.String()
 	fields["version"] = c.Version
 	fields["position"] = position
-	switch why := whyLeftOut(c); {
+	switch why := omissionReason(c); {
 	case why != "":
 		fields["value_left_out"] = why
 	case c.Value == nil:
@@ -149,7 +149,7 @@ func (a *app) printChange(c *client.Change, w *client.Watcher) error {
 		return a.printJSON(changeJSON(c, w.Position()))
 	}
 	value := c.Value
-	if why := whyLeftOut(c); why != "" {
+	if why := omissionReason(c); why != "" {
 		value = []byte("(" + why + ")")
 	}
 	if a.OutTerminal {

@@ -163,17 +163,17 @@ func (a *app) check(ctx context.Context, f *checkFlags, o checker.Options) error
 		}
 	}
 	line := a.statusLine()
-	note := func(text string) { a.showOrPrint(line, text) }
-	o.OnTick = func(t checker.Tick) { note(a.checkTick(t, f.duration)) }
+	show := func(text string) { a.showOrPrint(line, text) }
+	o.OnTick = func(t checker.Tick) { show(a.checkTick(t, f.duration)) }
 	o.OnPhase = func(p checker.Phase) {
 		if p != checker.Working {
-			note(string(p))
+			show(string(p))
 		}
 	}
 	a.informf(a.errStyle().dim("checking %s, %s reads, keys %s…, seed %d; press Ctrl-C to stop early"),
 		a.conn.address, f.consistency, f.prefix, f.seed)
 	r, err := checker.Run(ctx, db, o)
-	line.wipe()
+	line.erase()
 	if err != nil {
 		return err
 	}
@@ -237,11 +237,11 @@ func (f *checkFlags) decidingReport(r *checker.Result) *history.Report {
 }
 
 // checkTick formats the progress line for a check that is to run for the given duration.
-func (a *app) checkTick(t checker.Tick, of time.Duration) string {
+func (a *app) checkTick(t checker.Tick, total time.Duration) string {
 	text := fmt.Sprintf("%4.0f s  %s ok, %s failed, %s unknown",
 		t.Elapsed.Seconds(), status.Thousands(t.OK), status.Thousands(t.Failed), status.Thousands(t.Unknown))
-	if of > 0 {
-		text = bar(float64(t.Elapsed)/float64(of)) + "  " + text
+	if total > 0 {
+		text = bar(float64(t.Elapsed)/float64(total)) + "  " + text
 	}
 	if t.Silent > 0 {
 		text += a.errStyle().yellow(fmt.Sprintf("  no response for %.0f s", t.Silent.Seconds()))

@@ -89,11 +89,11 @@ func TestCheck_CatchesALostWrite(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	thief := make(chan error, 1)
-	go func() { thief <- deleteOne(ctx, c) }()
+	deleteErr := make(chan error, 1)
+	go func() { deleteErr <- deleteOne(ctx, c) }()
 	html := filepath.Join(t.TempDir(), "history.html")
 	r := w.run(t, "check", "--duration", "500ms", "--rate", "0", "--keys", "1", "--html", html)
-	if err := <-thief; err != nil {
+	if err := <-deleteErr; err != nil {
 		t.Fatal(err)
 	}
 	r.want(t, exitCheck, "~illegal: violated the guarantee that writes and reads are linearizable", "~checking")
@@ -125,7 +125,7 @@ func TestCheck_ReportsAVerdictAfterCtrlC(t *testing.T) {
 	w := serve(t)
 	ctx, interrupt := context.WithCancel(t.Context())
 	var out, errOut bytes.Buffer
-	env := w.build(&out, &errOut, []string{"--json", "check", "--duration", "0", "--consistency", "session"})
+	env := w.newEnv(&out, &errOut, []string{"--json", "check", "--duration", "0", "--consistency", "session"})
 	env.Interruptible = func(context.Context) (context.Context, context.CancelFunc) { return ctx, interrupt }
 	time.AfterFunc(300*time.Millisecond, interrupt)
 	code := Run(t.Context(), env)
@@ -148,7 +148,7 @@ func TestCheck_RejectsInvalidFlags(t *testing.T) {
 		{"--keys", "-1", "~from 1 to 10000"},
 		{"--rate", "-1", "~must not be negative"},
 	} {
-		world{}.run(t, "check", c.flag, c.value).want(t, exitUsage, "", c.text)
+		testEnv{}.run(t, "check", c.flag, c.value).want(t, exitUsage, "", c.text)
 	}
 }
 

@@ -32,7 +32,7 @@ func checkText(f *checkFlags, r *checker.Result, s style) string {
 			"may have gone undetected\n",
 			status.Thousands(r.Unread))))
 	}
-	fmt.Fprintf(&out, "%s: %s\n", verdictText(r.Promised.Verdict, s), promised(f, r.Promised.Verdict))
+	fmt.Fprintf(&out, "%s: %s\n", verdictText(r.Promised.Verdict, s), describeGuarantee(f, r.Promised.Verdict))
 	writeProblems(&out, &r.Promised)
 	if strict := r.AsLinearizable; strict != nil {
 		switch strict.Verdict {
@@ -80,7 +80,7 @@ func verdictText(v history.Verdict, s style) string {
 
 // describeGuarantee returns a sentence that states whether the guarantee of the chosen consistency
 // level held, according to verdict v.
-func promised(f *checkFlags, v history.Verdict) string {
+func describeGuarantee(f *checkFlags, v history.Verdict) string {
 	level := map[string]string{
 		"linearizable": "writes and reads are linearizable",
 		"lease":        "writes and lease reads are linearizable",

@@ -68,8 +68,8 @@ func (a *app) admin(ctx context.Context, request wire.AdminRequest, reply any) (
 	}
 	// The cluster rejects a forced removal until it is certain that the node is down, so keep
 	// retrying for as long as the node appears to be down.
-	giveUp := a.Now().Add(15 * time.Second)
-	for request.Force && errors.Is(err, client.ErrInvalidArgument) && a.Now().Before(giveUp) {
+	deadline := a.Now().Add(15 * time.Second)
+	for request.Force && errors.Is(err, client.ErrInvalidArgument) && a.Now().Before(deadline) {
 		if !a.seemsDown(ctx, request.Node) || !timeutil.Sleep(ctx, 200*time.Millisecond) {
 			break
 		}
@@ -93,7 +93,7 @@ func (a *app) clusterStatus(ctx context.Context) (*view, error) {
 
 // resolveNode returns the node that a NODE argument refers to. It fails if the argument is
 // ambiguous, which can happen when a dead node and its replacement share a name or an address.
-func resolve(v *view, arg string) (*wire.NodeStatus, error) {
+func resolveNode(v *view, arg string) (*wire.NodeStatus, error) {
 	var found *wire.NodeStatus
 	var all, candidates []string
 	for i := range v.Status.Nodes {
@@ -143,7 +143,7 @@ func (a *app) findNode(ctx context.Context, name string) (*view, *wire.NodeStatu
 	if err != nil {
 		return nil, nil, err
 	}
-	n, err := resolve(v, name)
+	n, err := resolveNode(v, name)
 	return v, n, err
 }
 
@@ -156,7 +156,7 @@ func (a *app) findPartition(ctx context.Context, args []string) (v *view, number
 	}
 	v, err = a.clusterStatus(ctx)
 	if err == nil && len(args) > 1 {
-		n, err = resolve(v, args[1])
+		n, err = resolveNode(v, args[1])
 	}
 	if err == nil && number >= len(v.Status.Partitions) {
 		err = usagef("PARTITION %d: the cluster has partitions 0 to %d", number, len(v.Status.Partitions)-1)
@@ -167,7 +167,7 @@ func (a *app) findPartition(ctx context.Context, args []string) (v *view, number
 // sendChange sends a request that modifies the cluster. It prints changedText if the request
 // changed anything, and unchangedText otherwise. If changedText ends with a colon, the server's
 // details are appended to it.
-func (a *app) change(ctx context.Context, request wire.AdminRequest, done, already string) error {
+func (a *app) sendChange(ctx context.Context, request wire.AdminRequest, changedText, unchangedText string) error {
 	var reply wire.AdminReply
 	text, err := a.admin(ctx, request, &reply)
 	if err != nil {
@@ -176,12 +176,12 @@ func (a *app) change(ctx context.Context, request wire.AdminRequest, done, alrea
 	if a.json {
 		return a.printf("%s\n", text)
 	}
-	words, more := strings.CutSuffix(done, ":")
+	message, wantDetails := strings.CutSuffix(changedText, ":")
 	switch {
 	case !reply.Changed:
-		words = already
-	case more && reply.Message != "":
-		words += ": " + reply.Message
+		message = unchangedText
+	case wantDetails && reply.Message != "":
+		message += ": " + reply.Message
 	}
-	return a.printResult(words, nil)
+	return a.printResult(message, nil)
 }

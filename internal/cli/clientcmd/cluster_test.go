@@ -109,7 +109,7 @@ func TestStatus_ReportsProblems(t *testing.T) {
 
 func TestStatus_CheckFailsIfUndoArchiveOrStandbyIsUnusable(t *testing.T) {
 	f, w := newFakeAdminServer(t)
-	for net, edit := range map[string]func(*wire.ClusterStatus){
+	for feature, edit := range map[string]func(*wire.ClusterStatus){
 		"undo":        func(st *wire.ClusterStatus) { st.ChangeLog = &wire.ChangeLogStatus{Problem: "why"} },
 		"the archive": func(st *wire.ClusterStatus) { st.Archive = &wire.ArchiveStatus{Problem: "why"} },
 		"the standby": func(st *wire.ClusterStatus) { st.Standby = &wire.StandbyStatus{Problem: "why"} },
@@ -117,7 +117,7 @@ func TestStatus_CheckFailsIfUndoArchiveOrStandbyIsUnusable(t *testing.T) {
 		st := threeNodes()
 		edit(&st)
 		f.change(func(f *fakeAdminServer) { f.status = st })
-		w.run(t, "cluster", "status", "--check").want(t, exitNotYet, "~! "+net+" cannot be used: why", "")
+		w.run(t, "cluster", "status", "--check").want(t, exitNotYet, "~! "+feature+" cannot be used: why", "")
 		w.run(t, "cluster", "status", "--wait").want(t, exitOK, "~is healthy", "")
 	}
 }
@@ -218,8 +218,8 @@ func TestCluster_NodeIsFoundByNameAddressOrID(t *testing.T) {
 	}
 	w.run(t, "cluster", "drain", "3f2a").want(t, exitNotFound, "", `~"3f2a" may be db1 (10.0.0.1:8342, `+
 		"active) or db2 (10.0.0.2:8342, active): specify one of these names")
-	for _, other := range []string{"db", "91b", "db2:7012", "db2/91bc", "/3f2a"} {
-		w.run(t, "cluster", "drain", other).want(t, exitNotFound, "", "~there is no node")
+	for _, unknown := range []string{"db", "91b", "db2:7012", "db2/91bc", "/3f2a"} {
+		w.run(t, "cluster", "drain", unknown).want(t, exitNotFound, "", "~there is no node")
 	}
 	w.run(t, "cluster", "drain", "10.0.0.9:8342").want(t, exitNotFound, "", "~there is no node \"10.0.0.9:8342\"; the nodes are db1, db2, db3")
 	w.run(t, "cluster", "remove", "db4", "--force").want(t, exitNotFound, "", "~nodes that have been fully removed are not listed")
@@ -244,11 +244,11 @@ func TestCluster_ChangesAreRequestedAndReported(t *testing.T) {
 	w.run(t, "cluster", "remove", "db3").want(t, exitOK, "~is being removed", "~to wait until it is no longer a member: vega-client cluster remove db3 --wait\n")
 	w.run(t, "cluster", "remove", "db3", "--force").want(t, exitOK, "db3 is no longer a member\n",
 		"~to wait until its replicas have been recreated: vega-client cluster status --wait\n")
-	asked := f.received()
-	if last := asked[len(asked)-1]; last.Op != wire.AdminRemove || !last.Force || last.Node != nodeC {
+	requests := f.received()
+	if last := requests[len(requests)-1]; last.Op != wire.AdminRemove || !last.Force || last.Node != nodeC {
 		t.Errorf("last request = %+v, want a forced removal of db3", last)
 	}
-	if transfer := asked[len(asked)-3]; transfer.Partition == nil || *transfer.Partition != 7 {
+	if transfer := requests[len(requests)-3]; transfer.Partition == nil || *transfer.Partition != 7 {
 		t.Errorf("transfer request = %+v, want partition 7", transfer)
 	}
 	f.change(func(f *fakeAdminServer) { f.status.Nodes[0].State = wire.NodeDown })
@@ -413,9 +413,9 @@ func TestCluster_AmbiguousNodeIsRejected(t *testing.T) {
 		f.status.Nodes[0].State = wire.NodeDown
 		f.status.Nodes[0].Name, f.status.Nodes[2].Name = "db3/3f2a", "db3/91bc"
 	})
-	for _, both := range []string{"db3", "db3:8342", "10.0.0.3:8342"} {
-		w.run(t, "cluster", "remove", both).want(t, exitNotFound, "",
-			`~"`+both+`" may be db3/3f2a (10.0.0.3:8342, down) or db3/91bc (10.0.0.3:8342, active): `+
+	for _, ambiguous := range []string{"db3", "db3:8342", "10.0.0.3:8342"} {
+		w.run(t, "cluster", "remove", ambiguous).want(t, exitNotFound, "",
+			`~"`+ambiguous+`" may be db3/3f2a (10.0.0.3:8342, down) or db3/91bc (10.0.0.3:8342, active): `+
 				"specify one of these names")
 	}
 	if n := len(f.received()); n != 0 {
@@ -496,7 +496,7 @@ func TestUsers_AreListedAndReplaced(t *testing.T) {
 }
 
 func TestCluster_ReportsUsageErrors(t *testing.T) {
-	w := world{env: map[string]string{"VEGA_ADDR": "127.0.0.1:1"}} // unreachable; no request should be sent
+	w := testEnv{env: map[string]string{"VEGA_ADDR": "127.0.0.1:1"}} // unreachable; no request should be sent
 	for _, c := range []struct {
 		message string
 		args    []string
@@ -549,7 +549,7 @@ func TestTables_FitTheirWidthWhereTheyCan(t *testing.T) {
 		partitions = append(partitions, &st.Partitions[i])
 	}
 	l := layout{width: 100}
-	out := v.nodesTable(l, world{}.build(nil, nil, nil).Now()) + v.partitionsTable(l, partitions) + v.movesTable(l)
+	out := v.nodesTable(l, testEnv{}.newEnv(nil, nil, nil).Now()) + v.partitionsTable(l, partitions) + v.movesTable(l)
 	for line := range strings.Lines(out) {
 		if n := utf8.RuneCountInString(strings.TrimSuffix(line, "\n")); n > 100 {
 			t.Errorf("line is %d characters wide, want at most 100: %s", n, line)

@@ -48,8 +48,8 @@ func (a *app) warn(v *view, request *wire.AdminRequest) {
 
 // startChange is like sendChange, but for work that the cluster performs in the background. It also
 // prints a hint that the given command waits until the condition described by until holds.
-func (a *app) begin(ctx context.Context, request wire.AdminRequest, done, already, until, command string) error {
-	err := a.change(ctx, request, done, already)
+func (a *app) startChange(ctx context.Context, request wire.AdminRequest, changedText, unchangedText, until, command string) error {
+	err := a.sendChange(ctx, request, changedText, unchangedText)
 	if err == nil {
 		a.informf("to see progress: vega-client cluster status; to wait until %s: vega-client cluster %s",
 			until, command)
@@ -68,18 +68,18 @@ func (a *app) changeAndWait(ctx context.Context, request wire.AdminRequest, name
 	remove := request.Op == wire.AdminRemove
 	begin := a.Now()
 	total := 0
-	began := false
-	undone := false
+	started := false
+	canceled := false
 	err := a.waitFor(ctx, within, func(v *view) (bool, string) {
 		n := v.Node(node)
 		switch {
 		case n == nil:
 			return true, ""
 		case !status.MayHold(n):
-			began = true
-		case began:
+			started = true
+		case started:
 			// The node may hold replicas again, so someone has run undrain.
-			undone = true
+			canceled = true
 			return true, ""
 		default:
 			// The node that returned this status has not seen the request yet.
@@ -89,7 +89,7 @@ func (a *app) changeAndWait(ctx context.Context, request wire.AdminRequest, name
 		return n.Replicas == 0 && n.Leads == 0 && !remove, drainText(v, n, total, a.since(begin))
 	})
 	switch {
-	case undone:
+	case canceled:
 		return notYet(name + " is no longer being drained: someone canceled the operation")
 	case err != nil:
 		if ctx.Err() != nil {
@@ -109,8 +109,8 @@ func (a *app) changeAndWait(ctx context.Context, request wire.AdminRequest, name
 	case remove:
 		format = "%s is no longer a member: %s moved in %s"
 	}
-	words := fmt.Sprintf(format, name, countOf(total, "replica"), span(took))
-	return a.printResult(words, map[string]any{
+	message := fmt.Sprintf(format, name, countOf(total, "replica"), formatDuration(took))
+	return a.printResult(message, map[string]any{
 		"node":           node,
 		"name":           name,
 		"replicas_moved": total,
@@ -151,7 +151,7 @@ func (a *app) clusterUndrainCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return a.change(cmd.Context(), wire.AdminRequest{Op: wire.AdminUndrain, Node: n.ID},
+			return a.sendChange(cmd.Context(), wire.AdminRequest{Op: wire.AdminUndrain, Node: n.ID},
 				n.Name+" may hold replicas again", n.Name+" was not being drained")
 		},
 	}
@@ -204,13 +204,13 @@ func (a *app) emptyNode(ctx context.Context, node string, request wire.AdminRequ
 	case wait.on:
 		return a.changeAndWait(ctx, request, name, wait.within)
 	case request.Op == wire.AdminDrain:
-		return a.begin(ctx, request, name+" is being drained:", name+" was already being drained",
+		return a.startChange(ctx, request, name+" is being drained:", name+" was already being drained",
 			"it is empty", "drain "+name+" --wait")
 	case request.Force:
-		return a.begin(ctx, request, name+" is no longer a member:", name+" was not a member",
+		return a.startChange(ctx, request, name+" is no longer a member:", name+" was not a member",
 			"its replicas have been recreated", "status --wait")
 	default:
-		return a.begin(ctx, request, name+" is being removed:", name+" was already being removed",
+		return a.startChange(ctx, request, name+" is being removed:", name+" was already being removed",
 			"it is no longer a member", "remove "+name+" --wait")
 	}
 }
@@ -228,7 +228,7 @@ cluster may later move the leadership again to balance the load.`,
 			if err != nil {
 				return err
 			}
-			return a.change(cmd.Context(), wire.AdminRequest{Op: wire.AdminTransfer, Node: n.ID, Partition: &p},
+			return a.sendChange(cmd.Context(), wire.AdminRequest{Op: wire.AdminTransfer, Node: n.ID, Partition: &p},
 				fmt.Sprintf("the leadership of partition %d is moving to %s", p, n.Name),
 				fmt.Sprintf("partition %d was already led by %s", p, n.Name))
 		},
@@ -254,9 +254,9 @@ A cluster that was created without --partitions splits its partitions automatica
 			if err != nil {
 				return err
 			}
-			words := fmt.Sprintf("partition %d is being split:", p)
-			err = a.change(ctx,
-				wire.AdminRequest{Op: wire.AdminSplit, Partition: &p, Force: force}, words, words)
+			message := fmt.Sprintf("partition %d is being split:", p)
+			err = a.sendChange(ctx,
+				wire.AdminRequest{Op: wire.AdminSplit, Partition: &p, Force: force}, message, message)
 			if err != nil || !wait.on {
 				return err
 			}
@@ -269,8 +269,8 @@ A cluster that was created without --partitions splits its partitions automatica
 			if err != nil {
 				return err
 			}
-			words = fmt.Sprintf("partition %d was split in %s", p, span(a.since(begin)))
-			return a.printResult(words, map[string]any{"partition": p})
+			message = fmt.Sprintf("partition %d was split in %s", p, formatDuration(a.since(begin)))
+			return a.printResult(message, map[string]any{"partition": p})
 		},
 	}
 	wait.bind(cmd, "wait until the new partition has a leader")
@@ -298,8 +298,8 @@ leave. This command triggers it immediately.`,
 			request := wire.AdminRequest{Op: wire.AdminRebalance}
 			a.warn(v, &request)
 			if !wait.on {
-				words := "the cluster is checking the placement and will start any necessary moves"
-				return a.begin(ctx, request, words, words,
+				message := "the cluster is checking the placement and will start any necessary moves"
+				return a.startChange(ctx, request, message, message,
 					"no more moves are necessary", "rebalance --wait")
 			}
 			if _, err := a.admin(ctx, request, new(wire.AdminReply)); err != nil {
@@ -344,12 +344,12 @@ func (a *app) waitForBalance(ctx context.Context, within time.Duration, before *
 	if err != nil {
 		return err
 	}
-	words := fmt.Sprintf("the cluster is balanced: %s moved in %s",
-		countOf(moved, "replica"), span(a.since(begin)))
+	message := fmt.Sprintf("the cluster is balanced: %s moved in %s",
+		countOf(moved, "replica"), formatDuration(a.since(begin)))
 	if moved == 0 {
-		words = "the cluster is balanced: no moves were necessary"
+		message = "the cluster is balanced: no moves were necessary"
 	}
-	return a.printResult(words, map[string]any{"replicas_moved": moved})
+	return a.printResult(message, map[string]any{"replicas_moved": moved})
 }
 
 // movedReplicas counts the replicas that are now on a node that did not hold their partition
@@ -374,7 +374,7 @@ func (a *app) clusterPauseCommand() *cobra.Command {
 when nodes come and go, so reads and writes keep working.`,
 		Example: `  vega-client cluster pause`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.change(cmd.Context(), wire.AdminRequest{Op: wire.AdminPause},
+			return a.sendChange(cmd.Context(), wire.AdminRequest{Op: wire.AdminPause},
 				"placement is paused", "placement was already paused")
 		},
 	}
@@ -386,7 +386,7 @@ func (a *app) clusterResumeCommand() *cobra.Command {
 		Short:   "Resume replica moves after a pause",
 		Example: `  vega-client cluster resume`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.change(cmd.Context(), wire.AdminRequest{Op: wire.AdminResume},
+			return a.sendChange(cmd.Context(), wire.AdminRequest{Op: wire.AdminResume},
 				"placement has resumed", "placement was not paused")
 		},
 	}
@@ -402,7 +402,7 @@ configuration file.`,
 		Example: `  vega-client cluster settings
   vega-client cluster settings replicas
   vega-client cluster settings replicas 5`,
-		Args: between(0, "KEY", "VALUE"),
+		Args: rangeArgs(0, "KEY", "VALUE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request := wire.AdminRequest{Op: wire.AdminSettings}
 			if len(args) == 2 {

@@ -33,7 +33,7 @@ has permission to run ACL SETUSER.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			request := wire.AdminRequest{Op: wire.AdminUsers}
 			if file != "" {
-				text, err := a.readDocument(file)
+				text, err := a.readUsersFile(file)
 				if err != nil {
 					return err
 				}
@@ -52,14 +52,14 @@ has permission to run ACL SETUSER.`,
 				return errors.New(wire.UnconfirmedUsersText + resp.OneLine(strings.Join(reply.Unconfirmed, ", ")))
 			}
 			if file != "" && !a.json {
-				words := countOf(len(reply.Users), "user") + where
+				message := countOf(len(reply.Users), "user") + where
 				if reply.Open {
-					words += "; clients can connect without a password"
+					message += "; clients can connect without a password"
 				}
 				if !reply.Changed {
-					words = "nothing changed: the cluster already has these users"
+					message = "nothing changed: the cluster already has these users"
 				}
-				return a.printResult(words, nil)
+				return a.printResult(message, nil)
 			}
 			return a.printUsers(&reply)
 		},
@@ -79,10 +79,10 @@ func (a *app) reportStopped(nodes []string) {
 }
 
 // maxUsersFileBytes is the maximum size of a users file.
-const maxDocument = 2 << 20
+const maxUsersFileBytes = 2 << 20
 
 // readUsersFile reads a users file, or standard input if name is "-".
-func (a *app) readDocument(name string) ([]byte, error) {
+func (a *app) readUsersFile(name string) ([]byte, error) {
 	if name == "-" && a.shell {
 		return nil, usagef("the shell cannot read users from standard input: use a file")
 	}
@@ -95,11 +95,11 @@ func (a *app) readDocument(name string) ([]byte, error) {
 		defer f.Close()
 		source = f
 	}
-	text, err := io.ReadAll(io.LimitReader(source, maxDocument+1))
+	text, err := io.ReadAll(io.LimitReader(source, maxUsersFileBytes+1))
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("read the users from %s: %w", name, err)
-	case len(text) > maxDocument:
+	case len(text) > maxUsersFileBytes:
 		return nil, fmt.Errorf("%s is too large for a users file", name)
 	case len(strings.TrimSpace(string(text))) == 0:
 		return nil, fmt.Errorf("%s is empty: it must contain at least one user", name)

@@ -143,7 +143,7 @@ func (a *app) replaceReplica(ctx context.Context, args []string, force bool, wai
 	subject := fmt.Sprintf("the replica of partition %d on %s", number, n.Name)
 	progress := subject + " is being replaced"
 	if !wait.on {
-		return a.change(ctx, request, progress, progress)
+		return a.sendChange(ctx, request, progress, progress)
 	}
 	if _, err := a.admin(ctx, request, new(wire.AdminReply)); err != nil {
 		return err

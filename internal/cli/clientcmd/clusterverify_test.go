@@ -17,7 +17,7 @@ func TestClusterVerify_SucceedsOnlyIfAllReplicasWereCompared(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c, w := serveCluster(t, 3)
-		someData(t, w)
+		loadTestData(t, w)
 		w.run(t, "cluster", "verify").want(t, exitOK, "all replicas are equal in 6 partitions\n", "")
 		if r := w.run(t, "--json", "cluster", "verify"); strings.Count(r.out, `"result":"equal"`) != 6 {
 			t.Errorf("cluster verify --json printed %q, want six equal partitions", r.out)

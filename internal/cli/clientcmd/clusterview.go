@@ -107,9 +107,9 @@ func (v *view) nodesTable(l layout, now time.Time) string {
 		n := &v.Status.Nodes[i]
 		zones = zones || n.Zone != ""
 		joined = joined || n.Joined > 0
-		keys := compact(n.Keys)
+		keys := compactCount(n.Keys)
 		memory := byteSize(n.Bytes)
-		lag := compact(int64(n.AppliedLag))
+		lag := compactCount(int64(n.AppliedLag))
 		if n.State == wire.NodeDown {
 			// These figures are reported by the node itself, so they are unknown while it is down.
 			keys = "–"
@@ -126,25 +126,25 @@ func (v *view) nodesTable(l layout, now time.Time) string {
 	if !l.verbose {
 		// Columns are removed from right to left, so that their indexes remain valid: ID (11),
 		// joined (9), lag, replicas and leads (8, 5, 4), and zone (2).
-		columns = omit(columns, rows, 11)
+		columns = omitColumn(columns, rows, 11)
 	}
 	if !joined {
-		columns = omit(columns, rows, 9)
+		columns = omitColumn(columns, rows, 9)
 	}
 	if v.Standalone() {
-		for _, aboutReplication := range []int{8, 5, 4} {
-			columns = omit(columns, rows, aboutReplication)
+		for _, replicationColumn := range []int{8, 5, 4} {
+			columns = omitColumn(columns, rows, replicationColumn)
 		}
 	}
 	if !zones {
-		columns = omit(columns, rows, 2)
+		columns = omitColumn(columns, rows, 2)
 	}
 	return l.table(columns, rows)
 }
 
 // omitColumn deletes the column at the given index from every row, and returns the remaining
 // columns.
-func omit(columns []column, rows [][]cell, at int) []column {
+func omitColumn(columns []column, rows [][]cell, at int) []column {
 	for i := range rows {
 		rows[i] = slices.Delete(rows[i], at, at+1)
 	}
@@ -174,11 +174,11 @@ func (v *view) nodeState(n *wire.NodeStatus, now time.Time) cell {
 		c.paint = style.red
 		c.text += since
 		if n.Draining {
-			c.text += ", " + emptying(n)
+			c.text += ", " + drainState(n)
 		}
 	case wire.NodeDraining:
 		c.paint = style.yellow
-		c.text = emptying(n) + since
+		c.text = drainState(n) + since
 	case wire.NodeJoining:
 		c.paint = style.yellow
 		c.text += since
@@ -190,7 +190,7 @@ func (v *view) nodeState(n *wire.NodeStatus, now time.Time) cell {
 
 // drainState returns the state to display for a node that is being emptied: "leaving" or
 // "draining".
-func emptying(n *wire.NodeStatus) string {
+func drainState(n *wire.NodeStatus) string {
 	if n.Leaving {
 		return "leaving"
 	}
@@ -213,13 +213,13 @@ func (v *view) partitionsTable(l layout, partitions []*wire.PartitionStatus) str
 	for _, p := range partitions {
 		row := plainCells(strconv.Itoa(p.Number), status.Slots(p),
 			v.nameOr(p.Leader, "–"), strconv.FormatUint(p.Term, 10),
-			compact(p.Keys), byteSize(p.Bytes), v.followers(p), "")
+			compactCount(p.Keys), byteSize(p.Bytes), v.followers(p), "")
 		text, state := v.PartitionState(p)
 		row[7] = cell{text, func(s style, text string) string { return s.verdict(state, text) }}
 		rows = append(rows, row)
 	}
 	if !l.verbose {
-		columns = omit(columns, rows, 3)
+		columns = omitColumn(columns, rows, 3)
 	}
 	return l.table(columns, rows)
 }
@@ -246,7 +246,7 @@ func (v *view) followers(p *wire.PartitionStatus) string {
 
 // movesTable formats a table of the replica moves in progress, truncated if there are many.
 func (v *view) movesTable(l layout) string {
-	const most = 20
+	const maxRows = 20
 	moves := v.Status.Moves
 	columns := []column{
 		{head: "partition"},
@@ -260,12 +260,12 @@ func (v *view) movesTable(l layout) string {
 		{head: "left"},
 	}
 	var rows [][]cell
-	for _, m := range moves[:min(len(moves), most)] {
+	for _, m := range moves[:min(len(moves), maxRows)] {
 		left := "–"
 		moved := "–"
 		switch {
 		case m.SecondsLeft > 0 && m.Percent < 100:
-			left = span(time.Duration(m.SecondsLeft) * time.Second)
+			left = formatDuration(time.Duration(m.SecondsLeft) * time.Second)
 		case m.SecondsLeft == 0:
 			left = "< 1s"
 		}
@@ -279,7 +279,7 @@ func (v *view) movesTable(l layout) string {
 		rows = append(rows, row)
 	}
 	text := l.table(columns, rows)
-	if more := len(moves) - most; more > 0 {
+	if more := len(moves) - maxRows; more > 0 {
 		text += fmt.Sprintf("  … and %s more\n", status.Thousands(more))
 	}
 	return text
@@ -312,7 +312,7 @@ func (v *view) transactionsText(l layout) string {
 }
 
 // compactCount formats a count, abbreviating it with M or G if it is large.
-func compact(n int64) string {
+func compactCount(n int64) string {
 	switch {
 	case n < 10_000_000:
 		return status.Thousands(n)
@@ -330,14 +330,14 @@ func shortBar(share float64) string {
 }
 
 // nameOr returns the name of the node with the given ID, or fallback if id is empty.
-func (v *view) nameOr(id, none string) string {
+func (v *view) nameOr(id, fallback string) string {
 	if id == "" {
-		return none
+		return fallback
 	}
 	return v.Name(id)
 }
 
 // since formats the time elapsed since ms, a Unix time in milliseconds, in whole seconds.
 func (v *view) since(ms int64, now time.Time) string {
-	return span(max(v.Now(now).Sub(time.UnixMilli(ms)).Truncate(time.Second), time.Second))
+	return formatDuration(max(v.Now(now).Sub(time.UnixMilli(ms)).Truncate(time.Second), time.Second))
 }

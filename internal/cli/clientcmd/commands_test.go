@@ -20,13 +20,13 @@ import (
 // output must contain the text rather than equal it (see harness_test.go).
 
 // serve starts a node and returns a testEnv that sends its commands to that node.
-func serve(t testing.TB, options ...func(*vegadb.Config)) world {
+func serve(t testing.TB, options ...func(*vegadb.Config)) testEnv {
 	node := vegadbtest.Start(t, options...)
-	return world{env: map[string]string{"VEGA_ADDR": node.Addr()}}
+	return testEnv{env: map[string]string{"VEGA_ADDR": node.Addr()}}
 }
 
 // serveTLS is like serve, but uses TLS.
-func serveTLS(t testing.TB) world {
+func serveTLS(t testing.TB) testEnv {
 	cert, key := selfSigned(t, t.TempDir())
 	w := serve(t, func(c *vegadb.Config) { c.TLSCert, c.TLSKey = cert, key })
 	w.flags = []string{"--tls-ca", cert}
@@ -34,17 +34,17 @@ func serveTLS(t testing.TB) world {
 }
 
 func TestCommands_PrintPlainTextToAPipe(t *testing.T) {
-	t.Run("plain", func(t *testing.T) { commandsToAPipe(t, serve(t)) })
-	t.Run("TLS", func(t *testing.T) { commandsToAPipe(t, serveTLS(t)) })
+	t.Run("plain", func(t *testing.T) { testPipeOutput(t, serve(t)) })
+	t.Run("TLS", func(t *testing.T) { testPipeOutput(t, serveTLS(t)) })
 }
 
-func commandsToAPipe(t *testing.T, w world) {
+func testPipeOutput(t *testing.T, w testEnv) {
 	w.run(t, "cas", "greeting", "0", "x").want(t, exitOK, "1\n", "")
 	w.run(t, "vega", "version", "greeting").want(t, exitOK, "1\n", "")
-	now := strings.TrimSpace(w.run(t, "CAS", "greeting", "1", "y", "--ttl", "3590s").out)
+	current := strings.TrimSpace(w.run(t, "CAS", "greeting", "1", "y", "--ttl", "3590s").out)
 	// The TTL is 3590 seconds so that it still starts with "35" if the test is slow.
 	w.run(t, "ttl", "greeting").want(t, exitOK, "~35", "")
-	w.run(t, "cas", "greeting", "1", "z").want(t, exitCondition, "", "~greeting: the entry is now at version "+now)
+	w.run(t, "cas", "greeting", "1", "z").want(t, exitCondition, "", "~greeting: the entry is now at version "+current)
 	w.run(t, "cas", "fresh", "7", "z").want(t, exitCondition, "", "~the key does not exist")
 	w.run(t, "version").want(t, exitOK, "~vega-client ", "")
 }
@@ -76,14 +76,14 @@ func TestCommands_ValuesComeFromStandardInputAndFiles(t *testing.T) {
 	w.run(t, "-x", "append", "a").want(t, exitOK, "22\n", "")
 	w.run(t, "-D", "", "get", "a").want(t, exitOK, w.stdin+w.stdin, "")
 	name := filepath.Join(t.TempDir(), "value")
-	write(t, name, "from a file", 0o600)
+	writeFile(t, name, "from a file", 0o600)
 	w.run(t, "cas", "b", "0", "--file", name).want(t, exitOK, "~\n", "")
 	w.run(t, "get", "b").want(t, exitOK, "from a file\n", "")
 	w.run(t, "cas", "b", "0", "--file", name+".nope").want(t, exitError, "", "~no such file")
 }
 
 func TestCommands_UsageErrorsSendNothingAndPointToHelp(t *testing.T) {
-	w := world{env: map[string]string{"VEGA_ADDR": "127.0.0.1:1"}} // unreachable; no request should be sent
+	w := testEnv{env: map[string]string{"VEGA_ADDR": "127.0.0.1:1"}} // unreachable; no request should be sent
 	for _, c := range []struct {
 		message string
 		args    []string
@@ -141,12 +141,12 @@ func TestCommands_UnreachableServerIsReportedWithAHint(t *testing.T) {
 	}
 	address := l.Addr().String()
 	_ = l.Close()
-	r := world{}.run(t, "--addr", address, "get", "k")
+	r := testEnv{}.run(t, "--addr", address, "get", "k")
 	r.want(t, exitUnreachable, "", "~cannot reach "+address+": connection refused")
 	r.want(t, exitUnreachable, "", "~vega-server")
 	const badName = "no..host:8342" // the resolver rejects it without a DNS query
-	world{}.run(t, "--addr", badName, "get", "k").want(t, exitUnreachable, "", "~cannot reach "+badName)
-	world{}.run(t, "--addr", address, "bench", "--protocol", "resp").want(t, exitUnreachable, "", "~connection refused")
+	testEnv{}.run(t, "--addr", badName, "get", "k").want(t, exitUnreachable, "", "~cannot reach "+badName)
+	testEnv{}.run(t, "--addr", address, "bench", "--protocol", "resp").want(t, exitUnreachable, "", "~connection refused")
 }
 
 func TestCommands_UnresponsiveAddressIsReportedOrSkipped(t *testing.T) {
@@ -157,11 +157,11 @@ func TestCommands_UnresponsiveAddressIsReportedOrSkipped(t *testing.T) {
 	}
 	defer silent.Close()
 	address := silent.Addr().String()
-	r := world{}.run(t, "--addr", address, "--timeout", "50ms", "get", "k")
+	r := testEnv{}.run(t, "--addr", address, "--timeout", "50ms", "get", "k")
 	r.want(t, exitUnreachable, "", "~cannot reach "+address)
 	r.want(t, exitUnreachable, "", "~--timeout")
 	both := address + "," + vegadbtest.Start(t).Addr()
-	world{}.run(t, "--addr", both, "get", "k").want(t, exitOK, "\n", "")
+	testEnv{}.run(t, "--addr", both, "get", "k").want(t, exitOK, "\n", "")
 }
 
 func TestScan_ToAPipeKeepsOneEntryPerLine(t *testing.T) {

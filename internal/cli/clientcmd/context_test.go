@@ -18,7 +18,7 @@ func TestContext_SuppliesConnectionSettings(t *testing.T) {
 	w := serve(t, func(c *vegadb.Config) { c.TLSCert, c.TLSKey = cert, key })
 	addr := w.env["VEGA_ADDR"]
 	settings := filepath.Join(dir, "client.toml")
-	write(t, settings, `context = "here"
+	writeFile(t, settings, `context = "here"
 [contexts.here]
 addr = "`+addr+`"
 tls-ca = "cert.pem"
@@ -44,7 +44,7 @@ adr = "x"
 	w.env["VEGA_TIMEOUT"] = "soon"
 	w.run(t, "get", "k").want(t, exitUsage, "", "~VEGA_TIMEOUT")
 
-	write(t, settings, "context = ", 0o600)
+	writeFile(t, settings, "context = ", 0o600)
 	w.run(t, "get", "k").want(t, exitUsage, "", "~client.toml")
 	w.env = map[string]string{"VEGA_ADDR": addr, "VEGA_TLS_CA": cert, "HOME": t.TempDir()}
 	w.run(t, "get", "k").want(t, exitOK, "v\n", "")

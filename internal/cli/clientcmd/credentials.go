@@ -50,7 +50,7 @@ func (s *session) readPasswordFile() (string, error) {
 }
 
 // tls returns the TLS configuration, or nil if neither a flag nor the URL enables TLS.
-func (c *connection) tls() (*tls.Config, error) {
+func (c *connectionSettings) tls() (*tls.Config, error) {
 	if !c.useTLS && c.caFile == "" && c.certFile == "" && c.serverName == "" {
 		return c.urlTLS, nil
 	}

@@ -42,9 +42,9 @@ With --from, it does not need a server.`,
   vega-client dictionary values.dict
   vega-client dictionary values.dict --from /backups/2030-01-31
   vega-client --json dictionary | jq .with_dictionary_bytes`,
-		Args: between(0, "FILE"),
+		Args: rangeArgs(0, "FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := localPaths(args...); err != nil {
+			if err := checkLocalPaths(args...); err != nil {
 				return err
 			}
 			if cmd.Flags().Changed("from") && from == "" {
@@ -104,7 +104,7 @@ func (a *app) trainDictionary(ctx context.Context, from string) (*dictionary.Rep
 		return nil, err
 	}
 	line.show("training the dictionary")
-	defer line.wipe()
+	defer line.erase()
 	return sample.Train(ctx)
 }
 
@@ -188,13 +188,13 @@ func (a *app) finishDictionary(r *dictionary.Report, file string, force bool) er
 				"To use it, restart each node with --compression-dictionary %[2]s", result.ID, file)
 		}
 	}
-	return errors.Join(err, a.printEither(estimateTable(a.layout(), r)+result.Advice+"\n", result))
+	return errors.Join(err, a.printTextOrJSON(estimateTable(a.layout(), r)+result.Advice+"\n", result))
 }
 
 // compressionAdvice recommends the next step. It recommends plain compression only if that saves
 // more than 5%.
 func compressionAdvice(r *dictionary.Report) string {
-	const fewValues = 100
+	const minTrainingValues = 100
 	switch {
 	case r.Keys == 0:
 		return "There is no data. Load some typical data first."
@@ -202,7 +202,7 @@ func compressionAdvice(r *dictionary.Report) string {
 		return "To save the dictionary, run this command again with a file name."
 	case r.Compressed < r.Plain-r.Plain/20:
 		return "Use --compression. A dictionary would not save more on this data."
-	case r.TrainingValues < fewValues:
+	case r.TrainingValues < minTrainingValues:
 		return "There are too few values between 96 bytes and 256 KiB to train a dictionary. Values of " +
 			"other sizes are not compressed."
 	}

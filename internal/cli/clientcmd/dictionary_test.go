@@ -44,7 +44,7 @@ func TestDictionary_IsTrainedOnAClusterOrItsBackup(t *testing.T) {
 
 		backup := filepath.Join(dir, "backup")
 		w.run(t, "backup", backup)
-		offline := world{flags: []string{"--json", "dictionary", "--from"}}
+		offline := testEnv{flags: []string{"--json", "dictionary", "--from"}}
 		offline.run(t, backup, file, "--force").want(t, exitOK, `~{"keys":501,`, "")
 		snap := filepath.Join(backup, "partition-00000.snap")
 		offline.run(t, snap).want(t, exitOK, `~"prefix":"order:"`, "")

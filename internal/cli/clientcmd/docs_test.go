@@ -23,15 +23,15 @@ var update = flag.Bool("update", false, "regenerate the golden files")
 const manual = "../../../docs/client.md"
 
 // topLevelCommands returns the top-level commands, excluding those that cobra adds.
-func commands() []*cobra.Command {
-	root := newRoot(&app{session: &session{Env: world{}.build(nil, nil, nil)}})
+func topLevelCommands() []*cobra.Command {
+	root := newRoot(&app{session: &session{Env: testEnv{}.newEnv(nil, nil, nil)}})
 	return root.Commands()
 }
 
 func TestHelp_MatchesTheGoldenFile(t *testing.T) {
 	var all strings.Builder
-	for _, args := range append([][]string{{}}, names()...) {
-		r := world{}.run(t, append(args, "--help")...)
+	for _, args := range append([][]string{{}}, allCommandPaths()...) {
+		r := testEnv{}.run(t, append(args, "--help")...)
 		r.want(t, exitOK, "~Usage:", "")
 		fmt.Fprintf(&all, "$ vega-client %s\n%s\n", strings.Join(append(args, "--help"), " "), r.out)
 	}
@@ -52,17 +52,17 @@ func TestHelp_MatchesTheGoldenFile(t *testing.T) {
 }
 
 // allCommandPaths returns the full name of every command and subcommand, split into words.
-func names() (args [][]string) {
-	for _, c := range commands() {
-		args = append(args, wordsOf(c)...)
+func allCommandPaths() (args [][]string) {
+	for _, c := range topLevelCommands() {
+		args = append(args, commandPaths(c)...)
 	}
 	return args
 }
 
-func wordsOf(c *cobra.Command) [][]string {
+func commandPaths(c *cobra.Command) [][]string {
 	all := [][]string{{c.Name()}}
 	for _, sub := range c.Commands() {
-		for _, words := range wordsOf(sub) {
+		for _, words := range commandPaths(sub) {
 			all = append(all, append([]string{c.Name()}, words...))
 		}
 	}
@@ -72,14 +72,14 @@ func wordsOf(c *cobra.Command) [][]string {
 // everyCommand returns all commands and subcommands, keyed by their full names.
 func everyCommand() map[string]*cobra.Command {
 	all := map[string]*cobra.Command{}
-	var add func(c *cobra.Command, before string)
-	add = func(c *cobra.Command, before string) {
-		all[before+c.Name()] = c
+	var add func(c *cobra.Command, prefix string)
+	add = func(c *cobra.Command, prefix string) {
+		all[prefix+c.Name()] = c
 		for _, sub := range c.Commands() {
-			add(sub, before+c.Name()+" ")
+			add(sub, prefix+c.Name()+" ")
 		}
 	}
-	for _, c := range commands() {
+	for _, c := range topLevelCommands() {
 		add(c, "")
 	}
 	return all
@@ -127,7 +127,7 @@ func TestManual_NamesOnlyFlagsThatExist(t *testing.T) {
 	}
 	// These redis-cli flags are accepted as aliases, so they do not appear in any flag set.
 	known := map[string]bool{"scan": true, "cacert": true, "cert": true, "key": true, "sni": true}
-	for _, name := range flagNames(commands()[0].Root()) {
+	for _, name := range flagNames(topLevelCommands()[0].Root()) {
 		known[strings.TrimPrefix(name, "--")] = true
 	}
 	for _, c := range everyCommand() {

@@ -37,7 +37,7 @@ may or may not be included. For a consistent snapshot, use vega-client backup.`,
   vega-client dump users.jsonl --prefix user:
   vega-client dump - | jq -r .key
   vega-client dump dump.rdb           # then start redis-server in this directory`,
-		Args: cobra.MatchAll(exactly("FILE"), func(cmd *cobra.Command, args []string) error {
+		Args: cobra.MatchAll(exactArgs("FILE"), func(cmd *cobra.Command, args []string) error {
 			if !strings.ContainsAny(args[0], `./\`) && args[0] != "-" && !cmd.Flags().Changed("format") {
 				return usagef("write ./%s for a file, or DUMP in uppercase for the Redis command", args[0])
 			}
@@ -48,7 +48,7 @@ may or may not be included. For a consistent snapshot, use vega-client backup.`,
 			if err != nil {
 				return err
 			}
-			if err := localPaths(args[0]); err != nil && args[0] != "-" {
+			if err := checkLocalPaths(args[0]); err != nil && args[0] != "-" {
 				return err
 			}
 			return a.dump(cmd.Context(), args[0], f, prefix, limit)
@@ -120,7 +120,7 @@ func (a *app) dump(ctx context.Context, name string, f loader.Format, prefix str
 		a.notef("some hashes or streams use newer features, so only Redis %s and later can load this file; "+
 			"for Valkey 9, use --format valkey", version)
 	}
-	return a.summary(map[string]any{"dumped": n, "file": name, "format": f}, n, a.since(begin),
+	return a.printSummary(map[string]any{"dumped": n, "file": name, "format": f}, n, a.since(begin),
 		fmt.Sprintf("dumped %s to %s", countOf(n, "entry"), name), "")
 }
 
@@ -152,7 +152,7 @@ func (a *app) dumpEntries(
 // printSummary prints the final summary of a dump or load of n records. With --json, it prints
 // fields along with the duration and rate. Otherwise, it prints the duration and rate between head
 // and tail on standard error.
-func (a *app) summary(fields map[string]any, n int64, took time.Duration, head, tail string) error {
+func (a *app) printSummary(fields map[string]any, n int64, took time.Duration, head, tail string) error {
 	perSecond := math.Round(float64(n) / max(took.Seconds(), 1e-3))
 	if a.json {
 		fields["seconds"] = math.Round(took.Seconds()*1000) / 1000
@@ -165,12 +165,12 @@ func (a *app) summary(fields map[string]any, n int64, took time.Duration, head, 
 		writeJSON(w, fields)
 		return nil
 	}
-	a.notef("%s in %s: %s per second%s", head, span(took), status.Thousands(int64(perSecond)), tail)
+	a.notef("%s in %s: %s per second%s", head, formatDuration(took), status.Thousands(int64(perSecond)), tail)
 	return nil
 }
 
 // countClause returns a clause such as "; 3 invalid" to append to a summary, or "" if n is 0.
-func mention(n int64, format string) string {
+func countClause(n int64, format string) string {
 	if n == 0 {
 		return ""
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 // editorHooks supplies the shell's line editor with history, completion and hints.
-type typingAids struct {
+type editorHooks struct {
 	history *lineHistory
 	// complete returns the candidates for the word that ends at the cursor, along with the text
 	// that precedes that word.
@@ -32,7 +32,7 @@ var errLineAborted = errors.New("line aborted")
 // newLineEditor returns an editor for the process's terminal. The terminal is in raw mode only
 // while the user is typing a line, so that Ctrl-C is delivered as a signal while a command is
 // running.
-func newLineEditor(aids typingAids) lineEditor {
+func newLineEditor(aids editorHooks) lineEditor {
 	input := bufio.NewReader(os.Stdin)
 	// Without a capable terminal, fall back to reading plain lines.
 	if os.Getenv("TERM") == "dumb" || !isTerminal(os.Stdout) {
@@ -103,21 +103,21 @@ func completeWord(b *readline.Buffer, complete func(string) (string, []string)) 
 // reader, which garbles long pasted text because it leaves raw mode between reads and splits
 // characters at the end of its buffer.
 type rawTerminal struct {
-	input  *bufio.Reader
-	before *term.State // state to restore; nil unless in raw mode
+	input *bufio.Reader
+	saved *term.State // state to restore; nil unless in raw mode
 }
 
-func (t *rawTerminal) IsOpen() bool { return t.before != nil }
+func (t *rawTerminal) IsOpen() bool { return t.saved != nil }
 
 func (t *rawTerminal) Open(func(width, height int)) (err error) {
-	t.before, err = term.MakeRaw(int(os.Stdin.Fd()))
+	t.saved, err = term.MakeRaw(int(os.Stdin.Fd()))
 	return err
 }
 
 func (t *rawTerminal) Close() error {
-	before := t.before
-	t.before = nil
-	return term.Restore(int(os.Stdin.Fd()), before)
+	saved := t.saved
+	t.saved = nil
+	return term.Restore(int(os.Stdin.Fd()), saved)
 }
 
 func (t *rawTerminal) Size() (width, height int, err error) {

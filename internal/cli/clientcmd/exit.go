@@ -159,9 +159,9 @@ func (a *app) explain(err error) explanation {
 	}
 	if e.Exit == exitUnreachable {
 		e.Status = "UNAVAILABLE"
-		e.Message = fmt.Sprintf("cannot reach %s: %s", a.conn.address, deepest(err))
+		e.Message = fmt.Sprintf("cannot reach %s: %s", a.conn.address, rootCause(err))
 	}
-	e.Hint = hint(err, e.Exit)
+	e.Hint = errorHint(err, e.Exit)
 	return e
 }
 
@@ -199,7 +199,7 @@ func plainMessage(err error) string {
 
 // rootCause returns the message of the innermost error, such as "connection refused", which is
 // usually the most helpful one.
-func deepest(err error) string {
+func rootCause(err error) string {
 	var failed *client.Error
 	var tlsErr *tls.CertificateVerificationError
 	switch {
@@ -219,7 +219,7 @@ func deepest(err error) string {
 }
 
 // errorHint returns advice on how to resolve err, or "" if the error message is sufficient.
-func hint(err error, code int) string {
+func errorHint(err error, code int) string {
 	switch {
 	case errors.As(err, new(x509.UnknownAuthorityError)):
 		return "use --tls-ca FILE with the CA that signed the server's certificate"

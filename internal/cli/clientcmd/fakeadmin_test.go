@@ -72,7 +72,7 @@ func threeNodes() wire.ClusterStatus {
 
 // newFakeAdminServer starts a fake server with the status from threeNodes, and returns it along
 // with a testEnv that connects to it.
-func newFakeAdminServer(t testing.TB) (*fakeAdminServer, world) {
+func newFakeAdminServer(t testing.TB) (*fakeAdminServer, testEnv) {
 	t.Helper()
 	l, err := bubble.Listen(t, "127.0.0.1:0")
 	if err != nil {
@@ -81,7 +81,7 @@ func newFakeAdminServer(t testing.TB) (*fakeAdminServer, world) {
 	f := &fakeAdminServer{t: t, listener: l, status: threeNodes(), conns: map[net.Conn]bool{}, settings: map[string]string{"replicas": "3"}}
 	f.wg.Go(f.accept)
 	t.Cleanup(f.stop)
-	return f, world{env: map[string]string{"VEGA_ADDR": l.Addr().String()}}
+	return f, testEnv{env: map[string]string{"VEGA_ADDR": l.Addr().String()}}
 }
 
 func (f *fakeAdminServer) stop() {

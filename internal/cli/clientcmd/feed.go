@@ -17,14 +17,14 @@ import (
 // printFeed prints the transactions in the cluster's change feed, the ordered stream of all
 // committed writes. If filter is not nil, it prints only the commands that match. It stops after
 // limit transactions, unless limit is 0.
-func (a *app) printFeed(ctx context.Context, from, since string, only *undo.Filter, limit int) error {
+func (a *app) printFeed(ctx context.Context, from, since string, filter *undo.Filter, limit int) error {
 	feed, err := a.openFeed(ctx, from, since)
 	if err != nil {
 		return err
 	}
 	transactions := feed.Transactions(ctx)
-	if only != nil {
-		transactions = filterFeed(transactions, only)
+	if filter != nil {
+		transactions = filterFeed(transactions, filter)
 	}
 	return printStream(transactions, limit, func(t *client.Transaction, n int) error {
 		if a.json {
@@ -36,11 +36,11 @@ func (a *app) printFeed(ctx context.Context, from, since string, only *undo.Filt
 
 // filterFeed removes the commands that the filter does not select, and skips transactions that have
 // none left.
-func filterFeed(all iter.Seq2[client.Transaction, error], only *undo.Filter) iter.Seq2[client.Transaction, error] {
-	isOther := func(c client.Command) bool { return !only.Selects(c.Database, c.Args) }
+func filterFeed(all iter.Seq2[client.Transaction, error], filter *undo.Filter) iter.Seq2[client.Transaction, error] {
+	excluded := func(c client.Command) bool { return !filter.Selects(c.Database, c.Args) }
 	return func(yield func(client.Transaction, error) bool) {
 		for t, err := range all {
-			t.Commands = slices.DeleteFunc(t.Commands, isOther)
+			t.Commands = slices.DeleteFunc(t.Commands, excluded)
 			if err == nil && len(t.Commands) == 0 {
 				continue
 			}
@@ -81,7 +81,7 @@ func (a *app) feedSince(ctx context.Context, since string) (*client.Feed, error)
 	// Start one millisecond earlier, so that writes made exactly at that time are included.
 	target := undo.At(at.Add(-time.Millisecond))
 	if !past.Allows(target) {
-		oldest := time.UnixMilli(max(past.Oldest, reachOf(past).SinceMs))
+		oldest := time.UnixMilli(max(past.Oldest, restorableRange(past).SinceMs))
 		a.warnf("the change log goes back only to %s; starting there", preciseTime(oldest))
 		target = undo.At(oldest)
 	}

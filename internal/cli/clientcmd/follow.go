@@ -23,7 +23,7 @@ import (
 
 // bindSourceFlags defines the TLS flags for the connection to the source, the server that data is
 // copied from.
-func (c *connection) bindSourceFlags(cmd *cobra.Command) {
+func (c *connectionSettings) bindSourceFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVar(&c.caFile, "source-ca", "", "verify the old server with the CA certificates in `FILE` (PEM)")
 	f.StringVar(&c.certFile, "source-cert", "", "client certificate `FILE` for the old server (PEM)")
@@ -32,7 +32,7 @@ func (c *connection) bindSourceFlags(cmd *cobra.Command) {
 
 // source parses the URL of the old server. The password may also be given in REDISCLI_AUTH, where
 // other users of the machine cannot see it.
-func (a *app) source(text string, flags *connection) (server redis.Server, err error) {
+func (a *app) source(text string, flags *connectionSettings) (server redis.Server, err error) {
 	if server, err = redis.ParseURL(text); err != nil {
 		return server, usageError{err}
 	}
@@ -54,9 +54,9 @@ func (a *app) redisNode() (s redis.Server, err error) {
 }
 
 func (a *app) followCommand() *cobra.Command {
-	var source connection
-	var replace, change, verify bool
-	var switching follow.SwitchOptions
+	var source connectionSettings
+	var replace, doSwitch, verify bool
+	var switchOpts follow.SwitchOptions
 	var sample int
 	cmd := &cobra.Command{
 		Use:   "follow URL",
@@ -89,11 +89,11 @@ use vega-client promote instead. With --json, the replication lag is printed eve
   vega-client --addr standby:8342 follow vega://first:8342`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()
-			if switching.Force && !change {
+			if switchOpts.Force && !doSwitch {
 				return usagef("--force needs --switch")
 			}
 			if strings.HasPrefix(args[0], "vega://") {
-				if verify || switching.Force {
+				if verify || switchOpts.Force {
 					return usagef("--verify and --force apply only to a Redis or Valkey source")
 				}
 				from, to, err := a.openBoth(ctx, args[0], &source)
@@ -101,8 +101,8 @@ use vega-client promote instead. With --json, the replication lag is printed eve
 					return err
 				}
 				defer from.Close()
-				if change {
-					return a.switchClusters(ctx, from, to, switching.Pause)
+				if doSwitch {
+					return a.switchClusters(ctx, from, to, switchOpts.Pause)
 				}
 				return a.followCluster(ctx, from, to, replace)
 			}
@@ -119,8 +119,8 @@ use vega-client promote instead. With --json, the replication lag is printed eve
 				return err
 			}
 			switch {
-			case change:
-				return a.switchOver(ctx, shards, target, switching)
+			case doSwitch:
+				return a.switchOver(ctx, shards, target, switchOpts)
 			case verify:
 				return a.compare(ctx, shards, target, sample)
 			}
@@ -130,11 +130,11 @@ use vega-client promote instead. With --json, the replication lag is printed eve
 	source.bindSourceFlags(cmd)
 	f := cmd.Flags()
 	f.BoolVar(&replace, "replace", false, "delete all data in VegaDB before the initial copy")
-	f.BoolVar(&change, "switch", false,
+	f.BoolVar(&doSwitch, "switch", false,
 		"switch over: wait until VegaDB has every write, make the old server reject writes, and stop following")
-	f.BoolVar(&switching.Force, "force", false,
+	f.BoolVar(&switchOpts.Force, "force", false,
 		"switch over even if data is missing or the old server cannot be made to reject writes")
-	f.DurationVar(&switching.Pause, "pause", 10*time.Second,
+	f.DurationVar(&switchOpts.Pause, "pause", 10*time.Second,
 		"maximum `TIME` for which --switch pauses writes on the old server")
 	f.BoolVar(&verify, "verify", false, "compare the keys on both sides instead of following")
 	f.IntVar(&sample, "sample", 10000, "compare up to `N` keys; 0 compares all keys and also finds keys "+
@@ -154,7 +154,7 @@ func (a *app) follow(ctx context.Context, source redis.Server, shards []follow.S
 	m := follow.Migration{Options: follow.Options{
 		Source: source, Target: target, Client: db, Replace: replace,
 		Load: loader.LoadOptions{Store: loader.StoreIn(db, false), Concurrency: 8},
-		Tell: line.notef,
+		Logf: line.notef,
 	}}
 	stop := line.update(func(time.Duration) string { return followText(m.Followers()) })
 	err = m.Run(ctx, shards)
@@ -255,9 +255,9 @@ func (a *app) compare(ctx context.Context, shards []follow.Shard, target redis.S
 	r, err := follow.Compare(ctx, shards, target, sample, func(n int64) {
 		line.show(status.Thousands(n) + " keys compared")
 	})
-	line.wipe()
-	const most = 20
-	for _, d := range r.Differences[:min(most, len(r.Differences))] {
+	line.erase()
+	const maxShown = 20
+	for _, d := range r.Differences[:min(maxShown, len(r.Differences))] {
 		a.printf("database %d, %q: %s\n", d.Database, d.Key, d.What)
 	}
 	a.printMissing(r.Missing)

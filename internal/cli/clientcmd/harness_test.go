@@ -26,21 +26,21 @@ type result struct {
 
 // testEnv describes the simulated environment in which a test runs vega-client. In the zero value,
 // all three streams are pipes.
-type world struct {
-	stdin    string
-	flags    []string // prepended to the arguments of every run
-	env      map[string]string
-	terminal bool // whether the three streams are terminals
-	editor   *fakeEditor
-	password string
-	free     func() int64 // reports free memory; nil means no limit
+type testEnv struct {
+	stdin      string
+	flags      []string // prepended to the arguments of every run
+	env        map[string]string
+	terminal   bool // whether the three streams are terminals
+	editor     *fakeEditor
+	password   string
+	freeMemory func() int64 // reports free memory; nil means no limit
 }
 
 // run executes vega-client with the given arguments and captures the result.
-func (w world) run(t testing.TB, args ...string) result {
+func (w testEnv) run(t testing.TB, args ...string) result {
 	t.Helper()
 	var out, errOut bytes.Buffer
-	env := w.build(&out, &errOut, slices.Concat(w.flags, args))
+	env := w.newEnv(&out, &errOut, slices.Concat(w.flags, args))
 	env.Dial = bubble.Dialer(t)
 	code := Run(t.Context(), env)
 	return result{code, out.String(), errOut.String()}
@@ -48,15 +48,15 @@ func (w world) run(t testing.TB, args ...string) result {
 
 // newEnv returns the Env for one run. The terminal is 100 characters wide, and the default seed is
 // 42 (commands discard the low 12 bits of Env.Seed).
-func (w world) build(out, errOut io.Writer, args []string) *Env {
+func (w testEnv) newEnv(out, errOut io.Writer, args []string) *Env {
 	return &Env{
 		Args: args, In: strings.NewReader(w.stdin), Out: out, Err: errOut,
 		InTerminal: w.terminal, OutTerminal: w.terminal, ErrTerminal: w.terminal,
 		Getenv: func(name string) string { return w.env[name] },
 		Width:  func() int { return 100 }, Now: time.Now, Seed: func() uint64 { return 42 << 12 },
 		ReadPassword:  func(string) (string, error) { return w.password, nil },
-		GuardMemory:   func() func() int64 { return w.free },
-		NewLineEditor: func(typingAids) lineEditor { return w.editor.ReadLine },
+		GuardMemory:   func() func() int64 { return w.freeMemory },
+		NewLineEditor: func(editorHooks) lineEditor { return w.editor.ReadLine },
 		Interruptible: func(ctx context.Context) (context.Context, context.CancelFunc) { return context.WithCancel(ctx) },
 	}
 }

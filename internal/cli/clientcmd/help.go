@@ -86,14 +86,14 @@ func (a *app) commandHelp(root *cobra.Command, words []string) error {
 		return usagef("COMMAND is empty")
 	}
 	spec, length := specOf(words)
-	own, rest, err := root.Find(words)
-	isOwn := err == nil && own != root && len(rest) == 0
-	if !isOwn && spec == nil {
+	builtin, rest, err := root.Find(words)
+	isBuiltin := err == nil && builtin != root && len(rest) == 0
+	if !isBuiltin && spec == nil {
 		return usagef("there is no command %q; %s", strings.Join(words, " "), a.similarCommands(words[0]))
 	}
 	var out strings.Builder
-	if isOwn {
-		if err := own.Help(); err != nil || spec == nil || length < len(words) {
+	if isBuiltin {
+		if err := builtin.Help(); err != nil || spec == nil || length < len(words) {
 			return err
 		}
 		out.WriteString("\nRedis:\n")
@@ -117,7 +117,7 @@ func (s *session) similarCommands(word string) string {
 	word = strings.ToLower(word)
 	// These are words that users are likely to try, mapped to the command that does the job. For
 	// other words, a throwaway cobra command suggests names by edit distance.
-	usual := map[string]string{
+	aliases := map[string]string{
 		"put": "set", "delete": "del", "rm": "del", "count": "dbsize", "snapshot": "bgsave", "stats": "info",
 		"status": "cluster status", "settings": "cluster settings",
 	}
@@ -132,7 +132,7 @@ func (s *session) similarCommands(word string) string {
 			similar = []string{swapped}
 		}
 	}
-	if name, ok := usual[word]; ok {
+	if name, ok := aliases[word]; ok {
 		similar = []string{name}
 	}
 	if len(similar) == 0 {

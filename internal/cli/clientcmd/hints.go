@@ -22,8 +22,8 @@ func (s *session) hint(line string) string {
 	var text string
 	if isRedisCommand(s.tree(), words) {
 		text = syntax.Print(argumentsAfter(words))
-	} else if own, rest, err := s.tree().Find(words); err == nil {
-		if names := strings.Fields(own.Use); len(rest)+1 < len(names) {
+	} else if builtin, rest, err := s.tree().Find(words); err == nil {
+		if names := strings.Fields(builtin.Use); len(rest)+1 < len(names) {
 			text = strings.Join(names[len(rest)+1:], " ")
 		}
 	}

@@ -50,7 +50,7 @@ key in an archive, you must use --at.`,
   vega-client history price --at 5m
   vega-client history
   vega-client history --archive s3://my-bucket/vegadb`,
-		Args: between(0, "KEY"),
+		Args: rangeArgs(0, "KEY"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
 				if slices.ContainsFunc([]string{"at", "since", "limit", "database"}, cmd.Flags().Changed) {
@@ -84,7 +84,7 @@ key in an archive, you must use --at.`,
 
 // restorableRange reports the earliest time to which the change log in past can restore the data,
 // and which partitions cannot be restored because they have no base snapshot.
-func reachOf(past *undo.Past) *wire.ChangeLogStatus {
+func restorableRange(past *undo.Past) *wire.ChangeLogStatus {
 	partitions := max(len(past.Ends), past.Roots)
 	for _, span := range past.Spans {
 		partitions = max(partitions, span.Partition+1)
@@ -95,8 +95,8 @@ func reachOf(past *undo.Past) *wire.ChangeLogStatus {
 
 // listHistory implements the history command without a key. It prints how far back the change log
 // goes, followed by its flushes and swaps.
-func (a *app) listHistory(ctx context.Context, place string) error {
-	past, archived, err := a.openPast(ctx, place, nil)
+func (a *app) listHistory(ctx context.Context, archiveLocation string) error {
+	past, archived, err := a.openPast(ctx, archiveLocation, nil)
 	if err != nil {
 		return err
 	}
@@ -104,8 +104,8 @@ func (a *app) listHistory(ctx context.Context, place string) error {
 	if err != nil {
 		return err
 	}
-	fields := map[string]any{"history": reachOf(past), "events": slices.Concat([]undo.Event{}, events)}
-	lines := []string{status.ChangeLogReach(reachOf(past), a.Now())}
+	fields := map[string]any{"history": restorableRange(past), "events": slices.Concat([]undo.Event{}, events)}
+	lines := []string{status.ChangeLogReach(restorableRange(past), a.Now())}
 	if archived != nil {
 		for _, gap := range archived.Gaps() {
 			lines = append(lines, gap.Error())
@@ -120,9 +120,9 @@ func (a *app) listHistory(ctx context.Context, place string) error {
 		rows = append(rows, plainCells(strconv.FormatUint(e.ID, 10), preciseTime(e.Time), e.Command, user, from))
 	}
 	if len(rows) == 0 {
-		return a.printEither(head+"  no flushes or swaps\n", fields)
+		return a.printTextOrJSON(head+"  no flushes or swaps\n", fields)
 	}
-	return a.printEither(head+a.layout().table([]column{
+	return a.printTextOrJSON(head+a.layout().table([]column{
 		{head: "id"}, leftAligned("time"), leftAligned("command"), leftAligned("user"),
 		flexible("client", 15),
 	}, rows), fields)

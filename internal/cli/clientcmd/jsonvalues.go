@@ -30,8 +30,8 @@ func indentJSON(v *resp.Value, scalars bool) {
 	}
 	text := bytes.Trim(v.Bulk, " \t\r\n")
 
-	wanted := scalars || bytes.IndexAny(text, "{[") == 0
-	if v.Kind != '$' || !wanted || !utf8.Valid(text) || isTooDeep(text) {
+	eligible := scalars || bytes.IndexAny(text, "{[") == 0
+	if v.Kind != '$' || !eligible || !utf8.Valid(text) || isTooDeep(text) {
 		return
 	}
 	var out bytes.Buffer

@@ -174,5 +174,5 @@ func (a *app) printOldValue(key undo.Key, at time.Time, v *undo.Value) error {
 	}
 	text := a.formatReply(v.Command, &v.Reply)
 	fields["value"] = json.RawMessage(text)
-	return a.printEither(string(text), fields)
+	return a.printTextOrJSON(string(text), fields)
 }

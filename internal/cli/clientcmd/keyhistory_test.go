@@ -28,27 +28,27 @@ import (
 // historyFixture is a server or cluster that records a change log and runs on a simulated clock.
 // The tests in this file use it to write keys and then inspect or revert those writes with the
 // history, changes and undo commands.
-type recording struct {
+type historyFixture struct {
 	*testing.T
-	world
+	testEnv
 	cluster *vegadb.DevCluster
 }
 
 // withHistory runs test against a new cluster that retains five minutes of history.
-func withRecording(t *testing.T, nodes, partitions int, test func(r recording)) {
+func withHistory(t *testing.T, nodes, partitions int, test func(r historyFixture)) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, nodes, inprocess.StandaloneIfAlone(nodes), func(c *vegadb.Config) {
 			c.Partitions = partitions
 			c.History = 5 * time.Minute
 			c.MaxValueBytes = 4 << 20
 		})
-		test(recording{t, world{flags: []string{"--addr", cluster.Addrs()[0]}}, cluster})
+		test(historyFixture{t, testEnv{flags: []string{"--addr", cluster.Addrs()[0]}}, cluster})
 	})
 }
 
 // do runs the given lines as a script and returns the output. It fails the test if the script
 // fails.
-func (r recording) do(lines ...string) string {
+func (r historyFixture) do(lines ...string) string {
 	r.Helper()
 	r.stdin = strings.Join(lines, "\n") + "\n"
 	got := r.run(r.T)
@@ -60,7 +60,7 @@ func (r recording) do(lines ...string) string {
 
 // want runs one line and checks its output. If want starts with "~", the output only has to contain
 // the rest of it.
-func (r recording) want(line, want string) {
+func (r historyFixture) want(line, want string) {
 	r.Helper()
 	if got := r.do(line); !matches(got, want) {
 		r.Errorf("%s printed %q, want %q", line, got, want)
@@ -69,7 +69,7 @@ func (r recording) want(line, want string) {
 
 // tick advances the clock and returns a time that is later than all previous writes and earlier
 // than all future ones.
-func (r recording) moment() string {
+func (r historyFixture) tick() string {
 	time.Sleep(2 * time.Second)
 	return preciseTime(time.Now().Add(-time.Second))
 }
@@ -81,7 +81,7 @@ type printedHistory struct {
 
 // wantChanges runs the history command with args and checks that it lists the commands in want,
 // which are separated by semicolons.
-func (r recording) wantChanges(args, want string) (h printedHistory) {
+func (r historyFixture) wantChanges(args, want string) (h printedHistory) {
 	r.Helper()
 	if err := json.Unmarshal([]byte(r.do("history --json "+args)), &h); err != nil {
 		r.Fatal(err)
@@ -98,7 +98,7 @@ func (r recording) wantChanges(args, want string) (h printedHistory) {
 
 // snapshot makes every node write a snapshot, which can serve as the base for replaying later
 // changes.
-func (r recording) snapshot() {
+func (r historyFixture) snapshot() {
 	for _, node := range r.cluster.Nodes() {
 		if err := node.Snapshot(r.Context()); err != nil {
 			r.Fatal(err)
@@ -107,7 +107,7 @@ func (r recording) snapshot() {
 }
 
 func TestHistory_ListsExactlyTheChangesOfAKey(t *testing.T) {
-	withRecording(t, 1, 4, func(r recording) {
+	withHistory(t, 1, 4, func(r historyFixture) {
 		r.do("mset a 1 a* 2 ab 3", `set "" empty`, `set "\x00db3a" binary`, "incr a", "copy a {a}2", "move a 3",
 			"copy {a}2 a db 4", "rename {a}2 a", "swapdb 3 5", "select 5", "flushdb", "select 0",
 			`eval "redis.call('FLUSHDB')" 0`, "flushall")
@@ -123,7 +123,7 @@ func TestHistory_ListsExactlyTheChangesOfAKey(t *testing.T) {
 		r.want("history a", "~FLUSHDB 0 (script or transaction) by default")
 		r.want("history a", "~FLUSHALL by default")
 
-		since := r.moment()
+		since := r.tick()
 		r.do("set a new")
 		r.wantChanges("a --since "+since, "SET a new")
 		r.want("changes --limit 1 --since "+since, "~\t0\tSET\ta\tnew\n")
@@ -143,7 +143,7 @@ func TestHistory_PrintsAnOldValueOfEveryType(t *testing.T) {
 		"ReJSON-RL": {"json.set k $ [1,2]", "json.get k"},
 		"MBbloom--": {"bf.add k a", "bf.info k"},
 	}
-	withRecording(t, 1, 2, func(r recording) {
+	withHistory(t, 1, 2, func(r historyFixture) {
 		for _, kind := range types.Table().Types() {
 			c, ok := cases[kind.Name]
 			if !ok {
@@ -151,14 +151,14 @@ func TestHistory_PrintsAnOldValueOfEveryType(t *testing.T) {
 			}
 			r.do(c.write)
 			want := r.do(c.read)
-			at := r.moment()
+			at := r.tick()
 			if strings.Contains(c.write, " ex ") {
 				time.Sleep(2 * time.Second)
 			} else {
 				r.do("del k")
 			}
 			r.want("history k --at "+at, want)
-			r.want("history k --json --at "+r.moment(), `~"type":"none","value":null`)
+			r.want("history k --json --at "+r.tick(), `~"type":"none","value":null`)
 		}
 	})
 }
@@ -166,17 +166,17 @@ func TestHistory_PrintsAnOldValueOfEveryType(t *testing.T) {
 // A key's history, and its value at each listed time, must remain available after its partition has
 // been split twice and a node has stopped.
 func TestHistory_FollowsAKeyThroughSplitsAndAFailover(t *testing.T) {
-	withRecording(t, 3, 1, func(r recording) {
+	withHistory(t, 3, 1, func(r historyFixture) {
 		for i := range 2 { // both splits move key a, but not key b
 			r.do(fmt.Sprintf("mset a %d b %[1]d", i))
-			r.moment()
+			r.tick()
 			suite.Eventually(r.T, "the split is accepted", func() bool {
 				return r.run(r.T, "cluster", "split", fmt.Sprint(i), "--force").code == exitOK
 			})
-			r.moment()
+			r.tick()
 		}
 		r.do("mset a 2 b 2")
-		r.moment()
+		r.tick()
 		r.do("flushall")
 		check := func(key string) {
 			h := r.wantChanges(key, fmt.Sprintf("SET %s 0; SET %[1]s 1; SET %[1]s 2; FLUSHALL", key))
@@ -197,14 +197,14 @@ func TestHistory_FollowsAKeyThroughSplitsAndAFailover(t *testing.T) {
 // Deleting the open change log files creates a gap. The history command must report the gap and
 // reject a time within it, and must hide changes that are older than the history setting.
 func TestHistory_ReportsGapsAndHidesExpiredChanges(t *testing.T) {
-	withRecording(t, 1, 1, func(r recording) {
+	withHistory(t, 1, 1, func(r historyFixture) {
 		r.do("set k first")
-		first := r.moment()
+		first := r.tick()
 		r.snapshot()
 		r.do("set k lost")
-		lost := r.moment()
+		lost := r.tick()
 		r.do("set k also-lost")
-		r.moment()
+		r.tick()
 		files, _ := filepath.Glob(filepath.Join(r.cluster.Nodes()[0].Settings().DataDir, "history", "*.open"))
 		for _, path := range files {
 			if err := os.Remove(path); err != nil {
@@ -227,9 +227,9 @@ func TestHistory_ReportsGapsAndHidesExpiredChanges(t *testing.T) {
 }
 
 func TestHistory_PrintsTheGroupsOfAnOldStream(t *testing.T) {
-	withRecording(t, 1, 1, func(r recording) {
+	withHistory(t, 1, 1, func(r historyFixture) {
 		r.do("xadd k 1-1 f v", "xgroup create k workers 0", "xreadgroup group workers ann streams k >")
-		at := r.moment()
+		at := r.tick()
 		r.do("del k")
 		r.want("history k --json --at "+at, `~"groups":[{"name":"workers","last-delivered-id":"1-1"`)
 		r.want("history k --json --at "+at, `~"pending":[["1-1","ann"`)
@@ -240,13 +240,13 @@ func TestHistory_PrintsTheGroupsOfAnOldStream(t *testing.T) {
 // After partition 0 has lost its quorum, the history of a key in another partition must still be
 // readable.
 func TestHistory_NeedsOnlyThePartitionOfTheKey(t *testing.T) {
-	withRecording(t, 5, 8, func(r recording) {
+	withHistory(t, 5, 8, func(r historyFixture) {
 		keys := strings.Split("abcdefghijklmnop", "")
 		time.Sleep(time.Minute) // let the replicas spread over all nodes
 		for _, key := range keys {
 			r.do("set " + key + " v")
 		}
-		at := r.moment()
+		at := r.tick()
 		db := inprocess.Open(r.T, client.Options{Addresses: r.cluster.Addrs()})
 		topology, err := db.Topology(r.Context())
 		if err != nil {
@@ -275,10 +275,10 @@ func TestHistory_NeedsOnlyThePartitionOfTheKey(t *testing.T) {
 }
 
 func TestHistory_SkimsLargeRecordsInBoundedMemory(t *testing.T) {
-	withRecording(t, 1, 1, func(r recording) {
+	withHistory(t, 1, 1, func(r historyFixture) {
 		const write = `eval "redis.call('SET', 'large', string.rep('xyz', 1e6)) redis.call('SET', ARGV[1], 2)" 0 `
 		r.do("set k 1", write+"other", write+"k", "set k 3")
-		at := r.moment()
+		at := r.tick()
 		r.do("flushall")
 		r.wantChanges("k", "SET k 1; SET k 2; SET k 3; FLUSHALL")
 		r.want("changes k --limit 2 --since 1m", "1\t0\tSET\tk\t1\n2\t0\tSET\tk\t2\n")
@@ -291,7 +291,7 @@ func TestHistory_SkimsLargeRecordsInBoundedMemory(t *testing.T) {
 }
 
 func TestChanges_SinceStartsAtTheOldestChange(t *testing.T) {
-	withRecording(t, 1, 2, func(r recording) {
+	withHistory(t, 1, 2, func(r historyFixture) {
 		r.do("set k too-old")
 		time.Sleep(4 * time.Minute)
 		r.do("set k kept")
@@ -306,13 +306,13 @@ func TestChanges_SinceStartsAtTheOldestChange(t *testing.T) {
 // With --since, the client converts records to commands, whereas with --from the node does. Both
 // must produce the same output for large records.
 func TestChanges_NodeConvertsLargeRecordsLikeTheClient(t *testing.T) {
-	withRecording(t, 1, 2, func(r recording) {
+	withHistory(t, 1, 2, func(r historyFixture) {
 		r.do("set b first")
 		var first feedLine
 		if err := json.Unmarshal([]byte(r.do("changes --json --limit 1 --since 1m")), &first); err != nil {
 			r.Fatal(err)
 		}
-		since := r.moment()
+		since := r.tick()
 		r.do(
 			`eval "for i=1,3000 do redis.call('SET', '{a}k', string.rep(i, 200), 'EX', 99) end" 0`,
 			`eval "for i=1,6000 do redis.call('SADD', 'a', string.rep(i, 250)) end" 0`,
@@ -329,9 +329,9 @@ func TestChanges_NodeConvertsLargeRecordsLikeTheClient(t *testing.T) {
 }
 
 func TestChanges_SinceFiltersByKeyOrPrefix(t *testing.T) {
-	withRecording(t, 1, 1, func(r recording) {
+	withHistory(t, 1, 1, func(r historyFixture) {
 		r.do("set a old")
-		since := " --since " + r.moment()
+		since := " --since " + r.tick()
 		r.do("set b 1", "mset ab 2 c 3", "set a 4", "swapdb 1 2", "copy b a db 3", "move ab 3", "swapdb 3 4", "flushall")
 		r.want("changes a --limit 1"+since, "1\t0\tSET\ta\t4\n")
 		r.want("changes --prefix a --limit 2"+since, "1\t0\tSET\tab\t2\n2\t0\tSET\ta\t4\n")
@@ -347,7 +347,7 @@ func TestChanges_SinceFiltersByKeyOrPrefix(t *testing.T) {
 }
 
 func TestChanges_ListsTheSameCommandsAsHistory(t *testing.T) {
-	withRecording(t, 1, 1, func(r recording) {
+	withHistory(t, 1, 1, func(r historyFixture) {
 		r.do("sadd k a", "sunionstore all k", "copy k saved", "copy saved k db 3")
 		r.do("swapdb 1 2", "rename saved k", "flushdb")
 		r.wantChanges("k", "SADD k a; RENAME saved k; FLUSHDB")
@@ -364,9 +364,9 @@ func TestUndo_OfAnEventChangesOnlyItsDatabases(t *testing.T) {
 		"multi\nflushdb\nexec":           `[{"database":1,"missing":1,`,
 		"swapdb 1 2":                     `"gone":0},{"database":2,"missing":0,"present":0,"newer":1,`,
 	} {
-		withRecording(t, 1, 2, func(r recording) {
+		withHistory(t, 1, 2, func(r historyFixture) {
 			r.do("mset job 1 login old", "select 1", "set page html")
-			r.moment()
+			r.tick()
 			r.do("select 1", event, "select 0", "del job", "set login new")
 			at := r.do("history page --database 1 --limit 1")[:len(preciseTime(time.Now()))]
 			r.want("undo --before last --dry-run --json", "~"+want)
@@ -383,7 +383,7 @@ func TestUndo_OfAnEventChangesOnlyItsDatabases(t *testing.T) {
 // For each kind of last change, undo --key must revert that change, and a second run must report
 // that it has already been reverted instead of undoing the undo.
 func TestUndo_OfAKeyRevertsItsLastChangeOnce(t *testing.T) {
-	withRecording(t, 3, 2, func(r recording) {
+	withHistory(t, 3, 2, func(r historyFixture) {
 		for i, c := range []struct{ writes, flag, reverted, read, want string }{
 			{"set K v; del K", "", "DEL", "get K", "v\n"},
 			{"set K on; set K off; set K on", "--overwrite", "SET", "get K", "off\n"},
@@ -399,7 +399,7 @@ func TestUndo_OfAKeyRevertsItsLastChangeOnce(t *testing.T) {
 			{"set K a; multi; del K; set K c; exec", "--overwrite", "DEL", "get K", "a\n"},
 			{"set K 1; multi; incr K; del K; exec", "", "SET", "get K", "1\n"},
 		} {
-			r.moment()
+			r.tick()
 			key := fmt.Sprint("k", i)
 			expand := strings.NewReplacer("K", key, "; ", "\n").Replace
 			r.do(expand(c.writes))
@@ -429,16 +429,16 @@ func TestUndo_OfAKeyRevertsItsLastChangeOnce(t *testing.T) {
 // An ordinary client write must not be mistaken for the write of an earlier undo, which would make
 // undo report the change as already reverted.
 func TestUndo_OfAKeyDoesNotMistakeAClientForAnEarlierRun(t *testing.T) {
-	withRecording(t, 1, 2, func(r recording) {
+	withHistory(t, 1, 2, func(r historyFixture) {
 		resptest.Dial(r.T, r.cluster.Addrs()[0]).DoAll("SET a 1", "DEL a", "SET b 2", "DEL b")
 		r.do("undo --key a", "undo --key b")
 		r.want("mget a b", "1\n2\n")
 
-		r.moment()
+		r.tick()
 		r.do("mset {t}x 1 {t}y 2", "undo --key {t}x --overwrite", "del {t}y", "undo --key {t}y")
 		r.want("get {t}y", "2\n")
 
-		r.moment()
+		r.tick()
 		r.do("sadd k x", "undo --key k", "del k", "undo --key k") // the first undo leaves the key unchanged
 		r.want("smembers k", "x\n")
 	})
@@ -446,7 +446,7 @@ func TestUndo_OfAKeyDoesNotMistakeAClientForAnEarlierRun(t *testing.T) {
 
 func TestUndo_NamesItsEventAndFindsAFlushOfAnEmptyDatabase(t *testing.T) {
 	for _, size := range []struct{ nodes, partitions int }{{1, 2}, {3, 1}, {3, 2}} {
-		withRecording(t, size.nodes, size.partitions, func(r recording) {
+		withHistory(t, size.nodes, size.partitions, func(r historyFixture) {
 			conn := resptest.Dial(r.T, r.cluster.Addrs()[0])
 			for _, flush := range [][]string{{"MULTI", "FLUSHDB", "EXEC"}, {`EVAL "redis.call('FLUSHDB')" 0`}} {
 				r.do("flushall", "set a acknowledged")
@@ -462,10 +462,10 @@ func TestUndo_NamesItsEventAndFindsAFlushOfAnEmptyDatabase(t *testing.T) {
 }
 
 func TestUndo_AcceptsTimesListedByHistory(t *testing.T) {
-	withRecording(t, 1, 2, func(r recording) {
+	withHistory(t, 1, 2, func(r historyFixture) {
 		for _, write := range []string{"set k 1", "set k 2", "del k"} {
 			r.do(write)
-			r.moment()
+			r.tick()
 		}
 		changes := r.wantChanges("k", "SET k 1; SET k 2; DEL k").Changes
 		r.want("undo --key k --to "+changes[2].Time, "~use --before instead")
@@ -481,9 +481,9 @@ func TestUndo_AcceptsTimesListedByHistory(t *testing.T) {
 }
 
 func TestUndo_ChangesNothingWithoutEnoughMemory(t *testing.T) {
-	withRecording(t, 1, 1, func(r recording) {
+	withHistory(t, 1, 1, func(r historyFixture) {
 		r.do("set small v", "setrange large 3000000 x", "flushall")
-		r.free = func() int64 { return 10 << 20 }
+		r.freeMemory = func() int64 { return 10 << 20 }
 		r.run(r.T, "undo", "--before", "last").want(r.T, exitCondition, "", "~does not fit")
 		r.want("dbsize", "0\n")
 		r.want("undo --before last --prefix s", "~missing now: 1 key, written")
@@ -493,10 +493,10 @@ func TestUndo_ChangesNothingWithoutEnoughMemory(t *testing.T) {
 // The test fakes a standby's state key, whose "complete_ms" field is later than the undo target.
 // Undo must reject that target even for a key in a different partition than the state key.
 func TestUndo_OfAKeyChecksTheTimeOfAFormerStandby(t *testing.T) {
-	withRecording(t, 1, 4, func(r recording) {
+	withHistory(t, 1, 4, func(r historyFixture) {
 		state := fmt.Sprintf(`'{"complete_ms":%d}'`, time.Now().Add(15*time.Second).UnixMilli())
 		r.do("mset a late b late " + changelog.StandbyKey + " " + state)
-		to := r.moment()
+		to := r.tick()
 		r.do("del a b " + changelog.StandbyKey)  // simulate a promotion
 		for _, key := range []string{"a", "b"} { // in different partitions
 			if got := r.run(r.T, "undo", "--key", key, "--to", to); !strings.Contains(got.err, "standby's change log") {
@@ -507,9 +507,9 @@ func TestUndo_OfAKeyChecksTheTimeOfAFormerStandby(t *testing.T) {
 }
 
 func TestUndo_OfAKeyTouchesNothingElse(t *testing.T) {
-	withRecording(t, 1, 4, func(r recording) {
+	withHistory(t, 1, 4, func(r historyFixture) {
 		r.do(`mset a old ab old a* old "" old`, "ft.create old schema n numeric", "select 3", "rpush a old")
-		to := r.moment()
+		to := r.tick()
 		r.do("swapdb 0 3", "flushall", "mset a new b new bb new", "ft.create new schema n numeric")
 		r.want("undo --key a --to "+to, "~still there: 1 key, kept")
 		r.want("undo --key b --exact --dry-run --to "+to, "~created later: 1 key, would be deleted")
@@ -529,15 +529,15 @@ func TestUndo_OfAKeyTouchesNothingElse(t *testing.T) {
 }
 
 func TestArchive_KeepsLargeRecordsAndTheirNeighbors(t *testing.T) {
-	withRecording(t, 1, 1, func(r recording) {
-		place := filepath.Join(r.TempDir(), "archive")
-		r.do("cluster settings archive " + place)
+	withHistory(t, 1, 1, func(r historyFixture) {
+		archiveDir := filepath.Join(r.TempDir(), "archive")
+		r.do("cluster settings archive " + archiveDir)
 		time.Sleep(time.Minute)
 		const write = `eval "for i=1,2000 do redis.call('RPUSH', 'k', string.rep(i, 200)) end" 0`
 		r.do("rpush k first", write, "rpush k middle", write, "rpush k last")
-		at := r.moment()
+		at := r.tick()
 		time.Sleep(10 * time.Second)
-		if r.do("history k --archive "+place+" --at "+at) != r.do("lrange k 0 -1") {
+		if r.do("history k --archive "+archiveDir+" --at "+at) != r.do("lrange k 0 -1") {
 			r.Error("the list read from the archive differs from the live list")
 		}
 	})

@@ -41,7 +41,7 @@ is required if other machines can reach the address.`,
 				return err
 			}
 			a.notef("waiting for replicas on %s", l.Addr())
-			return lead.Serve(ctx, l, lead.Options{Client: db, Password: password, Tell: a.notef})
+			return lead.Serve(ctx, l, lead.Options{Client: db, Password: password, Logf: a.notef})
 		},
 	}
 }

@@ -64,7 +64,7 @@ value with which you can resume it.`,
 			}
 			a.conn.connections = loadConnections
 			for _, name := range args {
-				if err := localPaths(name); err != nil && name != "-" {
+				if err := checkLocalPaths(name); err != nil && name != "-" {
 					return err
 				}
 				if err := a.loadFile(cmd.Context(), name, &l); err != nil {
@@ -176,16 +176,16 @@ func (a *app) loadFile(ctx context.Context, name string, l *loadFlags) error {
 	o.Name = name
 	o.Store = loader.StoreIn(db, l.ifAbsent)
 	o.Now = a.Now
-	o.OnBad = a.badLines(line, name)
+	o.OnBad = a.badLineReporter(line, name)
 	stop := line.update(func(elapsed time.Duration) string {
 		share := float64(in.Consumed.Load()) / float64(max(size, 1))
 		return progressText("records", p.Loaded.Load(), share, size > 0, elapsed)
 	})
 	err = loader.Load(ctx, in, o, &p)
 	stop()
-	sumErr := a.loadSummary(name, in.Format, &p, a.since(begin))
-	if sure := p.Completed(); err != nil && sure > 0 {
-		advice := fmt.Sprintf("to resume, use --skip %d", sure)
+	summaryErr := a.loadSummary(name, in.Format, &p, a.since(begin))
+	if completed := p.Completed(); err != nil && completed > 0 {
+		advice := fmt.Sprintf("to resume, use --skip %d", completed)
 		switch {
 		case errors.Is(err, rdb.ErrAppendOnly):
 			advice = "the loaded keys are missing their later writes: delete them"
@@ -204,7 +204,7 @@ func (a *app) loadFile(ctx context.Context, name string, l *loadFlags) error {
 		}
 		err = a.loadMetadata(ctx, db, snapshot.File, l)
 	}
-	return errors.Join(err, sumErr)
+	return errors.Join(err, summaryErr)
 }
 
 func (a *app) loadSummary(name string, f loader.Format, p *loader.Progress, took time.Duration) error {
@@ -221,22 +221,22 @@ func (a *app) loadSummary(name string, f loader.Format, p *loader.Progress, took
 		"present": present,
 		"bytes":   p.Bytes.Load(),
 	}
-	return a.summary(fields, n, took,
+	return a.printSummary(fields, n, took,
 		fmt.Sprintf("%s: loaded %s (%s)", name, countOf(n, "record"), byteSize(p.Bytes.Load())),
-		mention(bad, "%s invalid")+mention(expired, "%s left out: expired")+mention(present, "%s left out: the keys exist"))
+		countClause(bad, "%s invalid")+countClause(expired, "%s left out: expired")+countClause(present, "%s left out: the keys exist"))
 }
 
 // badLineReporter returns a callback that reports skipped lines, and goes quiet after the first
 // few.
-func (a *app) badLines(line *statusLine, name string) func(error) {
-	const most = 20
+func (a *app) badLineReporter(line *statusLine, name string) func(error) {
+	const maxShown = 20
 	n := 0
 	return func(err error) {
 		n++
 		switch {
-		case n <= most:
+		case n <= maxShown:
 			line.notef("%s", a.errStyle().yellow("skipped ")+plainMessage(err))
-		case n == most+1:
+		case n == maxShown+1:
 			line.notef("%s", a.errStyle().yellow(fmt.Sprintf("%s: further invalid lines will be counted "+
 				"but not printed",
 				name)))

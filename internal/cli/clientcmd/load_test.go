@@ -25,7 +25,7 @@ const (
 	incrN       = "*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n"
 )
 
-func fileWith(t *testing.T, dir, name, content string) string {
+func writeTempFile(t *testing.T, dir, name, content string) string {
 	path := filepath.Join(dir, name)
 	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
 		t.Fatal(err)
@@ -63,7 +63,7 @@ func TestLoad_DetectsTheFormatByContentAndRejectsTrailingData(t *testing.T) {
 		{"dump.rdb.xz", "\xfd7zXZ\x00\x00", "binary data", exitError},
 	} {
 		w.run(t, "flushall")
-		w.run(t, "load", fileWith(t, dir, c.name, c.content)).want(t, c.code, "", "~"+c.message)
+		w.run(t, "load", writeTempFile(t, dir, c.name, c.content)).want(t, c.code, "", "~"+c.message)
 		if c.code == exitOK {
 			w.run(t, "get", "n").want(t, exitOK, "1\n", "")
 		}
@@ -79,9 +79,9 @@ func TestAppendOnlyFiles_AreRejectedBeforeAnyKeyIsLoaded(t *testing.T) {
 	dir := t.TempDir()
 	files := []string{
 		dir,
-		fileWith(t, dir, "without a mark", snapshotOfN+incrN),
-		fileWith(t, dir, "a.1.incr.aof", ""),
-		fileWith(t, dir, "a.1.base.rdb", snapshotOfN),
+		writeTempFile(t, dir, "without a mark", snapshotOfN+incrN),
+		writeTempFile(t, dir, "a.1.incr.aof", ""),
+		writeTempFile(t, dir, "a.1.base.rdb", snapshotOfN),
 	}
 	for name, content := range map[string]string{
 		"commands.txt": incrN,
@@ -90,7 +90,7 @@ func TestAppendOnlyFiles_AreRejectedBeforeAnyKeyIsLoaded(t *testing.T) {
 		"preamble":     "REDIS0009\xfa\x0caof-preamble\xc0\x01" + snapshotOfN[9:] + incrN,
 		"dump.rdb":     "REDIS0010\xfa\x08aof-base\xc0\x01" + snapshotOfN[9:],
 	} {
-		files = append(files, fileWith(t, dir, name, content))
+		files = append(files, writeTempFile(t, dir, name, content))
 		w.stdin = gzipped(t, content)
 		w.run(t, "load", "-", "--on-error", "skip").want(t, exitError, "", "~"+advice)
 	}
@@ -106,7 +106,7 @@ func TestDumpAndLoad_RejectCSVAndTSV(t *testing.T) {
 	const wantErr = "~CSV and TSV are not supported: use JSONL"
 	w := serve(t)
 	for _, format := range []string{"csv", "tsv"} {
-		file := fileWith(t, t.TempDir(), "users."+format, "key,value\n")
+		file := writeTempFile(t, t.TempDir(), "users."+format, "key,value\n")
 		w.run(t, "load", file).want(t, exitError, "", wantErr)
 		w.run(t, "load", "-", "--format", format).want(t, exitUsage, "", wantErr)
 		w.run(t, "dump", file+".gz").want(t, exitUsage, "", wantErr)
@@ -115,7 +115,7 @@ func TestDumpAndLoad_RejectCSVAndTSV(t *testing.T) {
 }
 
 func TestImport_RejectsFilesThatItCannotReadCompletely(t *testing.T) {
-	wantImportError(t, fileWith(t, t.TempDir(), "dump.rdb", snapshotOfN+"more"), "unknown data")
+	wantImportError(t, writeTempFile(t, t.TempDir(), "dump.rdb", snapshotOfN+"more"), "unknown data")
 	wantImportError(t, "gs://bucket/dump.rdb", "URLs")
 }
 
@@ -143,7 +143,7 @@ func TestReport_IgnoresABrokenPipeOnlyForTheOutput(t *testing.T) {
 		exitOK:          &os.PathError{Op: "write", Path: "/dev/stdout", Err: syscall.EPIPE},
 		exitUnreachable: &net.OpError{Op: "write", Net: "tcp", Err: syscall.EPIPE},
 	} {
-		a := &app{session: &session{Env: world{}.build(io.Discard, io.Discard, nil)}}
+		a := &app{session: &session{Env: testEnv{}.newEnv(io.Discard, io.Discard, nil)}}
 		if code := a.report(err); code != want {
 			t.Errorf("report(%v) = %d, want %d", err, code, want)
 		}

@@ -60,7 +60,7 @@ func (a *app) scanMemory(ctx context.Context, request keystats.Request, top int)
 		keys, share := scan.Progress()
 		line.show(progressText("keys", keys, share, true, a.since(began)))
 	}
-	line.wipe()
+	line.erase()
 	report := scan.Report(top)
 	if report.Scanned == 0 {
 		return scan.Err()
@@ -69,7 +69,7 @@ func (a *app) scanMemory(ctx context.Context, request keystats.Request, top int)
 	if err != nil && ctx.Err() == nil && !errors.Is(err, client.ErrPermission) {
 		a.warnf("cannot get the nodes' memory usage: %s", plainMessage(err))
 	}
-	if err := a.printEither(memoryText(a.layout(), report, a.Now()), report); err != nil {
+	if err := a.printTextOrJSON(memoryText(a.layout(), report, a.Now()), report); err != nil {
 		return err
 	}
 	return scan.Err()
@@ -96,13 +96,13 @@ func memoryText(l layout, r *memscan.Report, now time.Time) string {
 // if it accounts for at least 5% of the total. Everything else is summed up as "(other keys)".
 func usageTable(l layout, r *memscan.Report) string {
 	var rows [][]cell
-	add := func(name, sign string, u keystats.Usage) {
+	add := func(name, marker string, u keystats.Usage) {
 		share := float64(u.Bytes) / float64(r.Bytes)
-		row := plainCells(name, sign+status.Thousands(u.Keys), sign+byteSize(u.Bytes), fmt.Sprintf("%.0f %%", share*100))
+		row := plainCells(name, marker+status.Thousands(u.Keys), marker+byteSize(u.Bytes), fmt.Sprintf("%.0f %%", share*100))
 		rows = append(rows, append(row, cell{strings.TrimRight(bar(share), "░"), style.cyan}))
 	}
-	var addBelow func(parent memscan.Prefix, indent string)
-	addBelow = func(parent memscan.Prefix, indent string) {
+	var addChildren func(parent memscan.Prefix, indent string)
+	addChildren = func(parent memscan.Prefix, indent string) {
 		rest := parent.Usage
 		for _, p := range parent.Prefixes {
 			if p.Bytes < parent.Bytes/1000 {
@@ -116,13 +116,13 @@ func usageTable(l layout, r *memscan.Report) string {
 				// row.
 				p = p.Prefixes[0]
 			}
-			sign := ""
+			marker := ""
 			if p.AtLeast {
-				sign = "≥ "
+				marker = "≥ "
 			}
-			add(indent+resp.OneLine(p.Raw()), sign, p.Usage)
+			add(indent+resp.OneLine(p.Raw()), marker, p.Usage)
 			if p.Bytes >= r.Bytes/20 && p.Keys > 1 { // expanding small prefixes would flood the screen
-				addBelow(p, indent+"  ")
+				addChildren(p, indent+"  ")
 			}
 			rest.Add(keystats.Usage{Keys: -p.Keys, Bytes: -p.Bytes})
 		}
@@ -132,7 +132,7 @@ func usageTable(l layout, r *memscan.Report) string {
 	}
 	for _, db := range r.Databases {
 		add(fmt.Sprint("database ", db.Database), "", db.Usage)
-		addBelow(db, "  ")
+		addChildren(db, "  ")
 	}
 	columns := []column{flexible("", 16), {head: "keys"}, {head: "memory"}, {head: "share"}, leftAligned("")}
 	blank := make([]cell, len(columns))
@@ -155,7 +155,7 @@ func biggestTable(l layout, r *memscan.Report, now time.Time) string {
 		}
 		expires := "never"
 		if k.ExpireAt != 0 {
-			expires = "in " + span(max(time.UnixMilli(k.ExpireAt).Sub(now), 0).Round(time.Second))
+			expires = "in " + formatDuration(max(time.UnixMilli(k.ExpireAt).Sub(now), 0).Round(time.Second))
 		}
 		rows = append(rows, plainCells(name, strconv.Itoa(k.Database), k.Type, byteSize(k.Bytes), expires))
 	}

@@ -23,7 +23,7 @@ import (
 // been loaded. It prints a notice for everything that it skips.
 func (a *app) loadMetadata(ctx context.Context, db *client.Client, file *rdb.Reader, l *loadFlags) error {
 	a.noteEach("left out: %s", file.LeftOut)
-	meta := metadata.OfRDB(file)
+	meta := metadata.FromRDB(file)
 	return errors.Join(a.loadIndexes(ctx, db, &meta, l), a.loadFunctions(ctx, meta.Libraries, !l.ifAbsent))
 }
 

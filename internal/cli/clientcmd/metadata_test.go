@@ -25,7 +25,7 @@ func TestMetadata_EveryCopyKeepsItOrWarns(t *testing.T) {
 			acl setuser app on nopass ~* +@all -@admin`
 		from.run(t).want(t, exitOK, "~one", "")
 		const index = `the search index "books" of database 3`
-		hasAll := func(w world) {
+		checkCopy := func(w testEnv) {
 			t.Helper()
 			w.run(t, "fcall", "answer", "0").want(t, exitOK, "42\n", "")
 			w.run(t, "-n", "3", "ft.search", "shelf", "emma", "nocontent").want(t, exitOK, "1\nbook\n", "")
@@ -47,7 +47,7 @@ func TestMetadata_EveryCopyKeepsItOrWarns(t *testing.T) {
 			loaded.run(t, "load", file).want(t, exitOK, "", "~loaded "+index)
 			loaded.run(t, "load", "--if-absent", file).want(t, exitOK, "", "~left out: Library 'one' already exists\n")
 			loaded.run(t, "-n", "3", "ft._list").want(t, exitOK, "~own", "")
-			hasAll(loaded)
+			checkCopy(loaded)
 		}
 		serve(t).run(t, "load", file, "--prefix", "old:").want(t, exitOK, "", "~left out: "+index)
 
@@ -55,7 +55,7 @@ func TestMetadata_EveryCopyKeepsItOrWarns(t *testing.T) {
 		from.run(t, "flushall").want(t, exitOK, "OK\n", "")
 		from.run(t, "undo", "--before", "last", "--into", dir+"/undo").want(t, exitOK, "~", "~")
 		for _, source := range []string{file, dir + "/backup", dir + "/undo"} {
-			hasAll(serve(t, func(c *vegadb.Config) { c.Import = source }))
+			checkCopy(serve(t, func(c *vegadb.Config) { c.Import = source }))
 		}
 
 		from.run(t, "ft.create", "empty", "schema", "n", "numeric").want(t, exitOK, "OK\n", "")
@@ -74,9 +74,9 @@ func TestBackup_IncludesFunctionLibraries(t *testing.T) {
 		}
 		cluster, _ := serveCluster(t, 3)
 		from := serve(t)
-		to := world{env: map[string]string{"VEGA_ADDR": cluster.Nodes()[1].Addr()}}
+		to := testEnv{env: map[string]string{"VEGA_ADDR": cluster.Nodes()[1].Addr()}}
 		dir := filepath.Join(t.TempDir(), "backup")
-		for w, answer := range map[*world]string{&from: "42", &to: "1"} {
+		for w, answer := range map[*testEnv]string{&from: "42", &to: "1"} {
 			w.run(t, "function", "load", library(answer)).want(t, exitOK, "one\n", "")
 		}
 		from.run(t, "backup", dir).want(t, exitOK, "~backed up", "")

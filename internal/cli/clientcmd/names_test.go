@@ -59,33 +59,33 @@ func TestNames_FollowANodeThroughItsDeathRenamingAndReplacement(t *testing.T) {
 		join = first.PeerAddr()
 		start("pc", "2", "127.0.0.1:7022")
 		third := start("old", "3", "127.0.0.1:7032")
-		w := world{env: map[string]string{"VEGA_ADDR": first.Addr()}}
-		shows := func(text string) {
+		w := testEnv{env: map[string]string{"VEGA_ADDR": first.Addr()}}
+		waitForStatus := func(text string) {
 			t.Helper()
 			suite.Eventually(t, "the status contains "+text, func() bool {
 				return strings.Contains(w.run(t, "cluster", "status").out, text)
 			})
 		}
-		shows("voters old pc:7012 pc:7022")
+		waitForStatus("voters old pc:7012 pc:7022")
 		w.run(t, "cluster", "drain", "pc").want(t, exitNotFound, "", `~"pc" may be pc:7012 (127.0.0.1:7012, `)
 		w.run(t, "cluster", "remove", "pc:7022", "--force").want(t, exitError, "", "~the node pc:7022 is up")
 
 		vegadbtest.Stop(t, third)
-		shows("node old is down")
+		waitForStatus("node old is down")
 		w.run(t, "cluster", "transfer", "0", "old").want(t, exitError, "", "~the node old is not responding")
 		if n := strings.Count(log.String(), `subject="transfer old"`); n != 1 {
 			t.Errorf("the log records %d transfers to the dead node, want 1", n)
 		}
 		third = start("db3", "3", "127.0.0.1:7032")
-		shows("voters db3 pc:7012 pc:7022")
+		waitForStatus("voters db3 pc:7012 pc:7022")
 
 		dead := "db3/" + third.Facts().Node.NodeID[:4]
 		vegadbtest.Stop(t, third)
 		start("db3", "new", "127.0.0.1:7032")
-		shows("node " + dead + " is down")
+		waitForStatus("node " + dead + " is down")
 		w.run(t, "cluster", "remove", "db3", "--force").want(t, exitNotFound, "", "~"+dead+" (127.0.0.1:7032, down)")
 		w.run(t, "cluster", "remove", dead, "--force", "--wait").want(t, exitOK, "~"+dead+" is no longer a member", "")
-		shows("voters db3 pc:7012 pc:7022")
+		waitForStatus("voters db3 pc:7012 pc:7022")
 
 		for _, line := range []string{`msg="lost the connection to a peer" peer=old`, `subject="remove ` + dead} {
 			if !strings.Contains(log.String(), line) {

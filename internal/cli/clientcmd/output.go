@@ -21,12 +21,12 @@ func toRecord(e *client.Entry) *loader.Record {
 // printDone prints the result of a write. On a terminal, it prints "OK" and message. In a pipe, it
 // prints only the bare value, so that a script can capture it, as in v=$(vega-client cas …). With
 // --json, it prints fields.
-func (a *app) printDone(words, bare string, fields map[string]any) error {
+func (a *app) printDone(message, bare string, fields map[string]any) error {
 	text := bare
 	if a.OutTerminal {
-		text = a.outStyle().green("OK") + " " + words
+		text = a.outStyle().green("OK") + " " + message
 	}
-	return a.printEither(text+"\n", fields)
+	return a.printTextOrJSON(text+"\n", fields)
 }
 
 // keyFields returns a map of JSON fields that contains the key, base64-encoded if it is not valid
@@ -57,12 +57,12 @@ func appendEscaped(dst, b []byte) []byte {
 }
 
 // printResult is like printDone, but prints the same text on a terminal and in a pipe.
-func (a *app) printResult(words string, fields map[string]any) error {
-	return a.printDone(words, words, fields)
+func (a *app) printResult(message string, fields map[string]any) error {
+	return a.printDone(message, message, fields)
 }
 
 // printTextOrJSON prints value as JSON if --json is set, and text otherwise.
-func (a *app) printEither(text string, value any) error {
+func (a *app) printTextOrJSON(text string, value any) error {
 	if a.json {
 		return a.printJSON(value)
 	}

@@ -13,19 +13,19 @@ import (
 // statusLine is a progress line at the bottom of the terminal that is updated in place. It displays
 // nothing if standard error is not a terminal or --json is set. It is safe for concurrent use.
 type statusLine struct {
-	mu    sync.Mutex
-	env   *Env
-	on    bool
-	shown bool // the line is currently visible; guarded by mu
+	mu      sync.Mutex
+	env     *Env
+	enabled bool
+	shown   bool // the line is currently visible; guarded by mu
 }
 
 func (a *app) statusLine() *statusLine {
-	return &statusLine{env: a.Env, on: a.ErrTerminal && !a.json}
+	return &statusLine{env: a.Env, enabled: a.ErrTerminal && !a.json}
 }
 
 // show replaces the contents of the line with text, truncated so that it does not wrap.
 func (l *statusLine) show(text string) {
-	if !l.on {
+	if !l.enabled {
 		return
 	}
 	l.mu.Lock()
@@ -40,7 +40,7 @@ func (l *statusLine) show(text string) {
 // showOrPrint updates the status line or, if there is no terminal, prints text on a line of its
 // own.
 func (a *app) showOrPrint(line *statusLine, text string) {
-	if line.on {
+	if line.enabled {
 		line.show(text)
 	} else if !a.json {
 		a.note(strings.TrimRight(text, " "))
@@ -50,7 +50,7 @@ func (a *app) showOrPrint(line *statusLine, text string) {
 // notef prints a permanent line above the status line.
 func (l *statusLine) notef(format string, args ...any) { l.replace(fmt.Sprintf(format+"\n", args...)) }
 
-func (l *statusLine) wipe() { l.replace("") }
+func (l *statusLine) erase() { l.replace("") }
 
 // replace erases the status line and prints text in its place.
 func (l *statusLine) replace(text string) {
@@ -83,10 +83,10 @@ func withoutBar(text string) string { return strings.TrimLeft(text, "█▏▎�
 
 // progressText formats a status line with a count and a rate. If the total is known, it adds a
 // progress bar and the estimated time remaining.
-func progressText(what string, done int64, share float64, known bool, elapsed time.Duration) string {
+func progressText(unit string, done int64, share float64, totalKnown bool, elapsed time.Duration) string {
 	rate := float64(done) / max(elapsed.Seconds(), 0.001)
-	text := fmt.Sprintf("%s %s, %s/s", status.Thousands(done), what, status.Thousands(int64(rate)))
-	if known {
+	text := fmt.Sprintf("%s %s, %s/s", status.Thousands(done), unit, status.Thousands(int64(rate)))
+	if totalKnown {
 		return withProgress(text, share, elapsed)
 	}
 	return text
@@ -96,7 +96,7 @@ func progressText(what string, done int64, share float64, known bool, elapsed ti
 func withProgress(text string, share float64, elapsed time.Duration) string {
 	if share > 0.02 && share < 1 {
 		remaining := time.Duration(float64(elapsed) * (1 - share) / share)
-		text += ", " + span(remaining.Round(time.Second)) + " to go"
+		text += ", " + formatDuration(remaining.Round(time.Second)) + " to go"
 	}
 	return fmt.Sprintf("%s %3.0f %%  %s", bar(share), share*100, text)
 }
@@ -108,6 +108,6 @@ func (l *statusLine) update(text func(elapsed time.Duration) string) (stop func(
 	end := timeutil.Every(200*time.Millisecond, func() { l.show(text(l.env.since(begin))) })
 	return func() {
 		end()
-		l.wipe()
+		l.erase()
 	}
 }

@@ -12,7 +12,7 @@ import (
 // on standard input. In the expected output, a leading "~" means "contains".
 func TestPutAndDelete_WorkAsArgumentsOnStandardInputAndInTheShell(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		w := world{env: map[string]string{"VEGA_ADDR": inprocess.OneServer(t, 3)}}
+		w := testEnv{env: map[string]string{"VEGA_ADDR": inprocess.OneServer(t, 3)}}
 		for _, step := range []struct {
 			args, stdin string
 			code        int

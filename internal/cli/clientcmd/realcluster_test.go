@@ -19,10 +19,10 @@ import (
 
 // serveCluster starts an in-process cluster of n nodes and returns a testEnv that sends its
 // commands to them.
-func serveCluster(t testing.TB, n int) (*vegadb.DevCluster, world) {
+func serveCluster(t testing.TB, n int) (*vegadb.DevCluster, testEnv) {
 	t.Helper()
 	c := vegadbtest.StartCluster(t, n, func(c *vegadb.Config) { c.Partitions, c.Fsync, c.AdminAddr = 6, "always", "127.0.0.1:0" })
-	return c, world{env: map[string]string{"VEGA_ADDR": strings.Join(c.Addrs(), ",")}}
+	return c, testEnv{env: map[string]string{"VEGA_ADDR": strings.Join(c.Addrs(), ",")}}
 }
 
 // TestCommands_WorkOnARealCluster takes a cluster through its life cycle as an operator would:
@@ -34,8 +34,8 @@ func TestCommands_WorkOnARealCluster(t *testing.T) {
 		c, w := serveCluster(t, 3)
 		dir := filepath.Join(t.TempDir(), "backup")
 		w.run(t, "cluster", "status", "--wait", "--within", "1m").want(t, exitOK, "~is healthy", "")
-		servesAllData(t, w)
-		someData(t, w)
+		checkServesAllData(t, w)
+		loadTestData(t, w)
 		for deadline := time.Now().Add(time.Minute); w.run(t, "ttl", "dying").out != "-2\n"; {
 			if time.Now().After(deadline) {
 				t.Fatal(`timed out waiting for the key "dying" to expire`)
@@ -44,9 +44,9 @@ func TestCommands_WorkOnARealCluster(t *testing.T) {
 
 		// Back up the healthy cluster, and again while one node is down.
 		w.run(t, "backup", dir).want(t, exitOK, "~6 partitions with 1,00", "")
-		stop, cancel := context.WithTimeout(t.Context(), time.Minute)
+		stopCtx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		if err := c.Stop(stop, 2); err != nil {
+		if err := c.Stop(stopCtx, 2); err != nil {
 			t.Fatal(err)
 		}
 		w.run(t, "set", "later", "entry").want(t, exitOK, "~\n", "")
@@ -59,7 +59,7 @@ func TestCommands_WorkOnARealCluster(t *testing.T) {
 		w.run(t, "cluster", "status", "--wait", "--within", "2m").want(t, exitOK, "~is healthy", "")
 
 		// Restore into a single node, and into the cluster itself.
-		to := serve(t, partitions(3))
+		to := serve(t, withPartitions(3))
 		to.run(t, "restore", dir+"2", "--into-other-cluster").want(t, exitOK, "", "~restored 1,003 entries (")
 		to.run(t, "get", "later").want(t, exitOK, "entry\n", "")
 		to.run(t, "get", "key-299").want(t, exitOK, strings.Repeat("v", 299)+"\n", "")

@@ -37,7 +37,7 @@ func specOf(words []string) (spec *command.Spec, length int) {
 // and -i.
 func (a *app) redisCommand(ctx context.Context, words []string) error {
 	f := &a.sending
-	if f.lastFromInput {
+	if f.lastArgFromStdin {
 		last, err := io.ReadAll(interruptible(ctx, a.In))
 		if err != nil {
 			return fmt.Errorf("read the last argument from standard input: %w", err)
@@ -87,7 +87,7 @@ func (a *app) connect(ctx context.Context) error {
 
 // printChunkBytes is the size of the chunks in which a reply is printed. On a terminal, Ctrl-C
 // takes effect between chunks.
-const printBytes = 64 << 10
+const printChunkBytes = 64 << 10
 
 // exchange sends a command on the open connection and prints everything that the server sends in
 // response. For a subscription or MONITOR, it keeps printing until it is interrupted.
@@ -102,34 +102,34 @@ func (a *app) exchange(ctx context.Context, words []string) error {
 	_ = r.conn.SetDeadline(deadline) // if the connection is closed, Flush fails below
 	r.conn.Send(words...)
 	if err := r.conn.Flush(); err != nil {
-		return a.lost(ctx, spec, err)
+		return a.connectionLost(ctx, spec, err)
 	}
 
 	// Inside MULTI, the only reply to any command is QUEUED.
 	runsNow := spec != nil && !r.inMulti
 	subscribes := runsNow && spec.Has(command.Subscribes) && spec.FindChannels != nil
 	unsubscribes := runsNow && spec.Has(command.Subscribes) && !subscribes
-	endless := subscribes || (runsNow && spec.Tag == command.TagMonitor)
+	streaming := subscribes || (runsNow && spec.Tag == command.TagMonitor)
 	repliesLeft := 1
 	if unsubscribes {
 		repliesLeft = max(1, len(words)-1) // one reply per channel
 	}
-	for first := true; repliesLeft > 0 || endless; first = false {
+	for first := true; repliesLeft > 0 || streaming; first = false {
 		reply, err := r.conn.ReadValue()
 		if err != nil {
-			return a.lost(ctx, spec, err)
+			return a.connectionLost(ctx, spec, err)
 		}
 		isPush := reply.Kind == '>'
 		if !isPush || subscribes || unsubscribes {
 			repliesLeft--
 		}
-		if !isPush && !endless && a.track(words, &reply) != nil {
+		if !isPush && !streaming && a.track(words, &reply) != nil {
 			r.close() // the next command reconnects
 		}
 		if reply.Err() != nil {
 			return a.replyError(string(reply.Bulk), words)
 		}
-		if endless && first {
+		if streaming && first {
 			defer r.close() // the connection cannot be used for other commands now
 			_ = r.conn.SetDeadline(time.Time{})
 			if a.OutTerminal && a.ErrTerminal {
@@ -145,12 +145,12 @@ func (a *app) exchange(ctx context.Context, words []string) error {
 
 // printReply prints a reply in chunks, so that Ctrl-C can interrupt a long one.
 func (a *app) printReply(ctx context.Context, spec *command.Spec, reply *resp.Value) error {
-	for part := range slices.Chunk(a.formatReply(spec, reply), printBytes) {
+	for part := range slices.Chunk(a.formatReply(spec, reply), printChunkBytes) {
 		if _, err := a.Out.Write(part); err != nil {
 			return err
 		}
-		if a.OutTerminal && len(part) == printBytes && ctx.Err() != nil {
-			return a.lost(ctx, spec, ctx.Err())
+		if a.OutTerminal && len(part) == printChunkBytes && ctx.Err() != nil {
+			return a.connectionLost(ctx, spec, ctx.Err())
 		}
 	}
 	return nil
@@ -173,7 +173,7 @@ func hasEffects(spec *command.Spec) bool {
 // connectionLost closes the connection after a command failed to get a reply, and returns the error
 // to show the user. The exit code depends on why the reply is missing and on whether the command
 // could have taken effect.
-func (a *app) lost(ctx context.Context, spec *command.Spec, cause error) error {
+func (a *app) connectionLost(ctx context.Context, spec *command.Spec, cause error) error {
 	r := &a.remote
 	is := func(tag command.Tag) bool { return spec != nil && spec.Tag == tag }
 	queuing := r.inMulti && !is(command.TagExec)
@@ -186,7 +186,7 @@ func (a *app) lost(ctx context.Context, spec *command.Spec, cause error) error {
 		return nil // a server that shuts down does not reply
 	}
 	e := &explanation{Exit: exitUnreachable, Status: "UNAVAILABLE", endsScript: true}
-	e.Message = fmt.Sprintf("the connection to %s was lost: %s", r.address, deepest(cause))
+	e.Message = fmt.Sprintf("the connection to %s was lost: %s", r.address, rootCause(cause))
 	safeToInterrupt := (isBlocking(spec) || !hasEffects(spec)) && !wasInTransaction
 	switch {
 	case interrupted && safeToInterrupt:

@@ -26,7 +26,7 @@ import (
 // expected exit code, standard output and standard error, where a leading "~" means "contains".
 
 func TestRedisCommands_AreNotShadowedByBuiltInCommands(t *testing.T) {
-	root := (&session{Env: world{}.build(nil, nil, nil)}).tree()
+	root := (&session{Env: testEnv{}.newEnv(nil, nil, nil)}).tree()
 	for id := range types.Table().MaxID() + 1 {
 		spec := types.Table().ByID(uint16(id))
 		words := append(strings.Split(strings.ToUpper(spec.FullName()), "|"), "0")
@@ -60,10 +60,10 @@ func TestRedisCommands_RestrictedUserReachesItsKeysAtEveryNode(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		addresses := vegadbtest.StartCluster(t, 3, func(c *vegadb.Config) { c.ACLPasswordHash = "sha256" }).Addrs()
 		for _, address := range addresses {
-			admin := world{flags: []string{"--addr", address, "--timeout", "1m"}}
+			admin := testEnv{flags: []string{"--addr", address, "--timeout", "1m"}}
 			admin.run(t, "mset", "a:1", "x", "b:1", "y").want(t, exitOK, "OK\n", "")
 			admin.run(t, "acl", "setuser", "al", "on", ">pw", "~a:*", "+@read").want(t, exitOK, "OK\n", "")
-			w := world{flags: append(admin.flags, "--user", "al"), env: map[string]string{"VEGA_PASSWORD": "pw"}}
+			w := testEnv{flags: append(admin.flags, "--user", "al"), env: map[string]string{"VEGA_PASSWORD": "pw"}}
 			w.run(t, "keys", "*").want(t, exitOK, "a:1\n", "")
 			w.run(t, "get", "a:1").want(t, exitOK, "x\n", "")
 			for _, forbidden := range [][]string{{"get", "b:1"}, {"del", "a:1"}} {
@@ -77,7 +77,7 @@ func TestRedisCommands_RestrictedUserReachesItsKeysAtEveryNode(t *testing.T) {
 
 // checkServesAllData checks that a connection to a single node can reach keys in every partition,
 // even in a database other than 0.
-func servesAllData(t *testing.T, w world) {
+func checkServesAllData(t *testing.T, w testEnv) {
 	w.stdin = "select 2\nmset a 1 b 2 c 3 d 4\nmget a b c d\ndbsize\nmulti\nincr a\nexec\nflushdb\n"
 	w.run(t).want(t, exitOK, "OK\nOK\n1\n2\n3\n4\n4\nOK\nQUEUED\n2\nOK\n", "")
 	w.run(t, "cluster", "info").want(t, exitError, "", "~cluster support disabled")
@@ -85,7 +85,7 @@ func servesAllData(t *testing.T, w world) {
 }
 
 func TestRestore_IsTheRedisCommandIfGivenAKeyAndAValue(t *testing.T) {
-	tree := (&session{Env: world{}.build(nil, nil, nil), shell: true}).tree()
+	tree := (&session{Env: testEnv{}.newEnv(nil, nil, nil), shell: true}).tree()
 	for line, want := range map[string]bool{
 		"restore k 0 payload":         true,
 		"restore k 0":                 true, // the value comes from -x
@@ -107,10 +107,10 @@ func TestRedisFlags_SelectServerUserAndDatabase(t *testing.T) {
 		t.Fatal(err)
 	}
 	users := filepath.Join(t.TempDir(), "users.acl")
-	write(t, users, fmt.Sprintf("user default off\nuser ann on %s #%s\n", authtest.Writer(""), hash), 0o600)
+	writeFile(t, users, fmt.Sprintf("user default off\nuser ann on %s #%s\n", authtest.Writer(""), hash), 0o600)
 	address := serve(t, func(c *vegadb.Config) { c.UsersFile = users }).env["VEGA_ADDR"]
 	host, port, _ := net.SplitHostPort(address)
-	w := world{flags: []string{"--timeout", "1m"}, env: map[string]string{"VEGA_ADDR": "127.0.0.1:1"}}
+	w := testEnv{flags: []string{"--timeout", "1m"}, env: map[string]string{"VEGA_ADDR": "127.0.0.1:1"}}
 	w.run(t, "-h", host, "-p", port, "--user", "ann", "-a", "right", "-n", "3", "set", "k", "three").
 		want(t, exitOK, "OK\n", "~other users can see a password")
 	url := "redis://ann:right@" + address
@@ -132,7 +132,7 @@ func TestSubscribeAndMonitor_PrintUntilInterrupted(t *testing.T) {
 		code := make(chan int, 1)
 		go func() {
 			defer out.Close()
-			code <- Run(ctx, w.build(out, io.Discard, strings.Fields(c.args)))
+			code <- Run(ctx, w.newEnv(out, io.Discard, strings.Fields(c.args)))
 		}()
 		lines := bufio.NewReader(output)
 		if line, _ := lines.ReadString('\n'); line != c.first+"\n" {
@@ -170,7 +170,7 @@ func TestReplies_AreReadableRawOrJSON(t *testing.T) {
 			t.Fatalf("ReadValue(%q) returned %v, want a reply", c.reply, err)
 		}
 		for i, want := range []string{c.readable, c.raw, c.json} {
-			s := &session{Env: &Env{}, replies: replyFormat{raw: i == 1, between: "\n", after: "\n"}}
+			s := &session{Env: &Env{}, replies: replyFormat{raw: i == 1, delimiter: "\n", terminator: "\n"}}
 			a := &app{session: s, json: i == 2}
 			if got := string(a.formatReply(nil, &v)); got != want+"\n" {
 				t.Errorf("formatReply(%q) = %q, want %q", c.reply, got, want)
@@ -181,19 +181,19 @@ func TestReplies_AreReadableRawOrJSON(t *testing.T) {
 
 func TestReplies_CtrlCStopsALongReplyOnATerminal(t *testing.T) {
 	w := serve(t)
-	w.run(t, "set", "big", strings.Repeat("x", 10*printBytes)).want(t, exitOK, "OK\n", "")
+	w.run(t, "set", "big", strings.Repeat("x", 10*printChunkBytes)).want(t, exitOK, "OK\n", "")
 	w.terminal = true
 	ctx, interrupt := context.WithCancel(t.Context())
 	output, out := io.Pipe()
 	code := make(chan int, 1)
 	go func() {
 		defer out.Close()
-		code <- Run(ctx, w.build(out, io.Discard, []string{"get", "big"}))
+		code <- Run(ctx, w.newEnv(out, io.Discard, []string{"get", "big"}))
 	}()
 	_, _ = output.Read(make([]byte, 1)) // wait until printing has started
 	interrupt()
 	rest, _ := io.ReadAll(output)
-	if got := <-code; got != exitInterrupted || len(rest) > printBytes {
+	if got := <-code; got != exitInterrupted || len(rest) > printChunkBytes {
 		t.Errorf("after Ctrl-C: exit code %d and %d more bytes, want exit code 130 and at most one more chunk",
 			got, len(rest))
 	}

@@ -19,9 +19,9 @@ import (
 
 // sendFlags controls how a Redis command that is given on the command line is sent.
 type sendFlags struct {
-	lastFromInput   bool
-	repeat          int // negative means forever
-	intervalSeconds float64
+	lastArgFromStdin bool
+	repeat           int // negative means forever
+	intervalSeconds  float64
 }
 
 // bindRedisFlags defines the flags that apply only to Redis commands. They must precede the
@@ -29,13 +29,13 @@ type sendFlags struct {
 func (a *app) bindRedisFlags(flags *pflag.FlagSet) {
 	f := &a.sending
 	r := &a.replies
-	flags.BoolVarP(&f.lastFromInput, "stdin", "x", false, "read the last argument from standard input")
+	flags.BoolVarP(&f.lastArgFromStdin, "stdin", "x", false, "read the last argument from standard input")
 	flags.IntVarP(&f.repeat, "repeat", "r", 1, "send the command `N` times; -1 sends it until Ctrl-C")
 	flags.Float64VarP(&f.intervalSeconds, "interval", "i", 0, "wait `SECONDS` between commands when using --repeat")
 	flags.BoolVar(&r.raw, "raw", false, "print replies without quoting or numbering (default in a pipe)")
 	flags.BoolVar(&r.readable, "no-raw", false, "print formatted replies even in a pipe")
-	flags.StringVarP(&r.between, "delimiter", "d", "\n", "print `TEXT` between the elements of a raw reply")
-	flags.StringVarP(&r.after, "terminator", "D", "\n", "print `TEXT` after a raw reply")
+	flags.StringVarP(&r.delimiter, "delimiter", "d", "\n", "print `TEXT` between the elements of a raw reply")
+	flags.StringVarP(&r.terminator, "terminator", "D", "\n", "print `TEXT` after a raw reply")
 	flags.BoolVarP(&r.resp2, "resp2", "2", false, "use RESP2 (default in a pipe)")
 	flags.BoolVarP(&r.resp3, "resp3", "3", false, "use RESP3 (default on a terminal and with --json)")
 	// These two flags are accepted and ignored. In redis-cli, they enable behavior that vega-client
@@ -47,7 +47,7 @@ func (a *app) bindRedisFlags(flags *pflag.FlagSet) {
 }
 
 // bindAddressFlags defines redis-cli's connection flags.
-func (c *connection) bindAddressFlags(flags *pflag.FlagSet) {
+func (c *connectionSettings) bindAddressFlags(flags *pflag.FlagSet) {
 	flags.StringVarP(&c.host, "host", "h", "", "server `HOST`; overrides the host in --addr")
 	flags.StringVarP(&c.port, "port", "p", "", "server `PORT`; overrides the port in --addr")
 	flags.StringVarP(&c.url, "url", "u", "", "server, user and database as a `URL`: redis://USER:PASSWORD@HOST:PORT/DB")
@@ -69,7 +69,7 @@ func redisFlagNames(flags *pflag.FlagSet, name string) pflag.NormalizedName {
 }
 
 // applyURL takes the settings that were not given explicitly on the command line from --url.
-func (c *connection) applyURL(flags *pflag.FlagSet) error {
+func (c *connectionSettings) applyURL(flags *pflag.FlagSet) error {
 	c.hasPassword = flags.Changed("pass")
 	if c.url == "" {
 		return nil
@@ -132,19 +132,19 @@ func flagError(cmd *cobra.Command, err error) error {
 //   - RESTORE is a Redis command if it is followed by more than one argument.
 //   - Otherwise, dump, restore and cluster nodes are built-in commands when written in lowercase.
 func isRedisCommand(root *cobra.Command, words []string) bool {
-	own := subcommand(root, words[0])
+	builtin := subcommand(root, words[0])
 	spec, length := specOf(words)
 	switch {
-	case own == nil || spec == nil:
-		return own == nil && !strings.HasPrefix(words[0], "__complete")
-	case own.Name() == "dump":
-		return words[0] != own.Name()
-	case own.Name() == "scan", own.Name() == "memory":
+	case builtin == nil || spec == nil:
+		return builtin == nil && !strings.HasPrefix(words[0], "__complete")
+	case builtin.Name() == "dump":
+		return words[0] != builtin.Name()
+	case builtin.Name() == "scan", builtin.Name() == "memory":
 		return hasArguments(words, 1)
-	case own.Name() == "restore":
-		return words[0] != own.Name() || hasArguments(words, 2)
+	case builtin.Name() == "restore":
+		return words[0] != builtin.Name() || hasArguments(words, 2)
 	}
-	return length == 2 && (subcommand(own, words[1]) == nil || words[1] != strings.ToLower(words[1]))
+	return length == 2 && (subcommand(builtin, words[1]) == nil || words[1] != strings.ToLower(words[1]))
 }
 
 // isLiteral reports whether all words after the command name are arguments that must not be parsed
@@ -181,7 +181,7 @@ func asksForHelp(words []string) bool {
 // rewriteForCobra rewrites a command line for cobra. It inserts "--" before a Redis command, so
 // that an argument such as the -1 in "LRANGE k 0 -1" is not parsed as a flag, and it lowercases the
 // names of built-in commands. It also translates redis-cli's --scan flag into the scan command.
-func forCobra(root *cobra.Command, args []string) ([]string, error) {
+func rewriteForCobra(root *cobra.Command, args []string) ([]string, error) {
 	// Parse the leading flags without applying them, only to find where the command starts.
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	flags.Usage = func() {}

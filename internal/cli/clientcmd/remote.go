@@ -55,7 +55,7 @@ func (r *remote) closedByServer() bool {
 
 // nextAddressDelay is how long dial waits for an address to respond before it also tries the next
 // one.
-const nextAddressAfter = time.Second
+const nextAddressDelay = time.Second
 
 // dial connects to the first address whose node is ready to serve requests. Any node will do,
 // because nodes forward commands instead of redirecting the client.
@@ -115,7 +115,7 @@ func (s *session) dial(ctx context.Context, timeout time.Duration) (remote, erro
 				return remote{}, s.replyError(string(reply), nil)
 			}
 			failed++
-		case <-time.After(nextAddressAfter):
+		case <-time.After(nextAddressDelay):
 		case <-ctx.Done():
 			fallback.close()
 			return remote{}, ctx.Err()
@@ -159,11 +159,11 @@ func redisServer(o client.Options, address string) redis.Server {
 // dialOne connects to one server and sends it the setup commands. ctx bounds only this process, not
 // the lifetime of the connection.
 func dialOne(ctx context.Context, server *redis.Server, setup [][]string) (remote, error) {
-	life, abort := context.WithCancel(context.WithoutCancel(ctx))
+	connCtx, abort := context.WithCancel(context.WithoutCancel(ctx))
 	defer context.AfterFunc(ctx, abort)()
-	conn, err := server.Dial(life)
+	conn, err := server.Dial(connCtx)
 	if err == nil {
-		err = prepare(conn, setup)
+		err = sendSetup(conn, setup)
 	}
 	if err != nil {
 		abort()
@@ -190,7 +190,7 @@ func (s *session) setupCommands() (commands [][]string) {
 // sendSetup sends the setup commands. Only SELECT has to succeed, since the others may be rejected
 // before AUTH, or by a server that is older or is not VegaDB. A reply saying that the port requires
 // TLS is also fatal, because the server then closes the connection.
-func prepare(conn *redis.Conn, commands [][]string) error {
+func sendSetup(conn *redis.Conn, commands [][]string) error {
 	for _, words := range commands {
 		reply, err := conn.Do(words...)
 		if err == nil {
@@ -219,7 +219,7 @@ func (s *session) track(words []string, reply *resp.Value) error {
 	case reply.Err() != nil:
 	case tag == command.TagReset:
 		s.conn.database = 0
-		s.logInAs("", "")
+		s.setCredentials("", "")
 		s.remote.close()
 	case r.inMulti && tag == command.TagSelect:
 		r.queued = append(r.queued, words)
@@ -230,16 +230,16 @@ func (s *session) track(words []string, reply *resp.Value) error {
 	case tag == command.TagWatch, tag == command.TagUnwatch:
 		r.watching = tag == command.TagWatch
 	case tag == command.TagSelect:
-		s.selected(words)
+		s.recordSelect(words)
 	case tag == command.TagAuth && len(words) == 2:
-		return s.loggedIn("", words[1])
+		return s.recordLogin("", words[1])
 	case tag == command.TagAuth && len(words) == 3:
-		return s.loggedIn(words[1], words[2])
+		return s.recordLogin(words[1], words[2])
 	case tag == command.TagHello && len(words) > 1:
 		s.replies.version, _ = strconv.Atoi(words[1]) // valid, since the server accepted it
 		for i := 2; i+2 < len(words); i += 2 {
 			if strings.EqualFold(words[i], "auth") {
-				return s.loggedIn(words[i+1], words[i+2])
+				return s.recordLogin(words[i+1], words[i+2])
 			}
 		}
 	}
@@ -252,7 +252,7 @@ func (s *session) endTransaction(results []resp.Value) {
 	r := &s.remote
 	for i := range min(len(results), len(r.queued)) {
 		if r.queued[i] != nil && results[i].Err() == nil {
-			s.selected(r.queued[i])
+			s.recordSelect(r.queued[i])
 		}
 	}
 	r.inMulti = false
@@ -265,20 +265,20 @@ func isArityError(reply *resp.Value) bool {
 }
 
 // recordSelect records the database chosen by a successful SELECT command.
-func (s *session) selected(words []string) {
+func (s *session) recordSelect(words []string) {
 	s.conn.database, _ = strconv.Atoi(words[1]) // valid, since the server accepted it
 }
 
 // recordLogin records the credentials of a successful login, and resends the setup commands, which
 // the server may have rejected while the client was unauthenticated.
-func (s *session) loggedIn(user, password string) error {
-	s.logInAs(user, password)
-	return prepare(s.remote.conn, s.setupCommands())
+func (s *session) recordLogin(user, password string) error {
+	s.setCredentials(user, password)
+	return sendSetup(s.remote.conn, s.setupCommands())
 }
 
 // setCredentials sets the credentials for all future connections. It closes the Go client, which
 // logged in with the old ones.
-func (s *session) logInAs(user, password string) {
+func (s *session) setCredentials(user, password string) {
 	s.conn.user = user
 	s.conn.password = password
 	s.conn.hasPassword = true

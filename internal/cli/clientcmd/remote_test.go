@@ -41,7 +41,7 @@ func TestAddresses_StartingNodeIsSkipped(t *testing.T) {
 			starting := alone.Addr()
 			serving := vegadbtest.Start(t, users).Addr()
 			dead := "127.0.0.1:1"
-			w := world{env: map[string]string{"VEGA_PASSWORD": password}}
+			w := testEnv{env: map[string]string{"VEGA_PASSWORD": password}}
 			w.run(t, "--addr", starting+","+serving, "set", "k", "v").want(t, exitOK, "OK\n", "")
 			w.run(t, "--addr", starting+","+dead, "get", "k").want(t, exitBusy, "", "~LOADING")
 			if password == "" {

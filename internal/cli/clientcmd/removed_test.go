@@ -20,7 +20,7 @@ func TestRemovedNode_ReportsItsRemovalBeforeAndAfterARestart(t *testing.T) {
 		cluster := vegadbtest.StartCluster(t, 4, func(c *vegadb.Config) { c.Partitions = 1 })
 		member := cluster.Addrs()[0]
 		removed := cluster.Nodes()[3]
-		var w world
+		var w testEnv
 		if r := w.run(t, "--addr", member, "cluster", "remove", removed.Addr(), "--wait"); r.code != exitOK {
 			t.Fatalf("cluster remove --wait returned %+v, want exit code 0", r)
 		}

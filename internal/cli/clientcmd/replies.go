@@ -23,10 +23,10 @@ import (
 
 // replyFormat holds the flags that control how replies to Redis commands are printed.
 type replyFormat struct {
-	raw, readable  bool
-	between, after string // for raw replies
-	resp2, resp3   bool
-	version        int // RESP version; changed by HELLO
+	raw, readable         bool
+	delimiter, terminator string // for raw replies
+	resp2, resp3          bool
+	version               int // RESP version; changed by HELLO
 }
 
 // choose selects the output mode and the RESP version where the flags leave them open. Scripts get
@@ -44,8 +44,8 @@ func (f *replyFormat) choose(terminal, asJSON bool) {
 // formatReply formats a reply for printing, and may modify v in the process. spec may be nil.
 func (a *app) formatReply(spec *command.Spec, v *resp.Value) []byte {
 	f := &a.replies
-	ofTextCommand := spec != nil && spec.Has(command.TextReply)
-	isText := v.Kind == '=' || (v.Kind == '$' && ofTextCommand)
+	returnsText := spec != nil && spec.Has(command.TextReply)
+	isText := v.Kind == '=' || (v.Kind == '$' && returnsText)
 	switch {
 	case a.json:
 		return append(appendJSON(nil, v), '\n')
@@ -54,7 +54,7 @@ func (a *app) formatReply(spec *command.Spec, v *resp.Value) []byte {
 	case isText:
 		return []byte(strings.TrimRight(printable(string(textOf(v))), "\n") + "\n")
 	case f.raw:
-		return append(appendRaw(nil, v, f.between), f.after...)
+		return append(appendRaw(nil, v, f.delimiter), f.terminator...)
 	}
 	if spec != nil && spec.Has(command.QueriesIndex) {
 		if table, ok := a.layout().searchTable(v); ok {
@@ -96,7 +96,7 @@ func printable(text string) string {
 }
 
 // appendRaw appends the raw bytes of every value in v, flattening any nesting.
-func appendRaw(dst []byte, v *resp.Value, between string) []byte {
+func appendRaw(dst []byte, v *resp.Value, delimiter string) []byte {
 	dst = append(dst, textOf(v)...)
 	if v.Err() != nil {
 		dst = append(dst, '\n')
@@ -106,9 +106,9 @@ func appendRaw(dst []byte, v *resp.Value, between string) []byte {
 		case v.Kind == '%' && i%2 == 1:
 			dst = append(dst, ' ')
 		case i > 0:
-			dst = append(dst, between...)
+			dst = append(dst, delimiter...)
 		}
-		dst = appendRaw(dst, &v.Elements[i], between)
+		dst = appendRaw(dst, &v.Elements[i], delimiter)
 	}
 	return dst
 }
@@ -117,7 +117,7 @@ func appendRaw(dst []byte, v *resp.Value, between string) []byte {
 // the first is prefixed with indent.
 func appendReadable(dst []byte, v *resp.Value, indent string, s style) []byte {
 	if len(v.Elements) == 0 {
-		return append(dst, strings.ReplaceAll(describe(v, s), "\n", "\n"+indent)+"\n"...)
+		return append(dst, strings.ReplaceAll(formatScalar(v, s), "\n", "\n"+indent)+"\n"...)
 	}
 	mark := ")"
 	step := 1
@@ -161,7 +161,7 @@ func spansLines(v *resp.Value) bool {
 }
 
 // formatScalar returns the human-readable form of a scalar or empty reply.
-func describe(v *resp.Value, s style) string {
+func formatScalar(v *resp.Value, s style) string {
 	if v.Null {
 		return s.dim("(nil)")
 	}

@@ -83,7 +83,7 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 		// the archive.
 		b = &backup.Backup{Manifest: backup.Manifest{ClusterID: archived.ClusterID}}
 	}
-	if err := mayRestore(ctx, db, b, r); err != nil {
+	if err := checkRestoreAllowed(ctx, db, b, r); err != nil {
 		return err
 	}
 	if archived != nil {
@@ -120,7 +120,7 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 	var p loader.Progress
 	line := a.statusLine()
 	begin := a.Now()
-	end := line.update(func(elapsed time.Duration) string {
+	stopProgress := line.update(func(elapsed time.Duration) string {
 		done := p.Loaded.Load() + p.Expired.Load()
 		return progressText("entries", done, float64(done)/float64(max(b.Entries, 1)), true, elapsed)
 	})
@@ -128,7 +128,7 @@ func (a *app) restore(ctx context.Context, dir string, r *restoreFlags) error {
 	err = loader.Load(ctx, in, loader.LoadOptions{
 		Store: storeEntries(db), Concurrency: r.concurrency, Name: dir, Now: a.Now,
 	}, &p)
-	end()
+	stopProgress()
 	if err == nil {
 		mode := putback.KeepPresent
 		if r.overwrite {
@@ -167,7 +167,7 @@ func storeEntries(db *client.Client) loader.Store {
 
 // checkRestoreAllowed runs the safety checks that --into-other-cluster and --overwrite disable. It
 // uses only the backup's manifest.
-func mayRestore(ctx context.Context, db *client.Client, b *backup.Backup, r *restoreFlags) error {
+func checkRestoreAllowed(ctx context.Context, db *client.Client, b *backup.Backup, r *restoreFlags) error {
 	topology, err := db.Topology(ctx)
 	if err != nil {
 		return err
@@ -198,12 +198,12 @@ func (a *app) restoreSummary(dir string, libraries int, gone int64, p *loader.Pr
 	expired := p.Expired.Load()
 	fields := map[string]any{"dir": dir, "restored": n, "expired": expired, "libraries": libraries,
 		"gone": gone, "bytes": p.Bytes.Load()}
-	tail := mention(expired, "%s left out: expired") +
-		mention(gone, "but %s gone since then: evicted at the memory limit, expired or deleted")
+	tail := countClause(expired, "%s left out: expired") +
+		countClause(gone, "but %s gone since then: evicted at the memory limit, expired or deleted")
 	if libraries > 0 {
 		tail = "; " + countOf(libraries, "function library") + tail
 	}
-	return a.summary(fields, n, took,
+	return a.printSummary(fields, n, took,
 		fmt.Sprintf("%s: restored %s (%s)", dir, countOf(n, "entry"), byteSize(p.Bytes.Load())), tail)
 }
 

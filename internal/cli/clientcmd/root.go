@@ -94,7 +94,7 @@ it runs each line of input as a command.`,
 	} {
 		for _, c := range commands {
 			c.GroupID = group
-			completeCommand(c)
+			applyCommandDefaults(c)
 			root.AddCommand(c)
 		}
 	}
@@ -104,7 +104,7 @@ it runs each line of input as a command.`,
 
 // addCobraDefaults adds the default commands and flags, which cobra would otherwise add only during
 // execution.
-func completeRoot(root *cobra.Command) *cobra.Command {
+func addCobraDefaults(root *cobra.Command) *cobra.Command {
 	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd()
 	root.InitDefaultVersionFlag()
@@ -130,12 +130,12 @@ func (s *session) prepare(cmd *cobra.Command) error {
 // plainHelp removes the "[=true|false]" that pflag adds to the help of boolean flags.
 func plainHelp(root *cobra.Command) {
 	const noise = "[=true|false]"
-	usual := root.HelpFunc()
+	defaultHelp := root.HelpFunc()
 	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
 		out := cmd.OutOrStdout()
 		var text strings.Builder
 		cmd.SetOut(&text)
-		usual(cmd, args)
+		defaultHelp(cmd, args)
 		cmd.SetOut(out)
 		_, _ = io.WriteString(out, strings.ReplaceAll(text.String(), noise, strings.Repeat(" ", len(noise))))
 	})
@@ -144,7 +144,7 @@ func plainHelp(root *cobra.Command) {
 // unknownCommand returns the error for an unknown subcommand of parent, with a suggestion if there
 // is one.
 func unknownCommand(parent *cobra.Command, name string) error {
-	if own := subcommand(parent.Root(), name); own != nil && own.GroupID == groupBackup {
+	if topLevel := subcommand(parent.Root(), name); topLevel != nil && topLevel.GroupID == groupBackup {
 		return usagef("%s is not a subcommand of %s; did you mean vega-client %[1]s?", name, parent.Name())
 	}
 	parent.SuggestionsMinimumDistance = 2
@@ -157,12 +157,12 @@ func unknownCommand(parent *cobra.Command, name string) error {
 // applyCommandDefaults applies the common defaults to c and its subcommands. Help lists flags in
 // declaration order, and a command that does not set Args requires exactly the arguments named in
 // its Use line, such as one for "drain NODE".
-func completeCommand(c *cobra.Command) {
+func applyCommandDefaults(c *cobra.Command) {
 	c.Flags().SortFlags = false
 	if c.Args == nil {
-		c.Args = exactly(strings.Fields(c.Use)[1:]...)
+		c.Args = exactArgs(strings.Fields(c.Use)[1:]...)
 	}
 	for _, sub := range c.Commands() {
-		completeCommand(sub)
+		applyCommandDefaults(sub)
 	}
 }

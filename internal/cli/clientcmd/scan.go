@@ -40,9 +40,9 @@ When followed by a cursor, scan runs the Redis command instead.`,
 			if limit < 0 || pageSize < 1 {
 				return usagef("--limit must not be negative, and --page-size must be at least 1")
 			}
-			compiled, invalid := glob.Compile([]byte(pattern))
-			if invalid != nil {
-				return usagef("--pattern: %v", invalid)
+			compiled, patternErr := glob.Compile([]byte(pattern))
+			if patternErr != nil {
+				return usagef("--pattern: %v", patternErr)
 			}
 			if prefix == "" {
 				prefix = string(glob.LiteralPrefix([]byte(pattern)))
@@ -90,13 +90,13 @@ type entryWriter struct {
 
 // writeAll writes the entries whose keys satisfy match. It stops after limit entries, unless limit
 // is 0.
-func (w *entryWriter) writeAll(entries iter.Seq2[client.Entry, error], limit int, wanted func([]byte) bool) error {
+func (w *entryWriter) writeAll(entries iter.Seq2[client.Entry, error], limit int, match func([]byte) bool) error {
 	written := 0
 	for e, err := range entries {
 		if err != nil {
 			return err
 		}
-		if !wanted([]byte(e.Key)) {
+		if !match([]byte(e.Key)) {
 			continue
 		}
 		err = w.write(&e)

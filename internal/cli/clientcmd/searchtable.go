@@ -28,15 +28,15 @@ func (l layout) searchTable(reply *resp.Value) (text string, ok bool) {
 	for i, result := range results {
 		// These columns describe the result itself. If a document also has a field named "id" or
 		// "score", that field gets a separate column.
-		var own []column
+		var resultColumns []column
 		for _, name := range []string{"id", "score", "sortkey"} {
 			if v := result.Field(name); v.Kind != 0 && !isHybrid {
-				own = append(own, leftAligned(name))
+				resultColumns = append(resultColumns, leftAligned(name))
 				rows[i] = append(rows[i], cell{text: cellText(v)})
 			}
 		}
 		if i == 0 {
-			columns = own
+			columns = resultColumns
 		}
 		if !isHybrid {
 			result = result.Field("extra_attributes")

@@ -37,7 +37,7 @@ func TestPasswords_ComeFromEnvironmentFileOrPrompt(t *testing.T) {
 		t.Fatal(err)
 	}
 	users := filepath.Join(dir, "users.acl")
-	write(t, users, fmt.Sprintf("user default off\nuser reader on %s #%s\nuser shop on ~shop:* +set #%[2]s\n", authtest.Reader(""), hash), 0o600)
+	writeFile(t, users, fmt.Sprintf("user default off\nuser reader on %s #%s\nuser shop on ~shop:* +set #%[2]s\n", authtest.Reader(""), hash), 0o600)
 	w := serve(t, func(c *vegadb.Config) { c.UsersFile = users })
 
 	w.run(t, "--timeout", "1m", "get", "k").want(t, exitDenied, "", "~VEGA_PASSWORD")
@@ -54,7 +54,7 @@ func TestPasswords_ComeFromEnvironmentFileOrPrompt(t *testing.T) {
 
 	delete(w.env, "VEGA_PASSWORD")
 	secret := filepath.Join(dir, "password")
-	write(t, secret, "right\n", 0o600)
+	writeFile(t, secret, "right\n", 0o600)
 	w.run(t, "--timeout", "1m", "--user", "reader", "--password-file", secret, "get", "k").want(t, exitOK, "\n", "")
 	if err := os.Chmod(secret, 0o644); err != nil {
 		t.Fatal(err)
@@ -86,7 +86,7 @@ func TestTLS_IsVerified(t *testing.T) {
 	plain.run(t, "--tls-ca", cert, "--timeout", "3s", "get", "k").want(t, exitUnreachable, "", "~cannot reach")
 }
 
-func write(t testing.TB, name, text string, mode os.FileMode) {
+func writeFile(t testing.TB, name, text string, mode os.FileMode) {
 	t.Helper()
 	if err := os.WriteFile(name, []byte(text), mode); err != nil {
 		t.Fatal(err)
@@ -116,8 +116,8 @@ func selfSigned(t testing.TB, dir string) (certFile, keyFile string) {
 	}
 	certFile = filepath.Join(dir, "cert.pem")
 	keyFile = filepath.Join(dir, "key.pem")
-	write(t, certFile, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})), 0o600)
-	write(t, keyFile, string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER})), 0o600)
+	writeFile(t, certFile, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})), 0o600)
+	writeFile(t, keyFile, string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER})), 0o600)
 	return certFile, keyFile
 }
 

@@ -132,14 +132,14 @@ func (a *app) prompt(ctx context.Context) error {
 		return err
 	}
 	// From here on, Ctrl-C cancels the current line instead of exiting the shell.
-	a.release()
+	a.stopInterrupts()
 	ctx = a.base
-	aids := typingAids{history: loadHistory(historyFile(a.Getenv)), complete: a.complete}
+	hooks := editorHooks{history: loadHistory(historyFile(a.Getenv)), complete: a.complete}
 	// Without color, a hint would be indistinguishable from typed text.
 	if !a.noColor {
-		aids.hint = a.hint
+		hooks.hint = a.hint
 	}
-	readLine := a.NewLineEditor(aids)
+	readLine := a.NewLineEditor(hooks)
 	aborted := 0
 	for {
 		line, err := readLine(a.promptText())
@@ -156,7 +156,7 @@ func (a *app) prompt(ctx context.Context) error {
 			return fmt.Errorf("read a line: %w", err)
 		}
 		aborted = 0
-		if !a.line(ctx, aids.history, line) {
+		if !a.handleLine(ctx, hooks.history, line) {
 			return nil
 		}
 	}
@@ -177,14 +177,14 @@ func (s *session) promptText() string {
 
 // handleLine records one interactive line in the history and executes it. It returns false if the
 // shell should exit.
-func (a *app) line(ctx context.Context, typed *lineHistory, line string) bool {
+func (a *app) handleLine(ctx context.Context, history *lineHistory, line string) bool {
 	words, err := splitWords(line)
 	if err == nil && len(words) == 0 {
 		return true
 	}
 	// As in other shells, a line that starts with a space is not saved in the history.
 	if !strings.HasPrefix(line, " ") && !mayHavePassword(line) {
-		if saveErr := typed.add(strings.TrimRight(line, " ")); saveErr != nil && err == nil {
+		if saveErr := history.add(strings.TrimRight(line, " ")); saveErr != nil && err == nil {
 			a.notef("cannot save the history: %v", saveErr)
 		}
 	}
@@ -204,7 +204,7 @@ func (a *app) line(ctx context.Context, typed *lineHistory, line string) bool {
 	begin := a.Now()
 	a.runLine(lineCtx, words)
 	if took := a.since(begin); took > time.Second && a.ErrTerminal {
-		a.notef("(%s)", span(took))
+		a.notef("(%s)", formatDuration(took))
 	}
 	return true
 }

@@ -72,13 +72,13 @@ func TestShell_ExitsOnCtrlDAndReportsAnUnreachableServer(t *testing.T) {
 	w.terminal = true
 	w.editor = &fakeEditor{}
 	w.run(t).want(t, exitOK, "~Type a Redis command", "")
-	world{terminal: true, editor: &fakeEditor{}, env: map[string]string{"VEGA_ADDR": "127.0.0.1:1"}}.run(t).
+	testEnv{terminal: true, editor: &fakeEditor{}, env: map[string]string{"VEGA_ADDR": "127.0.0.1:1"}}.run(t).
 		want(t, exitUnreachable, "", "~cannot reach 127.0.0.1:1")
 }
 
 func TestShell_EachLineMaySetItsTimeout(t *testing.T) {
 	w := serve(t)
-	w.env["VEGA_ADDR"], _ = relayWithout(t, w.env["VEGA_ADDR"], "unanswered")
+	w.env["VEGA_ADDR"], _ = startDroppingProxy(t, w.env["VEGA_ADDR"], "unanswered")
 	w.stdin = "set k v\n--timeout 20s get k\n--timeout 1ms get unanswered\nget k\n"
 	w.run(t, "--timeout", "1h").want(t, exitBusy, "OK\nv\n", "~within 1ms\n  in line 3")
 	w.stdin = "set k v\n--timeout 1ms incr unanswered\n"
@@ -90,7 +90,7 @@ func TestShell_EachLineMaySetItsTimeout(t *testing.T) {
 func TestShell_KeepsItsStateAcrossALostConnection(t *testing.T) {
 	w := serve(t)
 	var disconnect func()
-	w.env["VEGA_ADDR"], disconnect = relayWithout(t, w.env["VEGA_ADDR"], "unanswered")
+	w.env["VEGA_ADDR"], disconnect = startDroppingProxy(t, w.env["VEGA_ADDR"], "unanswered")
 	w.terminal = true
 	w.env["NO_COLOR"] = "1"
 	w.editor = &fakeEditor{
@@ -105,7 +105,7 @@ func TestShell_KeepsItsStateAcrossALostConnection(t *testing.T) {
 }
 
 func TestHints_ShowTheRemainingArguments(t *testing.T) {
-	s := &session{Env: world{}.build(nil, nil, nil)}
+	s := &session{Env: testEnv{}.newEnv(nil, nil, nil)}
 	for line, want := range map[string]string{
 		"hset":                      " key field value [field value ...]",
 		"HSET k ":                   "field value [field value ...]",
@@ -125,7 +125,7 @@ func TestHints_ShowTheRemainingArguments(t *testing.T) {
 
 // startDroppingProxy starts a proxy for server that silently drops any data containing word, and
 // returns its address. Calling disconnect closes the most recent connection.
-func relayWithout(t *testing.T, server, word string) (address string, disconnect func()) {
+func startDroppingProxy(t *testing.T, server, word string) (address string, disconnect func()) {
 	var newest atomic.Value
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -175,7 +175,7 @@ func TestCompletion_OffersCommandsFlagsAndFiles(t *testing.T) {
 	if err := os.Mkdir(filepath.Join(dir, "dir"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	s := &session{Env: world{}.build(nil, nil, nil), shell: true}
+	s := &session{Env: testEnv{}.newEnv(nil, nil, nil), shell: true}
 	for before, want := range map[string][]string{
 		"pers":                       {"persist "},
 		"HGETA":                      {"HGETALL "},

@@ -33,7 +33,7 @@ You must be an administrator.`,
 			if err != nil {
 				return err
 			}
-			return a.printEither(slowText(a.layout(), &all), all)
+			return a.printTextOrJSON(slowText(a.layout(), &all), all)
 		},
 	}
 }

@@ -23,7 +23,7 @@ import (
 
 // openBoth connects to the source cluster at url and to the standby that follows it. The caller
 // must close source.
-func (a *app) openBoth(ctx context.Context, url string, flags *connection) (source, target *client.Client, err error) {
+func (a *app) openBoth(ctx context.Context, url string, flags *connectionSettings) (source, target *client.Client, err error) {
 	o, err := client.ParseURL(url)
 	if err != nil {
 		return nil, nil, usageError{err}
@@ -67,11 +67,11 @@ func preciseTime(t time.Time) string {
 func (a *app) followCluster(ctx context.Context, source, target *client.Client, replace bool) error {
 	a.reportUsers(ctx)
 	line := a.statusLine()
-	f := &standby.Follower{Source: source, Target: target, Replace: replace, Tell: line.notef}
+	f := &standby.Follower{Source: source, Target: target, Replace: replace, Logf: line.notef}
 	stop := timeutil.Every(time.Second, func() { a.showStandby(line, f.Status()) })
 	err := f.Run(ctx)
 	stop()
-	line.wipe()
+	line.erase()
 	switch {
 	case errors.Is(err, standby.ErrNotEmpty):
 		return rejected(err.Error(), "use --replace to delete the existing data")
@@ -167,7 +167,7 @@ func (a *app) promote(ctx context.Context, force bool) error {
 	for _, node := range p.Silent {
 		text += fmt.Sprintf("A node did not respond: %s\n", node)
 	}
-	return a.printEither(text, struct {
+	return a.printTextOrJSON(text, struct {
 		Complete string   `json:"complete,omitempty"`
 		Position string   `json:"position,omitempty"`
 		Silent   []string `json:"silent,omitempty"`

@@ -13,7 +13,7 @@ import (
 )
 
 func (a *app) surveyCommand() *cobra.Command {
-	var source connection
+	var source connectionSettings
 	var o survey.Options
 	var maxValue string
 	cmd := &cobra.Command{
@@ -82,7 +82,7 @@ func (a *app) survey(ctx context.Context, shards []follow.Shard, o survey.Option
 		a.printf(
 			"The whole cluster holds %s. VegaDB needs about %s on each node that stores all of them, and "+
 				"the initial copy will take %s.\n",
-			countOf(all.Keys, "key"), byteSize(all.Needed), roughly(all.Copying))
+			countOf(all.Keys, "key"), byteSize(all.Needed), formatEstimate(all.Copying))
 	}
 	if len(all.Missing) > 0 {
 		return &silentError{exitCondition}
@@ -103,7 +103,7 @@ func (a *app) printSurvey(r *survey.Report) {
 		a.printf(
 			"VegaDB needs about %s for the same data on each node that stores all of it. The initial copy "+
 				"will take %s.\n(estimated from %s)\n\n",
-			byteSize(r.Needed), roughly(r.Copying), countOf(r.Sampled, "random key"))
+			byteSize(r.Needed), formatEstimate(r.Copying), countOf(r.Sampled, "random key"))
 		for _, t := range r.Types {
 			a.printf("  %5.1f %%  %s (%s), the largest is %s as a DUMP: %.60q\n",
 				100*float64(t.Keys)/float64(r.Sampled), t.Name, t.Encoding, byteSize(t.Largest), t.LargestKey)
@@ -121,9 +121,9 @@ func (a *app) printSurvey(r *survey.Report) {
 }
 
 // formatEstimate formats an estimated duration.
-func roughly(d time.Duration) string {
+func formatEstimate(d time.Duration) string {
 	if d < time.Second {
 		return "less than a second"
 	}
-	return "about " + span(d.Round(time.Second))
+	return "about " + formatDuration(d.Round(time.Second))
 }

@@ -35,7 +35,7 @@ type undoJob struct {
 	to, before       string
 	into, archive    string
 	keys             []string // values of --key
-	only             undo.Selection
+	selection        undo.Selection
 	overwrite, exact bool
 	dryRun           bool
 	allDatabases     bool
@@ -91,7 +91,7 @@ anything. Unless you pass --into or --key, it also writes the keys to the tempor
   vega-client undo --to 5m --prefix cart: --overwrite
   vega-client undo --to 2030-01-31T04:00:00Z --into /backups/at-four
   vega-client undo --archive s3://my-bucket/vegadb --before last --into /backups/b`,
-		Args: exactly(),
+		Args: exactArgs(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			// An empty value probably comes from an unset shell variable, and must not fall back to
 			// reverting the last change.
@@ -114,9 +114,9 @@ anything. Unless you pass --into or --key, it also writes the keys to the tempor
 	f.StringVar(&job.before, "before", "", "restore the state just before `EVENT`: an event ID, last, or a "+
 		"time listed by history")
 	f.StringArrayVar(&job.keys, "key", nil, "restore only this `KEY`, in database 0 unless --database is set")
-	f.StringArrayVar(&job.only.Prefixes, "prefix", nil, "restore only keys that start with `TEXT`; can be "+
+	f.StringArrayVar(&job.selection.Prefixes, "prefix", nil, "restore only keys that start with `TEXT`; can be "+
 		"given several times")
-	f.IntSliceVar(&job.only.Databases, "database", nil, "restore only keys in database `N`; can be "+
+	f.IntSliceVar(&job.selection.Databases, "database", nil, "restore only keys in database `N`; can be "+
 		"given several times")
 	f.BoolVar(&job.allDatabases, "all-databases", false, "also restore the databases that the event did "+
 		"not flush or swap")
@@ -138,19 +138,19 @@ func (j *undoJob) check(selected int) error {
 	switch {
 	case j.to != "" && j.before != "":
 		return usagef("specify either --to or --before, not both")
-	case j.revertsLast() && j.only.Key == nil:
+	case j.revertsLast() && j.selection.Key == nil:
 		return usagef("specify --to, --before or a --key; to list the events, run vega-client history")
 	case j.revertsLast() && j.archive != "":
 		return usagef("--archive requires either --to or --before")
 	case j.into != "" && (j.overwrite || j.exact || j.dryRun):
 		return usagef("--into does not change the cluster, so it cannot be used with --overwrite, " +
 			"--exact or --dry-run")
-	case selected != 0 && j.only.Key == nil:
+	case selected != 0 && j.selection.Key == nil:
 		return usagef("use --database instead of -n")
-	case slices.Contains(j.only.Prefixes, ""): // probably an unset shell variable
+	case slices.Contains(j.selection.Prefixes, ""): // probably an unset shell variable
 		return usagef("--prefix is empty")
 	}
-	return checkDatabases(j.only.Databases)
+	return checkDatabases(j.selection.Databases)
 }
 
 func checkDatabases(numbers []int) error {
@@ -166,11 +166,11 @@ func (j *undoJob) selectKey(selected int) error {
 	if len(j.keys) == 0 {
 		return nil
 	}
-	if len(j.keys) > 1 || len(j.only.Prefixes) > 0 {
+	if len(j.keys) > 1 || len(j.selection.Prefixes) > 0 {
 		return usagef("--key selects exactly one key: specify it once, and without --prefix")
 	}
-	key, err := keyInDatabase(j.keys[0], j.only.Databases, selected)
-	j.only.Key = &key
+	key, err := keyInDatabase(j.keys[0], j.selection.Databases, selected)
+	j.selection.Key = &key
 	return err
 }
 
@@ -195,7 +195,7 @@ const timeFlagHelp = "`TIME`: 2030-01-31T04:00:00Z, or an age such as 5m"
 // times in the future.
 func pastTime(flag, text string, now time.Time) (time.Time, error) {
 	at, err := time.Parse(time.RFC3339, text)
-	if age, notAnAge := time.ParseDuration(text); notAnAge == nil {
+	if age, ageErr := time.ParseDuration(text); ageErr == nil {
 		at = now.Add(-age)
 		err = nil
 	}
@@ -221,7 +221,7 @@ func (j *undoJob) mode() putback.Mode {
 }
 
 // modifiesKeys reports whether the job modifies any of the keys counted in c.
-func (j *undoJob) writes(c putback.Counts) bool {
+func (j *undoJob) modifiesKeys(c putback.Counts) bool {
 	replaces := c.Present > 0 && j.mode() != putback.KeepPresent
 	deletes := c.Newer > 0 && j.mode() == putback.Exact
 	return !j.dryRun && (c.Missing > 0 || replaces || deletes)
@@ -230,17 +230,17 @@ func (j *undoJob) writes(c putback.Counts) bool {
 // undo resolves the target state, asks the nodes to retain the change log back to that point, and
 // restores it.
 func (a *app) undo(ctx context.Context, job *undoJob) error {
-	past, archived, err := a.openPast(ctx, job.archive, job.only.Key)
+	past, archived, err := a.openPast(ctx, job.archive, job.selection.Key)
 	if err != nil {
 		return err
 	}
 	// Check this first, because undoTarget may narrow the selection to an event's databases.
-	isComplete := job.only.All()
+	selectsAll := job.selection.All()
 	target, err := a.undoTarget(ctx, job, past)
 	if errors.Is(err, errAlreadyReverted) {
 		text := "this change has already been reverted, so nothing was changed:\n" + job.revertedLines()
 		fields := map[string]any{"reverted": changesJSON(job.reverted), "already_reverted": true}
-		return a.printEither(text, fields)
+		return a.printTextOrJSON(text, fields)
 	}
 	if err != nil {
 		return err
@@ -250,10 +250,10 @@ func (a *app) undo(ctx context.Context, job *undoJob) error {
 	if err != nil {
 		return err
 	}
-	err = a.undoTo(ctx, job, past, archived, target.Only(job.only.Key))
+	err = a.undoTo(ctx, job, past, archived, target.Only(job.selection.Key))
 	// After a failed or partial run, keep retaining the change log, since the user may want to run
 	// undo again.
-	if readOnly || (err == nil && isComplete) {
+	if readOnly || (err == nil && selectsAll) {
 		release()
 	}
 	return err
@@ -265,7 +265,7 @@ func (a *app) retain(
 	ctx context.Context, past *undo.Past, target undo.Target, readOnly bool,
 ) (release func(), err error) {
 	if !past.Allows(target) {
-		return nil, rejected("that point in time is older than the history setting allows", status.ChangeLogReach(reachOf(past), a.Now()))
+		return nil, rejected("that point in time is older than the history setting allows", status.ChangeLogReach(restorableRange(past), a.Now()))
 	}
 	return past.Retain(ctx, target, readOnly)
 }
@@ -302,12 +302,12 @@ func (a *app) undoTo(
 // writePlan replays the change log according to plan, writes the selected keys to dir as a backup,
 // and opens that backup.
 func (a *app) writePlan(
-	ctx context.Context, plan *undo.Plan, dir backup.Folder, only undo.Selection,
+	ctx context.Context, plan *undo.Plan, dir backup.Folder, selection undo.Selection,
 ) (*backup.Backup, error) {
 	show, stop := a.backupProgress("replayed")
 	defer stop()
 	o := backup.Options{Program: "vega-client " + version.Build(), Now: a.Now, Progress: show}
-	if _, err := plan.Write(ctx, dir, only, o); err != nil {
+	if _, err := plan.Write(ctx, dir, selection, o); err != nil {
 		return nil, explainMemory(err)
 	}
 	for _, err := range plan.Unreadable {
@@ -332,18 +332,18 @@ func (a *app) undoInto(ctx context.Context, plan *undo.Plan, job *undoJob) error
 	if err != nil {
 		return err
 	}
-	b, err := a.writePlan(ctx, plan, dir, job.only)
+	b, err := a.writePlan(ctx, plan, dir, job.selection)
 	if err != nil {
 		return err
 	}
-	words := job.eventLine() + fmt.Sprintf("%s was written to %s: %s",
+	message := job.eventLine() + fmt.Sprintf("%s was written to %s: %s",
 		plan.Describe(), job.into, countOf(b.Entries, "entry"))
-	words += "\n" + functionsNote(b)
+	message += "\n" + functionsNote(b)
 	fields := map[string]any{"dir": job.into, "moment": momentOf(plan, b), "entries": b.Entries, "bytes": b.Bytes}
 	if job.event != nil {
 		fields["event"] = job.event
 	}
-	return a.printResult(words, fields)
+	return a.printResult(message, fields)
 }
 
 // functionsNote explains which function libraries are included in a backup of an earlier state.
@@ -359,8 +359,8 @@ func functionsNote(b *backup.Backup) string {
 func (a *app) undoInPlace(
 	ctx context.Context, db *client.Client, past *undo.Past, plan *undo.Plan, job *undoJob,
 ) error {
-	job.only.ExpiredBy = a.Now().UnixMilli()
-	b, remove, err := a.temporaryBackup(ctx, plan, job.only)
+	job.selection.ExpiredBy = a.Now().UnixMilli()
+	b, remove, err := a.temporaryBackup(ctx, plan, job.selection)
 	defer remove()
 	if err != nil {
 		return err
@@ -369,16 +369,16 @@ func (a *app) undoInPlace(
 		return explainMemory(err)
 	}
 	var p loader.Progress
-	end := a.statusLine().update(func(elapsed time.Duration) string {
+	stopProgress := a.statusLine().update(func(elapsed time.Duration) string {
 		return progressText("entries", p.Loaded.Load(), 0, false, elapsed)
 	})
 	result, err := putback.Put(ctx, db, b, putback.Options{
-		Only: job.only, Mode: job.mode(), DryRun: job.dryRun, Now: a.Now, Progress: &p,
+		Only: job.selection, Mode: job.mode(), DryRun: job.dryRun, Now: a.Now, Progress: &p,
 	})
-	end()
+	stopProgress()
 	// Record the revert even after an error, because a failed write may still have taken effect.
-	if job.reverted != nil && job.writes(result.Total()) {
-		if err := past.NoteReverted(context.WithoutCancel(ctx), *job.only.Key, job.reverted); err != nil {
+	if job.reverted != nil && job.modifiesKeys(result.Total()) {
+		if err := past.MarkReverted(context.WithoutCancel(ctx), *job.selection.Key, job.reverted); err != nil {
 			a.warnf("running undo on this key again may revert this undo: %v", err)
 		}
 	}
@@ -386,5 +386,5 @@ func (a *app) undoInPlace(
 		return fmt.Errorf("failed after %s: %w; it is safe to run the command again",
 			countOf(p.Loaded.Load(), "key"), err)
 	}
-	return a.printEither(job.heading(plan)+job.summary(result), job.resultJSON(momentOf(plan, b), result))
+	return a.printTextOrJSON(job.heading(plan)+job.summary(result), job.resultJSON(momentOf(plan, b), result))
 }

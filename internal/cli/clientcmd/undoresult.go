@@ -50,7 +50,7 @@ func (j *undoJob) eventLine() string {
 // revertedLines lists the reverted changes in the format of the history command.
 func (j *undoJob) revertedLines() (lines string) {
 	for _, c := range j.reverted {
-		lines += fmt.Sprintf("  %s  %s\n", archive.FormatTime(c.Time), changeText(&c, *j.only.Key))
+		lines += fmt.Sprintf("  %s  %s\n", archive.FormatTime(c.Time), changeText(&c, *j.selection.Key))
 	}
 	return lines
 }
@@ -66,7 +66,7 @@ type databaseCounts struct {
 func (j *undoJob) byDatabase(r *putback.Result) []databaseCounts {
 	all := []databaseCounts{}
 	for db, c := range r.Databases {
-		if c != (putback.Counts{}) || slices.Contains(j.only.Databases, db) {
+		if c != (putback.Counts{}) || slices.Contains(j.selection.Databases, db) {
 			all = append(all, databaseCounts{db, c})
 		}
 	}
@@ -103,15 +103,15 @@ func (j *undoJob) summary(r *putback.Result) string {
 		}
 		fmt.Fprintf(&out, "  %s: %s, %s\n", kind, countOf(n, "key"), otherwise)
 	}
-	deletes := "--exact"
+	deleteFlag := "--exact"
 	if j.revertsLast() {
-		deletes = "--overwrite"
+		deleteFlag = "--overwrite"
 	}
 	total := r.Total()
 	add(total.Missing, "missing now", true, "written", "")
 	add(total.Present, "still there", j.mode() != putback.KeepPresent, "replaced", "kept (see --overwrite)")
 	out.WriteString(keptKeys(r))
-	add(total.Newer, "created later", j.mode() == putback.Exact, "deleted", "kept (see "+deletes+")")
+	add(total.Newer, "created later", j.mode() == putback.Exact, "deleted", "kept (see "+deleteFlag+")")
 	if total.Expired > 0 {
 		add(total.Expired, "expired", false, "", "left out")
 	}
@@ -122,7 +122,7 @@ func (j *undoJob) summary(r *putback.Result) string {
 		fmt.Fprintf(&out, "database %d: %s missing now, %s still there, %s created later\n",
 			c.Database, countOf(c.Missing, "key"), countOf(c.Present, "key"), countOf(c.Newer, "key"))
 	}
-	if j.only.Key != nil && total.Missing+total.Present+total.Expired == 0 {
+	if j.selection.Key != nil && total.Missing+total.Present+total.Expired == 0 {
 		out.WriteString("the key did not exist at that time\n")
 		if j.to != "" {
 			out.WriteString("--to includes a change made at exactly that time: to revert that change, use " +
@@ -134,8 +134,8 @@ func (j *undoJob) summary(r *putback.Result) string {
 
 // keptKeys lists the first few existing keys that were not reset to their old values, one per line.
 func keptKeys(r *putback.Result) (lines string) {
-	const most = 20
-	for _, stored := range r.Kept[:min(len(r.Kept), most)] {
+	const maxShown = 20
+	for _, stored := range r.Kept[:min(len(r.Kept), maxShown)] {
 		db, key := database.Split([]byte(stored))
 		lines += fmt.Sprintf("    %.100q", key)
 		if db != 0 {
@@ -143,8 +143,8 @@ func keptKeys(r *putback.Result) (lines string) {
 		}
 		lines += "\n"
 	}
-	if len(r.Kept) > most {
-		lines += fmt.Sprintf("    and %d more; --json lists up to %d\n", r.Total().Present-most, putback.MaxKept)
+	if len(r.Kept) > maxShown {
+		lines += fmt.Sprintf("    and %d more; --json lists up to %d\n", r.Total().Present-maxShown, putback.MaxKept)
 	}
 	return lines
 }

@@ -21,18 +21,18 @@ import (
 var errAlreadyReverted = errors.New("the change has already been reverted")
 
 // maxChangesExamined is the maximum number of a key's recent changes that undo examines and lists.
-const revertedChanges = 1000
+const maxChangesExamined = 1000
 
 // undoTarget resolves the job's flags to the state that should be restored. If the target is an
 // event (a flush or a swap), it may also restrict the job to the databases that the event affected.
 func (a *app) undoTarget(ctx context.Context, job *undoJob, past *undo.Past) (undo.Target, error) {
-	_, notAnID := strconv.ParseUint(job.before, 10, 64)
+	_, idErr := strconv.ParseUint(job.before, 10, 64)
 	switch {
 	case job.revertsLast():
 		return a.beforeLastChange(ctx, job, past)
 	case job.to != "":
 		return a.atTime(ctx, job, past)
-	case job.before != "last" && notAnID != nil:
+	case job.before != "last" && idErr != nil:
 		return a.beforeTime(ctx, job, past)
 	}
 	events, err := past.Events(ctx)
@@ -61,11 +61,11 @@ func (a *app) undoTarget(ctx context.Context, job *undoJob, past *undo.Past) (un
 // includes all databases, because it may later be used to replace them all.
 func (j *undoJob) beforeEvent(e *undo.Event) (undo.Target, error) {
 	j.event = e
-	key := j.only.Key
+	key := j.selection.Key
 	switch {
-	case len(j.only.Databases) > 0, j.allDatabases, j.into != "", len(e.Databases) == database.Count:
+	case len(j.selection.Databases) > 0, j.allDatabases, j.into != "", len(e.Databases) == database.Count:
 	case key == nil:
-		j.only.Databases = e.Databases
+		j.selection.Databases = e.Databases
 		j.limitedToEvent = true
 	case !slices.Contains(e.Databases, key.Database):
 		text := fmt.Sprintf("event %d (%s) did not change database %d", e.ID, e.Command, key.Database)
@@ -85,8 +85,8 @@ func eventsAt(ctx context.Context, past *undo.Past, at time.Time) ([]undo.Event,
 // none of its keys, but would still roll back the other databases.
 func (a *app) atTime(ctx context.Context, job *undoJob, past *undo.Past) (undo.Target, error) {
 	at, err := pastTime("--to", job.to, a.Now())
-	_, notAnAge := time.ParseDuration(job.to)
-	if err != nil || notAnAge == nil || job.only.Key != nil || job.exact || job.into != "" {
+	_, ageErr := time.ParseDuration(job.to)
+	if err != nil || ageErr == nil || job.selection.Key != nil || job.exact || job.into != "" {
 		return undo.At(at), err
 	}
 	events, err := eventsAt(ctx, past, at)
@@ -106,9 +106,9 @@ func (a *app) beforeTime(ctx context.Context, job *undoJob, past *undo.Past) (un
 		return undo.Target{}, usagef("--before %s: expected last, an event ID, or a time in the past such "+
 			"as 2030-01-31T04:00:02.117Z", job.before)
 	}
-	key := job.only.Key
+	key := job.selection.Key
 	if key != nil && job.archive == "" {
-		o := undo.HistoryOptions{Since: at, Until: at, MaxChanges: revertedChanges, MaxArgBytes: changeBytesInText}
+		o := undo.HistoryOptions{Since: at, Until: at, MaxChanges: maxChangesExamined, MaxArgBytes: changeBytesInText}
 		history, err := past.History(ctx, *key, o)
 		if err != nil {
 			return undo.Target{}, err
@@ -132,8 +132,8 @@ func (a *app) beforeTime(ctx context.Context, job *undoJob, past *undo.Past) (un
 // beforeLastChange returns the target just before the last change to the job's key. It returns
 // errAlreadyReverted if an earlier run has reverted that change.
 func (a *app) beforeLastChange(ctx context.Context, job *undoJob, past *undo.Past) (undo.Target, error) {
-	key := *job.only.Key
-	o := undo.HistoryOptions{MaxChanges: revertedChanges, MaxArgBytes: changeBytesInText}
+	key := *job.selection.Key
+	o := undo.HistoryOptions{MaxChanges: maxChangesExamined, MaxArgBytes: changeBytesInText}
 	history, err := past.History(ctx, key, o)
 	if err != nil {
 		return undo.Target{}, err
@@ -144,7 +144,7 @@ func (a *app) beforeLastChange(ctx context.Context, job *undoJob, past *undo.Pas
 		return undo.Target{}, explainMemory(err)
 	}
 	if len(writes) == 0 && history.Omitted > 0 {
-		text := fmt.Sprintf("none of the latest %d entries in the key's history changed it", revertedChanges)
+		text := fmt.Sprintf("none of the latest %d entries in the key's history changed it", maxChangesExamined)
 		return undo.Target{}, rejected(text, "use --before with a time from vega-client history KEY --limit 0")
 	}
 	if len(writes) == 0 {

@@ -53,11 +53,11 @@ func parseTime(s string) (time.Time, error) {
 }
 
 // formatDuration formats a duration using at most two units, such as "1h 5m".
-func span(d time.Duration) string {
+func formatDuration(d time.Duration) string {
 	const day = 24 * time.Hour
 	switch {
 	case d < 0:
-		return "-" + span(-d)
+		return "-" + formatDuration(-d)
 	case d < time.Millisecond:
 		return strconv.FormatInt(d.Microseconds(), 10) + "µs"
 	case d < time.Second:

@@ -28,7 +28,7 @@ func TestValues_DurationsAreFormatted(t *testing.T) {
 		0: "0µs", 1500 * time.Nanosecond: "1µs", 12 * time.Millisecond: "12ms", 1234 * time.Millisecond: "1.2s",
 		90 * time.Second: "1m 30s", time.Hour: "1h", 25*time.Hour + 59*time.Minute: "1d 1h", -time.Second: "-1s",
 	} {
-		if got := span(d); got != want {
+		if got := formatDuration(d); got != want {
 			t.Errorf("formatDuration(%d) = %s, want %s", d, got, want)
 		}
 	}

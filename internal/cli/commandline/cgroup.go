@@ -17,7 +17,7 @@ func CgroupMemory(readFile func(string) ([]byte, error)) int64 {
 	if err != nil {
 		return 0 // not Linux
 	}
-	least := int64(math.MaxInt64)
+	lowest := int64(math.MaxInt64)
 	for line := range strings.Lines(string(groups)) {
 		// Each line has the form "ID:controllers:path". Cgroup v1 has a line for the "memory"
 		// controller, and cgroup v2 has a single line with ID 0.
@@ -35,19 +35,19 @@ func CgroupMemory(readFile func(string) ([]byte, error)) int64 {
 		}
 		for dir := path.Clean("/" + parts[2]); ; dir = path.Dir(dir) {
 			text, err := readFile(path.Join(root, dir, file))
-			limit, bad := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
-			if err == nil && bad == nil && limit > 0 {
-				least = min(least, limit)
+			limit, parseErr := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
+			if err == nil && parseErr == nil && limit > 0 {
+				lowest = min(lowest, limit)
 			}
 			if dir == "/" {
 				break
 			}
 		}
 	}
-	if least > 1<<60 { // cgroup v1 reports "no limit" as a huge number
+	if lowest > 1<<60 { // cgroup v1 reports "no limit" as a huge number
 		return 0
 	}
-	return least
+	return lowest
 }
 
 // cgroupSockets returns a function that reports how many bytes the cgroup's socket buffers

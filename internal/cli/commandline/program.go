@@ -88,13 +88,13 @@ func (p *Program[T]) Root(run func(cmd *cobra.Command, settings T) error) *cobra
 		p.Origins = from
 		return run(cmd, settings)
 	}
-	plain := root.HelpFunc()
+	defaultHelp := root.HelpFunc()
 	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
 		if cmd == root {
 			io.WriteString(p.Stdout, p.help(root))
 			return
 		}
-		plain(cmd, args)
+		defaultHelp(cmd, args)
 	})
 	return root
 }

@@ -21,7 +21,7 @@ import (
 // run executes a test program that has the server's settings, and returns its exit code, standard
 // output and standard error. The root command only passes the effective settings to runRoot. The
 // only file that the program can read is f.toml, which sets partitions to 8.
-func run(args, environ []string, ran func(config.Server) error) (code int, out, errOut string) {
+func run(args, environ []string, runRoot func(config.Server) error) (code int, out, errOut string) {
 	var stdout, stderr bytes.Buffer
 	p := &Program[config.Server]{
 		Table: config.ServerTable(), Short: "a test", Help: Help{Usage: "USAGE\n", Examples: "EXAMPLES\n", Flags: "  --more n\n"},
@@ -33,7 +33,7 @@ func run(args, environ []string, ran func(config.Server) error) (code int, out, 
 				return []byte("partitions = 8\n"), nil
 			}},
 	}
-	root := p.Root(func(_ *cobra.Command, c config.Server) error { return ran(c) })
+	root := p.Root(func(_ *cobra.Command, c config.Server) error { return runRoot(c) })
 	root.AddCommand(p.Config("LONG", "EXAMPLE"), p.Version(""))
 	code = p.Execute(root, args)
 	return code, stdout.String(), stderr.String()
@@ -74,17 +74,17 @@ func TestProgram_ErrorsAreOneLineAndExitCode1(t *testing.T) {
 
 func TestHelp_ListsUsageCommandsAndSettingsInOrder(t *testing.T) {
 	_, out, _ := run([]string{"--help"}, nil, nil)
-	at := 0
+	offset := 0
 	for _, want := range []string{
 		"USAGE\n\nThe settings that matter most:\n", "--addr ", "--memory-limit ",
 		"\nCommands:\n", "  config [settings]", "  version ", "\nExamples:\nEXAMPLES\n",
 		"--config file", "--more n", "--help ", "--unix-socket ",
 	} {
-		i := strings.Index(out[at:], want)
+		i := strings.Index(out[offset:], want)
 		if i < 0 {
 			t.Fatalf("%q is missing or out of order in the help output:\n%s", want, out)
 		}
-		at += i
+		offset += i
 	}
 	if _, out, _ = run([]string{"config", "--help"}, nil, nil); !strings.Contains(out, "LONG") || !strings.Contains(out, "EXAMPLE") {
 		t.Errorf("config --help printed %s, want the long description and the example", out)
@@ -134,24 +134,24 @@ func TestProgram_StopGivesUpAfterItsTimeLimit(t *testing.T) {
 		never := make(chan struct{})
 		defer close(never)
 		hang := func(context.Context) error { <-never; return nil }
-		began := time.Now()
-		if err := s.Run("", hang); err == nil || err.Error() != "shutdown did not finish within 8s; exiting anyway; GIVEN UP" || time.Since(began) != 8*time.Second {
-			t.Errorf("Run() returned after %v with %v, want a timeout error after 8s", time.Since(began), err)
+		start := time.Now()
+		if err := s.Run("", hang); err == nil || err.Error() != "shutdown did not finish within 8s; exiting anyway; GIVEN UP" || time.Since(start) != 8*time.Second {
+			t.Errorf("Run() returned after %v with %v, want a timeout error after 8s", time.Since(start), err)
 		}
-		ended := make(chan error, 1)
-		go func() { ended <- s.Run("", hang) }()
+		done := make(chan error, 1)
+		go func() { done <- s.Run("", hang) }()
 		synctest.Wait()
 		signals <- syscall.SIGTERM // a duplicate of the first signal
 		time.Sleep(DuplicateSignalWindow)
 		signals <- syscall.SIGHUP // does not count as a second signal
 		synctest.Wait()
 		select {
-		case err := <-ended:
+		case err := <-done:
 			t.Fatalf("Run() returned %v before the second signal, want it to keep waiting", err)
 		default:
 		}
 		signals <- syscall.SIGINT
-		if err := <-ended; err == nil || err.Error() != "exiting immediately after a second signal; AT ONCE" {
+		if err := <-done; err == nil || err.Error() != "exiting immediately after a second signal; AT ONCE" {
 			t.Errorf("Run() = %v, want the error for a second signal", err)
 		}
 	})

@@ -37,15 +37,15 @@ type Stop struct {
 // Run logs the reason for the shutdown, calls close, and waits for it to return. If a second signal
 // arrives or the timeout expires first, Run returns an error while close is still running, and the
 // caller is expected to exit.
-func (s *Stop) Run(why string, close func(context.Context) error) error {
-	s.Logger.Info("stopping", "because", why, "timeout", s.Timeout.String())
+func (s *Stop) Run(reason string, close func(context.Context) error) error {
+	s.Logger.Info("stopping", "because", reason, "timeout", s.Timeout.String())
 	ctx, cancel := context.WithTimeout(context.Background(), s.Timeout)
 	defer cancel()
 	closed := make(chan error, 1)
 	go func() { closed <- close(ctx) }()
 	limit := s.Timeout + closeAllowance
 	deadline := time.After(limit)
-	began := time.Now()
+	start := time.Now()
 	for {
 		select {
 		case err := <-closed:
@@ -55,7 +55,7 @@ func (s *Stop) Run(why string, close func(context.Context) error) error {
 			s.Logger.Info("stopped")
 			return nil
 		case sig := <-s.Signals:
-			if sig != syscall.SIGHUP && time.Since(began) >= DuplicateSignalWindow {
+			if sig != syscall.SIGHUP && time.Since(start) >= DuplicateSignalWindow {
 				return errors.New("exiting immediately after a second signal; " + s.SignalNote)
 			}
 		case <-deadline:

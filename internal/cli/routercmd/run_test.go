@@ -23,18 +23,18 @@ import (
 )
 
 // syncBuffer is a bytes.Buffer that is safe for concurrent use.
-type buffer struct {
+type syncBuffer struct {
 	mu   sync.Mutex
 	text bytes.Buffer
 }
 
-func (b *buffer) Write(p []byte) (int, error) {
+func (b *syncBuffer) Write(p []byte) (int, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.text.Write(p)
 }
 
-func (b *buffer) String() string {
+func (b *syncBuffer) String() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.text.String()
@@ -42,9 +42,9 @@ func (b *buffer) String() string {
 
 // testEnv is an Env that captures the command's output and lets the test send signals. It also
 // implements Router, and acts as the fake router that the command starts.
-type world struct {
+type testEnv struct {
 	Env
-	out, err buffer
+	out, err syncBuffer
 	signals  chan os.Signal
 	options  app.RouterOptions
 	reload   error
@@ -53,8 +53,8 @@ type world struct {
 }
 
 // newTestEnv returns an environment that has the given command-line arguments and no files.
-func newWorld(args ...string) *world {
-	w := &world{signals: make(chan os.Signal), close: func() error { return nil }}
+func newTestEnv(args ...string) *testEnv {
+	w := &testEnv{signals: make(chan os.Signal), close: func() error { return nil }}
 	w.Env = Env{
 		Process: commandline.Process{
 			Args: args, Stdout: &w.out, Stderr: &w.err, Signals: w.signals,
@@ -70,13 +70,13 @@ func newWorld(args ...string) *world {
 	return w
 }
 
-func (w *world) Addr() string                { return "127.0.0.1:8350" }
-func (w *world) AdminAddr() string           { return "127.0.0.1:8351" }
-func (w *world) Reload() error               { w.reloads++; return w.reload }
-func (w *world) Close(context.Context) error { return w.close() }
+func (w *testEnv) Addr() string                { return "127.0.0.1:8350" }
+func (w *testEnv) AdminAddr() string           { return "127.0.0.1:8351" }
+func (w *testEnv) Reload() error               { w.reloads++; return w.reload }
+func (w *testEnv) Close(context.Context) error { return w.close() }
 
 // start runs the command in a goroutine and returns a channel that receives its exit code.
-func (w *world) start() <-chan int {
+func (w *testEnv) start() <-chan int {
 	done := make(chan int, 1)
 	go func() { done <- Run(&w.Env) }()
 	return done
@@ -85,7 +85,7 @@ func (w *world) start() <-chan int {
 func TestSignals_ShutDownTheRouterGracefully(t *testing.T) {
 	for _, sig := range []os.Signal{syscall.SIGTERM, syscall.SIGINT} {
 		synctest.Test(t, func(t *testing.T) {
-			w := newWorld("--cluster=10.0.0.1:8342,10.0.0.2:8342")
+			w := newTestEnv("--cluster=10.0.0.1:8342,10.0.0.2:8342")
 			done := w.start()
 			synctest.Wait()
 			for _, want := range []string{"127.0.0.1:8350", "http://127.0.0.1:8351", "10.0.0.1:8342,10.0.0.2:8342", "redis-cli -p 8350"} {
@@ -103,7 +103,7 @@ func TestSignals_ShutDownTheRouterGracefully(t *testing.T) {
 
 func TestSIGHUP_ReloadsWithoutStoppingTheRouter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld("--cluster=a:1", "--log-format=json")
+		w := newTestEnv("--cluster=a:1", "--log-format=json")
 		done := w.start()
 		w.signals <- syscall.SIGHUP
 		synctest.Wait()
@@ -123,7 +123,7 @@ func TestSIGHUP_ReloadsWithoutStoppingTheRouter(t *testing.T) {
 
 func TestSignals_SecondSignalExitsImmediately(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld("--cluster=a:1")
+		w := newTestEnv("--cluster=a:1")
 		never := make(chan struct{})
 		defer close(never)
 		w.close = func() error { <-never; return nil }
@@ -151,7 +151,7 @@ func TestSignals_SecondSignalExitsImmediately(t *testing.T) {
 // commandline.Stop allows.
 func TestStop_TimesOutIfTheRouterHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld("--cluster=a:1", "--shutdown-timeout=3s")
+		w := newTestEnv("--cluster=a:1", "--shutdown-timeout=3s")
 		never := make(chan struct{})
 		defer close(never)
 		w.close = func() error { <-never; return nil }
@@ -170,26 +170,26 @@ func TestStop_TimesOutIfTheRouterHangs(t *testing.T) {
 func TestFailures_AreOneLineAndExitCode1(t *testing.T) {
 	for name, tc := range map[string]struct {
 		args []string
-		set  func(*world)
+		set  func(*testEnv)
 		want string
 	}{
 		"no cluster":       {nil, nil, "--cluster"},
 		"bad setting":      {[]string{"--cluster=a:1", "--max-requests=0"}, nil, "--max-requests"},
 		"unknown flag":     {[]string{"--clster=a:1"}, nil, `did you mean "cluster"?`},
 		"unknown command":  {[]string{"confg"}, nil, `did you mean "config"?`},
-		"variable":         {nil, func(w *world) { w.Environ = []string{"VEGA_ROUTER_CLUTER=a:1"} }, "VEGA_ROUTER_CLUSTER"},
+		"variable":         {nil, func(w *testEnv) { w.Environ = []string{"VEGA_ROUTER_CLUTER=a:1"} }, "VEGA_ROUTER_CLUSTER"},
 		"missing file":     {[]string{"--config=nowhere.toml"}, nil, "nowhere.toml"},
 		"exposed":          {[]string{"--cluster=a:1", "--addr=:8350"}, nil, "--allow-no-auth"},
 		"version argument": {[]string{"version", "x"}, nil, `"x"`},
-		"startup fails": {[]string{"--cluster=a:1"}, func(w *world) {
+		"startup fails": {[]string{"--cluster=a:1"}, func(w *testEnv) {
 			w.Start = func(app.RouterOptions) (Router, error) { return nil, fmt.Errorf("two\nlines") }
 		}, "two; lines"},
-		"unclean shutdown": {[]string{"--cluster=a:1"}, func(w *world) {
+		"unclean shutdown": {[]string{"--cluster=a:1"}, func(w *testEnv) {
 			w.close = func() error { return errors.New("boom") }
 			go func() { w.signals <- syscall.SIGTERM }()
 		}, "not cleanly: boom"},
 	} {
-		w := newWorld(tc.args...)
+		w := newTestEnv(tc.args...)
 		if tc.set != nil {
 			tc.set(w)
 		}
@@ -205,7 +205,7 @@ func TestFailures_AreOneLineAndExitCode1(t *testing.T) {
 }
 
 func TestHelp_ShowsEverySettingAndExamples(t *testing.T) {
-	w := newWorld("--help")
+	w := newTestEnv("--help")
 	if code := Run(&w.Env); code != 0 {
 		t.Errorf("Run(--help) = %d, want 0", code)
 	}
@@ -222,7 +222,7 @@ func TestHelp_ShowsEverySettingAndExamples(t *testing.T) {
 }
 
 func TestConfig_PrintsEffectiveSettings(t *testing.T) {
-	w := newWorld("config", "--cluster=a:1", "--request-timeout=2s")
+	w := newTestEnv("config", "--cluster=a:1", "--request-timeout=2s")
 	w.Environ = []string{"VEGA_ROUTER_LOG_LEVEL=debug"}
 	if code := Run(&w.Env); code != 0 {
 		t.Fatalf("Run(config) = %d, want 0; stderr: %s", code, w.err.String())
@@ -232,7 +232,7 @@ func TestConfig_PrintsEffectiveSettings(t *testing.T) {
 			t.Errorf("the output of config does not contain %q:\n%s", want, w.out.String())
 		}
 	}
-	w = newWorld("version")
+	w = newTestEnv("version")
 	if code := Run(&w.Env); code != 0 || !strings.HasPrefix(w.out.String(), "vega-router ") {
 		t.Errorf("Run(version) = %d with output %q, want 0 and a line that starts with vega-router",
 			code, w.out.String())
@@ -241,7 +241,7 @@ func TestConfig_PrintsEffectiveSettings(t *testing.T) {
 
 func TestPackagedSettings_AreValid(t *testing.T) {
 	path := filepath.Join("..", "..", "..", "packaging", "vega-router.toml")
-	w := newWorld("config", "--config", path)
+	w := newTestEnv("config", "--config", path)
 	w.ReadFile = os.ReadFile
 	if code := Run(&w.Env); code != 0 {
 		t.Errorf("Run(config --config %s) = %d with the error %q, want 0", path, code, w.err.String())

@@ -61,9 +61,9 @@ func durabilityGuarantee(fsync string) string {
 
 // writeReady announces that the node has finished loading its data. If clients can connect without
 // a password or TLS, it also suggests commands to try.
-func writeReady(w io.Writer, c config.Server, node Node, took time.Duration) {
-	f := node.Facts()
-	inCluster := f.Cluster != nil && len(f.Cluster.Members) > 1
+func writeReady(w io.Writer, c config.Server, node Node, elapsed time.Duration) {
+	facts := node.Facts()
+	inCluster := facts.Cluster != nil && len(facts.Cluster.Members) > 1
 	// The "users" line is omitted in the default setup, where local clients connect without a
 	// password.
 	users, open := node.Users()
@@ -76,20 +76,20 @@ func writeReady(w io.Writer, c config.Server, node Node, took time.Duration) {
 	if !open || c.HasPasswords() || c.AllowNoAuth || c.Unprotected() {
 		fmt.Fprintf(w, "  users    %s\n", users)
 	}
-	if f.State.Reason != "" {
-		fmt.Fprintf(w, "The data is loaded, but the node is not ready: %s\n", f.State.Reason)
+	if facts.State.Reason != "" {
+		fmt.Fprintf(w, "The data is loaded, but the node is not ready: %s\n", facts.State.Reason)
 		return
 	}
 	if inCluster {
-		replicas := min(f.Cluster.Replicas, len(f.Cluster.Members))
+		replicas := min(facts.Cluster.Replicas, len(facts.Cluster.Members))
 		fmt.Fprintf(w,
 			"Ready after %s: %s is one of %d nodes in the cluster. A write is acknowledged once %d of the "+
 				"%d replicas of its partition have it.",
-			took.Round(time.Millisecond), f.Cluster.NameOf(f.Node.NodeID), len(f.Cluster.Members),
+			elapsed.Round(time.Millisecond), facts.Cluster.NameOf(facts.Node.NodeID), len(facts.Cluster.Members),
 			replicas/2+1, replicas)
 	} else {
-		fmt.Fprintf(w, "Ready after %s with %s in %s.", took.Round(time.Millisecond),
-			status.CountOf(f.Node.Keys, "key"), status.CountOf(f.Node.Partitions, "partition"))
+		fmt.Fprintf(w, "Ready after %s with %s in %s.", elapsed.Round(time.Millisecond),
+			status.CountOf(facts.Node.Keys, "key"), status.CountOf(facts.Node.Partitions, "partition"))
 	}
 	if !open || c.TLSCert != "" {
 		fmt.Fprint(w, " Press Ctrl-C to stop.\n")

@@ -17,7 +17,7 @@ import (
 // and client certificates that it issues.
 func newCerts(env *Env) *cobra.Command {
 	var clients []string
-	within := 0
+	renewDays := 0
 	cmd := &cobra.Command{
 		Use:   "certs DIR [NODE[=HOST,…] …]",
 		Short: "create, renew and list TLS certificates for nodes and clients",
@@ -38,42 +38,42 @@ keys can add nodes and read all data. Nodes and clients reload renewed certifica
 			if err := vfs.CheckLocal(args[0]); err != nil {
 				return err
 			}
-			a, err := authority.Open(args[0], time.Now())
+			ca, err := authority.Open(args[0], time.Now())
 			if err != nil {
 				return err
 			}
 			for _, arg := range args[1:] {
-				name, hosts, some := strings.Cut(arg, "=")
-				if !some {
+				name, hosts, hasHosts := strings.Cut(arg, "=")
+				if !hasHosts {
 					hosts = name
 				}
-				if err := a.Node(name, strings.Split(hosts, ",")); err != nil {
+				if err := ca.Node(name, strings.Split(hosts, ",")); err != nil {
 					return err
 				}
 			}
 			for _, name := range clients {
-				if err := a.Client(name); err != nil {
+				if err := ca.Client(name); err != nil {
 					return err
 				}
 			}
-			all, err := a.Renew(time.Duration(within) * 24 * time.Hour)
+			certs, err := ca.Renew(time.Duration(renewDays) * 24 * time.Hour)
 			if err != nil {
 				return err
 			}
-			return writeCertificates(env.Stdout, all)
+			return writeCertificates(env.Stdout, certs)
 		},
 	}
 	cmd.Flags().StringSliceVar(&clients, "client", nil, "create a certificate for the client with this `name`")
-	cmd.Flags().IntVar(&within, "renew", 0, "renew certificates that expire within this number of `days`")
+	cmd.Flags().IntVar(&renewDays, "renew", 0, "renew certificates that expire within this number of `days`")
 	return cmd
 }
 
 // writeCertificates prints a table of the certificates, and marks those that were just issued as
 // new.
-func writeCertificates(to io.Writer, all []authority.Certificate) error {
-	w := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0)
+func writeCertificates(out io.Writer, certs []authority.Certificate) error {
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "file\texpires\tdays left\thosts")
-	for _, c := range all {
+	for _, c := range certs {
 		state := ""
 		if c.New {
 			state = "  (new)"

@@ -19,7 +19,7 @@ var update = flag.Bool("update", false, "rewrite the golden files")
 
 func TestHelp_NamesCommandsExamplesAndEverySetting(t *testing.T) {
 	for name, args := range map[string][]string{"help": {"--help"}, "help-repair": {"repair", "--help"}} {
-		w := newWorld(args...)
+		w := newTestEnv(args...)
 		if code := Run(&w.Env); code != 0 || w.err.String() != "" {
 			t.Fatalf("Run(%q) = %d, want 0 and no errors; stderr: %s", args, code, w.err.String())
 		}
@@ -43,8 +43,8 @@ func TestHelp_NamesCommandsExamplesAndEverySetting(t *testing.T) {
 // but still write the other settings and the users file. A second run must not overwrite that file.
 func TestConfig_FromWritesSettingsUsersAndAReport(t *testing.T) {
 	users := filepath.Join(t.TempDir(), "users.acl")
-	convert := func() (*world, int) {
-		w := newWorld("config", "--from", "redis.conf", "--users-file", users)
+	convert := func() (*testEnv, int) {
+		w := newTestEnv("config", "--from", "redis.conf", "--users-file", users)
 		w.files["redis.conf"] = "maxmemory 1gb\nrename-command FLUSHALL ''\nsave ''\ndaemonize yes\n"
 		return w, Run(&w.Env)
 	}
@@ -72,7 +72,7 @@ func TestConfig_FromWritesSettingsUsersAndAReport(t *testing.T) {
 }
 
 func TestConfig_OutputRoundTrips(t *testing.T) {
-	w := newWorld("config", "--config=f", "--fsync=never")
+	w := newTestEnv("config", "--config=f", "--fsync=never")
 	w.files["f"] = "partitions = 8\n"
 	w.Environ = []string{"VEGA_MEMORY_LIMIT=1GiB"}
 	if code := Run(&w.Env); code != 0 {
@@ -91,7 +91,7 @@ func TestConfig_OutputRoundTrips(t *testing.T) {
 }
 
 func TestVersion_IsPrinted(t *testing.T) {
-	w := newWorld("version")
+	w := newTestEnv("version")
 	if code := Run(&w.Env); code != 0 ||
 		!strings.HasPrefix(w.out.String(), "vega-server "+vegadb.Build()+" (cluster version ") {
 		t.Errorf("Run() = %d with output %q, want 0 and the version", code, w.out.String())
@@ -99,25 +99,25 @@ func TestVersion_IsPrinted(t *testing.T) {
 }
 
 func TestHashPassword_PrintsARuleForTheUsersFile(t *testing.T) {
-	ask := func(answers ...string) func() (string, error) {
+	typed := func(inputs ...string) func() (string, error) {
 		return func() (string, error) {
-			a := answers[0]
-			answers = answers[1:]
+			a := inputs[0]
+			inputs = inputs[1:]
 			return a, nil
 		}
 	}
 	for name, tc := range map[string]struct {
-		set  func(*world)
+		set  func(*testEnv)
 		fail string
 	}{
-		"pipe":             {func(w *world) { w.Stdin = strings.NewReader("s3cret\nrest") }, ""},
-		"pipe, no newline": {func(w *world) { w.Stdin = strings.NewReader("s3cret") }, ""},
-		"terminal":         {func(w *world) { w.ReadPassword = ask("s3cret", "s3cret") }, ""},
-		"typo":             {func(w *world) { w.ReadPassword = ask("s3cret", "s3cert") }, "differ"},
-		"nothing":          {func(w *world) {}, "empty"},
+		"pipe":             {func(w *testEnv) { w.Stdin = strings.NewReader("s3cret\nrest") }, ""},
+		"pipe, no newline": {func(w *testEnv) { w.Stdin = strings.NewReader("s3cret") }, ""},
+		"terminal":         {func(w *testEnv) { w.ReadPassword = typed("s3cret", "s3cret") }, ""},
+		"typo":             {func(w *testEnv) { w.ReadPassword = typed("s3cret", "s3cert") }, "differ"},
+		"nothing":          {func(w *testEnv) {}, "empty"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld("hash-password")
+			w := newTestEnv("hash-password")
 			tc.set(w)
 			code := Run(&w.Env)
 			if tc.fail != "" {
@@ -167,7 +167,7 @@ func TestExamples_UsersFileIsAccepted(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := newWorld()
+	w := newTestEnv()
 	f, err := w.FS.Create("users")
 	if err != nil {
 		t.Fatal(err)
@@ -179,11 +179,11 @@ func TestExamples_UsersFileIsAccepted(t *testing.T) {
 		t.Fatal(err)
 	}
 	// Each pair holds whether the user may write and whether it may run admin commands.
-	for name, may := range map[string][2]bool{"default": {}, "shop": {true, false}, "ops": {true, true}} {
+	for name, want := range map[string][2]bool{"default": {}, "shop": {true, false}, "ops": {true, true}} {
 		if u, err := users.Authenticate(name, "change-me"); err != nil {
 			t.Errorf("Authenticate(%q) with the password documented in the file = %v, want nil", name, err)
-		} else if u.MayWrite() != may[0] || u.MayAdmin() != may[1] {
-			t.Errorf("user %s = %+v, want write and admin permissions %v", name, u, may)
+		} else if u.MayWrite() != want[0] || u.MayAdmin() != want[1] {
+			t.Errorf("user %s = %+v, want write and admin permissions %v", name, u, want)
 		}
 	}
 }

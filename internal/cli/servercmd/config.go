@@ -76,11 +76,11 @@ func convertConfig(env *Env, from, usersFile string) error {
 	}
 	var header strings.Builder
 	fmt.Fprintf(&header, "# Converted from %q\n", from)
-	impossible := 0
+	unconverted := 0
 	for _, line := range r.Lines {
 		fmt.Fprintln(env.Stderr, line)
 		if line.Verdict == redisconf.NotPossible {
-			impossible++
+			unconverted++
 		}
 	}
 	for _, warning := range r.Warnings {
@@ -90,9 +90,9 @@ func convertConfig(env *Env, from, usersFile string) error {
 	if _, err := io.WriteString(env.Stdout, header.String()+config.ServerTable().ChangedText(&r.Settings)); err != nil {
 		return err
 	}
-	if impossible > 0 {
+	if unconverted > 0 {
 		return fmt.Errorf("the configuration was written, but %d of %d lines could not be converted",
-			impossible, len(r.Lines))
+			unconverted, len(r.Lines))
 	}
 	return nil
 }

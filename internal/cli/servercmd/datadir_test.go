@@ -28,7 +28,7 @@ func newDataDir(t *testing.T, fs vfs.FS) {
 
 func TestCheckAndRepair_AcceptAHealthyDirectory(t *testing.T) {
 	for _, args := range [][]string{{"check", "d"}, {"repair", "d"}, {"repair", "d", "--apply"}} {
-		w := newWorld(args...)
+		w := newTestEnv(args...)
 		newDataDir(t, w.FS)
 		if code := Run(&w.Env); code != 0 {
 			t.Errorf("Run(%v) = %d, want 0; output: %s%s", args, code, w.out.String(), w.err.String())
@@ -44,7 +44,7 @@ func TestCheckAndRepair_AcceptAHealthyDirectory(t *testing.T) {
 // commands must report the file and leave it unchanged.
 func TestCheckAndRepair_ReportCorruptionWithoutChangingFiles(t *testing.T) {
 	for _, args := range [][]string{{"check", "d"}, {"repair", "d"}, {"check", "--json", "d"}} {
-		w := newWorld(args...)
+		w := newTestEnv(args...)
 		newDataDir(t, w.FS)
 		corrupt := []byte("vega-directory 1\nnode of somebody else\n")
 		f, err := w.FS.Create("d/VEGA")
@@ -89,7 +89,7 @@ func TestCheckAndRepair_RequireOneUnlockedDirectory(t *testing.T) {
 			"unknown flag":  {[]string{"d", "--force"}, "--force"},
 			"in use":        {[]string{"d"}, "in use"},
 		} {
-			w := newWorld(append([]string{command}, tc.args...)...)
+			w := newTestEnv(append([]string{command}, tc.args...)...)
 			newDataDir(t, w.FS)
 			if name == "in use" {
 				lock, err := w.FS.Lock("d/LOCK")
@@ -114,7 +114,7 @@ func TestCheckAndRepair_RequireOneUnlockedDirectory(t *testing.T) {
 // optional files in it.
 func TestCheckAndRepair_FindSubdirectoryAndRecognizeAllFiles(t *testing.T) {
 	for _, command := range []string{"check", "repair"} {
-		w := newWorld(command, "volume")
+		w := newTestEnv(command, "volume")
 		d, err := datadir.Open(w.FS, "volume/vega-data", datadir.Want{Partitions: 4, Rand: rand.Reader, Now: time.Now})
 		if err != nil {
 			t.Fatal(err)

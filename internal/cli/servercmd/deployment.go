@@ -28,17 +28,17 @@ import (
 // receives the variable's value or the path, and verifies that VegaDB's own settings have the same
 // effect. It returns "" if they do, and otherwise a remedy that tells the operator what to change.
 type deployment struct {
-	env       *Env
-	settings  config.Server
-	volume    volume
-	importing string // the value of --import
+	env        *Env
+	settings   config.Server
+	volume     volume
+	importPath string // the value of --import
 
 	// checkedMounts lists the mount points that checkVolume has already examined.
 	checkedMounts []string
 }
 
 // remedyUnless returns remedy, or "" if the convention is already in effect.
-func unless(inEffect bool, remedy string) string {
+func remedyUnless(inEffect bool, remedy string) string {
 	if inEffect {
 		return ""
 	}
@@ -46,7 +46,7 @@ func unless(inEffect bool, remedy string) string {
 }
 
 func (d *deployment) checkPassword(string) string {
-	return unless(d.needsLogin(), "set the password with --requirepass or VEGA_REQUIREPASS")
+	return remedyUnless(d.needsLogin(), "set the password with --requirepass or VEGA_REQUIREPASS")
 }
 
 // needsLogin reports whether the settings require clients to authenticate.
@@ -64,7 +64,7 @@ func (d *deployment) needsLogin() bool {
 }
 
 func (d *deployment) checkUsers(string) string {
-	return unless(d.settings.UsersFile != "", "specify the file with --aclfile")
+	return remedyUnless(d.settings.UsersFile != "", "specify the file with --aclfile")
 }
 
 // checkDisabledCommands checks that the server has disabled every command in the comma-separated
@@ -75,39 +75,39 @@ func (d *deployment) checkDisabledCommands(list string) string {
 		flags = append(flags, "--rename-command", name, "")
 	}
 	inEffect, _ := d.hasEffectOf(flags...)
-	return unless(inEffect, `add --rename-command NAME "" for each command`)
+	return remedyUnless(inEffect, `add --rename-command NAME "" for each command`)
 }
 
 func (d *deployment) checkTLS(string) string {
-	return unless(d.settings.TLSCert != "",
+	return remedyUnless(d.settings.TLSCert != "",
 		"add --port 0, --tls-port, --tls-cert-file, --tls-key-file and --tls-ca-cert-file")
 }
 
 func (d *deployment) checkClientCertificates(string) string {
-	return unless(d.settings.TLSCert == "" || d.settings.TLSClientCA != "", "add --tls-client-ca")
+	return remedyUnless(d.settings.TLSCert == "" || d.settings.TLSClientCA != "", "add --tls-client-ca")
 }
 
 func (d *deployment) checkLoopback(string) string {
 	host, _, _ := net.SplitHostPort(d.settings.Addr) // the settings have been validated
-	return unless(config.IsLoopback(host), "add --bind 127.0.0.1")
+	return remedyUnless(config.IsLoopback(host), "add --bind 127.0.0.1")
 }
 
 // checkPort checks a variable that sets the plaintext client port. The variable is harmless if it
 // holds Redis's default port, or if the server uses TLS and so has no plaintext port.
 func (d *deployment) checkPort(port string) string {
-	unchanged := port == redisconf.DefaultPort
+	isDefault := port == redisconf.DefaultPort
 	hasOnlyTLSPort := d.settings.TLSCert != ""
-	return unless(unchanged || hasOnlyTLSPort || strings.HasSuffix(d.settings.Addr, ":"+port), "add --port")
+	return remedyUnless(isDefault || hasOnlyTLSPort || strings.HasSuffix(d.settings.Addr, ":"+port), "add --port")
 }
 
 // checkCluster checks a variable that would make Redis a replica or a member of a cluster.
 func (d *deployment) checkCluster(string) string {
-	return unless(d.settings.HasPeers(),
+	return remedyUnless(d.settings.HasPeers(),
 		"this node would accept writes independently, so form a cluster with --join (docs/cluster.md)")
 }
 
 func (d *deployment) checkDurable(string) string {
-	return unless(!d.settings.InMemory, "add --appendonly yes and remove --in-memory")
+	return remedyUnless(!d.settings.InMemory, "add --appendonly yes and remove --in-memory")
 }
 
 // checkFlags checks a variable that holds additional command-line flags for Redis.
@@ -121,7 +121,7 @@ func (d *deployment) checkFlags(text string) string {
 		args = append(args, string(word))
 	}
 	inEffect, flags := d.hasEffectOf(args...)
-	return unless(valid && inEffect, "move its flags"+spaced(flags)+"to the container's command")
+	return remedyUnless(valid && inEffect, "move its flags"+spaced(flags)+"to the container's command")
 }
 
 // spaced joins words with spaces and adds a space at each end, so that a substring search matches
@@ -139,7 +139,7 @@ func (d *deployment) checkFile(path string) string {
 		return ""
 	}
 	inEffect, _ := d.hasEffectOf("--include", path)
-	return unless(inEffect, "add --include "+path)
+	return remedyUnless(inEffect, "add --include "+path)
 }
 
 // hasEffectOf reports whether the server's settings are equivalent to, or safer than, the settings
@@ -153,10 +153,10 @@ func (d *deployment) hasEffectOf(args ...string) (inEffect bool, flags []string)
 
 // satisfies reports whether the server's settings match the requested settings, ignoring harmless
 // differences such as the log level or a stricter fsync policy.
-func (d *deployment) satisfies(wanted *redisconf.Result) bool {
+func (d *deployment) satisfies(requested *redisconf.Result) bool {
 	have := d.settings
-	want := wanted.Settings
-	if wanted.Dir != "" && !sameFile(wanted.Dir, d.volume.dir) {
+	want := requested.Settings
+	if requested.Dir != "" && !sameFile(requested.Dir, d.volume.dir) {
 		return false
 	}
 	for rule := range strings.FieldsSeq(want.RemovedCommands) {
@@ -188,7 +188,7 @@ func (d *deployment) checkDataDir(dir string) string {
 	if _, err := os.Stat(dir); !filepath.IsAbs(dir) || errors.Is(err, fs.ErrNotExist) {
 		return ""
 	}
-	return unless(d.uses(dir, dir), "add --dir "+dir)
+	return remedyUnless(d.uses(dir, dir), "add --dir "+dir)
 }
 
 // checkVolume checks whether a volume is mounted at another image's data directory without the
@@ -196,8 +196,8 @@ func (d *deployment) checkDataDir(dir string) string {
 // when the container is removed.
 func (d *deployment) checkVolume(dir string) string {
 	mount := d.mountOf(dir)
-	isGeneral := mount == "/var" || mount == "/var/lib"
-	if mount == "/" || (isGeneral && !d.hasRedisData(dir)) {
+	isSystemMount := mount == "/var" || mount == "/var/lib"
+	if mount == "/" || (isSystemMount && !d.hasRedisData(dir)) {
 		return ""
 	}
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
@@ -209,14 +209,14 @@ func (d *deployment) checkVolume(dir string) string {
 		dir = mount
 	}
 	d.checkedMounts = append(d.checkedMounts, mount)
-	return unless(d.uses(dir, mount), "add --dir "+dir+" to keep the data on that volume")
+	return remedyUnless(d.uses(dir, mount), "add --dir "+dir+" to keep the data on that volume")
 }
 
 // uses reports whether the server takes over any data that Redis left in dir, and stores its own
 // data under root. An import from under root is also accepted, and so is an in-memory server if dir
 // contains no Redis data.
 func (d *deployment) uses(dir, root string) bool {
-	if sameFile(d.volume.dir, dir) || (d.importing != "" && isInside(d.importing, root)) {
+	if sameFile(d.volume.dir, dir) || (d.importPath != "" && isInside(d.importPath, root)) {
 		return true
 	}
 	if d.settings.InMemory {

@@ -16,7 +16,7 @@ import (
 )
 
 // maxDevNodes is the maximum number of nodes that --dev runs in one process.
-const maxDev = 9
+const maxDevNodes = 9
 
 // devTimeout is how long to wait for the nodes to form a cluster.
 const devTimeout = time.Minute
@@ -25,8 +25,8 @@ const devTimeout = time.Minute
 // down. If keep is true, the nodes store their data under c.DataDir; otherwise the data is
 // temporary.
 func runDev(env *Env, c config.Server, n int, keep bool) error {
-	if n < 1 || n > maxDev {
-		return fmt.Errorf("--dev %d: the number of nodes must be between 1 and %d", n, maxDev)
+	if n < 1 || n > maxDevNodes {
+		return fmt.Errorf("--dev %d: the number of nodes must be between 1 and %d", n, maxDevNodes)
 	}
 	if c.InMemory {
 		return fmt.Errorf("--dev: in-memory nodes cannot form a cluster; for temporary data, just omit --data-dir")
@@ -87,7 +87,7 @@ func devPort(addr string) (int, error) {
 }
 
 // writeDevBanner prints the nodes' addresses, where their data is stored, and commands to try.
-func writeDevBanner(env *Env, c config.Server, cluster *vegadb.DevCluster, keep bool, took time.Duration) {
+func writeDevBanner(env *Env, c config.Server, cluster *vegadb.DevCluster, keep bool, elapsed time.Duration) {
 	w := env.Stdout
 	fmt.Fprintf(w, "VegaDB %s: a cluster of %d nodes in one process, for experiments\n",
 		vegadb.Build(), len(cluster.Nodes()))
@@ -116,7 +116,7 @@ func writeDevBanner(env *Env, c config.Server, cluster *vegadb.DevCluster, keep 
 	}
 	fmt.Fprintf(w, "  promise  writes are on disk on %d of %d nodes before they are acknowledged (fsync %s)\n",
 		replicas/2+1, replicas, c.Fsync)
-	fmt.Fprintf(w, "Ready after %s.", took.Round(time.Millisecond))
+	fmt.Fprintf(w, "Ready after %s.", elapsed.Round(time.Millisecond))
 	client := writeExamples(w, cluster.Nodes()[0], true)
 	if partitions > 1 {
 		fmt.Fprintf(w, "To see how keys are distributed over the nodes:\n"+

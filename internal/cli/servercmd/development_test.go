@@ -36,7 +36,7 @@ func TestDevelopmentFormats_AreRejectedAndLeftUntouched(t *testing.T) {
 		"--data-dir a --import old/backup" + ports,
 		"--data-dir b --import old/archive" + ports,
 	} {
-		w := newWorld(strings.Fields(line)...)
+		w := newTestEnv(strings.Fields(line)...)
 		w.FS = vfs.OS()
 		w.Launch = func(c vegadb.Config) (Node, error) { return vegadb.Launch(c) }
 		code := Run(&w.Env)

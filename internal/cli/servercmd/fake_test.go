@@ -25,18 +25,18 @@ import (
 // that the fakeNode was launched with.
 
 // syncBuffer is a bytes.Buffer that is safe for concurrent use.
-type buffer struct {
+type syncBuffer struct {
 	mu   sync.Mutex
 	text bytes.Buffer
 }
 
-func (b *buffer) Write(p []byte) (int, error) {
+func (b *syncBuffer) Write(p []byte) (int, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.text.Write(p)
 }
 
-func (b *buffer) String() string {
+func (b *syncBuffer) String() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.text.String()
@@ -99,9 +99,9 @@ func (n *fakeNode) Close(context.Context) error {
 
 // testEnv is an Env whose files, streams and signals the test controls. Env.ReadFile reads from the
 // files map, and Env.Exit sends the exit code to the exits channel instead of exiting.
-type world struct {
+type testEnv struct {
 	Env
-	out, err buffer
+	out, err syncBuffer
 	signals  chan os.Signal
 	node     *fakeNode
 	files    map[string]string
@@ -110,8 +110,8 @@ type world struct {
 
 // newTestEnv returns an environment that has the given command-line arguments, an in-memory file
 // system and a fakeNode.
-func newWorld(args ...string) *world {
-	w := &world{signals: make(chan os.Signal, 4), node: newFakeNode(), files: map[string]string{}, exits: make(chan int, 1)}
+func newTestEnv(args ...string) *testEnv {
+	w := &testEnv{signals: make(chan os.Signal, 4), node: newFakeNode(), files: map[string]string{}, exits: make(chan int, 1)}
 	w.Env = Env{
 		Process: commandline.Process{
 			Args: args, Stdin: strings.NewReader(""), Stdout: &w.out, Stderr: &w.err, Signals: w.signals,
@@ -137,7 +137,7 @@ func newWorld(args ...string) *world {
 }
 
 // start runs the command in a goroutine and returns a channel that receives its exit code.
-func (w *world) start() <-chan int {
+func (w *testEnv) start() <-chan int {
 	done := make(chan int, 1)
 	go func() { done <- Run(&w.Env) }()
 	return done
@@ -147,7 +147,7 @@ var errBoom = errors.New("boom")
 
 // wantOneLine checks that standard error is a single line from vega-server that contains all of
 // parts.
-func wantOneLine(t *testing.T, w *world, parts ...string) {
+func wantOneLine(t *testing.T, w *testEnv, parts ...string) {
 	t.Helper()
 	text := w.err.String()
 	if !strings.HasPrefix(text, "vega-server: ") || strings.Count(text, "\n") != 1 || !strings.HasSuffix(text, "\n") {

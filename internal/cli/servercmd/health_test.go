@@ -55,7 +55,7 @@ func TestHealth_NeedsOnlyTheAdminAddress(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer server.Close()
 	_, port, _ := net.SplitHostPort(server.Listener.Addr().String())
-	w := newWorld("health")
+	w := newTestEnv("health")
 	w.Environ = []string{"VEGA_ADDR=0.0.0.0:6379", "VEGA_ADMIN_ADDR=0.0.0.0:" + port}
 	if code := Run(&w.Env); code != 0 {
 		t.Errorf("the exit code is %d, want 0: %s", code, w.err.String())

@@ -18,7 +18,7 @@ import (
 
 // withVariables is like inImage, but also sets the given environment variables, which are separated
 // by "|".
-func withVariables(variables, args string) *world {
+func withVariables(variables, args string) *testEnv {
 	w := inImage(strings.TrimSuffix("--loglevel|nothing|"+args, "|"))
 	w.Environ = append(strings.Split(variables, "|"), imageDefaults...)
 	w.files["/password"] = "hunter2\n"
@@ -147,10 +147,10 @@ func TestOtherImages_VolumeMustBeInUse(t *testing.T) {
 		w := withVariables("", "")
 		w.files["/proc/self/mountinfo"] = "1 0 0:1 / / rw\n2 1 8:1 /volume " + root + c.mount + " rw\n"
 		d := deployment{
-			env:       &w.Env,
-			settings:  config.Server{DataDir: root + c.dataDir, InMemory: c.inMemory},
-			volume:    volume{dir: root + c.dataDir, names: &redisconf.Result{}},
-			importing: root + c.importing,
+			env:        &w.Env,
+			settings:   config.Server{DataDir: root + c.dataDir, InMemory: c.inMemory},
+			volume:     volume{dir: root + c.dataDir, names: &redisconf.Result{}},
+			importPath: root + c.importing,
 		}
 		err = d.checkConventions([]convention{{dir, (*deployment).checkVolume}}, slog.New(slog.DiscardHandler))
 		if (err == nil) != c.starts {

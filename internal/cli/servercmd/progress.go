@@ -20,16 +20,16 @@ type progressLine struct {
 }
 
 const (
-	terminalEvery = 100 * time.Millisecond
-	logEvery      = 5 * time.Second
+	terminalInterval = 100 * time.Millisecond
+	logInterval      = 5 * time.Second
 )
 
 func newProgressLine(w io.Writer, terminal bool, logger *slog.Logger) *progressLine {
-	every := logEvery
+	interval := logInterval
 	if terminal {
-		every = terminalEvery
+		interval = terminalInterval
 	}
-	return &progressLine{w: w, terminal: terminal, logger: logger, tick: time.Tick(every)}
+	return &progressLine{w: w, terminal: terminal, logger: logger, tick: time.Tick(interval)}
 }
 
 // show reports that done out of total bytes have been loaded. The what argument names the data

@@ -56,7 +56,7 @@ Use --prefer to choose which side wins.`,
 				return fmt.Errorf("--to: %w", err)
 			}
 			paths := node.LastCopyPaths{From: dataDirsIn(env.FS, args), Prefer: dataDirsIn(env.FS, prefer), To: to}
-			found, err := node.RecoverLastCopy(context.Background(),
+			result, err := node.RecoverLastCopy(context.Background(),
 				node.Options{Commands: types.Table(), Machine: node.Machine{FS: env.FS}}, paths)
 			if errors.Is(err, salvage.ErrContradiction) {
 				return fmt.Errorf("%w. Nothing was written. Add --prefer DIR to keep one side and discard "+
@@ -65,7 +65,7 @@ Use --prefer to choose which side wins.`,
 			if err != nil {
 				return err
 			}
-			writeLastCopy(env.Stdout, found, paths)
+			writeLastCopy(env.Stdout, result, paths)
 			return nil
 		},
 	}
@@ -98,8 +98,8 @@ func writeLastCopy(w io.Writer, c *node.LastCopy, paths node.LastCopyPaths) {
 		if source.Path == c.MetaFrom {
 			fmt.Fprintln(w, "  supplies the users, settings and functions")
 		}
-		for _, damage := range source.Corruption {
-			fmt.Fprintf(w, "  CORRUPT: %v\n", damage)
+		for _, corruption := range source.Corruption {
+			fmt.Fprintf(w, "  CORRUPT: %v\n", corruption)
 		}
 	}
 	fmt.Fprintf(w, "Result:\n  keys: %d, in %d of %d partitions\n", c.Keys, c.Partitions-len(c.Missing), c.Partitions)

@@ -81,8 +81,8 @@ func (r *redisStart) adjust(c *config.Server, from config.Origins) (err error) {
 	if err != nil {
 		return err
 	}
-	now := r.result.Settings
-	now.DataDir = cmp.Or(r.result.Dir, c.DataDir)
+	updated := r.result.Settings
+	updated.DataDir = cmp.Or(r.result.Dir, c.DataDir)
 	if r.commandLine.SetsAddress() {
 		// The --port and --bind flags override their part of the address even if --addr was given.
 		from["addr"] = config.FromRedis
@@ -96,15 +96,15 @@ func (r *redisStart) adjust(c *config.Server, from config.Origins) (err error) {
 	}
 	for _, s := range config.Settings() {
 		if from[s.Name] == config.FromFlag {
-			_ = s.Set(&now, s.Get(c)) // the value has already been validated
-		} else if s.Get(&now) != s.Get(c) {
+			_ = s.Set(&updated, s.Get(c)) // the value has already been validated
+		} else if s.Get(&updated) != s.Get(c) {
 			from[s.Name] = config.FromRedis
 		}
 	}
 
 	r.adminMayMove = r.commandLine.Given() && from["admin-addr"] == config.FromDefault
-	r.chooseStorage(&now, from["data-dir"] == config.FromDefault, c.InMemory)
-	*c = now
+	r.chooseStorage(&updated, from["data-dir"] == config.FromDefault, c.InMemory)
+	*c = updated
 	return nil
 }
 
@@ -146,8 +146,8 @@ func (r *redisStart) readFile(path string) ([]byte, error) {
 // the default admin port is in use, launch therefore retries with any free port.
 func (r *redisStart) launch(c vegadb.Config) (Node, error) {
 	node, err := r.env.Launch(c)
-	var failure *net.OpError
-	if r.adminMayMove && errors.As(err, &failure) && fmt.Sprint(failure.Addr) == c.AdminAddr {
+	var opErr *net.OpError
+	if r.adminMayMove && errors.As(err, &opErr) && fmt.Sprint(opErr.Addr) == c.AdminAddr {
 		c.Logger.Warn("the admin port is in use, so the server picks a free one; set admin-addr "+
 			"to choose a port", "err", err)
 		c.AdminAddr = "127.0.0.1:0"
@@ -159,11 +159,11 @@ func (r *redisStart) launch(c vegadb.Config) (Node, error) {
 // review logs the Redis settings that have no effect, and checks the variables and paths that are
 // meant for other container images (see convention). It ignores the configured log level, because
 // many startup scripts set loglevel to "warning". importPath is the value of --import.
-func (r *redisStart) review(c *config.Server, importing string) error {
+func (r *redisStart) review(c *config.Server, importPath string) error {
 	logger, level := commandline.NewLogger(r.env.Stderr, c)
 	level.Set(slog.LevelInfo)
 	r.logNotes(c, logger)
-	d := deployment{env: r.env, settings: *c, volume: r.volume, importing: importing}
+	d := deployment{env: r.env, settings: *c, volume: r.volume, importPath: importPath}
 	return d.checkConventions(conventions, logger)
 }
 

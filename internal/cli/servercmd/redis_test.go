@@ -20,8 +20,8 @@ var imageDefaults = []string{"VEGA_ADDR=0.0.0.0:6379", "VEGA_DATA_DIR=/no/data",
 
 // inImage returns a testEnv with the container image's environment, a few Redis configuration
 // files, and further Redis settings on standard input. The arguments in args are separated by "|".
-func inImage(args string) *world {
-	w := newWorld(strings.Split(args, "|")...)
+func inImage(args string) *testEnv {
+	w := newTestEnv(strings.Split(args, "|")...)
 	w.Environ = imageDefaults
 	w.Stdin = strings.NewReader("maxclients 7\ntimeout 7\n")
 	w.files["redis.conf"] = "port 7000\nmaxclients 5\ntimeout 5\nMAXMEMORY 1gb\ndaemonize yes\ninclude more.conf\n"
@@ -32,7 +32,7 @@ func inImage(args string) *world {
 
 // launch runs the server with a SIGTERM already pending, so that it shuts down right after
 // launching its node. It returns the exit code.
-func (w *world) launch() int {
+func (w *testEnv) launch() int {
 	w.signals <- syscall.SIGTERM
 	return Run(&w.Env)
 }
@@ -79,9 +79,9 @@ func TestRedisCommandLine_ChangesOnlyTheGivenSettings(t *testing.T) {
 		for setting := range strings.FieldsSeq(want) {
 			flags = append(flags, "--"+setting)
 		}
-		wanted, err := loadSettings(flags, imageDefaults, nil)
-		wanted.FitBuffers(commandline.ProcessMemory(w.ReadFile), config.GuessOrigins(&wanted))
-		if got := w.node.cfg.Server; err != nil || got != wanted {
+		wantSettings, err := loadSettings(flags, imageDefaults, nil)
+		wantSettings.FitBuffers(commandline.ProcessMemory(w.ReadFile), config.GuessOrigins(&wantSettings))
+		if got := w.node.cfg.Server; err != nil || got != wantSettings {
 			t.Errorf("%s: got the settings\n%swant %s (%v)", args, config.ServerTable().ChangedText(&got), want, err)
 		}
 	}
@@ -162,12 +162,12 @@ func TestProtoMaxBulkLen_IsKeptInAContainerAndLoweredToTheMaximum(t *testing.T) 
 
 func TestRedisName_SelectsRedisPortAndVersionFormat(t *testing.T) {
 	for _, name := range []string{"redis-server", "valkey-server"} {
-		w := newWorld()
+		w := newTestEnv()
 		w.Name = name
 		if w.launch(); w.node.cfg.Addr != "127.0.0.1:6379" {
 			t.Errorf("%s listens on %q, want 127.0.0.1:6379", name, w.node.cfg.Addr)
 		}
-		w = newWorld("--version")
+		w = newTestEnv("--version")
 		w.Name = name
 		if w.launch(); !strings.HasPrefix(w.out.String(), "Redis server v=8.") {
 			t.Errorf("%s --version printed %q, want Redis's format", name, w.out.String())
@@ -234,7 +234,7 @@ func TestRedisFlags_ErrorsDoNotLeakPasswords(t *testing.T) {
 		`--masterauth "hunter2`:  "--masterauth: a quote is not closed",
 		"--requirepas hunter2":   "unknown flag --requirepas",
 	} {
-		w := newWorld("config", arg)
+		w := newTestEnv("config", arg)
 		code := Run(&w.Env)
 		if got := w.err.String(); code != 1 || !strings.Contains(got, want) || strings.Contains(got, "hunter") {
 			t.Errorf("Run(%q) = %d with the error %q, want 1 and %q without the password", arg, code, got, want)

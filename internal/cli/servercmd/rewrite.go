@@ -19,7 +19,7 @@ func rewriter(file string, start config.Server, from config.Origins) func(*confi
 		return nil
 	}
 	file, err := filepath.Abs(file)
-	return func(now *config.Server) error {
+	return func(current *config.Server) error {
 		if err != nil {
 			return err
 		}
@@ -33,8 +33,8 @@ func rewriter(file string, start config.Server, from config.Origins) func(*confi
 			if from[s.Name] == config.FromDefault && s.Get(&start) != s.Get(&defaults) {
 				err = s.Set(&defaults, s.Get(&start))
 			}
-			if err == nil && s.Runtime && s.Get(now) != s.Get(&start) {
-				err = s.Set(&c, s.Get(now))
+			if err == nil && s.Runtime && s.Get(current) != s.Get(&start) {
+				err = s.Set(&c, s.Get(current))
 			}
 			if err != nil {
 				return err

@@ -21,8 +21,8 @@ func Run(env *Env) int {
 		Help:    help(),
 		Process: env.Process,
 	}
-	var dev *int
-	var importing, timeline *string
+	var devNodes *int
+	var importPath, timeline *string
 	redis := &redisStart{env: env}
 	p.Table.Adjust = func(c *config.Server, from config.Origins) error {
 		memory := commandline.ProcessMemory(env.ReadFile)
@@ -36,11 +36,11 @@ func Run(env *Env) int {
 		return nil
 	}
 	root := p.Root(func(cmd *cobra.Command, c config.Server) error {
-		if err := redis.review(&c, *importing); err != nil {
+		if err := redis.review(&c, *importPath); err != nil {
 			return err
 		}
 		if cmd.Flags().Changed("dev") {
-			if *importing != "" {
+			if *importPath != "" {
 				return errors.New(
 					"--import cannot be combined with --dev; import into a single node, or load the file " +
 						"with vega-client load")
@@ -48,7 +48,7 @@ func Run(env *Env) int {
 			// Use the directory as it was given, because it holds the nodes' directories and no
 			// Redis files.
 			c.DataDir = redis.volume.dir
-			return runDev(env, c, *dev, cmd.Flags().Changed("data-dir") || redis.result.Dir != "")
+			return runDev(env, c, *devNodes, cmd.Flags().Changed("data-dir") || redis.result.Dir != "")
 		}
 		// A standalone Redis listens on only one port, and another server may need the port that we
 		// would open for Redis Cluster clients. Only the binary's name disables that port. Flags
@@ -56,7 +56,7 @@ func Run(env *Env) int {
 		if env.hasRedisName() && !c.HasPeers() && p.Origins["redis-cluster-addr"] == config.FromDefault {
 			c.RedisClusterAddr = config.RedisClusterNone
 		}
-		cfg := vegadb.Config{Server: c, Import: *importing, ImportTimeline: *timeline}
+		cfg := vegadb.Config{Server: c, Import: *importPath, ImportTimeline: *timeline}
 		if err := redis.volume.plan(&cfg); err != nil {
 			return err
 		}
@@ -64,8 +64,8 @@ func Run(env *Env) int {
 		serverEnv.Launch = redis.launch
 		return runServer(&serverEnv, cfg, p.Origins, p.Table.FilePath(cmd.Flags(), env.Environ))
 	})
-	dev = root.Flags().Int("dev", 0, "run a cluster with this many nodes in this process, on loopback addresses")
-	importing = root.Flags().String("import", "",
+	devNodes = root.Flags().Int("dev", 0, "run a cluster with this many nodes in this process, on loopback addresses")
+	importPath = root.Flags().String("import", "",
 		"start with the data from a backup, an archive, or a Redis or Valkey snapshot file: a path or s3://…")
 	timeline = root.Flags().String("import-timeline", "", "the timeline to import, if the archive given to "+
 		"--import has forked")

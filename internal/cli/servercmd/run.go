@@ -19,13 +19,13 @@ import (
 )
 
 // supervisor manages a node from its launch until it has shut down.
-type running struct {
-	env      *Env
-	settings config.Server
-	logger   *slog.Logger
-	node     Node
-	shutdown chan struct{} // signaled when a client sends SHUTDOWN
-	early    []os.Signal   // signals that arrived during the launch
+type supervisor struct {
+	env          *Env
+	settings     config.Server
+	logger       *slog.Logger
+	node         Node
+	shutdown     chan struct{} // signaled when a client sends SHUTDOWN
+	earlySignals []os.Signal   // signals that arrived during the launch
 }
 
 // runServer runs a node until a signal, a SHUTDOWN command or a failure stops it. cfg holds the
@@ -34,7 +34,7 @@ type running struct {
 func runServer(env *Env, cfg vegadb.Config, from config.Origins, file string) error {
 	c := cfg.Server
 	logger, level := commandline.NewLogger(env.Stderr, &c)
-	r := &running{env: env, settings: c, logger: logger, shutdown: make(chan struct{}, 1)}
+	r := &supervisor{env: env, settings: c, logger: logger, shutdown: make(chan struct{}, 1)}
 	started := time.Now()
 	cfg.Budget = env.newBudget(&c, logger)
 	var heap atomic.Int64
@@ -81,9 +81,9 @@ func (env *Env) newBudget(c *config.Server, logger *slog.Logger) *footprint.Budg
 		logger.Info("the default limits are derived from the cgroup's memory limit", "cgroup_limit", memory.Bytes,
 			"memory_limit", c.MemoryLimit, "max_value_bytes", c.MaxValueBytes)
 	}
-	if most := budget.MaxData(); c.MemoryLimit > most {
+	if maxData := budget.MaxData(); c.MemoryLimit > maxData {
 		logger.Warn("memory-limit does not fit in the memory budget, so the node will fill up sooner: "+
-			"lower memory-limit, or give the container or machine more memory", "most_data", most)
+			"lower memory-limit, or give the container or machine more memory", "most_data", maxData)
 	}
 	return budget
 }
@@ -99,7 +99,7 @@ const startGrace = time.Second
 // the node has to wait for a member of the cluster that it is joining. After a shutdown signal,
 // launch waits at most startGrace and then returns errStopped. The process then exits without
 // closing the node, just as if it had been killed.
-func (r *running) launch(c vegadb.Config) (Node, error) {
+func (r *supervisor) launch(c vegadb.Config) (Node, error) {
 	type outcome struct {
 		node Node
 		err  error
@@ -115,7 +115,7 @@ func (r *running) launch(c vegadb.Config) (Node, error) {
 		case o := <-launched:
 			return o.node, o.err
 		case sig := <-r.env.Signals:
-			r.early = append(r.early, sig)
+			r.earlySignals = append(r.earlySignals, sig)
 			if sig != syscall.SIGHUP && grace == nil {
 				grace = time.After(startGrace)
 			}
@@ -129,15 +129,15 @@ func (r *running) launch(c vegadb.Config) (Node, error) {
 // loop is the server's main loop. It reports progress while the node loads its data, and handles
 // signals. It returns once the node has been shut down by a signal or a SHUTDOWN command, or has
 // failed to load.
-func (r *running) loop(started time.Time) error {
+func (r *supervisor) loop(started time.Time) error {
 	loaded := make(chan error, 1)
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	go func() { loaded <- r.node.WaitReady(ctx) }()
 
-	shown := newProgressLine(r.env.Stderr, r.env.Terminal(r.env.Stderr), r.logger)
-	defer shown.end()
-	for _, sig := range r.early {
+	progress := newProgressLine(r.env.Stderr, r.env.Terminal(r.env.Stderr), r.logger)
+	defer progress.end()
+	for _, sig := range r.earlySignals {
 		if sig != syscall.SIGHUP {
 			return r.stop(sig.String())
 		}
@@ -146,7 +146,7 @@ func (r *running) loop(started time.Time) error {
 	for {
 		select {
 		case err := <-loaded:
-			shown.end()
+			progress.end()
 			if err != nil {
 				return errors.Join(err, r.node.Close(ctx))
 			}
@@ -155,13 +155,13 @@ func (r *running) loop(started time.Time) error {
 			if r.settings.LogFormat == "text" {
 				writeReady(r.env.Stdout, r.settings, r.node, time.Since(started))
 			}
-		case <-shown.tick:
-			shown.show(r.node.Progress())
+		case <-progress.tick:
+			progress.show(r.node.Progress())
 		case <-r.shutdown:
 			return r.stop("a client's SHUTDOWN")
 		case sig := <-r.env.Signals:
 			if sig != syscall.SIGHUP {
-				shown.end()
+				progress.end()
 				return r.stop(sig.String())
 			}
 			commandline.Reload(r.logger, r.node.Reload)
@@ -170,13 +170,13 @@ func (r *running) loop(started time.Time) error {
 }
 
 // stop shuts the node down gracefully. A second signal makes it return immediately.
-func (r *running) stop(why string) error {
+func (r *supervisor) stop(reason string) error {
 	s := commandline.Stop{
 		Timeout: r.settings.ShutdownTimeout, Signals: r.env.Signals, Logger: r.logger,
 		SignalNote:  "writes acknowledged with fsync always are on disk",
 		TimeoutNote: "; writes acknowledged with fsync always are on disk",
 	}
-	return s.Run(why, r.node.Close)
+	return s.Run(reason, r.node.Close)
 }
 
 // fatal prints an unrecoverable error and terminates the process.

@@ -24,7 +24,7 @@ func TestSignals_ShutDownTheServerGracefully(t *testing.T) {
 	for _, sig := range []os.Signal{syscall.SIGTERM, syscall.SIGINT} {
 		for _, loading := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
-				w := newWorld()
+				w := newTestEnv()
 				if !loading {
 					w.node.loaded <- nil
 				}
@@ -46,7 +46,7 @@ func TestSignals_ShutDownTheServerGracefully(t *testing.T) {
 
 func TestSignal_InterruptsABlockedStartup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld("--join", "127.0.0.1:8344", "--allow-no-auth")
+		w := newTestEnv("--join", "127.0.0.1:8344", "--allow-no-auth")
 		seeds := make(chan struct{}) // blocks the launch, like unreachable seed nodes
 		defer close(seeds)
 		w.Launch = func(vegadb.Config) (Node, error) {
@@ -71,7 +71,7 @@ func TestSignal_InterruptsABlockedStartup(t *testing.T) {
 
 func TestShutdown_CommandStopsTheServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld()
+		w := newTestEnv()
 		w.node.loaded <- nil
 		done := w.start()
 		synctest.Wait()
@@ -86,7 +86,7 @@ func TestShutdown_CommandStopsTheServer(t *testing.T) {
 
 func TestSignals_SecondSignalExitsImmediately(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld()
+		w := newTestEnv()
 		never := make(chan struct{})
 		defer close(never)
 		w.node.close = func() error { <-never; return nil }
@@ -114,7 +114,7 @@ func TestSignals_SecondSignalExitsImmediately(t *testing.T) {
 // commandline.Stop allows.
 func TestStop_TimesOutIfTheNodeHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld("--shutdown-timeout=3s")
+		w := newTestEnv("--shutdown-timeout=3s")
 		never := make(chan struct{})
 		defer close(never)
 		w.node.close = func() error { <-never; return nil }
@@ -134,26 +134,26 @@ func TestStop_TimesOutIfTheNodeHangs(t *testing.T) {
 func TestFailures_AreOneLineAndExitCode1(t *testing.T) {
 	for name, tc := range map[string]struct {
 		args []string
-		set  func(*world)
+		set  func(*testEnv)
 		want string
 	}{
 		"bad setting":     {[]string{"--partitions=-1"}, nil, "--partitions"},
 		"swapped letters": {[]string{"--prot", "1"}, nil, `did you mean "port"?`},
 		"unknown flag":    {[]string{"--fsink=always"}, nil, `did you mean "fsync"?`},
 		"unknown command": {[]string{"chek"}, nil, `unknown command "chek"`},
-		"variable":        {nil, func(w *world) { w.Environ = []string{"VEGA_FSYNCH=always"} }, "VEGA_FSYNC"},
+		"variable":        {nil, func(w *testEnv) { w.Environ = []string{"VEGA_FSYNCH=always"} }, "VEGA_FSYNC"},
 		"missing file":    {[]string{"--config=nowhere.toml"}, nil, "nowhere.toml"},
-		"launch fails": {nil, func(w *world) {
+		"launch fails": {nil, func(w *testEnv) {
 			w.Launch = func(vegadb.Config) (Node, error) { return nil, fmt.Errorf("two\nlines: %w", errBoom) }
 		}, "two; lines: boom"},
-		"load fails":       {nil, func(w *world) { w.node.loaded <- errBoom }, "boom"},
+		"load fails":       {nil, func(w *testEnv) { w.node.loaded <- errBoom }, "boom"},
 		"version argument": {[]string{"version", "x"}, nil, `"x"`},
 		"config argument":  {[]string{"config", "x"}, nil, `"x"`},
 		"config flag":      {[]string{"config", "--memory=1g"}, nil, "unknown flag --memory"},
 		"empty password":   {[]string{"hash-password"}, nil, "empty"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(tc.args...)
+			w := newTestEnv(tc.args...)
 			if tc.set != nil {
 				tc.set(w)
 			}
@@ -167,7 +167,7 @@ func TestFailures_AreOneLineAndExitCode1(t *testing.T) {
 
 func TestSighup_ReloadsWithoutStoppingTheServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld()
+		w := newTestEnv()
 		fail := true
 		w.node.reload = func() error {
 			if fail {
@@ -201,7 +201,7 @@ func TestSighup_ReloadsWithoutStoppingTheServer(t *testing.T) {
 
 func TestFatalError_ExitsAndPrintsTheCause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld()
+		w := newTestEnv()
 		w.node.loaded <- nil
 		done := w.start()
 		synctest.Wait()
@@ -216,7 +216,7 @@ func TestFatalError_ExitsAndPrintsTheCause(t *testing.T) {
 
 func TestLogLevel_FollowsConfigSet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld("--log-level=error")
+		w := newTestEnv("--log-level=error")
 		w.node.loaded <- nil
 		done := w.start()
 		synctest.Wait()
@@ -287,7 +287,7 @@ func TestBanner_ShowsAddressesAndDurability(t *testing.T) {
 
 func TestJSONLogs_AreTheOnlyOutput(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld("--log-format=json")
+		w := newTestEnv("--log-format=json")
 		w.node.loaded <- nil
 		done := w.start()
 		synctest.Wait()
@@ -306,11 +306,11 @@ func TestJSONLogs_AreTheOnlyOutput(t *testing.T) {
 
 func TestLoading_ShowsItsProgress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld()
+		w := newTestEnv()
 		w.Terminal = func(io.Writer) bool { return true }
 		w.node.progress = func() (int64, int64) { return 1, 4 }
 		done := w.start()
-		time.Sleep(3 * terminalEvery)
+		time.Sleep(3 * terminalInterval)
 		synctest.Wait()
 		if !strings.Contains(w.err.String(), "\rloading snapshots [########......................]  25 %") {
 			t.Errorf("terminal output = %q, want a progress bar at 25 percent", w.err.String())

@@ -36,15 +36,15 @@ const library = "redis.register_function('read', function(keys) return redis.cal
 
 // testVolume is a directory on the real file system, in which tests place Redis's files and start
 // real nodes.
-type usedVolume struct {
+type testVolume struct {
 	t   *testing.T
 	dir string
 }
 
-func newVolume(t *testing.T) usedVolume { return usedVolume{t, t.TempDir()} }
+func newVolume(t *testing.T) testVolume { return testVolume{t, t.TempDir()} }
 
 // write creates a file whose modification time is the given number of seconds after savedAt.
-func (v usedVolume) write(name, text string, seconds time.Duration) {
+func (v testVolume) write(name, text string, seconds time.Duration) {
 	path := filepath.Join(v.dir, name)
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		v.t.Fatal(err)
@@ -60,10 +60,10 @@ func (v usedVolume) write(name, text string, seconds time.Duration) {
 // expect starts a server with args, sends it command, and shuts it down. It checks that want
 // appears in the summary "exit CODE, reply REPLY, LOG". In args, "DIR" stands for the volume's
 // directory.
-func (v usedVolume) expect(args, command, want string) {
+func (v testVolume) expect(args, command, want string) {
 	v.t.Helper()
 	const small = "--addr 127.0.0.1:0 --admin-addr= --log-segment-bytes 4MiB --max-value-bytes 64KiB --partitions 1 "
-	w := newWorld(strings.Fields(small + strings.ReplaceAll(args, "DIR", v.dir))...)
+	w := newTestEnv(strings.Fields(small + strings.ReplaceAll(args, "DIR", v.dir))...)
 	if v.dir != "." {
 		w.Environ = []string{"VEGA_DATA_DIR=" + v.dir}
 	}
@@ -132,7 +132,7 @@ func TestVolume_SnapshotAddedLaterBlocksStartup(t *testing.T) {
 }
 
 func TestVolume_WorkingDirectoryIsCheckedUnlessUnrelatedToRedis(t *testing.T) {
-	v := usedVolume{t, "."}
+	v := testVolume{t, "."}
 	t.Chdir(t.TempDir())
 	v.write("dump.rdb", snapshot("old", library), 0)
 	v.expect("--in-memory", "FCALL read 1 k", "Function not found")

@@ -103,22 +103,22 @@ func (c *Coordinator) Commit(ctx context.Context, b *TxnBatch) error {
 		timeout += exchange.TravelTime(len(part.Body))
 	}
 	// Stop waiting when either ctx is canceled or this node ceases to be the coordinator.
-	inEpoch, cancel := context.WithCancel(e.ctx)
+	epochCtx, cancel := context.WithCancel(e.ctx)
 	defer cancel()
 	defer context.AfterFunc(ctx, cancel)()
 
-	waiting, cancelWaiting := context.WithTimeout(inEpoch, timeout)
-	defer cancelWaiting()
-	id, err := e.begin(waiting, b.Parts)
+	waitCtx, cancelWait := context.WithTimeout(epochCtx, timeout)
+	defer cancelWait()
+	id, err := e.begin(waitCtx, b.Parts)
 	if err != nil {
 		return err
 	}
 	if b.Sending != nil {
 		b.Sending()
 	}
-	voting, cancelVoting := context.WithTimeout(inEpoch, timeout)
-	defer cancelVoting()
-	verdicts, err := e.prepare(voting, id, b)
+	voteCtx, cancelVote := context.WithTimeout(epochCtx, timeout)
+	defer cancelVote()
+	verdicts, err := e.prepare(voteCtx, id, b)
 	if err != nil {
 		return e.abort(id, b.Parts, verdicts, err)
 	}
@@ -129,22 +129,22 @@ func (c *Coordinator) Commit(ctx context.Context, b *TxnBatch) error {
 	c.committed.Add(1)
 	applied := e.finishCommitted(id, b)
 	if b.AwaitsFinish {
-		awaitFinish(voting, applied, b.Parts)
+		awaitFinish(voteCtx, applied, b.Parts)
 	}
 	return nil
 }
 
 // finishReply reports that a partition applied a FINISH at the given log index.
-type finished struct {
+type finishReply struct {
 	partition int
 	index     uint64
 }
 
 // finishCommitted sends FINISH to the participants of a committed batch and releases them for the
 // next batch. If b.AwaitsFinish is set, it returns a channel that receives their replies.
-func (e *epoch) finishCommitted(id txn.ID, b *TxnBatch) (applied chan finished) {
+func (e *epoch) finishCommitted(id txn.ID, b *TxnBatch) (applied chan finishReply) {
 	if b.AwaitsFinish {
-		applied = make(chan finished, len(b.Parts))
+		applied = make(chan finishReply, len(b.Parts))
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -159,7 +159,7 @@ func (e *epoch) finishCommitted(id txn.ID, b *TxnBatch) (applied chan finished) 
 
 // awaitFinish records each partition's reply in Part.Applied. It returns when all partitions have
 // replied or ctx is done.
-func awaitFinish(ctx context.Context, applied <-chan finished, parts []Part) {
+func awaitFinish(ctx context.Context, applied <-chan finishReply, parts []Part) {
 	for range parts {
 		select {
 		case reply := <-applied:
@@ -235,7 +235,7 @@ func (e *epoch) awaitVote(ctx context.Context, call *exchange.Call, part *Part) 
 // that all participants voted yes and commit the batch. If neither happens in time, abort therefore
 // returns ErrUnknownOutcome.
 func (e *epoch) abort(id txn.ID, parts []Part, verdicts []txn.Verdict, cause error) error {
-	applied := make(chan finished, len(parts))
+	applied := make(chan finishReply, len(parts))
 	votedNo := false
 	e.mu.Lock()
 	for i, part := range parts {

@@ -22,7 +22,7 @@ import (
 //
 // Messages are identified by a short text: "fence 0", "prepare 2", or "finish 1 5.1 true". The last
 // example is a FINISH for partition 1 that commits (true) batch 1 of epoch 5.
-type leaders struct {
+type fakeLeaders struct {
 	*Coordinator
 	term      atomic.Uint64
 	seen      atomic.Bool
@@ -35,13 +35,13 @@ type leaders struct {
 	log     []string // messages received, without duplicates
 }
 
-func (l *leaders) Epoch() uint64      { return l.term.Load() }
-func (l *leaders) SeenEpoch() bool    { return l.seen.Load() }
-func (l *leaders) Partitions() int    { return 3 }
-func (l *leaders) HasLeader(int) bool { return true }
-func (l *leaders) Term(int) uint64    { return l.elections.Load() }
+func (l *fakeLeaders) Epoch() uint64      { return l.term.Load() }
+func (l *fakeLeaders) SeenEpoch() bool    { return l.seen.Load() }
+func (l *fakeLeaders) Partitions() int    { return 3 }
+func (l *fakeLeaders) HasLeader(int) bool { return true }
+func (l *fakeLeaders) Term(int) uint64    { return l.elections.Load() }
 
-func (l *leaders) handle(r exchange.Request, answer exchange.ReplyFunc) {
+func (l *fakeLeaders) handle(r exchange.Request, respond exchange.ReplyFunc) {
 	if r.Kind == exchange.Prepare {
 		_, r.Body = CutPrepareHead(r.Body)
 	}
@@ -58,19 +58,19 @@ func (l *leaders) handle(r exchange.Request, answer exchange.ReplyFunc) {
 	if !slices.Contains(l.log, text) {
 		l.log = append(l.log, text)
 	}
-	switch a, special := l.replies[text]; {
-	case !special:
-		answer((&txn.Reply{Verdict: txn.Yes}).Append(nil), nil)
-	case a != nil:
-		answer(a.Append(nil), nil)
+	switch reply, scripted := l.replies[text]; {
+	case !scripted:
+		respond((&txn.Reply{Verdict: txn.Yes}).Append(nil), nil)
+	case reply != nil:
+		respond(reply.Append(nil), nil)
 	default:
-		answer(nil, &wire.Error{Status: wire.Unavailable})
+		respond(nil, &wire.Error{Status: wire.Unavailable})
 	}
 }
 
 // start runs a coordinator in epoch 5. It must be called inside a synctest bubble.
-func start(t *testing.T, answers map[string]*txn.Reply) *leaders {
-	l := &leaders{replies: answers}
+func start(t *testing.T, replies map[string]*txn.Reply) *fakeLeaders {
+	l := &fakeLeaders{replies: replies}
 	l.term.Store(5)
 	self := ring.NodeID{1}
 	x := exchange.New(exchange.Options{Self: self, Leader: func(int) ring.NodeID { return self }, Handle: l.handle})
@@ -82,7 +82,7 @@ func start(t *testing.T, answers map[string]*txn.Reply) *leaders {
 }
 
 // commit commits an empty batch that involves the given partitions.
-func (l *leaders) commit(partitions ...int) error {
+func (l *fakeLeaders) commit(partitions ...int) error {
 	b := TxnBatch{Timeout: time.Second}
 	for _, p := range partitions {
 		b.Parts = append(b.Parts, Part{Partition: p})
@@ -91,7 +91,7 @@ func (l *leaders) commit(partitions ...int) error {
 }
 
 // hasSent waits until the coordinator is idle, and reports whether it has sent the given message.
-func (l *leaders) hasSent(text string) bool {
+func (l *fakeLeaders) hasSent(text string) bool {
 	synctest.Wait()
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -157,7 +157,7 @@ func TestRecovery_BlocksOnlyThePartitionsOfAnUndecidedBatch(t *testing.T) {
 		if err := l.commit(0, 2); err != nil {
 			t.Fatal(err)
 		}
-		if _, waits := errors.AsType[*UnavailableError](l.commit(1, 2)); !waits || l.hasSent("prepare 1") {
+		if _, blocked := errors.AsType[*UnavailableError](l.commit(1, 2)); !blocked || l.hasSent("prepare 1") {
 			t.Fatalf("a batch on partition 1 did not wait for recovery; sent %q", l.log)
 		}
 		l.mu.Lock()

@@ -105,8 +105,8 @@ func (e *epoch) begin(ctx context.Context, parts []Part) (txn.ID, error) {
 	e.fenceAll(parts[len(parts)-1].Partition + 1)
 	for {
 		e.mu.Lock()
-		awaited, waits := e.firstAwaited(parts)
-		if !waits {
+		blocker, blocked := e.firstBlocker(parts)
+		if !blocked {
 			defer e.mu.Unlock()
 			for _, part := range parts {
 				e.participants[part.Partition].inBatch = true
@@ -123,14 +123,14 @@ func (e *epoch) begin(ctx context.Context, parts []Part) (txn.ID, error) {
 			if e.ctx.Err() != nil {
 				return txn.ID{}, ErrNotCoordinator
 			}
-			return txn.ID{}, &UnavailableError{awaited}
+			return txn.ID{}, &UnavailableError{blocker}
 		}
 	}
 }
 
 // firstBlocker returns the first partition that the batch has to wait for, if there is one. Every
 // batch waits until partition 0 has been fenced. e.mu must be held.
-func (e *epoch) firstAwaited(parts []Part) (partition int, waits bool) {
+func (e *epoch) firstBlocker(parts []Part) (partition int, blocked bool) {
 	if e.participants[0].fence == nil {
 		return 0, true
 	}
@@ -145,7 +145,7 @@ func (e *epoch) firstAwaited(parts []Part) (partition int, waits bool) {
 // finish sends FINISH to a partition, and retries in the background until the partition has applied
 // it or the epoch ends. If applied is not nil, the reply is sent to it, so it must have room in its
 // buffer. e.mu must be held.
-func (e *epoch) finish(partition int, id txn.ID, commit bool, applied chan<- finished) {
+func (e *epoch) finish(partition int, id txn.ID, commit bool, applied chan<- finishReply) {
 	p := e.participants[partition]
 	p.outstanding++
 	message := &txn.Finish{Epoch: e.number, ID: id, Commit: commit}
@@ -161,7 +161,7 @@ func (e *epoch) finish(partition int, id txn.ID, commit bool, applied chan<- fin
 			return
 		}
 		if applied != nil {
-			applied <- finished{partition, reply.Index}
+			applied <- finishReply{partition, reply.Index}
 		}
 		e.mu.Lock()
 		defer e.mu.Unlock()
@@ -173,22 +173,22 @@ func (e *epoch) finish(partition int, id txn.ID, commit bool, applied chan<- fin
 // awaitReply waits for the reply to a FINISH or FENCE, and retries the request until the partition
 // accepts it. It returns false if the epoch has ended. A Stale verdict shows that a newer
 // coordinator exists, and ends the epoch.
-func (e *epoch) awaitReply(call *exchange.Call, request exchange.Request) (answer txn.Reply, ok bool) {
-	const pause = 100 * time.Millisecond
+func (e *epoch) awaitReply(call *exchange.Call, request exchange.Request) (reply txn.Reply, ok bool) {
+	const retryDelay = 100 * time.Millisecond
 	for {
 		body, err := call.Wait(e.ctx)
 		call.Drop()
 		if err == nil {
-			answer, err = txn.DecodeReply(body)
+			reply, err = txn.DecodeReply(body)
 		}
 		if err == nil {
-			if answer.Verdict == txn.Stale {
+			if reply.Verdict == txn.Stale {
 				e.end()
 			}
-			return answer, answer.Verdict == txn.Yes
+			return reply, reply.Verdict == txn.Yes
 		}
-		if !timeutil.Sleep(e.ctx, pause) {
-			return answer, false
+		if !timeutil.Sleep(e.ctx, retryDelay) {
+			return reply, false
 		}
 		call = e.exchange.Start(request)
 	}

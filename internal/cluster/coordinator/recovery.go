@@ -33,16 +33,16 @@ func decide(id txn.ID, replies []*txn.Reply) outcome {
 	if mutant.On(mutant.SuccessorAborts) {
 		return aborted // injected bug: a client may already have seen the batch succeed
 	}
-	var silent, unprepared bool
-	for _, a := range replies {
+	var missingReply, unprepared bool
+	for _, reply := range replies {
 		switch {
-		case a == nil:
-			silent = true
+		case reply == nil:
+			missingReply = true
 		// Shared lists the last batch that this partition committed together with each other
 		// partition.
-		case slices.Contains(a.Shared, id):
+		case slices.Contains(reply.Shared, id):
 			return committed
-		case a.Pending != id:
+		case reply.Pending != id:
 			unprepared = true
 		}
 	}
@@ -50,7 +50,7 @@ func decide(id txn.ID, replies []*txn.Reply) outcome {
 	case mutant.On(mutant.SuccessorCommits): // injected bug: a partition may never have seen the batch
 	case unprepared:
 		return aborted
-	case silent:
+	case missingReply:
 		return undecided // all may have voted yes, and a client may have seen the batch succeed
 	}
 	return committed
@@ -100,8 +100,8 @@ func (e *epoch) finishDecided() {
 			continue
 		}
 		var replies []*txn.Reply
-		for _, other := range p.fence.Participants {
-			replies = append(replies, e.participants[other].fence)
+		for _, peer := range p.fence.Participants {
+			replies = append(replies, e.participants[peer].fence)
 		}
 		if outcome := decide(p.fence.Pending, replies); outcome != undecided {
 			p.undecided = false

@@ -44,15 +44,15 @@ func Weight(keys int) int { return max(1, keys/bulkKeys) }
 
 // A Sampler selects which of one goroutine's requests are reported to Borders. The zero value
 // selects the next request.
-type Sampler struct{ left, skipped uint32 }
+type Sampler struct{ toSkip, skipped uint32 }
 
 // Due must be called for every request. It reports whether the request should be passed to
 // Borders.Record.
 func (s *Sampler) Due() bool {
-	if s.left == 0 {
+	if s.toSkip == 0 {
 		return true
 	}
-	s.left--
+	s.toSkip--
 	return false
 }
 
@@ -64,13 +64,13 @@ func (s *Sampler) Due() bool {
 // keeps a histogram for each period of the last minute, using at most 170 KiB. It is safe for
 // concurrent use.
 type Borders struct {
-	length time.Duration // length of one period
+	period time.Duration // length of one period
 
 	mu sync.Mutex
 	// periods is a ring buffer indexed by period number. An element is nil until it has recorded a
 	// request. Guarded by mu.
-	periods [Minute + 1]*histogram
-	draws   uint64 // random number generator state; guarded by mu
+	periods  [Minute + 1]*histogram
+	rngState uint64 // random number generator state; guarded by mu
 }
 
 // histogram counts the requests of one period by slot bucket.
@@ -90,7 +90,7 @@ type wideRequests struct {
 
 // NewBorders returns a Borders with the given period length. The times passed to its methods may be
 // measured from any fixed starting point, but must never decrease.
-func NewBorders(period time.Duration) *Borders { return &Borders{length: period} }
+func NewBorders(period time.Duration) *Borders { return &Borders{period: period} }
 
 // Record counts a request that s selected. The sample also stands for the requests that s skipped
 // before it.
@@ -98,7 +98,7 @@ func (b *Borders) Record(now time.Duration, s *Sampler, span Span, weight int) {
 	if span.end == 0 {
 		return
 	}
-	number := int64(now / b.length)
+	number := int64(now / b.period)
 	first := span.first / bucketSlots
 	last := (span.end - 1) / bucketSlots
 	count := int64(s.skipped) + 1
@@ -120,15 +120,15 @@ func (b *Borders) Record(now time.Duration, s *Sampler, span Span, weight int) {
 	if h.samples >= exactSamples {
 		// Skip a random number of requests, so that sampling cannot fall into step with a periodic
 		// access pattern.
-		s.skipped = uint32(b.draw(2*meanSkip - 1))
-		s.left = s.skipped
+		s.skipped = uint32(b.randN(2*meanSkip - 1))
+		s.toSkip = s.skipped
 	}
 }
 
 // randN returns a pseudorandom number in [0, n). b.mu must be held.
-func (b *Borders) draw(n int64) int64 {
-	b.draws = b.draws*6364136223846793005 + 1442695040888963407 // Knuth's MMIX generator
-	return int64(b.draws>>33) % n
+func (b *Borders) randN(n int64) int64 {
+	b.rngState = b.rngState*6364136223846793005 + 1442695040888963407 // Knuth's MMIX generator
+	return int64(b.rngState>>33) % n
 }
 
 // addWide adds r to h. If h is full, r is merged into a randomly chosen element. The merged element
@@ -139,12 +139,12 @@ func (b *Borders) addWide(h *histogram, r wideRequests) {
 		h.wide = append(h.wide, r)
 		return
 	}
-	sum := &h.wide[b.draw(maxWide)]
-	sum.count += r.count
-	sum.weighted += r.weighted
-	if b.draw(sum.count) < r.count {
-		sum.first = r.first
-		sum.last = r.last
+	merged := &h.wide[b.randN(maxWide)]
+	merged.count += r.count
+	merged.weighted += r.weighted
+	if b.randN(merged.count) < r.count {
+		merged.first = r.first
+		merged.last = r.last
 	}
 }
 
@@ -158,11 +158,11 @@ type Window struct {
 // Window returns a summary of the current period and the given number of preceding periods, which
 // must not exceed Minute.
 func (b *Borders) Window(now time.Duration, periods int) Window {
-	w := Window{Length: time.Duration(periods)*b.length + now%b.length}
+	w := Window{Length: time.Duration(periods)*b.period + now%b.period}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, h := range b.periods {
-		if h == nil || h.number < int64(now/b.length)-int64(periods) {
+		if h == nil || h.number < int64(now/b.period)-int64(periods) {
 			continue
 		}
 		if w.narrow == nil {

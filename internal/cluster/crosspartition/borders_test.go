@@ -105,14 +105,14 @@ func TestBorders_ForgetRequestsThatAreOlderThanTheWindow(t *testing.T) {
 	}
 	b.Record(9*time.Second, new(Sampler), spanOf(1), 1)
 	for _, tc := range []struct {
-		now           time.Duration
-		recent, whole int64
+		now            time.Duration
+		recent, minute int64
 	}{{19 * time.Second, 1, 1}, {20 * time.Second, 0, 1}, {69 * time.Second, 0, 1}, {70 * time.Second, 0, 0}} {
 		recent := requests(tc.now, 1)
-		whole := requests(tc.now, Minute)
-		if recent != tc.recent || whole != tc.whole {
+		minute := requests(tc.now, Minute)
+		if recent != tc.recent || minute != tc.minute {
 			t.Errorf("at %v: got %d recent requests and %d in the last minute, want %d and %d",
-				tc.now, recent, whole, tc.recent, tc.whole)
+				tc.now, recent, minute, tc.recent, tc.minute)
 		}
 	}
 	b.Record(70*time.Second, new(Sampler), spanOf(1), 5) // overwrites the first period in the ring buffer

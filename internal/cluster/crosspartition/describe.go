@@ -32,47 +32,47 @@ const (
 //	stock:tea orders              * stock:*         none
 func Describe(request string, keys []string) wire.CrossPartitionRequest {
 	c := wire.CrossPartitionRequest{Request: printable(request[:min(len(request), maxNameBytes)])}
-	var divided [][]string
+	var segmented [][]string
 	hasTags := false
 	for _, key := range keys[:min(len(keys), MaxKeys)] {
-		divided = append(divided, strings.SplitN(key, ":", maxSegments))
+		segmented = append(segmented, strings.SplitN(key, ":", maxSegments))
 		hasTags = hasTags || strings.Contains(key, "{")
 	}
-	c.Keys = patterns(divided, func([]string) (from, to int) { return 0, 0 })
-	if hasTags || len(divided) < 2 { // a second tag would have no effect
+	c.Keys = patterns(segmented, func([]string) (from, to int) { return 0, 0 })
+	if hasTags || len(segmented) < 2 { // a second tag would have no effect
 		return c
 	}
-	if id, ok := commonID(divided); ok {
-		c.Tagged = patterns(divided, func(key []string) (from, to int) {
+	if id, ok := commonID(segmented); ok {
+		c.Tagged = patterns(segmented, func(key []string) (from, to int) {
 			at := slices.Index(key, id)
 			return at, at + 1
 		})
-	} else if n := commonStart(divided); n > 0 {
-		c.Tagged = patterns(divided, func([]string) (from, to int) { return 0, n })
+	} else if n := commonPrefixLen(segmented); n > 0 {
+		c.Tagged = patterns(segmented, func([]string) (from, to int) { return 0, n })
 	}
 	return c
 }
 
 // patterns returns up to maxPatterns distinct patterns for the keys, in sorted order. The tag
 // function returns the range of a key's segments to enclose in braces.
-func patterns(keys [][]string, tag func(key []string) (from, to int)) (all []string) {
+func patterns(keys [][]string, tag func(key []string) (from, to int)) (result []string) {
 	for _, key := range keys {
-		shown := make([]string, len(key))
+		parts := make([]string, len(key))
 		for i, segment := range key {
-			shown[i] = "*"
+			parts[i] = "*"
 			if i < len(key)-1 && !isID(segment) {
-				shown[i] = printable(segment)
+				parts[i] = printable(segment)
 			}
 		}
 		if from, to := tag(key); from < to {
-			shown[from] = "{" + shown[from]
-			shown[to-1] += "}"
+			parts[from] = "{" + parts[from]
+			parts[to-1] += "}"
 		}
-		all = append(all, strings.Join(shown, ":"))
+		result = append(result, strings.Join(parts, ":"))
 	}
-	slices.Sort(all)
-	all = slices.Compact(all)
-	return slices.Clone(all[:min(len(all), maxPatterns)])
+	slices.Sort(result)
+	result = slices.Compact(result)
+	return slices.Clone(result[:min(len(result), maxPatterns)])
 }
 
 // isID reports whether a key segment looks like an identifier, such as a number, a hash or an email
@@ -93,7 +93,7 @@ func commonID(keys [][]string) (id string, ok bool) {
 }
 
 // commonPrefixLen returns the number of leading segments that all keys share.
-func commonStart(keys [][]string) (n int) {
+func commonPrefixLen(keys [][]string) (n int) {
 	differs := func(key []string) bool { return len(key) <= n || key[n] != keys[0][n] }
 	for !slices.ContainsFunc(keys, differs) {
 		n++

@@ -36,12 +36,12 @@ type Meter struct {
 // period holds the counts for one Period.
 type period struct {
 	before  stats.TransactionCounts // the totals at the start of the period
-	tracked []tracked
+	tracked []kindCounter
 }
 
 // kindCounter is a counter in the Space-Saving algorithm for finding frequent items (Metwally et
 // al., 2005).
-type tracked struct {
+type kindCounter struct {
 	wire.CrossPartitionRequest
 	// inherited is the count of the kind that this counter evicted. It is used for ranking, but is
 	// not reported.
@@ -84,13 +84,13 @@ func (m *Meter) Record(c wire.CrossPartitionRequest) {
 		}
 	}
 	if len(p.tracked) < maxTracked {
-		p.tracked = append(p.tracked, tracked{CrossPartitionRequest: c})
+		p.tracked = append(p.tracked, kindCounter{CrossPartitionRequest: c})
 		return
 	}
-	p.tracked[rarest] = tracked{CrossPartitionRequest: c, inherited: p.tracked[rarest].count()}
+	p.tracked[rarest] = kindCounter{CrossPartitionRequest: c, inherited: p.tracked[rarest].count()}
 }
 
-func (t *tracked) count() uint64 { return t.Writes + t.inherited }
+func (t *kindCounter) count() uint64 { return t.Writes + t.inherited }
 
 // Top returns the kinds of cross-partition requests that were most frequent in the last minute.
 func (m *Meter) Top() []wire.CrossPartitionRequest {

@@ -83,9 +83,9 @@ func TestMeter_FindsAFrequentKindAmongManyAndForgetsIt(t *testing.T) {
 		t.Errorf(`Top() = %v, want a full list that starts with 500 writes of kind "frequent"`, top)
 	}
 	totals := stats.TransactionCounts{Across: 10}
-	if present, all := m.Recent(totals, 0), m.Recent(totals, Minute); present.Across != 3 || all.Across != 10 {
+	if current, all := m.Recent(totals, 0), m.Recent(totals, Minute); current.Across != 3 || all.Across != 10 {
 		t.Errorf("Recent() = %d for this period and %d for the last minute, want 3 and 10",
-			present.Across, all.Across)
+			current.Across, all.Across)
 	}
 	for range Minute + 1 {
 		m.EndPeriod(totals)

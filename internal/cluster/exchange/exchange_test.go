@@ -15,7 +15,7 @@ import (
 
 // connect creates two connected nodes and returns node 1. Node 2 leads every partition and serves
 // requests with handle. The network drops the first dropFrames frames.
-func connect(lost int32, handle Handler) *Exchange {
+func connect(dropFrames int32, handle Handler) *Exchange {
 	var nodes [3]*Exchange
 	var sent atomic.Int32
 	for _, n := range []byte{1, 2} {
@@ -24,7 +24,7 @@ func connect(lost int32, handle Handler) *Exchange {
 			Leader: func(int) ring.NodeID { return ring.NodeID{2} },
 			Handle: handle,
 			Send: func(to ring.NodeID, head, body []byte) {
-				if sent.Add(1) > lost {
+				if sent.Add(1) > dropFrames {
 					nodes[to[0]].Receive(ring.NodeID{n}, slices.Concat(head, body))
 				}
 			},
@@ -38,14 +38,14 @@ func connect(lost int32, handle Handler) *Exchange {
 func TestCall_IsRetriedUntilItGetsAFinalReply(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		statuses := []wire.Status{wire.NotLeader, wire.Busy, wire.OK, wire.TooLarge}
-		x := connect(2, func(r Request, answer ReplyFunc) {
+		x := connect(2, func(r Request, reply ReplyFunc) {
 			status := statuses[0]
 			statuses = statuses[1:]
 			if status != wire.OK {
-				answer(nil, &wire.Error{Status: status, Text: "no"})
+				reply(nil, &wire.Error{Status: status, Text: "no"})
 				return
 			}
-			answer(append(r.Body, byte(r.Kind), byte(r.Partition)), nil)
+			reply(append(r.Body, byte(r.Kind), byte(r.Partition)), nil)
 		})
 		request := Request{Kind: Fetch, Partition: 7, Body: []byte{9}}
 		if body, err := x.Start(request).Wait(t.Context()); err != nil || !slices.Equal(body, []byte{9, byte(Fetch), 7}) {
@@ -73,9 +73,9 @@ func FuzzReceive(f *testing.F) {
 	f.Add([]byte{frameReply, 1, 0, 'a'})
 	f.Add([]byte{frameRequest, 0xff})
 	f.Fuzz(func(_ *testing.T, frame []byte) {
-		x := connect(0, func(r Request, answer ReplyFunc) {
+		x := connect(0, func(r Request, reply ReplyFunc) {
 			for in := NewReader(r.Body); in.More(); {
-				answer(in.Bytes(), nil)
+				reply(in.Bytes(), nil)
 			}
 		})
 		x.Start(Request{})

@@ -43,10 +43,10 @@ func TestJoin_AddsAMember(t *testing.T) {
 		t.Fatal("a second Join changed the state, want no effect")
 	}
 
-	again := describe(1)
-	again.Boot = 77
-	again.Version = "1.1.0"
-	m.must(t, &Join{Cluster: testCluster, Partitions: 4, Node: again})
+	restarted := describe(1)
+	restarted.Boot = 77
+	restarted.Version = "1.1.0"
+	m.must(t, &Join{Cluster: testCluster, Partitions: 4, Node: restarted})
 	if got := m.Member(nodeID(1)); got.Version != "1.1.0" || got.Boot != 77 {
 		t.Fatalf("after rejoining, member = %+v, want version 1.1.0 and boot 77", got)
 	}
@@ -104,9 +104,9 @@ func TestApply_MarkDownAppliesToOneRunOfANode(t *testing.T) {
 	if !m.Member(nodeID(1)).Up() {
 		t.Fatal("after MarkUp, Up() = false, want true")
 	}
-	again := describe(1)
-	again.Boot++
-	m.must(t, &UpdateMember{again})
+	restarted := describe(1)
+	restarted.Boot++
+	m.must(t, &UpdateMember{restarted})
 	m.mustReject(t, Stale, &MarkDown{nodeID(1), describe(1).Boot})
 	m.mustReject(t, UnknownNode, &MarkDown{nodeID(9), 1})
 	m.mustReject(t, UnknownNode, &UpdateMember{describe(9)})

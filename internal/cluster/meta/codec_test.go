@@ -13,7 +13,7 @@ import (
 )
 
 // populated returns a machine whose state has a non-zero value in nearly every field.
-func busy(t tb) *machine {
+func populated(t tb) *machine {
 	m := boot(3, 3)
 	for n := 1; n < 5; n++ {
 		m.join(t, n)
@@ -41,7 +41,7 @@ func busy(t tb) *machine {
 }
 
 func TestCodec_StateSurvivesItsEncoding(t *testing.T) {
-	m := busy(t)
+	m := populated(t)
 	got, err := Decode(m.Encode())
 	if err != nil {
 		t.Fatal(err)
@@ -81,7 +81,7 @@ func TestCodec_CommandEncodingIsPinned(t *testing.T) {
 // Decode must reject every truncation of a valid state, trailing data, and edits that break a limit
 // or an invariant.
 func TestCodec_CorruptStatesAreRejected(t *testing.T) {
-	encoded := busy(t).Encode()
+	encoded := populated(t).Encode()
 	for n := range encoded {
 		if _, err := Decode(encoded[:n]); err == nil {
 			t.Fatalf("Decode() accepted the first %d of %d bytes, want an error", n, len(encoded))
@@ -138,24 +138,24 @@ func TestCodec_EveryOpHasACommand(t *testing.T) {
 }
 
 // checkAllocLimit fails the test if fn allocates more than limit bytes.
-func within(t *testing.T, ceiling uint64, fn func()) {
+func checkAllocLimit(t *testing.T, limit uint64, fn func()) {
 	t.Helper()
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	fn()
 	runtime.ReadMemStats(&after)
-	if got := after.TotalAlloc - before.TotalAlloc; got > ceiling {
-		t.Fatalf("allocated %d bytes, want at most %d", got, ceiling)
+	if got := after.TotalAlloc - before.TotalAlloc; got > limit {
+		t.Fatalf("allocated %d bytes, want at most %d", got, limit)
 	}
 }
 
 func FuzzDecodeState(f *testing.F) {
 	f.Add(Bootstrap(testCluster, member(0), 1, 3).Encode())
-	f.Add(busy(&testing.T{}).Encode())
+	f.Add(populated(&testing.T{}).Encode())
 	f.Fuzz(func(t *testing.T, data []byte) {
 		// The allocation limit is generous because three bytes of JSON can decode to a whole
 		// Member, and the slice of members grows in steps.
-		within(t, uint64(len(data))*512+(512<<10), func() {
+		checkAllocLimit(t, uint64(len(data))*512+(512<<10), func() {
 			s, err := Decode(data)
 			if err != nil {
 				return
@@ -170,7 +170,7 @@ func FuzzDecodeState(f *testing.F) {
 // FuzzApply applies an arbitrary command to two copies of a state. They must remain identical and
 // valid, and a command that fails must leave them unchanged.
 func FuzzApply(f *testing.F) {
-	m := busy(&testing.T{})
+	m := populated(&testing.T{})
 	start := m.Encode()
 	for _, kind := range []string{"join", "mark-down", "drain", "forget", "set-targets", "report", "set-setting", "request-rebalance"} {
 		f.Add(mustEncode(RequestID{1}, newOps()[kind]))
@@ -207,7 +207,7 @@ func FuzzApply(f *testing.F) {
 func TestCodec_RandomCommandsPreserveInvariants(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		m := boot(rapid.IntRange(1, 4).Draw(t, "partitions"), 3)
-		gone := map[string]bool{}
+		removed := map[string]bool{}
 		node := rapid.IntRange(0, 5)
 		replica := rapid.Custom(func(t *rapid.T) Replica {
 			return Replica{nodeID(node.Draw(t, "node")), rapid.Uint64Range(1, 6).Draw(t, "id"), Role(rapid.IntRange(0, 1).Draw(t, "role"))}
@@ -240,19 +240,19 @@ func TestCodec_RandomCommandsPreserveInvariants(t *testing.T) {
 			case 11:
 				op = &Report{[]GroupReport{{group, rapid.Uint64Range(0, 50).Draw(t, "index"), rapid.SliceOfN(replica, 1, 3).Draw(t, "replicas")}}}
 			}
-			next := m.Group(group)
+			placement := m.Group(group)
 			var nextID uint64
-			if next != nil {
-				nextID = next.NextID
+			if placement != nil {
+				nextID = placement.NextID
 			}
 			m.do(t, op)
-			if next != nil && next.NextID < nextID {
-				t.Fatalf("%s: NextID decreased from %d to %d", OpName(op), nextID, next.NextID)
+			if placement != nil && placement.NextID < nextID {
+				t.Fatalf("%s: NextID decreased from %d to %d", OpName(op), nextID, placement.NextID)
 			}
 			for _, id := range m.Tombstones {
-				gone[id.String()] = true
+				removed[id.String()] = true
 			}
-			for id := range gone {
+			for id := range removed {
 				for i := range m.Members {
 					if got := &m.Members[i]; got.ID.String() == id && got.State != Removed {
 						t.Fatalf("%s: the removed node %s is a member again", OpName(op), id)

@@ -15,14 +15,14 @@ const crossedSetting = "crossed-partitions"
 const (
 	// markThreshold is the minimum number of requests per minute that must use both halves for a
 	// partition to be marked.
-	markFrom = 100
+	markThreshold = 100
 	// unmarkThreshold is the minimum number of requests per minute needed to clear a mark. Only a
 	// small share of them may use both halves.
-	unmarkFrom = 1000
+	unmarkThreshold = 1000
 )
 
 // crossedMarks returns the marks as a bitmap, in which bit i is set if partition i is marked.
-func (s *State) crossed() *big.Int {
+func (s *State) crossedMarks() *big.Int {
 	if bits, ok := new(big.Int).SetString(s.Setting(crossedSetting), 16); ok {
 		return bits
 	}
@@ -33,13 +33,13 @@ func (s *State) crossed() *big.Int {
 // mark. The share of crossing requests that clears a mark is half the share that sets it, so that
 // marks do not flap.
 func (p *planner) planCrossedMarks() {
-	before := p.s.crossed()
+	before := p.s.crossedMarks()
 	marks := new(big.Int).Set(before)
 	for i, u := range p.v.Usage {
 		switch r := u.Minute; {
-		case r.CrossPartition >= markFrom && r.cross(crossPartitionPercent):
+		case r.CrossPartition >= markThreshold && r.crosses(crossPartitionPercent):
 			marks.SetBit(marks, i, 1)
-		case r.All >= unmarkFrom && !r.cross(crossPartitionPercent/2):
+		case r.All >= unmarkThreshold && !r.crosses(crossPartitionPercent/2):
 			marks.SetBit(marks, i, 0)
 		}
 	}

@@ -31,15 +31,15 @@ func nodeID(n int) (id ring.NodeID) {
 
 // describe returns the description of test node n. The nodes are assigned to three zones in
 // rotation.
-func describe(n int) Describe {
-	return Describe{
+func describe(n int) NodeInfo {
+	return NodeInfo{
 		ID: nodeID(n), Addr: fmt.Sprintf("127.0.0.1:%d", 10000+n), PeerAddr: fmt.Sprintf("127.0.0.1:%d", 20000+n),
 		Zone: fmt.Sprint("zone ", n%3), Capacity: 1, Version: "1.0.0", Boot: uint64(n) + 1,
 	}
 }
 
 func member(n int) Member {
-	return Member{Describe: describe(n)}
+	return Member{NodeInfo: describe(n)}
 }
 
 // machine wraps a State and applies commands to it in sequence, standing in for the meta group's

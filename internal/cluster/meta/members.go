@@ -18,7 +18,7 @@ import (
 
 // NodeInfo is a node's description of itself. The node sends it when it joins the cluster and after
 // every restart.
-type Describe struct {
+type NodeInfo struct {
 	ID        ring.NodeID `json:"id"`
 	Addr      string      `json:"addr"`       // host:port for clients
 	PeerAddr  string      `json:"peer_addr"`  // host:port for other nodes
@@ -35,7 +35,7 @@ type Describe struct {
 	SentinelAddr string `json:"sentinel_addr,omitempty"`
 }
 
-func (d *Describe) check() error {
+func (d *NodeInfo) check() error {
 	switch {
 	case d.ID.IsZero():
 		return fmt.Errorf("a node ID must not be zero")
@@ -90,7 +90,7 @@ const addressInUse = "the %s address %s belongs to the node %v, which is up; " +
 
 // conflict checks whether d's ID or addresses are in use by a running member. It returns a Conflict
 // result if so, and OK otherwise.
-func (s *State) conflict(d *Describe) Result {
+func (s *State) conflict(d *NodeInfo) Result {
 	for _, m := range s.Members {
 		switch {
 		case m.State == Removed || !m.Up():
@@ -116,7 +116,7 @@ func (s *State) conflict(d *Describe) Result {
 // An earlier run at a different address does not match. As long as that run is marked as up,
 // conflict rejects the update. If the node is the meta group's leader, no other node will mark the
 // earlier run as down.
-func (d *Describe) Is(m *Member) bool {
+func (d *NodeInfo) Is(m *Member) bool {
 	return m.ID == d.ID && (m.Boot == d.Boot || m.PeerAddr == d.PeerAddr)
 }
 
@@ -125,7 +125,7 @@ func (d *Describe) Is(m *Member) bool {
 type Join struct {
 	Cluster    ring.NodeID `json:"cluster"`    // the cluster that the node wants to join
 	Partitions int         `json:"partitions"` // count in its data directory, or 0 to accept any
-	Node       Describe    `json:"node"`
+	Node       NodeInfo    `json:"node"`
 }
 
 func (c *Join) apply(s *State) (bool, Result) {
@@ -158,7 +158,7 @@ func (c *Join) apply(s *State) (bool, Result) {
 		return reject(LimitReached,
 			"%d nodes were removed from this cluster, which is the maximum: it accepts no new nodes", len(s.Tombstones))
 	}
-	m := Member{Describe: c.Node, JoinedMs: s.TimestampMs}
+	m := Member{NodeInfo: c.Node, JoinedMs: s.TimestampMs}
 	at, _ := s.memberIndex(m.ID)
 	s.Members = slices.Insert(slices.Clone(s.Members), at, m)
 	s.Meta.Target = append(slices.Clone(s.Meta.Target), Replica{m.ID, s.Meta.NextID, Learner})
@@ -169,7 +169,7 @@ func (c *Join) apply(s *State) (bool, Result) {
 
 // UpdateMember replaces a member's description of itself, and marks the member as up.
 type UpdateMember struct {
-	Node Describe `json:"node"`
+	Node NodeInfo `json:"node"`
 }
 
 func (c *UpdateMember) apply(s *State) (bool, Result) {
@@ -180,7 +180,7 @@ func (c *UpdateMember) apply(s *State) (bool, Result) {
 }
 
 // update replaces an existing member's description and marks the member as up.
-func (s *State) update(d *Describe) (bool, Result) {
+func (s *State) update(d *NodeInfo) (bool, Result) {
 	m, r := s.member(d.ID)
 	if r.Code != OK {
 		return false, r
@@ -189,7 +189,7 @@ func (s *State) update(d *Describe) (bool, Result) {
 		return false, r
 	}
 	updated := *m
-	updated.Describe = *d
+	updated.NodeInfo = *d
 	updated.DownSinceMs = 0
 	return s.setMember(updated), Result{}
 }
@@ -224,7 +224,7 @@ type MarkDown struct {
 	Boot uint64      `json:"boot"` // the run that is down; later runs are not affected
 }
 
-func (c *MarkDown) apply(s *State) (bool, Result) { return s.mark(c.Node, c.Boot, true) }
+func (c *MarkDown) apply(s *State) (bool, Result) { return s.setDown(c.Node, c.Boot, true) }
 
 // MarkUp marks a node as up again.
 type MarkUp struct {
@@ -232,11 +232,11 @@ type MarkUp struct {
 	Boot uint64      `json:"boot"`
 }
 
-func (c *MarkUp) apply(s *State) (bool, Result) { return s.mark(c.Node, c.Boot, false) }
+func (c *MarkUp) apply(s *State) (bool, Result) { return s.setDown(c.Node, c.Boot, false) }
 
 // setDown implements MarkDown and MarkUp. It rejects the command if the node has restarted since
 // the run identified by boot.
-func (s *State) mark(id ring.NodeID, boot uint64, down bool) (bool, Result) {
+func (s *State) setDown(id ring.NodeID, boot uint64, down bool) (bool, Result) {
 	m := s.Member(id)
 	switch {
 	case m == nil:
@@ -366,8 +366,8 @@ func (c *Forget) apply(s *State) (bool, Result) {
 	if m.State != Leaving && m.State != Removed {
 		return reject(NotNow, "the node %v is %v: it is not being removed", c.Node, m.State)
 	}
-	if what := s.remainingRole(c.Node); what != "" {
-		return reject(NotNow, "the node %v still has %s", c.Node, what)
+	if role := s.remainingRole(c.Node); role != "" {
+		return reject(NotNow, "the node %v still has %s", c.Node, role)
 	}
 	s.addTombstone(c.Node)
 	s.Members = slices.Delete(slices.Clone(s.Members), at, at+1)

@@ -38,17 +38,17 @@ func FoundingSettings(nodes, replicas int) []Setting {
 
 // MinReplicas returns the number of voters that a partition needs in order to accept writes.
 func (s *State) MinReplicas() int {
-	return min(max(s.number(SettingMinReplicas), 1), s.Replicas)
+	return min(max(s.intSetting(SettingMinReplicas), 1), s.Replicas)
 }
 
 // Forming returns the number of voters that each group in a new cluster still has to reach. It
 // returns 0 once the cluster has formed and accepts writes.
 func (s *State) Forming() int {
-	wanted := min(s.number(settingForming), s.Replicas)
-	if wanted == 0 || min(s.fewestVoters(), len(votersOf(s.Meta.Actual))) >= wanted {
+	required := min(s.intSetting(settingForming), s.Replicas)
+	if required == 0 || min(s.fewestVoters(), len(votersOf(s.Meta.Actual))) >= required {
 		return 0
 	}
-	return wanted
+	return required
 }
 
 // DropSafeguards removes the min-replicas and forming settings. The controller restores the minimum
@@ -72,7 +72,7 @@ func (s *State) fewestVoters() int {
 
 // maxMinReplicas returns the highest value of MinReplicas that would not block writes, either now
 // or after the planned moves.
-func (s *State) highestMinimum() int {
+func (s *State) maxMinReplicas() int {
 	return min(s.fewestVoters(), s.Replicas, s.ActiveMembers())
 }
 
@@ -80,7 +80,7 @@ func (s *State) highestMinimum() int {
 // forming phase, so that an operator can use a cluster whose remaining nodes will never join.
 func (s *State) setMinReplicas(value string) (bool, Result) {
 	minimum, _ := strconv.Atoi(value) // an empty value removes the setting
-	if highest := max(s.highestMinimum(), s.MinReplicas()); minimum > highest {
+	if highest := max(s.maxMinReplicas(), s.MinReplicas()); minimum > highest {
 		return reject(NotNow, "min-replicas can be at most %d now: raise replicas or add nodes, "+
 			"and wait until every partition has its voters", highest)
 	}
@@ -102,14 +102,14 @@ func (p *planner) planMinReplicas() {
 	if s.Setting(settingForming) != "" && s.Forming() == 0 {
 		p.propose(&SetSetting{Key: settingForming})
 	}
-	stored := s.number(SettingMinReplicas)
-	safe := s.highestMinimum() >= safeVoters
+	stored := s.intSetting(SettingMinReplicas)
+	safe := s.maxMinReplicas() >= safeVoters
 	switch {
 	case stored > s.Replicas: // otherwise, raising Replicas later would block writes
 		p.propose(&SetSetting{SettingMinReplicas, strconv.Itoa(s.Replicas)})
 	case stored == 0 && safe:
 		p.propose(&SetSetting{SettingMinReplicas, strconv.Itoa(defaultMinReplicas)})
-	case stored == 1 && s.highestMinimum() == 1:
+	case stored == 1 && s.maxMinReplicas() == 1:
 		p.propose(&SetSetting{Key: SettingMinReplicas})
 	}
 }

@@ -32,16 +32,16 @@ func TestForming_LastsUntilEveryGroupHasItsVoters(t *testing.T) {
 			s := newSim(t, seeded(1), 4, c.replicas)
 			s.Settings = FoundingSettings(c.listed, c.replicas)
 			s.wantMinReplicas("at the start", c.minimum)
-			for s.next < c.voters {
-				s.converged()
+			for s.nextNode < c.voters {
+				s.runToConvergence()
 				if got := s.Forming(); got != c.voters {
-					t.Fatalf("with %d nodes, Forming() = %d, want %d", s.next, got, c.voters)
+					t.Fatalf("with %d nodes, Forming() = %d, want %d", s.nextNode, got, c.voters)
 				}
 				s.joinNext()
 			}
-			s.converged()
+			s.runToConvergence()
 			if s.Forming() != 0 || s.Setting(settingForming) != "" {
-				t.Fatalf("with %d nodes, the cluster is still forming: %v", s.next, s.Settings)
+				t.Fatalf("with %d nodes, the cluster is still forming: %v", s.nextNode, s.Settings)
 			}
 		})
 	}
@@ -76,20 +76,20 @@ func TestMinReplicas_BlocksADrainUntilItIsLowered(t *testing.T) {
 				OpName(op), text)
 		}
 	}
-	s.converged()
+	s.runToConvergence()
 	s.mustReject(t, NotNow, &ReplaceReplica{Node: nodeID(1), Force: true})
 	s.mustReject(t, NotNow, &SetSetting{SettingMinReplicas, "3"})
 
 	s.must(t, &Undrain{nodeID(2)})
 	s.must(t, &SetSetting{SettingMinReplicas, "1"})
-	s.converged()
+	s.runToConvergence()
 	s.wantMinReplicas("after the operator has lowered it", 1)
 	s.must(t, &Drain{nodeID(1)})
 	s.must(t, &Drain{nodeID(2)})
-	s.converged()
+	s.runToConvergence()
 	s.must(t, &Undrain{nodeID(1)})
 	s.must(t, &Undrain{nodeID(2)})
-	s.converged()
+	s.runToConvergence()
 	s.wantMinReplicas("after the cluster has shrunk and grown again", 2)
 }
 
@@ -109,7 +109,7 @@ func TestMinReplicas_RandomChangesNeverBlockWrites(t *testing.T) {
 			}
 		}
 		for range 60 {
-			s.event()
+			s.randomEvent()
 			if draw(10) == 0 {
 				s.do(t, &SetSetting{SettingMinReplicas, fmt.Sprint(1 + draw(4))})
 			}
@@ -120,9 +120,9 @@ func TestMinReplicas_RandomChangesNeverBlockWrites(t *testing.T) {
 
 // joinSuccessor stops node 2 and joins a new node at the same address. It returns the new node's
 // description.
-func (s *sim) joinSuccessor() Describe {
+func (s *sim) joinSuccessor() NodeInfo {
 	old := describe(2)
-	successor := describe(s.next)
+	successor := describe(s.nextNode)
 	successor.Addr = old.Addr
 	successor.PeerAddr = old.PeerAddr
 	successor.Zone = old.Zone

@@ -10,13 +10,13 @@ import (
 // update is rejected while its previous run is still marked as up, and as the leader it is the only
 // node that can mark that run as down. It must do so, and then succeed in updating its address.
 func TestAddress_MetaLeaderCanRestartAtANewAddress(t *testing.T) {
-	was := Describe{ID: ring.NodeID{1}, Addr: "10.0.0.1:1", PeerAddr: "10.0.0.1:2", Boot: 1}
-	m := Member{Describe: was}
+	oldRun := NodeInfo{ID: ring.NodeID{1}, Addr: "10.0.0.1:1", PeerAddr: "10.0.0.1:2", Boot: 1}
+	m := Member{NodeInfo: oldRun}
 	s := Bootstrap(ring.NodeID{9}, m, 2, 3)
-	now := was
-	now.Addr = "10.0.0.7:1"
-	now.PeerAddr = "10.0.0.7:2"
-	now.Boot = 2
+	newRun := oldRun
+	newRun.Addr = "10.0.0.7:1"
+	newRun.PeerAddr = "10.0.0.7:2"
+	newRun.Boot = 2
 	index := uint64(0)
 	timestamp := int64(1000)
 	do := func(op Op) Result {
@@ -32,27 +32,27 @@ func TestAddress_MetaLeaderCanRestartAtANewAddress(t *testing.T) {
 		}
 		return r
 	}
-	if r := do(&UpdateMember{Node: now}); r.Code != Conflict {
+	if r := do(&UpdateMember{Node: newRun}); r.Code != Conflict {
 		t.Fatalf("UpdateMember while the previous run is up = %v, want a conflict", r)
 	}
 	v := View{NowMs: timestamp, Alive: map[ring.NodeID]bool{}, MetaCaughtUp: map[uint64]bool{1: true}}
 	// The leader counts its own member entry as alive only if Is matches it. It does not match
 	// here, so Plan proposes MarkDown.
-	if member := s.Member(was.ID); now.Is(member) {
+	if member := s.Member(oldRun.ID); newRun.Is(member) {
 		v.Alive[member.ID] = true
 	}
 	for _, op := range Plan(s, &v).Commands {
 		do(op)
 	}
-	if r := do(&UpdateMember{Node: now}); r.Code != OK {
+	if r := do(&UpdateMember{Node: newRun}); r.Code != OK {
 		t.Errorf("UpdateMember with the new address = %v (%q), want ok", r.Code, r.Text)
 	}
-	if m := s.Member(was.ID); m.PeerAddr != now.PeerAddr || !m.Up() || !now.Is(m) {
-		t.Errorf("the member is %+v, want it up at %s", m, now.PeerAddr)
+	if m := s.Member(oldRun.ID); m.PeerAddr != newRun.PeerAddr || !m.Up() || !newRun.Is(m) {
+		t.Errorf("the member is %+v, want it up at %s", m, newRun.PeerAddr)
 	}
-	again := now
-	again.Boot++
-	if !again.Is(s.Member(was.ID)) {
+	thirdRun := newRun
+	thirdRun.Boot++
+	if !thirdRun.Is(s.Member(oldRun.ID)) {
 		t.Error("Is() = false for a node that restarted at the same address, want true")
 	}
 }

@@ -18,7 +18,7 @@ import (
 func (s *State) NameOf(m *Member) string {
 	id := m.ID.String()
 	port := ""
-	digits := 0
+	idDigits := 0
 	for i := range s.Members {
 		switch other := &s.Members[i]; {
 		case other.Name != m.Name || other.ID == m.ID:
@@ -26,14 +26,14 @@ func (s *State) NameOf(m *Member) string {
 			port = m.port()
 		// Four hex digits are enough if the first two bytes of the IDs differ.
 		case other.ID[0] != m.ID[0] || other.ID[1] != m.ID[1]:
-			digits = max(digits, 4)
+			idDigits = max(idDigits, 4)
 		default:
-			digits = len(id)
+			idDigits = len(id)
 		}
 	}
 	name := cmp.Or(m.Name, "node") + port
-	if digits > 0 {
-		name += "/" + id[:digits]
+	if idDigits > 0 {
+		name += "/" + id[:idDigits]
 	}
 	return name
 }

@@ -9,7 +9,7 @@ import (
 
 func TestNameOf_IsUniqueForEachMember(t *testing.T) {
 	member := func(id byte, name, addr string) Member {
-		return Member{Describe: Describe{ID: ring.NodeID{0x3f, id}, Name: name, Addr: addr}}
+		return Member{NodeInfo: NodeInfo{ID: ring.NodeID{0x3f, id}, Name: name, Addr: addr}}
 	}
 	// twin's ID differs from that of member 1 only in the last byte, so NameOf has to print both
 	// IDs in full.
@@ -40,8 +40,8 @@ func TestNameOf_IsUniqueForEachMember(t *testing.T) {
 }
 
 func TestUpdateMember_ChangesTheNameUnlessItIsInvalid(t *testing.T) {
-	d := Describe{ID: nodeID(1), Name: "old", Addr: "a:1", PeerAddr: "a:2"}
-	first := Member{Describe: d}
+	d := NodeInfo{ID: nodeID(1), Name: "old", Addr: "a:1", PeerAddr: "a:2"}
+	first := Member{NodeInfo: d}
 	s := Bootstrap(nodeID(9), first, 1, 3)
 	for _, d.Name = range []string{"new", "a b", "a:1", "a/b", "a\n", strings.Repeat("a", maxName+1)} {
 		_, result := (&UpdateMember{d}).apply(s)

@@ -57,7 +57,7 @@ func (s *State) setTarget(t *GroupTarget) (bool, Result) {
 	if t.Revision != pl.Revision || t.ActualIndex != pl.ActualIndex {
 		return reject(Stale, "group %d has changed in the meantime", t.Group)
 	}
-	next, err := s.checkTarget(t, pl)
+	nextID, err := s.checkTarget(t, pl)
 	if err != nil {
 		return reject(Invalid, "group %d: %v", t.Group, err)
 	}
@@ -65,14 +65,14 @@ func (s *State) setTarget(t *GroupTarget) (bool, Result) {
 		return false, Result{}
 	}
 	pl.Target = slices.Clone(t.Replicas)
-	pl.NextID = next
+	pl.NextID = nextID
 	pl.Revision = s.Index
 	return true, Result{}
 }
 
 // checkTarget enforces the rules that every target must satisfy, regardless of who proposed it. For
 // a valid target, it returns the group's new NextID.
-func (s *State) checkTarget(t *GroupTarget, pl *Placement) (next uint64, err error) {
+func (s *State) checkTarget(t *GroupTarget, pl *Placement) (nextID uint64, err error) {
 	limit := MaxReplicas
 	if t.Group == 0 {
 		limit = MaxMembers
@@ -80,7 +80,7 @@ func (s *State) checkTarget(t *GroupTarget, pl *Placement) (next uint64, err err
 	if len(t.Replicas) > limit {
 		return 0, fmt.Errorf("%d replicas, at most %d are allowed", len(t.Replicas), limit)
 	}
-	next = pl.NextID
+	nextID = pl.NextID
 	for i, r := range t.Replicas {
 		if earlier := t.Replicas[:i]; onNode(earlier, r.Node) || hasID(earlier, r.ID) {
 			return 0, fmt.Errorf("node %v or replica %d is listed twice", r.Node, r.ID)
@@ -92,10 +92,10 @@ func (s *State) checkTarget(t *GroupTarget, pl *Placement) (next uint64, err err
 			continue
 		}
 		// The replica is new.
-		if r.ID != next {
-			return 0, fmt.Errorf("replica %d is new, so its ID should be %d", r.ID, next)
+		if r.ID != nextID {
+			return 0, fmt.Errorf("replica %d is new, so its ID should be %d", r.ID, nextID)
 		}
-		next++
+		nextID++
 		if m := s.Member(r.Node); m == nil || m.State != Active {
 			return 0, fmt.Errorf("cannot add a replica on node %v, which is not an active member", r.Node)
 		}
@@ -112,7 +112,7 @@ func (s *State) checkTarget(t *GroupTarget, pl *Placement) (next uint64, err err
 	if len(votersOf(t.Replicas)) == 0 {
 		return 0, fmt.Errorf("no voter")
 	}
-	return next, nil
+	return nextID, nil
 }
 
 // hasReplica reports whether list contains r, regardless of its role.

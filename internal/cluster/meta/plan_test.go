@@ -17,7 +17,7 @@ import (
 
 // countByNode returns, for each node, the number of partitions for which it is the preferred leader
 // (leads) and the number of replicas that the targets assign to it (holds).
-func (s *sim) leadsAndHolds() (leads, holds map[ring.NodeID]int) {
+func (s *sim) countByNode() (leads, holds map[ring.NodeID]int) {
 	leads = map[ring.NodeID]int{}
 	holds = map[ring.NodeID]int{}
 	for i := range s.Placements {
@@ -48,21 +48,21 @@ func TestPlan_NodeThatJoinsGetsItsShareAndNothingElseMoves(t *testing.T) {
 		const partitions, replicas = 24, 3
 		s := growInOneZone(t, n, partitions, replicas)
 		s.joinNext()
-		s.converged()
+		s.runToConvergence()
 		share := partitions * replicas / (n + 1)
 		if s.created < share || s.created > share+share/3 {
 			t.Errorf("a node joining %d others caused %d new replicas, want %d to %d",
 				n, s.created, share, share+share/3)
 		}
-		leads, holds := s.leadsAndHolds()
+		leads, holds := s.countByNode()
 		for i := range s.Members {
 			id := s.Members[i].ID
-			if most := (partitions*115/100 + n) / (n + 1); leads[id] < 1 || leads[id] > most {
+			if limit := (partitions*115/100 + n) / (n + 1); leads[id] < 1 || leads[id] > limit {
 				t.Errorf("%d nodes: a node is the preferred leader of %d of %d partitions, want 1 to %d",
-					n+1, leads[id], partitions, most)
+					n+1, leads[id], partitions, limit)
 			}
-			if most := (partitions*replicas*115/100 + n) / (n + 1); holds[id] > most {
-				t.Errorf("%d nodes: a node holds %d replicas, want at most %d", n+1, holds[id], most)
+			if limit := (partitions*replicas*115/100 + n) / (n + 1); holds[id] > limit {
+				t.Errorf("%d nodes: a node holds %d replicas, want at most %d", n+1, holds[id], limit)
 			}
 		}
 	}
@@ -74,36 +74,36 @@ func TestPlan_WaitingCountsQueuedMoves(t *testing.T) {
 		t.Fatalf("Waiting() in a balanced cluster = %d, want 0", n)
 	}
 	s.joinNext()
-	most := Waiting(s.State)
-	last := -1
-	if share := 24 * 3 / 4; most < share || most > share+share/3 {
-		t.Errorf("Waiting() after a node joined = %d, want about its share of %d", most, share)
+	initial := Waiting(s.State)
+	waiting := -1
+	if share := 24 * 3 / 4; initial < share || initial > share+share/3 {
+		t.Errorf("Waiting() after a node joined = %d, want about its share of %d", initial, share)
 	}
 	for range 500 {
 		s.tick()
 		s.control()
-		last = Waiting(s.State)
-		if moving := len(Moves(s.State)); moving+last > most {
-			t.Fatalf("%d partitions are moving and %d are waiting, want at most %d in total", moving, last, most)
+		waiting = Waiting(s.State)
+		if moving := len(Moves(s.State)); moving+waiting > initial {
+			t.Fatalf("%d partitions are moving and %d are waiting, want at most %d in total", moving, waiting, initial)
 		}
 	}
-	if last != 0 {
-		t.Errorf("Waiting() after all moves = %d, want 0", last)
+	if waiting != 0 {
+		t.Errorf("Waiting() after all moves = %d, want 0", waiting)
 	}
 }
 
 func TestPlan_NodeThatIsRemovedIsEmptiedAndThenForgotten(t *testing.T) {
 	s := growInOneZone(t, 5, 20, 3)
-	_, holds := s.leadsAndHolds()
-	leaves := nodeID(2)
-	s.must(t, &Remove{Node: leaves})
-	s.converged()
-	if s.Member(leaves) != nil || !s.Tombstoned(leaves) || onNode(s.groups[0].config, leaves) {
+	_, holds := s.countByNode()
+	leaving := nodeID(2)
+	s.must(t, &Remove{Node: leaving})
+	s.runToConvergence()
+	if s.Member(leaving) != nil || !s.Tombstoned(leaving) || onNode(s.groups[0].config, leaving) {
 		t.Fatal("the removed node is still a member, has no tombstone, or is still in the meta group")
 	}
-	if s.created > holds[leaves]+2 {
+	if s.created > holds[leaving]+2 {
 		t.Fatalf("removing a node with %d replicas created %d new replicas, want at most 2 extra",
-			holds[leaves], s.created)
+			holds[leaving], s.created)
 	}
 	s.mustReject(t, RemovedNode, &Join{Cluster: testCluster, Node: describe(2)})
 }
@@ -122,16 +122,16 @@ func TestPlan_NodeThatIsDrainedIsEmptiedAndStays(t *testing.T) {
 			}
 		}
 	}
-	s.converged()
-	if leads, holds := s.leadsAndHolds(); s.Member(id).State != Draining || holds[id] != 0 || leads[id] != 0 {
+	s.runToConvergence()
+	if leads, holds := s.countByNode(); s.Member(id).State != Draining || holds[id] != 0 || leads[id] != 0 {
 		t.Fatalf("the drained member %v holds %d replicas, want it draining with none", s.Member(id), holds[id])
 	}
 	if !slices.ContainsFunc(s.Meta.Actual, func(r Replica) bool { return r.Node == id && r.Role == Learner }) {
 		t.Fatal("the drained node is not a learner in the meta group, want it to remain one")
 	}
 	s.must(t, &Undrain{id})
-	s.converged()
-	if _, holds := s.leadsAndHolds(); holds[id] != 9 {
+	s.runToConvergence()
+	if _, holds := s.countByNode(); holds[id] != 9 {
 		t.Fatalf("after Undrain, the node holds %d replicas, want 9", holds[id])
 	}
 }
@@ -140,7 +140,7 @@ func TestPlan_DeadNodeIsReplacedOnlyAfterTheGracePeriod(t *testing.T) {
 	s := grow(t, seeded(1), 5, 10, 3)
 	s.graceMs = 600_000
 	id := nodeID(3)
-	_, before := s.leadsAndHolds()
+	_, before := s.countByNode()
 	s.up[id] = false
 	s.run(590)
 	if s.created != 0 || s.Member(id).Up() {
@@ -148,7 +148,7 @@ func TestPlan_DeadNodeIsReplacedOnlyAfterTheGracePeriod(t *testing.T) {
 			"the member marked down", s.created, s.Member(id))
 	}
 	s.run(400)
-	if _, after := s.leadsAndHolds(); after[id] != 0 || s.created != before[id] {
+	if _, after := s.countByNode(); after[id] != 0 || s.created != before[id] {
 		t.Fatalf("after the grace period, the dead node has %d replicas and %d were created, want 0 and %d",
 			after[id], s.created, before[id])
 	}
@@ -157,8 +157,8 @@ func TestPlan_DeadNodeIsReplacedOnlyAfterTheGracePeriod(t *testing.T) {
 	}
 	// When the node comes back, it receives its share of replicas again.
 	s.up[id] = true
-	s.converged()
-	if _, after := s.leadsAndHolds(); after[id] != before[id] {
+	s.runToConvergence()
+	if _, after := s.countByNode(); after[id] != before[id] {
 		t.Fatalf("after returning, the node holds %d replicas, want %d", after[id], before[id])
 	}
 }
@@ -207,9 +207,9 @@ func TestPlan_ForcedRemovalReplacesImmediatelyEvenWhenPaused(t *testing.T) {
 				g, s.groups[g].config)
 		}
 	}
-	made := s.created
+	createdBefore := s.created
 	s.run(50)
-	if s.created != made {
+	if s.created != createdBefore {
 		t.Fatal("more replicas were created while moves were paused, want none")
 	}
 }
@@ -224,7 +224,7 @@ func TestPlan_NothingMovesWhilePaused(t *testing.T) {
 		t.Fatalf("%d replicas were created while paused, want 0", s.created)
 	}
 	s.must(t, &Resume{})
-	s.converged()
+	s.runToConvergence()
 	if s.created == 0 {
 		t.Fatal("no replicas were created after Resume, want some")
 	}
@@ -241,7 +241,7 @@ func TestController_NeverMakesAGroupLoseItsMajority(t *testing.T) {
 			id := s.Members[draw(len(s.Members))].ID
 			switch draw(6) {
 			case 0:
-				if s.next < 10 {
+				if s.nextNode < 10 {
 					s.joinNext()
 				}
 			case 1:
@@ -262,7 +262,7 @@ func TestController_NeverMakesAGroupLoseItsMajority(t *testing.T) {
 			for range draw(15) {
 				s.run(1)
 				for g, group := range s.groups {
-					if voters := votersOf(group.config); len(voters) >= 3 && !s.live(voters) {
+					if voters := votersOf(group.config); len(voters) >= 3 && !s.liveMajority(voters) {
 						t.Fatalf("seed %d: group %d lost its majority: the voters are %v, and node %v is down",
 							seed, g, voters, down)
 					}
@@ -277,11 +277,11 @@ func TestPlan_ReplicasWithoutAReplacementAreKept(t *testing.T) {
 	id := nodeID(1)
 	s.up[id] = false
 	s.run(100)
-	if _, holds := s.leadsAndHolds(); holds[id] != 6 || s.created != 0 {
+	if _, holds := s.countByNode(); holds[id] != 6 || s.created != 0 {
 		t.Fatalf("with one dead node of three, that node has %d replicas and %d were created, want 6 and 0",
 			holds[id], s.created)
 	}
-	if leads, _ := s.leadsAndHolds(); leads[id] != 0 {
+	if leads, _ := s.countByNode(); leads[id] != 0 {
 		t.Fatalf("the dead node is the preferred leader of %d partitions, want 0", leads[id])
 	}
 
@@ -309,7 +309,7 @@ func TestPlan_PartitionWithoutALiveMajorityIsLeftAlone(t *testing.T) {
 		s.up[r.Node] = false
 	}
 	s.run(3)
-	if !s.live(s.groups[0].config) {
+	if !s.liveMajority(s.groups[0].config) {
 		t.Skip("the meta group lost its majority too")
 	}
 	s.run(100)
@@ -322,18 +322,18 @@ func TestPlan_PartitionWithoutALiveMajorityIsLeftAlone(t *testing.T) {
 func TestPlan_RespectsMaxMoves(t *testing.T) {
 	for _, limit := range []int{1, 2, 7} {
 		s := grow(t, seeded(1), 3, 20, 3)
-		s.moves = limit
+		s.maxMoves = limit
 		s.joinNext()
-		most := 0
+		peak := 0
 		for range 400 {
 			s.tick()
 			s.control() // enforces the limit
-			most = max(most, s.moving())
+			peak = max(peak, s.moving())
 		}
-		if most != limit {
-			t.Errorf("peak number of concurrent moves = %d, want %d", most, limit)
+		if peak != limit {
+			t.Errorf("peak number of concurrent moves = %d, want %d", peak, limit)
 		}
-		s.converged()
+		s.runToConvergence()
 	}
 }
 
@@ -343,7 +343,7 @@ func TestPlan_ChoosesTheVotersOfTheMetaGroup(t *testing.T) {
 		if n > 0 {
 			s.joinNext()
 		}
-		s.converged() // also checks the spread across zones
+		s.runToConvergence() // also checks the spread across zones
 		if got := len(votersOf(s.Meta.Actual)); got != want || len(s.Meta.Actual) != n+1 {
 			t.Fatalf("%d nodes: %d voters of %d replicas, want %d", n+1, got, len(s.Meta.Actual), want)
 		}
@@ -364,7 +364,7 @@ func TestPlan_ChoosesTheVotersOfTheMetaGroup(t *testing.T) {
 			}
 		}
 	}
-	s.converged()
+	s.runToConvergence()
 	if v := votersOf(s.Meta.Actual); onNode(v, voter) || len(v) != 5 {
 		t.Fatalf("after the drain, the voters are %v, want 5 without the drained node", v)
 	}
@@ -462,7 +462,7 @@ func TestPlan_NothingIsPutOnANodeThatIsDown(t *testing.T) {
 		t.Fatalf("%d replicas were created on a node that is down, want 0", s.created)
 	}
 	s.up[id] = true
-	s.converged()
+	s.runToConvergence()
 	if s.created == 0 {
 		t.Fatal("no replicas were created after the node came up, want some")
 	}
@@ -488,7 +488,7 @@ func TestPlan_BalanceWaitsUntilAllReplicasOfAPartitionAreUp(t *testing.T) {
 
 // A move must be canceled if its destination node dies or is itself drained.
 func TestPlan_ObsoleteMoveIsCanceled(t *testing.T) {
-	for name, happens := range map[string]func(s *sim, to ring.NodeID){
+	for name, event := range map[string]func(s *sim, to ring.NodeID){
 		"dead":    func(s *sim, to ring.NodeID) { s.up[to] = false; s.nowMs += s.graceMs },
 		"drained": func(s *sim, to ring.NodeID) { s.must(t, &Drain{to}) },
 	} {
@@ -502,9 +502,9 @@ func TestPlan_ObsoleteMoveIsCanceled(t *testing.T) {
 		if m := Moves(s.State)[0]; m.To != to || m.From != nodeID(1) {
 			t.Fatalf("the first move is %+v, want one from %v to %v", m, nodeID(1), to)
 		}
-		happens(s, to)
+		event(s, to)
 		s.run(100)
-		if pl := &s.Placements[0]; onNode(pl.Target, to) || !s.live(pl.Actual) || len(Moves(s.State)) > 0 {
+		if pl := &s.Placements[0]; onNode(pl.Target, to) || !s.liveMajority(pl.Actual) || len(Moves(s.State)) > 0 {
 			t.Errorf("%s: target = %v and actual = %v, want the move canceled", name, pl.Target, pl.Actual)
 		}
 	}
@@ -535,28 +535,28 @@ func TestPlan_DeadVoterOfTheMetaGroupIsReplacedBeforeItGrows(t *testing.T) {
 
 func TestPlan_RepairsComeBeforeOtherMoves(t *testing.T) {
 	s := growInOneZone(t, 4, 12, 3)
-	s.moves = 1
-	gone := nodeID(2)
-	s.up[gone] = false
+	s.maxMoves = 1
+	removed := nodeID(2)
+	s.up[removed] = false
 	s.run(3)
 	s.joinNext()
 	s.must(t, &Drain{nodeID(1)})
-	s.must(t, &Remove{Node: gone, Force: true})
+	s.must(t, &Remove{Node: removed, Force: true})
 	for range 2000 {
-		_, holds := s.leadsAndHolds()
+		_, holds := s.countByNode()
 		before := s.Clone()
 		s.control()
 		for i := range s.Placements {
 			from := before.Placements[i].Target
 			to := s.Placements[i].Target
-			if holds[gone] > 0 && votersDiffer(from, to) && !onNode(from, gone) {
+			if holds[removed] > 0 && votersDiffer(from, to) && !onNode(from, removed) {
 				t.Fatalf("partition %d moved from %v to %v while other partitions were waiting to "+
 					"replace a lost replica", i, from, to)
 			}
 		}
 		s.tick()
 	}
-	s.converged()
+	s.runToConvergence()
 }
 
 func TestPlan_PermanentlyLostReplicaIsDroppedWithoutAReplacement(t *testing.T) {
@@ -568,7 +568,7 @@ func TestPlan_PermanentlyLostReplicaIsDroppedWithoutAReplacement(t *testing.T) {
 	s.up[nodeID(3)] = false // two of the four nodes remain, and a third may come back
 	s.run(200)
 	for i := range s.Placements {
-		if pl := &s.Placements[i]; s.live(pl.Actual) && onNode(pl.Target, nodeID(2)) {
+		if pl := &s.Placements[i]; s.liveMajority(pl.Actual) && onNode(pl.Target, nodeID(2)) {
 			t.Fatalf("partition %d has the target %v, want no replica on the removed node", i, pl.Target)
 		}
 	}

@@ -34,7 +34,7 @@ func TestPlan_LeadersAreColocatedAndSpreadWithoutAMove(t *testing.T) {
 		s := growInOneZone(t, nodes, 15, 3)
 		before := s.Clone()
 		s.together = true
-		s.converged()
+		s.runToConvergence()
 		coordinator := s.checkTogether()
 		for i := range s.Placements {
 			old := before.Placements[i].Target
@@ -43,8 +43,8 @@ func TestPlan_LeadersAreColocatedAndSpreadWithoutAMove(t *testing.T) {
 			}
 		}
 		s.together = false
-		s.converged()
-		if leads, _ := s.leadsAndHolds(); leads[coordinator] != 15/nodes || s.created > 0 {
+		s.runToConvergence()
+		if leads, _ := s.countByNode(); leads[coordinator] != 15/nodes || s.created > 0 {
 			t.Errorf("%d nodes: after spreading, the coordinator leads %d partitions and %d replicas were "+
 				"created, want %d and 0",
 				nodes, leads[coordinator], s.created, 15/nodes)
@@ -65,13 +65,13 @@ func TestPlan_LeadersStayTogetherWhenTheMembersChange(t *testing.T) {
 		for _, nodes := range []int{3, 5} {
 			s := growInOneZone(t, nodes, 12, 3)
 			s.together = true
-			s.converged()
+			s.runToConvergence()
 			old := s.checkTogether()
 			c.event(s, old)
 			s.run(30) // long enough for a silent node to be declared dead
-			s.converged()
+			s.runToConvergence()
 			coordinator := s.checkTogether()
-			if leads, _ := s.leadsAndHolds(); c.leaves && (coordinator == old || leads[old] > 0) {
+			if leads, _ := s.countByNode(); c.leaves && (coordinator == old || leads[old] > 0) {
 				t.Errorf("%s, %d nodes: the old coordinator is the preferred leader of %d partitions, want 0",
 					name, nodes, leads[old])
 			}

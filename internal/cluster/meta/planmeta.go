@@ -23,34 +23,34 @@ const (
 // joins until it is forgotten.
 func (p *planner) planMetaGroup() {
 	pl := &p.s.Meta
-	now := votersOf(pl.Actual)
+	current := votersOf(pl.Actual)
 	// If a change is already in progress, either let it finish or cancel it.
-	if votersDiffer(now, votersOf(pl.Target)) {
+	if votersDiffer(current, votersOf(pl.Target)) {
 		if p.targetObsolete(pl) {
-			p.setVoters(now)
+			p.setVoters(current)
 		}
 		return
 	}
-	desired, want := p.desiredMetaVoters(now)
+	desired, want := p.desiredMetaVoters(current)
 	if len(desired) == 0 {
 		return
 	}
-	promote := slices.IndexFunc(desired, func(id ring.NodeID) bool { return !onNode(now, id) })
-	demote := p.undesired(now, desired)
+	promote := slices.IndexFunc(desired, func(id ring.NodeID) bool { return !onNode(current, id) })
+	demote := p.undesired(current, desired)
 	hasNew := promote >= 0
 	hasOld := len(demote) > 0
 	// While the cluster is paused, only a voter on a forcibly removed node may be removed.
-	if purges := hasOld && p.gone(demote[0].Node); p.s.Paused && !purges {
+	if purge := hasOld && p.removed(demote[0].Node); p.s.Paused && !purge {
 		return
 	}
-	if hasOld && !hasNew && !p.mayShrink(now, demote[0], want) {
+	if hasOld && !hasNew && !p.mayShrink(current, demote[0], want) {
 		return // keep the voter until another node can replace it
 	}
 
-	voters := slices.Clone(now)
+	voters := slices.Clone(current)
 	// If the group has too few voters, add the new voter before removing the old one, unless the
 	// old one is dead anyway.
-	if growsFirst := hasNew && len(now) < len(desired); hasOld && (!growsFirst || p.dead(demote[0].Node)) {
+	if growsFirst := hasNew && len(current) < len(desired); hasOld && (!growsFirst || p.dead(demote[0].Node)) {
 		voters = slices.DeleteFunc(voters, func(r Replica) bool { return r == demote[0] })
 	}
 	if hasNew {
@@ -70,7 +70,7 @@ func (p *planner) setVoters(voters []Replica) {
 			target[i].Role = Voter
 		}
 	}
-	if !slices.Equal(target, pl.Target) && p.majority(pl.Actual) && p.majority(target) {
+	if !slices.Equal(target, pl.Target) && p.liveMajority(pl.Actual) && p.liveMajority(target) {
 		p.setTarget(0, target)
 	}
 }
@@ -80,7 +80,7 @@ func (p *planner) setVoters(voters []Replica) {
 //
 // want is the number of voters that the group should eventually have. It is computed from all
 // active members, including dead ones, so that a failure does not shrink the group.
-func (p *planner) desiredMetaVoters(now []Replica) (desired []ring.NodeID, want int) {
+func (p *planner) desiredMetaVoters(current []Replica) (desired []ring.NodeID, want int) {
 	var eligible []ring.Member
 	inZone := map[string]int{}
 	for _, m := range p.s.Members {
@@ -88,27 +88,27 @@ func (p *planner) desiredMetaVoters(now []Replica) (desired []ring.NodeID, want 
 			continue
 		}
 		inZone[m.Zone]++
-		canVote := onNode(now, m.ID) || (p.alive(m.ID) && p.caughtUp(m.ID))
+		canVote := onNode(current, m.ID) || (p.alive(m.ID) && p.caughtUp(m.ID))
 		if canVote && !p.dead(m.ID) {
 			eligible = append(eligible, ring.Member{ID: m.ID, Zone: m.Zone})
 		}
 	}
 	want = fewVoters
-	if p.s.ActiveMembers() >= manyVoters && !onlyFewSurviveAZone(inZone) {
+	if p.s.ActiveMembers() >= manyVoters && !fewVotersSafer(inZone) {
 		want = manyVoters
 	}
-	return ring.Place(eligible, 1, want, [][]ring.NodeID{nodesOf(now)})[0], want
+	return ring.Place(eligible, 1, want, [][]ring.NodeID{nodesOf(current)})[0], want
 }
 
 // fewVotersSafer reports whether a group of five voters would have a majority in one zone while a
 // group of three would not. This happens when there are three zones and two of them have only one
 // node. inZone holds the number of nodes in each zone.
-func onlyFewSurviveAZone(inZone map[string]int) bool {
-	places := 0
+func fewVotersSafer(inZone map[string]int) bool {
+	seats := 0
 	for _, nodes := range inZone {
-		places += min(nodes, manyVoters/2)
+		seats += min(nodes, manyVoters/2)
 	}
-	return len(inZone) >= fewVoters && places < manyVoters
+	return len(inZone) >= fewVoters && seats < manyVoters
 }
 
 // caughtUp reports whether the node's meta group replica is close enough to the leader's log to

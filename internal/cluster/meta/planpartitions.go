@@ -21,20 +21,20 @@ const (
 	purging     urgency = iota // remove a replica on a node that was removed by force
 	replacing                  // replace a dead node's replica
 	growing                    // add a missing replica
-	emptying                   // move a replica off a node that is being drained or removed
+	draining                   // move a replica off a node that is being drained or removed
 	rebalancing                // all other moves
-	urgencies
+	numUrgencies
 )
 
 // urgencyOf returns how urgent it is to move r off its node.
 func (p *planner) urgencyOf(r Replica) urgency {
 	switch {
-	case p.gone(r.Node):
+	case p.removed(r.Node):
 		return purging
 	case p.dead(r.Node):
 		return replacing
-	case !p.wanted(r.Node):
-		return emptying
+	case !p.canHost(r.Node):
+		return draining
 	}
 	return rebalancing
 }
@@ -81,12 +81,12 @@ func (p *planner) reviewMoves() (current [][]ring.NodeID, moving int) {
 			// Revert to the current voters. The next call to Plan chooses a new step.
 			voters := votersOf(pl.Actual)
 			current[i] = nodesOf(voters)
-			if p.majority(voters) {
+			if p.liveMajority(voters) {
 				p.setTarget(i+1, voters)
 			}
 		case !votersDiffer(pl.Actual, pl.Target):
 			// Only a learner remains to be removed, which is too cheap to count as a move.
-		case p.majority(pl.Actual) && p.majority(pl.Target):
+		case p.liveMajority(pl.Actual) && p.liveMajority(pl.Target):
 			// A move that is stalled without a live majority is not counted, so that it does not
 			// block other moves.
 			moving++
@@ -99,18 +99,18 @@ func (p *planner) reviewMoves() (current [][]ring.NodeID, moving int) {
 // steps that move a replica, most urgent first. reorders holds the steps that only change the
 // preferred leader.
 func (p *planner) possibleSteps(desired [][]ring.NodeID) (moves, reorders []move) {
-	var byUrgency [urgencies][]move
+	var byUrgency [numUrgencies][]move
 	for i, pl := range p.s.Placements {
 		if !pl.Converged() || p.splitting[i] {
 			continue
 		}
-		target, why := p.step(&pl, desired[i])
-		paused := p.s.Paused && why != purging
+		target, priority := p.step(&pl, desired[i])
+		paused := p.s.Paused && priority != purging
 		switch {
-		case paused, !p.majority(pl.Target), !p.majority(target):
+		case paused, !p.liveMajority(pl.Target), !p.liveMajority(target):
 		case votersDiffer(pl.Target, target):
-			if why != rebalancing || !p.rebalancingWaits {
-				byUrgency[why] = append(byUrgency[why], move{i, target})
+			if priority != rebalancing || !p.deferRebalance {
+				byUrgency[priority] = append(byUrgency[priority], move{i, target})
 			}
 		case !p.sameOrder(pl.Target, target) && p.mayReorder(pl.Target, desired[i]):
 			reorders = append(reorders, move{i, target})
@@ -124,7 +124,7 @@ func (p *planner) possibleSteps(desired [][]ring.NodeID) (moves, reorders []move
 // that should not hold replicas. While replicas are unable to move to the desired nodes, the order
 // of the remaining replicas is arbitrary and would change on every call.
 func (p *planner) mayReorder(from []Replica, desired []ring.NodeID) bool {
-	if !p.wanted(from[0].Node) {
+	if !p.canHost(from[0].Node) {
 		return true
 	}
 	return len(from) == len(desired) &&
@@ -144,10 +144,10 @@ func (p *planner) setTarget(group int, target []Replica) {
 // replica's node has died or is being drained, or if so many nodes have died that the target would
 // have no majority although the current voters still do.
 func (p *planner) targetObsolete(pl *Placement) bool {
-	losesMajority := p.majority(pl.Actual) && !p.majority(pl.Target)
+	losesMajority := p.liveMajority(pl.Actual) && !p.liveMajority(pl.Target)
 	for _, r := range votersOf(pl.Target) {
 		isNew := !slices.Contains(pl.Actual, r)
-		if (isNew && !p.wanted(r.Node)) || (losesMajority && p.dead(r.Node)) {
+		if (isNew && !p.canHost(r.Node)) || (losesMajority && p.dead(r.Node)) {
 			return true
 		}
 	}
@@ -168,7 +168,7 @@ func (p *planner) undesired(list []Replica, desired []ring.NodeID) []Replica {
 // step returns the next target that takes a stationary partition toward the desired nodes, along
 // with the urgency of that step. If no replica can move right now, the target contains the current
 // voters.
-func (p *planner) step(pl *Placement, desired []ring.NodeID) (target []Replica, why urgency) {
+func (p *planner) step(pl *Placement, desired []ring.NodeID) (target []Replica, priority urgency) {
 	from := pl.Target
 	adds := slices.DeleteFunc(slices.Clone(desired), func(id ring.NodeID) bool {
 		return onNode(from, id) || !p.alive(id)
@@ -177,26 +177,26 @@ func (p *planner) step(pl *Placement, desired []ring.NodeID) (target []Replica, 
 	add := len(adds) > 0
 	drop := len(drops) > 0
 	if add && drop {
-		p.keepZones(from, adds, drops)
+		p.balanceZones(from, adds, drops)
 	}
-	why = growing
+	priority = growing
 	if drop {
-		why = p.urgencyOf(drops[0])
+		priority = p.urgencyOf(drops[0])
 	}
 	switch {
-	case add && drop && len(from) < len(desired) && why > replacing:
+	case add && drop && len(from) < len(desired) && priority > replacing:
 		// The partition has too few replicas and the old replica still works, so keep it until the
 		// next step.
 		drop = false
-		why = growing
-	case add && drop && why == rebalancing && !p.allAlive(from):
+		priority = growing
+	case add && drop && priority == rebalancing && !p.allAlive(from):
 		// Rebalancing can wait until all nodes are back.
 		add = false
 		drop = false
 	case drop && !add:
 		// Use the stored minimum rather than MinReplicas, because the command that lowers it to
 		// match Replicas may be lost.
-		drop = len(from) > p.s.number(SettingMinReplicas) && p.mayShrink(from, drops[0], p.s.Replicas)
+		drop = len(from) > p.s.intSetting(SettingMinReplicas) && p.mayShrink(from, drops[0], p.s.Replicas)
 	}
 	target = slices.Clone(from)
 	if drop {
@@ -207,14 +207,14 @@ func (p *planner) step(pl *Placement, desired []ring.NodeID) (target []Replica, 
 	}
 	// Sort by the desired order, with the preferred leader first and other replicas last.
 	slices.SortStableFunc(target, func(a, b Replica) int { return rankIn(desired, a.Node) - rankIn(desired, b.Node) })
-	return target, why
+	return target, priority
 }
 
 // balanceZones chooses which replica to add and which to remove next, and swaps them to the front
 // of adds and drops. It picks the pair that spreads the replicas most evenly across zones.
 // Otherwise, a partition that needs several steps could temporarily depend on a single zone. Only
 // removals that are as urgent as drops[0] are considered.
-func (p *planner) keepZones(from []Replica, adds []ring.NodeID, drops []Replica) {
+func (p *planner) balanceZones(from []Replica, adds []ring.NodeID, drops []Replica) {
 	zoneOf := func(id ring.NodeID) string {
 		if m := p.s.Member(id); m != nil {
 			return m.Zone
@@ -261,5 +261,5 @@ func (p *planner) allAlive(list []Replica) bool {
 // over is down.
 func (p *planner) mayShrink(voters []Replica, r Replica, want int) bool {
 	tooMany := len(voters) > min(want, p.s.ActiveMembers())
-	return len(voters) > 1 && (p.gone(r.Node) || tooMany)
+	return len(voters) > 1 && (p.removed(r.Node) || tooMany)
 }

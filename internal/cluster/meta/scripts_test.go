@@ -30,7 +30,7 @@ func TestAddScript_EvictsTheOldestScriptsAtTheLimit(t *testing.T) {
 }
 
 func TestScripts_SurviveASnapshotAndLeaveTheEpochAlone(t *testing.T) {
-	s := Bootstrap(ring.NodeID{1}, Member{Describe: Describe{ID: ring.NodeID{2}}}, 1, 1)
+	s := Bootstrap(ring.NodeID{1}, Member{NodeInfo: NodeInfo{ID: ring.NodeID{2}}}, 1, 1)
 	binary := "return '\xff'"
 	for i, op := range []Op{&AddScript{Name: "a"}, &FlushScripts{}, &AddScript{Name: "b", Code: []byte(binary)}} {
 		command, err := EncodeCommand(RequestID{byte(i + 1)}, op)

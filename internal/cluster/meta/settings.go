@@ -87,7 +87,7 @@ func (s *State) Setting(key string) string {
 const SettingIdleTime = "idle-time"
 
 // intSetting returns the value of a numeric setting, or 0 if it is not set.
-func (s *State) number(key string) int {
+func (s *State) intSetting(key string) int {
 	n, _ := strconv.Atoi(s.Setting(key))
 	return n
 }

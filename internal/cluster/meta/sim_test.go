@@ -18,15 +18,15 @@ import (
 // state, and make progress only while a majority of their voters is up.
 type sim struct {
 	*machine
-	t       tb
-	draw    func(n int) int // returns a random number in [0, n)
-	groups  []*simGroup
-	up      map[ring.NodeID]bool
-	nowMs   int64
-	graceMs int64
-	moves   int // limit on concurrent moves
-	created int // replicas added by partitions so far
-	next    int // number of the next node to join
+	t        tb
+	randN    func(n int) int // returns a random number in [0, n)
+	groups   []*simGroup
+	up       map[ring.NodeID]bool
+	nowMs    int64
+	graceMs  int64
+	maxMoves int // limit on concurrent moves
+	created  int // replicas added by partitions so far
+	nextNode int // number of the next node to join
 	// together is passed as View.LeadersTogether.
 	together bool
 	rules    SplitRules
@@ -50,7 +50,7 @@ type simGroup struct {
 
 func newSim(t tb, draw func(n int) int, partitions, replicas int) *sim {
 	m := boot(partitions, replicas)
-	s := &sim{machine: m, t: t, draw: draw, up: map[ring.NodeID]bool{nodeID(0): true}, nowMs: 1, graceMs: 20_000, moves: DefaultMaxMoves, next: 1}
+	s := &sim{machine: m, t: t, randN: draw, up: map[ring.NodeID]bool{nodeID(0): true}, nowMs: 1, graceMs: 20_000, maxMoves: DefaultMaxMoves, nextNode: 1}
 	for g := range uint64(partitions + 1) {
 		s.groups = append(s.groups, &simGroup{config: m.Group(g).Actual, seen: *m.Group(g), used: map[uint64]bool{1: true}})
 	}
@@ -58,7 +58,7 @@ func newSim(t tb, draw func(n int) int, partitions, replicas int) *sim {
 }
 
 // liveMajority reports whether a majority of the voters in list is up.
-func (s *sim) live(list []Replica) bool {
+func (s *sim) liveMajority(list []Replica) bool {
 	voters := votersOf(list)
 	up := slices.DeleteFunc(slices.Clone(voters), func(r Replica) bool { return !s.up[r.Node] })
 	return 2*len(up) > len(voters)
@@ -67,7 +67,7 @@ func (s *sim) live(list []Replica) bool {
 // view returns the View that the meta group's leader would pass to Plan. If freeSlots is set, each
 // slot counts as one byte of data.
 func (s *sim) view() *View {
-	v := &View{NowMs: s.nowMs, Alive: map[ring.NodeID]bool{}, MetaCaughtUp: map[uint64]bool{}, GraceMs: s.graceMs, MaxMoves: s.moves}
+	v := &View{NowMs: s.nowMs, Alive: map[ring.NodeID]bool{}, MetaCaughtUp: map[uint64]bool{}, GraceMs: s.graceMs, MaxMoves: s.maxMoves}
 	v.LeadersTogether = s.together
 	v.SplitRules = s.rules
 	v.Usage = map[int]*Usage{}
@@ -76,7 +76,7 @@ func (s *sim) view() *View {
 		v.Usage[i] = &Usage{FreeBytes: math.MaxInt64}
 		if first, last := slots.Range(min(i, slots.Len()-1)); s.freeSlots > 0 && first <= last {
 			u := &Usage{Bytes: int64(last-first) + 1, FreeBytes: int64(s.freeSlots), Observed: true}
-			for slot := first; slot <= last; slot += narrowest {
+			for slot := first; slot <= last; slot += minWidth {
 				u.Slots = append(u.Slots, slot)
 			}
 			v.Usage[i] = u
@@ -95,7 +95,7 @@ func (s *sim) view() *View {
 // that only has to remove a learner is not counted.
 func (s *sim) moving() (count int) {
 	for i := range s.Placements {
-		if pl := &s.Placements[i]; !pl.AwaitsSplit() && votersDiffer(votersOf(pl.Actual), pl.Target) && s.live(pl.Actual) && s.live(pl.Target) {
+		if pl := &s.Placements[i]; !pl.AwaitsSplit() && votersDiffer(votersOf(pl.Actual), pl.Target) && s.liveMajority(pl.Actual) && s.liveMajority(pl.Target) {
 			count++
 		}
 	}
@@ -106,7 +106,7 @@ func (s *sim) moving() (count int) {
 // any.
 func (s *sim) control() bool {
 	s.t.Helper()
-	if !s.live(s.groups[0].config) {
+	if !s.liveMajority(s.groups[0].config) {
 		return false // the meta group has no leader
 	}
 	d := Plan(s.State, s.view())
@@ -114,12 +114,12 @@ func (s *sim) control() bool {
 	for _, op := range d.Commands {
 		if set, ok := op.(*SetTargets); ok {
 			for _, g := range set.Groups {
-				if !s.live(g.Replicas) {
+				if !s.liveMajority(g.Replicas) {
 					s.t.Fatalf("Plan() gave group %d the target %v, which has no live majority", g.Group, g.Replicas)
 				}
 			}
 		}
-		if s.draw(20) == 0 {
+		if s.randN(20) == 0 {
 			continue // simulate a lost proposal
 		}
 		s.TimestampMs = s.nowMs - 1000 // machine.do adds one second
@@ -129,8 +129,8 @@ func (s *sim) control() bool {
 			s.groups = append(s.groups, &simGroup{config: parent.config, index: parent.index + 1, used: maps.Clone(parent.used)})
 		}
 	}
-	if after := s.moving(); after > max(before, s.moves) {
-		s.t.Fatalf("%d partitions are moving, up from %d, want at most %d", after, before, s.moves)
+	if after := s.moving(); after > max(before, s.maxMoves) {
+		s.t.Fatalf("%d partitions are moving, up from %d, want at most %d", after, before, s.maxMoves)
 	}
 	return len(d.Commands) > 0
 }
@@ -140,7 +140,7 @@ func (s *sim) tick() {
 	s.t.Helper()
 	s.nowMs += 1000
 	for g := range s.groups {
-		if s.live(s.groups[g].config) {
+		if s.liveMajority(s.groups[g].config) {
 			s.drive(uint64(g))
 		}
 	}
@@ -150,15 +150,15 @@ func (s *sim) tick() {
 func (s *sim) drive(group uint64) {
 	g := s.groups[group]
 	// The leader's copy of the meta state is refreshed only some of the time.
-	if s.draw(3) > 0 {
+	if s.randN(3) > 0 {
 		g.seen = *s.Group(group)
 	}
-	if s.draw(4) == 0 {
+	if s.randN(4) == 0 {
 		return
 	}
 	// As doc.go requires, do not reconfigure until the current configuration has been reported.
 	if g.seen.ActualIndex != g.index {
-		if s.live(s.groups[0].config) {
+		if s.liveMajority(s.groups[0].config) {
 			s.must(s.t, &Report{[]GroupReport{{group, g.index, g.config}}})
 		}
 		return
@@ -179,11 +179,11 @@ func (s *sim) nextConfig(g *simGroup) []Replica {
 		}
 	}
 	// Then change all roles in one step, once the new voters are up and have had time to catch up.
-	if sameReplicas(g.config, target) || !s.live(target) {
+	if sameReplicas(g.config, target) || !s.liveMajority(target) {
 		return nil
 	}
 	for _, r := range target {
-		if r.Role == Voter && !slices.Contains(g.config, r) && (!s.up[r.Node] || s.draw(3) > 0) {
+		if r.Role == Voter && !slices.Contains(g.config, r) && (!s.up[r.Node] || s.randN(3) > 0) {
 			return nil
 		}
 	}
@@ -214,7 +214,7 @@ func (s *sim) reconfigure(group uint64, next []Replica) {
 			s.created++
 		}
 	}
-	if !s.live(next) {
+	if !s.liveMajority(next) {
 		s.t.Fatalf("group %d: changing from %v to %v leaves no live majority", group, g.config, next)
 	}
 	// A target is at most one step from the reported configuration, and so is the group. They can
@@ -226,19 +226,19 @@ func (s *sim) reconfigure(group uint64, next []Replica) {
 	if s.check != nil {
 		s.check()
 	}
-	g.index += 1 + uint64(s.draw(5))
+	g.index += 1 + uint64(s.randN(5))
 }
 
 // runToConvergence runs the simulation until the controller has nothing left to do and every group
 // has reached its target. It fails the test if that does not happen.
-func (s *sim) converged() {
+func (s *sim) runToConvergence() {
 	s.t.Helper()
-	quiet := 0
+	idleTicks := 0
 	for range 200 + 200*max(len(s.Placements), 2*len(s.Members)) {
 		s.tick()
-		if wants := s.control(); wants || slices.ContainsFunc(s.Placements, func(p Placement) bool { return !p.Converged() }) || !s.Meta.Converged() {
-			quiet = 0
-		} else if quiet++; quiet > 3 {
+		if proposed := s.control(); proposed || slices.ContainsFunc(s.Placements, func(p Placement) bool { return !p.Converged() }) || !s.Meta.Converged() {
+			idleTicks = 0
+		} else if idleTicks++; idleTicks > 3 {
 			s.checkConverged()
 			return
 		}
@@ -263,21 +263,21 @@ func (s *sim) checkConverged() {
 	if slices.ContainsFunc(members, func(m ring.Member) bool { return !s.up[m.ID] }) {
 		return // the controller is still waiting for a node to return
 	}
-	present := make([][]ring.NodeID, len(s.Placements))
+	current := make([][]ring.NodeID, len(s.Placements))
 	for i := range s.Placements {
-		present[i] = nodesOf(s.Placements[i].Target)
+		current[i] = nodesOf(s.Placements[i].Target)
 	}
-	for i, desired := range ring.Place(members, len(present), s.Replicas, present) {
+	for i, desired := range ring.Place(members, len(current), s.Replicas, current) {
 		if s.together { // checkTogether verifies the order
-			slices.SortFunc(desired, func(a, b ring.NodeID) int { return rankIn(present[i], a) - rankIn(present[i], b) })
+			slices.SortFunc(desired, func(a, b ring.NodeID) int { return rankIn(current[i], a) - rankIn(current[i], b) })
 		}
-		if !slices.Equal(desired, present[i]) {
-			s.t.Fatalf("partition %d is on %v, want %v", i, present[i], desired)
+		if !slices.Equal(desired, current[i]) {
+			s.t.Fatalf("partition %d is on %v, want %v", i, current[i], desired)
 		}
 	}
 	voting := votersOf(s.Meta.Target)
 	want := min(len(members), fewVoters)
-	if len(members) >= manyVoters && !onlyFewSurviveAZone(zones) {
+	if len(members) >= manyVoters && !fewVotersSafer(zones) {
 		want = manyVoters
 	}
 	voterZones := map[string]bool{}
@@ -294,14 +294,14 @@ func (s *sim) checkConverged() {
 // joinNext adds a new running node to the cluster and returns its ID.
 func (s *sim) joinNext() ring.NodeID {
 	s.t.Helper()
-	node := describe(s.next)
+	node := describe(s.nextNode)
 	if s.zone != nil {
-		node.Zone = s.zone(s.next)
+		node.Zone = s.zone(s.nextNode)
 	}
 	s.must(s.t, &Join{Cluster: testCluster, Node: node})
 	id := node.ID
 	s.up[id] = true
-	s.next++
+	s.nextNode++
 	return id
 }
 
@@ -323,10 +323,10 @@ func growInOneZone(t tb, n, partitions, replicas int) *sim {
 // grow adds nodes until n have joined, waits for convergence, and resets s.created.
 func (s *sim) grow(n int) *sim {
 	s.t.Helper()
-	for s.next < n {
+	for s.nextNode < n {
 		s.joinNext()
 	}
-	s.converged()
+	s.runToConvergence()
 	s.created = 0
 	return s
 }
@@ -376,7 +376,7 @@ func TestController_NeverRemovesAVoterWithoutAReplacement(t *testing.T) {
 		for id := range s.up {
 			s.up[id] = true
 		}
-		s.converged()
+		s.runToConvergence()
 	}
 }
 
@@ -396,7 +396,7 @@ func runRandomHistory(t tb, draw func(int) int) {
 	s := newSim(t, draw, 1+draw(12), 1+draw(5))
 	s.rules.Auto = draw(2) == 0
 	for range draw(80) {
-		s.event()
+		s.randomEvent()
 		for range draw(12) {
 			s.tick()
 			s.control()
@@ -410,25 +410,25 @@ func runRandomHistory(t tb, draw func(int) int) {
 		return
 	}
 	s.must(t, &Resume{})
-	s.converged()
+	s.runToConvergence()
 }
 
 // lostGroup reports whether some group has no live majority. Once all nodes have been restarted,
 // that can only be the result of an operator's forced removals.
 func (s *sim) lostGroup() bool {
-	return slices.ContainsFunc(s.groups, func(g *simGroup) bool { return !s.live(g.config) })
+	return slices.ContainsFunc(s.groups, func(g *simGroup) bool { return !s.liveMajority(g.config) })
 }
 
 // randomEvent performs one random action, such as a node failure, a restart or an operator command.
-func (s *sim) event() {
-	id := s.Members[s.draw(len(s.Members))].ID
-	if !s.live(s.groups[0].config) {
+func (s *sim) randomEvent() {
+	id := s.Members[s.randN(len(s.Members))].ID
+	if !s.liveMajority(s.groups[0].config) {
 		s.up[id] = !s.Tombstoned(id) // no progress is possible until a node returns
 		return
 	}
-	switch s.draw(14) {
+	switch s.randN(14) {
 	case 0, 1:
-		if s.next < 9 {
+		if s.nextNode < 9 {
 			s.joinNext()
 		}
 	case 2, 3:
@@ -450,7 +450,7 @@ func (s *sim) event() {
 	case 11:
 		s.do(s.t, &Resume{})
 	case 12:
-		s.do(s.t, &SetReplicas{1 + s.draw(5)})
+		s.do(s.t, &SetReplicas{1 + s.randN(5)})
 	case 13:
 		s.nowMs += s.graceMs
 	}

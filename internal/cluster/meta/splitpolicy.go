@@ -66,7 +66,7 @@ func (r *Requests) Add(o Requests) {
 }
 
 // crosses reports whether at least the given percentage of the requests have keys in both halves.
-func (r Requests) cross(percent int64) bool {
+func (r Requests) crosses(percent int64) bool {
 	return r.CrossPartition > 0 && 100*r.CrossPartition >= percent*r.All
 }
 
@@ -117,13 +117,13 @@ const (
 	crossPartitionPercent = 40
 	// minHalfPercent is the minimum percentage of the data or requests that must end up in the
 	// smaller half for a split to be worthwhile.
-	halfPercent = 20
+	minHalfPercent = 20
 	// A partition is split regardless of the size setting once it fills 1/capacityShare of its
 	// table's capacity. The threshold is low because the large collections of both halves keep
 	// sharing one heap until the node restarts.
 	capacityShare = 4
 	// minWidth is the minimum number of slots in a partition created by an automatic split.
-	narrowest = ring.Slots / 1024
+	minWidth = ring.Slots / 1024
 )
 
 // splitPolicy holds the rules and cluster-wide figures that a verdict depends on. In its methods, a
@@ -138,13 +138,13 @@ type splitPolicy struct {
 // judge returns the verdict for the partition that owns the slots from first to last. u is nil if
 // there are no measurements. marked reports whether crossedSetting records that many of the
 // partition's requests use both halves.
-func (c *splitPolicy) judge(first, last uint16, u *Usage, crossed bool) SplitVerdict {
+func (c *splitPolicy) judge(first, last uint16, u *Usage, marked bool) SplitVerdict {
 	width := int(last) - int(first) + 1
 	v := SplitVerdict{Reason: c.reason(first, width, u)}
 	optional := v.Reason == ForBalance || v.Reason == ForLoad
 	switch {
 	case v.Reason == "":
-	case optional && crossed:
+	case optional && marked:
 		v.Obstacle = RequestsCross
 	case u == nil:
 		v.Obstacle = Unobserved
@@ -161,7 +161,7 @@ func (c *splitPolicy) judge(first, last uint16, u *Usage, crossed bool) SplitVer
 // reason returns the most urgent reason to split a partition, or "" if there is none.
 func (c *splitPolicy) reason(first uint16, width int, u *Usage) SplitReason {
 	switch {
-	case width < 2*narrowest:
+	case width < 2*minWidth:
 		return ""
 	case c.Auto && u != nil && c.tooLarge(first+uint16(width/2), u):
 		return ForSize
@@ -185,8 +185,8 @@ func (c *splitPolicy) tooWide(width int) bool {
 	if !c.spreadsData() {
 		return false
 	}
-	wanted := max(c.nodes, (replicasPerNode*c.nodes+c.replicas-1)/c.replicas)
-	return (width-1)*wanted >= ring.Slots // widths of equal partitions may differ by one
+	minPartitions := max(c.nodes, (replicasPerNode*c.nodes+c.replicas-1)/c.replicas)
+	return (width-1)*minPartitions >= ring.Slots // widths of equal partitions may differ by one
 }
 
 // tooLarge reports whether a partition should be split because of its size. It returns false if
@@ -195,7 +195,7 @@ func (c *splitPolicy) tooWide(width int) bool {
 func (c *splitPolicy) tooLarge(middle uint16, u *Usage) bool {
 	aboveSetting := c.spreadsData() && c.Bytes > 0 && u.Bytes >= c.Bytes
 	nearCapacity := u.Capacity > 0 && u.Bytes >= u.Capacity/capacityShare
-	helps := len(u.Slots) == 0 || divided(countFrom(u.Slots, middle), int64(len(u.Slots)))
+	helps := len(u.Slots) == 0 || splitsEvenly(countFrom(u.Slots, middle), int64(len(u.Slots)))
 	return (aboveSetting || nearCapacity) && helps
 }
 
@@ -210,20 +210,20 @@ func (c *splitPolicy) tooHot(u *Usage) bool {
 	busy := c.PerSecond > 0 && min(u.Recent.PerSecond, u.Minute.PerSecond) >= c.PerSecond
 	// Require 25% more than an even share of the cluster's requests.
 	aboveShare := u.Minute.PerSecond*int64(c.nodes) > c.perSecond*5/4
-	return busy && aboveShare && divided(u.Minute.Upper, u.Minute.All)
+	return busy && aboveShare && splitsEvenly(u.Minute.Upper, u.Minute.All)
 }
 
 // splitsEvenly reports whether each half would get at least minHalfPercent of the total, given that
 // upper out of all belongs to the upper half.
-func divided(upper, all int64) bool {
-	return all > 0 && 100*min(upper, all-upper) >= halfPercent*all
+func splitsEvenly(upper, all int64) bool {
+	return all > 0 && 100*min(upper, all-upper) >= minHalfPercent*all
 }
 
 // obstacle returns the obstacle, if any, to an optional split, which is one that is only meant to
 // improve performance. A partition that has never been used does not need to be observed first.
 func (u *Usage) obstacle() SplitObstacle {
 	switch {
-	case u.Recent.cross(crossPartitionPercent) || u.Minute.cross(crossPartitionPercent):
+	case u.Recent.crosses(crossPartitionPercent) || u.Minute.crosses(crossPartitionPercent):
 		return RequestsCross
 	case !u.Observed && (u.Bytes > 0 || u.Minute.All > 0):
 		return Unobserved
@@ -238,10 +238,10 @@ func (u *Usage) obstacle() SplitObstacle {
 // the split.
 func (u *Usage) border(last uint16, width int, onlyForSize bool) (uint16, SplitObstacle) {
 	half := (width + 1) / 2
-	if width%narrowest == 0 && !onlyForSize {
+	if width%minWidth == 0 && !onlyForSize {
 		half = floorPowerOfTwo(half) // otherwise, the remainder of an uneven split would yield odd sizes
 	}
-	for moving := half; moving >= narrowest; moving = floorPowerOfTwo(moving - 1) {
+	for moving := half; moving >= minWidth; moving = floorPowerOfTwo(moving - 1) {
 		at := last + 1 - uint16(moving)
 		bytes := u.Bytes * int64(moving) / int64(width)
 		var shared int64

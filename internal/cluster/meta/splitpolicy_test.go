@@ -32,7 +32,7 @@ func TestSplitPolicy_SplitsOnlyWhereItHelps(t *testing.T) {
 	crossPartition := func(n int64) func(*Usage) { return load(Requests{All: 100, Upper: 20, CrossPartition: n}) }
 	large := func(u *Usage) { u.Bytes = 1000 }
 	largeIn := func(slots ...uint16) func(*Usage) { return func(u *Usage) { u.Bytes, u.Slots = 1000, slots } }
-	hugeAtTheTop := func(spare int64) func(*Usage) {
+	hugeInUpperHalf := func(spare int64) func(*Usage) {
 		return func(u *Usage) {
 			u.Shared = slices.Repeat([]uint16{15000}, 64)
 			u.Slots = append(u.Slots, u.Shared...)
@@ -68,8 +68,8 @@ func TestSplitPolicy_SplitsOnlyWhereItHelps(t *testing.T) {
 		{"large, one huge key", 5, eighth, 0, largeIn(7, 7, 7, 7, 7, 2000), SplitVerdict{}},
 		{"large, no memory for a huge key", 5, eighth, 0, func(u *Usage) { largeIn(7, 7, 7, 7, 7, 7, 1030, 1030, 1030, 1030, 1030, 1030)(u); u.FreeBytes = 400 },
 			SplitVerdict{ForSize, NoMemory, 0}},
-		{"a huge collection exceeds the limit", 5, all, 0, hugeAtTheTop(1000), SplitVerdict{ForBalance, NoObstacle, half}},
-		{"a huge collection exceeds the budget", 5, all, 0, hugeAtTheTop(400), SplitVerdict{ForBalance, NoMemory, 0}},
+		{"a huge collection exceeds the limit", 5, all, 0, hugeInUpperHalf(1000), SplitVerdict{ForBalance, NoObstacle, half}},
+		{"a huge collection exceeds the budget", 5, all, 0, hugeInUpperHalf(400), SplitVerdict{ForBalance, NoMemory, 0}},
 		{"large, few slots", 5, 16, 0, large, SplitVerdict{}},
 		{"hot, on every node", 3, all, 0, load(busy), SplitVerdict{}},
 		{"hot, leaders spread", 3, all, 0, load(busy), SplitVerdict{ForLoad, NoObstacle, half}},
@@ -109,7 +109,7 @@ func TestSplitPolicy_RemembersCrossPartitionRequestsUntilOthersReplaceThem(t *te
 	}
 	partitionsAfter(Requests{All: 200, CrossPartition: 150})
 	s.joinNext()
-	for _, r := range []Requests{{}, {All: unmarkFrom - 1}, {All: 2000, CrossPartition: 600}} {
+	for _, r := range []Requests{{}, {All: unmarkThreshold - 1}, {All: 2000, CrossPartition: 600}} {
 		if partitionsAfter(r) != 1 {
 			t.Fatalf("the marked partition was split after the requests %+v, want no split", r)
 		}
@@ -129,7 +129,7 @@ func TestSplitPolicy_EveryNodeOfAGrowingClusterLeadsAndHasItsShare(t *testing.T)
 		if s.grow(nodes); len(s.Placements) != partitions {
 			t.Fatalf("%d nodes have %d partitions, want %d", nodes, len(s.Placements), partitions)
 		}
-		leads, holds := s.leadsAndHolds()
+		leads, holds := s.countByNode()
 		for id, replicas := range holds { // all partitions have the same size
 			share := float64(replicas*nodes) / float64(3*partitions)
 			if len(holds) != nodes || share < 0.75 || share > 1.25 || (leads[id] == 0 && nodes > 3) {
@@ -164,11 +164,11 @@ func TestSplitPolicy_NearlyFullNodesSpreadTheirDataEvenly(t *testing.T) {
 }
 
 func TestSplitPolicy_PartitionsPerNodeAreReachedFromAnyNumber(t *testing.T) {
-	for _, founding := range []int{1, 12} {
-		s := newSim(t, seeded(1), founding, 2)
+	for _, initial := range []int{1, 12} {
+		s := newSim(t, seeded(1), initial, 2)
 		s.rules.PerNode = 3
 		if s.grow(5); len(s.Placements) != 15 {
-			t.Errorf("a cluster that started with %d partitions has %d, want 15", founding, len(s.Placements))
+			t.Errorf("a cluster that started with %d partitions has %d, want 15", initial, len(s.Placements))
 		}
 		for i := range s.Placements {
 			if first, last := s.Slots().Range(i); last-first >= ring.Slots/8 {

@@ -28,43 +28,43 @@ type Split struct {
 }
 
 func (c *Split) apply(s *State) (bool, Result) {
-	into := len(s.Placements)
-	if c.Partition < 0 || c.Partition >= into {
+	child := len(s.Placements)
+	if c.Partition < 0 || c.Partition >= child {
 		return reject(Invalid, "there is no partition %d", c.Partition)
 	}
-	from := &s.Placements[c.Partition]
-	if !from.Converged() || s.HasReservedSplit(c.Partition) {
+	parent := &s.Placements[c.Partition]
+	if !parent.Converged() || s.HasReservedSplit(c.Partition) {
 		return reject(NotNow,
 			"partition %d is moving or being split: try again when that has finished", c.Partition)
 	}
-	if len(from.Target) < minSplitReplicas {
+	if len(parent.Target) < minSplitReplicas {
 		return reject(NotNow, "partition %d has a single replica: it needs at least two to be split", c.Partition)
 	}
-	if into >= s.MaxPartitions() {
+	if child >= s.MaxPartitions() {
 		return reject(LimitReached, "a cluster that began with %d partitions can have at most %d",
-			s.initialPartitions(), into)
+			s.initialPartitions(), child)
 	}
 	if first, last := s.slots(true).Range(c.Partition); c.At <= first || c.At > last {
 		return reject(Invalid, "partition %d has the slots %d to %d and cannot be split at %d",
 			c.Partition, first, last, c.At)
 	}
 	s.Placements = append(slices.Clip(s.Placements), Placement{
-		Target:   slices.Clone(from.Target),
+		Target:   slices.Clone(parent.Target),
 		Actual:   []Replica{},
 		Revision: s.Index,
-		NextID:   from.NextID,
+		NextID:   parent.NextID,
 		From:     &SplitFrom{c.Partition, c.At},
 	})
-	return true, newResult(OK, "partition %d gets the slots from %d on", into, c.At)
+	return true, newResult(OK, "partition %d gets the slots from %d on", child, c.At)
 }
 
 // adoptIDs updates a new partition's target with the replica IDs that its group actually started
 // with. They differ if one of the parent's corrupt replicas was replaced after the split was
 // reserved. The target has to follow, because a node cannot hold both replicas.
 func (s *State) adoptIDs(pl *Placement) {
-	for i, wanted := range pl.Target {
-		at := indexOnNode(pl.Actual, wanted.Node)
-		if at >= 0 && pl.Actual[at].ID != wanted.ID {
+	for i, r := range pl.Target {
+		at := indexOnNode(pl.Actual, r.Node)
+		if at >= 0 && pl.Actual[at].ID != r.ID {
 			pl.Target = slices.Clone(pl.Target)
 			pl.Target[i].ID = pl.Actual[at].ID
 			pl.Revision = s.Index
@@ -104,9 +104,9 @@ func (s *State) Slots() *ring.Table { return s.slots(false) }
 
 // slots builds the slot table. If reserved is true, it also includes splits that are only reserved.
 func (s *State) slots(reserved bool) *ring.Table {
-	founding := s.initialPartitions()
-	firsts := ring.EvenFirsts(founding)
-	for p := founding; p < len(s.Placements); p++ {
+	initial := s.initialPartitions()
+	firsts := ring.EvenFirsts(initial)
+	for p := initial; p < len(s.Placements); p++ {
 		if pl := &s.Placements[p]; reserved || !pl.AwaitsSplit() {
 			// Earlier partitions that are still awaiting their split own no slots.
 			firsts = append(firsts, slices.Repeat([]uint16{ring.NoSlots}, p-len(firsts))...)

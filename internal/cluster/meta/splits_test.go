@@ -56,9 +56,9 @@ func TestSplit_ReservesAPlaceUntilTheNewGroupReports(t *testing.T) {
 func TestSplit_TargetAdoptsTheInitialReplicaIDs(t *testing.T) {
 	m := replicated(t, 1)
 	m.must(t, &Split{0, 8000})
-	begun := slices.Clone(m.Placements[0].Actual)
-	begun[1].ID = 9
-	m.must(t, &Report{[]GroupReport{{2, 77, begun}}})
+	initial := slices.Clone(m.Placements[0].Actual)
+	initial[1].ID = 9
+	m.must(t, &Report{[]GroupReport{{2, 77, initial}}})
 	if q := m.Placements[1]; !q.Converged() || q.NextID != 10 {
 		t.Errorf("the new placement = %+v, want it converged with NextID 10", q)
 	}
@@ -109,10 +109,10 @@ func TestSplit_MovesWaitForSplits(t *testing.T) {
 }
 
 func TestSplit_ReachesMaxPartitions(t *testing.T) {
-	for _, founding := range []int{1, 12, 64} {
-		m := replicated(t, founding)
+	for _, initial := range []int{1, 12, 64} {
+		m := replicated(t, initial)
 		if got := m.MaxPartitions(); got != ring.MaxPartitions {
-			t.Errorf("with %d initial partitions, MaxPartitions() = %d, want %d", founding, got, ring.MaxPartitions)
+			t.Errorf("with %d initial partitions, MaxPartitions() = %d, want %d", initial, got, ring.MaxPartitions)
 		}
 		m.must(t, &Split{0, 1})
 	}

@@ -67,7 +67,7 @@ func (m *MemberState) UnmarshalText(text []byte) error { return parseName(m, mem
 
 // Member describes a node that belongs to the cluster.
 type Member struct {
-	Describe
+	NodeInfo
 
 	// The following fields are set by the cluster, not by the node.
 

@@ -153,7 +153,7 @@ func (c *ReplaceReplica) apply(s *State) (bool, Result) {
 	}
 	id := pl.Actual[at].ID
 	replacing := hasID(pl.Actual, pl.Replace)
-	agreed := slices.Contains(pl.Verification.Suspects, id) && !pl.Verification.NoMajority
+	outvoted := slices.Contains(pl.Verification.Suspects, id) && !pl.Verification.NoMajority
 	switch {
 	case id == pl.Replace:
 		return false, Result{}
@@ -164,7 +164,7 @@ func (c *ReplaceReplica) apply(s *State) (bool, Result) {
 			c.Partition)
 	case replacing || !pl.Converged() || s.HasReservedSplit(c.Partition):
 		return reject(NotNow, "the replicas of partition %d are changing: try again later", c.Partition)
-	case !agreed && !c.Force:
+	case !outvoted && !c.Force:
 		return reject(Invalid, "no majority of partition %d differs from the replica on node %v. "+
 			"To replace it anyway, use --force", c.Partition, c.Node)
 	}

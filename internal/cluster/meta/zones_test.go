@@ -38,7 +38,7 @@ func TestZones_EveryStepOfAGrowingClusterSurvivesTheLossOfAZone(t *testing.T) {
 		for n := range 3 { // one per zone, so that partitions need several steps
 			s.must(t, &Drain{nodeID(n)})
 		}
-		s.converged()
+		s.runToConvergence()
 		if len(s.Placements) < 8 {
 			t.Fatalf("the cluster has %d partitions, want at least 8", len(s.Placements))
 		}

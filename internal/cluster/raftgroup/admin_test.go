@@ -10,11 +10,11 @@ import (
 // real cluster. It tracks which replicas should exist on which nodes, and the membership that the
 // group's leader last reported.
 type admin struct {
-	w        *world
-	next     uint64         // highest replica ID assigned so far
-	wanted   map[uint64]int // node index by replica ID
-	reported *Configuration
-	dropping bool // whether removed replicas are deleted
+	w             *world
+	lastID        uint64         // highest replica ID assigned so far
+	placement     map[uint64]int // node index by replica ID
+	reported      *Configuration
+	deleteRemoved bool // whether removed replicas are deleted
 }
 
 // poll records the leader's configuration once it is sealed, which means that it would survive a
@@ -28,19 +28,19 @@ func (a *admin) poll() {
 	if !s.Conf.Joint() && s.Sealed && (a.reported == nil || s.Conf.Index > a.reported.Index) {
 		a.reported = s.Conf
 	}
-	if !a.dropping {
+	if !a.deleteRemoved {
 		return
 	}
 	for _, n := range a.w.nodes {
-		if st, ok := n.status(); ok && !st.Installing && !n.paused() && !a.wants(st.Replica, n.index) && a.w.rng.IntN(20) == 0 {
+		if st, ok := n.status(); ok && !st.Installing && !n.paused() && !a.shouldHost(st.Replica, n.index) && a.w.rng.IntN(20) == 0 {
 			n.drop()
 		}
 	}
 }
 
 // shouldHost reports whether the node with the given index should create or keep replica id.
-func (a *admin) wants(id uint64, index int) bool {
-	if at, ok := a.wanted[id]; ok && at == index {
+func (a *admin) shouldHost(id uint64, index int) bool {
+	if at, ok := a.placement[id]; ok && at == index {
 		return true
 	}
 	if a.reported == nil {
@@ -52,7 +52,7 @@ func (a *admin) wants(id uint64, index int) bool {
 
 // stableLeader returns the leader and its status if a membership change may start, which requires
 // the leader's configuration to match the reported one. Otherwise it returns nil.
-func (a *admin) leads() (*node, Status) {
+func (a *admin) stableLeader() (*node, Status) {
 	l := a.w.leader()
 	if l == nil || a.reported == nil || l.paused() {
 		return nil, Status{}
@@ -72,20 +72,20 @@ func (a *admin) change(l *node, c Change) {
 // addLearner adds a learner on n, which must not have a replica yet. It reports whether it started
 // the change.
 func (a *admin) addLearner(n *node) bool {
-	l, s := a.leads()
+	l, s := a.stableLeader()
 	if l == nil || n.replica() != 0 || slices.ContainsFunc(s.Conf.Replicas(), func(r Replica) bool { return r.Node == nodeID(n.index) }) {
 		return false
 	}
-	a.next++
-	a.wanted[a.next] = n.index
-	a.change(l, Change{Add: []Replica{{ID: a.next, Node: nodeID(n.index)}}})
+	a.lastID++
+	a.placement[a.lastID] = n.index
+	a.change(l, Change{Add: []Replica{{ID: a.lastID, Node: nodeID(n.index)}}})
 	return true
 }
 
 // promote promotes learner id to a voter if it has caught up, and reports whether it started the
 // change. If replaced is nonzero, that voter is removed in the same step.
-func (a *admin) promote(id, out uint64) bool {
-	l, _ := a.leads()
+func (a *admin) promote(id, replaced uint64) bool {
+	l, _ := a.stableLeader()
 	if l == nil {
 		return false
 	}
@@ -95,9 +95,9 @@ func (a *admin) promote(id, out uint64) bool {
 		return false
 	}
 	c := Change{Promote: []uint64{id}}
-	if out != 0 {
-		delete(a.wanted, out)
-		c.Remove = []uint64{out}
+	if replaced != 0 {
+		delete(a.placement, replaced)
+		c.Remove = []uint64{replaced}
 	}
 	a.change(l, c)
 	return true
@@ -105,27 +105,27 @@ func (a *admin) promote(id, out uint64) bool {
 
 // remove removes replica id from the group, unless it is the leader.
 func (a *admin) remove(id uint64) bool {
-	l, _ := a.leads()
+	l, _ := a.stableLeader()
 	if l == nil || l.replica() == id {
 		return false
 	}
-	delete(a.wanted, id)
+	delete(a.placement, id)
 	a.change(l, Change{Remove: []uint64{id}})
 	return true
 }
 
 // promoteOne tries to promote a random learner, usually replacing a random voter.
 func (a *admin) promoteOne() {
-	l, s := a.leads()
+	l, s := a.stableLeader()
 	if l == nil || len(s.Conf.Learners) == 0 {
 		return
 	}
 	rng := a.w.rng
-	out := uint64(0)
+	replaced := uint64(0)
 	if len(s.Conf.Voters) > 1 && rng.IntN(3) > 0 {
-		if out = s.Conf.Voters[rng.IntN(len(s.Conf.Voters))]; out == l.replica() {
-			out = 0
+		if replaced = s.Conf.Voters[rng.IntN(len(s.Conf.Voters))]; replaced == l.replica() {
+			replaced = 0
 		}
 	}
-	a.promote(s.Conf.Learners[rng.IntN(len(s.Conf.Learners))], out)
+	a.promote(s.Conf.Learners[rng.IntN(len(s.Conf.Learners))], replaced)
 }

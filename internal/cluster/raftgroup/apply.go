@@ -132,8 +132,8 @@ var errTakenOver = errors.New("another goroutine has taken over the loop")
 // apply applies batches of committed entries until none are left or deadlineMs has passed, and
 // reports whether it applied any. The first batch of an iteration is applied regardless of the
 // deadline. If the watchdog replaced this goroutine during a batch, apply returns errTakenOver.
-func (l *Loop) apply(until int64) (applied bool, err error) {
-	for l.host.HasBatch() && !(l.hasApplied && l.NowMs() > until) {
+func (l *Loop) apply(deadlineMs int64) (applied bool, err error) {
+	for l.host.HasBatch() && !(l.hasApplied && l.NowMs() > deadlineMs) {
 		b := l.host.NextBatch()
 		if b == nil {
 			break

@@ -12,13 +12,13 @@ import (
 
 // newCandidate returns a replica that is campaigning in term 2. Its disk is stalled, so its records
 // become durable only when the test calls Host.Persisted.
-func candidate(t *testing.T) *harness {
+func newCandidate(t *testing.T) *harness {
 	t.Helper()
 	b := newHarness(t, voters(3), nil)
-	b.slow = true
+	b.slowDisk = true
 	for range 100 {
 		b.runTicks(50)
-		if len(b.sent(raftpb.MsgPreVote)) > 0 {
+		if len(b.takeSent(raftpb.MsgPreVote)) > 0 {
 			b.receive(newMessage(raftpb.MsgPreVoteResp, 2, 2))
 			b.work()
 			return b
@@ -34,9 +34,9 @@ func candidate(t *testing.T) *harness {
 // It would then append different entries with the same indexes and term, and a replica holding the
 // original entries would acknowledge them as matching.
 func TestCandidate_RequestsVotesOnlyAfterItsOwnVoteIsDurable(t *testing.T) {
-	b := candidate(t)
-	if asked := b.sent(raftpb.MsgVote); len(asked) > 0 {
-		t.Fatalf("sent %d vote requests before the term was durable, want 0", len(asked))
+	b := newCandidate(t)
+	if requests := b.takeSent(raftpb.MsgVote); len(requests) > 0 {
+		t.Fatalf("sent %d vote requests before the term was durable, want 0", len(requests))
 	}
 	recorded := false
 	for i := range b.records {
@@ -54,8 +54,8 @@ func TestCandidate_RequestsVotesOnlyAfterItsOwnVoteIsDurable(t *testing.T) {
 	}
 	b.h.Persisted(b.h.batch)
 	b.work()
-	if asked := b.sent(raftpb.MsgVote); len(asked) != 2 || asked[0].GetTerm() != 2 {
-		t.Fatalf("vote requests = %v, want two for term 2", asked)
+	if requests := b.takeSent(raftpb.MsgVote); len(requests) != 2 || requests[0].GetTerm() != 2 {
+		t.Fatalf("vote requests = %v, want two for term 2", requests)
 	}
 	b.receive(newMessage(raftpb.MsgVoteResp, 3, 2))
 	if b.work(); !b.status().Leads {
@@ -66,15 +66,15 @@ func TestCandidate_RequestsVotesOnlyAfterItsOwnVoteIsDurable(t *testing.T) {
 // If another replica has won the election by the time the candidate's vote is durable, the delayed
 // vote requests must be discarded.
 func TestCandidate_DropsDelayedVoteRequestsAfterLosing(t *testing.T) {
-	b := candidate(t)
+	b := newCandidate(t)
 	m := newMessage(raftpb.MsgHeartbeat, 3, 2)
 	m.Commit = proto.Uint64(1)
 	b.receive(m)
 	b.work()
 	b.h.Persisted(b.h.batch)
 	b.work()
-	if asked := b.sent(raftpb.MsgVote); len(asked) > 0 || b.status().Leader != 3 {
-		t.Errorf("sent %d vote requests with status %+v, want no requests and leader 3", len(asked), b.status())
+	if requests := b.takeSent(raftpb.MsgVote); len(requests) > 0 || b.status().Leader != 3 {
+		t.Errorf("sent %d vote requests with status %+v, want no requests and leader 3", len(requests), b.status())
 	}
 }
 
@@ -86,10 +86,10 @@ func TestCandidate_IsolatedReplicaKeepsItsTerm(t *testing.T) {
 	for range 100 {
 		b.runTicks(50)
 	}
-	if now := b.status().Term; now != term {
-		t.Errorf("the isolated replica moved from term %d to %d, want no change", term, now)
+	if got := b.status().Term; got != term {
+		t.Errorf("the isolated replica moved from term %d to %d, want no change", term, got)
 	}
-	if len(b.sent(raftpb.MsgPreVote)) == 0 {
+	if len(b.takeSent(raftpb.MsgPreVote)) == 0 {
 		t.Error("the isolated replica sent no pre-vote requests")
 	}
 }

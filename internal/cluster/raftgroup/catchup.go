@@ -64,7 +64,7 @@ const minWindow = 32 << 10
 
 // startCatchUp handles Raft's request to send a snapshot, by starting a catch-up from disk instead.
 func (r *replica) startCatchUp(to, term uint64) {
-	p := r.followerOf(to)
+	p := r.stateOf(to)
 	p.probeNext = 0
 	p.catchUp = &catchUp{r: r, to: to, term: term, sent: r.log.offset, probing: true, window: minWindow}
 	r.host.catchUps = append(r.host.catchUps, p.catchUp)
@@ -77,15 +77,15 @@ func (c *catchUp) running() bool {
 	if p := r.followers[c.to]; p == nil || p.catchUp != c || r.host.replicas[r.group] != r {
 		return false
 	}
-	waits := false
+	raftIsWaiting := false
 	r.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
-		waits = waits || (id == c.to && pr.State == tracker.StateSnapshot)
+		raftIsWaiting = raftIsWaiting || (id == c.to && pr.State == tracker.StateSnapshot)
 	})
-	return waits && r.rn.BasicStatus().GetTerm() == c.term
+	return raftIsWaiting && r.rn.BasicStatus().GetTerm() == c.term
 }
 
 // stop cancels the catch-up by detaching it from its follower.
-func (c *catchUp) end() {
+func (c *catchUp) stop() {
 	if p := c.r.followers[c.to]; p != nil && p.catchUp == c {
 		p.catchUp = nil
 	}
@@ -98,7 +98,7 @@ func (h *Host) pruneCatchUps() {
 		if c.running() {
 			return false
 		}
-		c.end()
+		c.stop()
 		return true
 	})
 }
@@ -125,8 +125,8 @@ func (c *catchUp) probe() {
 // fallBack abandons the catch-up and sends the snapshot that Raft originally requested.
 func (c *catchUp) fallBack(cause error) {
 	r := c.r
-	c.end()
-	p := r.followerOf(c.to)
+	c.stop()
+	p := r.stateOf(c.to)
 	p.snapshotFrom = r.log.offset
 	r.outgoing = append(r.outgoing, &raftpb.Message{Type: raftpb.MsgSnap.Enum(), To: &c.to, From: &r.id, Term: &c.term})
 	r.markDirty()
@@ -138,11 +138,11 @@ func (c *catchUp) fallBack(cause error) {
 		logger.Error("cannot read the log from disk, so a replica needs a snapshot", "err", cause,
 			"do", "check this node's disk, and run BGREWRITEAOF here to replace the log before the next restart")
 		r.log.onDisk.dropBefore(c.sent + 1)
-	case c.sent > 0 && !p.explained:
+	case c.sent > 0 && !p.reasonLogged:
 		// Skip the message for new replicas, which always need a snapshot, and for retries of a
 		// failed snapshot.
 		logger.Info("a replica needs a snapshot, because the log on disk no longer has the entries that it needs")
-		p.explained = true
+		p.reasonLogged = true
 	}
 }
 
@@ -231,7 +231,7 @@ func (h *Host) LogWasRead(q *LogRead) {
 		c := e.catchUp
 		switch from := e.next - uint64(len(e.entries)); {
 		case !c.running():
-			c.end()
+			c.stop()
 		case c.probing || from != c.sent+1:
 			// The follower's position changed during the read, so the result is discarded.
 		case vfs.OutOfDescriptors(e.err):

@@ -67,7 +67,7 @@ func TestCatchUp_FollowerSuppliesTheTermBeforeATruncatedLog(t *testing.T) {
 				c.OnDisk.add(index, 1)
 			}
 		})
-		term := b.lead()
+		term := b.becomeLeader()
 		for range 2 { // reject Raft's probe, then the catch-up's probe
 			b.out = nil
 			m := newMessage(raftpb.MsgAppResp, 3, term)
@@ -79,7 +79,7 @@ func TestCatchUp_FollowerSuppliesTheTermBeforeATruncatedLog(t *testing.T) {
 			b.receive(m)
 			b.work()
 		}
-		if probes := b.sent(raftpb.MsgApp); (len(probes) == 1 && probes[0].GetIndex() == 9) != wantsProbe {
+		if probes := b.takeSent(raftpb.MsgApp); (len(probes) == 1 && probes[0].GetIndex() == 9) != wantsProbe {
 			t.Errorf("a follower that applied %d of its 9 entries received %v; want a probe at index 9: %t",
 				applied, probes, wantsProbe)
 		}
@@ -95,7 +95,7 @@ func TestLoading_FollowerReportsItAndLimitsItsBacklog(t *testing.T) {
 	b.h.SnapshotArrived(nodeID(2), testGroup, 1, 2, 2, 50, 2, voters(3))
 	b.work()
 	lastAck := func() *raftpb.Message {
-		acks := b.sent(raftpb.MsgAppResp)
+		acks := b.takeSent(raftpb.MsgAppResp)
 		return acks[len(acks)-1]
 	}
 	for index := uint64(50); index < 150; index++ {
@@ -121,7 +121,7 @@ func TestLoading_FollowerReportsItAndLimitsItsBacklog(t *testing.T) {
 // consider it caught up nor transfer leadership to it.
 func TestLoading_FollowerIsNotCaughtUpAndDoesNotLead(t *testing.T) {
 	b := newHarness(t, voters(2), nil)
-	term := b.lead()
+	term := b.becomeLeader()
 	for _, step := range []struct {
 		applied, snapshot uint64
 		loading           bool

@@ -15,9 +15,9 @@ import (
 
 func TestGroup_ProposalSucceedsAndIsAppliedOnAllReplicas(t *testing.T) {
 	w := newWorld(t, 3, 0, 1)
-	o := w.witness.put(w.mustLead(), "k", 10)
+	o := w.witness.put(w.waitForLeader(), "k", 10)
 	w.run(300)
-	if !o.over || o.err != nil {
+	if !o.done || o.err != nil {
 		t.Fatalf("the outcome is %+v, want a success", o)
 	}
 	w.quiesce()
@@ -31,7 +31,7 @@ func TestGroup_ProposalSucceedsAndIsAppliedOnAllReplicas(t *testing.T) {
 // A write must not be acknowledged until a majority has it on disk.
 func TestGroup_NothingIsAcknowledgedWhileAMajorityOfDisksStalls(t *testing.T) {
 	w := newWorld(t, 3, 0, 2)
-	l := w.mustLead()
+	l := w.waitForLeader()
 	for _, n := range w.nodes {
 		if n != l {
 			n.disk.stalledUntil = w.now + 300
@@ -39,11 +39,11 @@ func TestGroup_NothingIsAcknowledgedWhileAMajorityOfDisksStalls(t *testing.T) {
 	}
 	o := w.witness.put(l, "k", 10)
 	w.run(280)
-	if o.over {
+	if o.done {
 		t.Fatalf("the write completed (error %v) while only the leader's disk was working", o.err)
 	}
 	w.run(300)
-	if !o.over || o.err != nil {
+	if !o.done || o.err != nil {
 		t.Fatalf("after the disks recovered, the outcome is %+v, want a success", o)
 	}
 }
@@ -51,7 +51,7 @@ func TestGroup_NothingIsAcknowledgedWhileAMajorityOfDisksStalls(t *testing.T) {
 // An isolated leader must neither commit writes nor confirm reads.
 func TestGroup_IsolatedLeaderNeitherCommitsNorConfirmsReads(t *testing.T) {
 	w := newWorld(t, 3, 0, 3)
-	l := w.mustLead()
+	l := w.waitForLeader()
 	w.run(500)
 	w.isolate(l, true)
 	o := w.witness.put(l, "k", 10)
@@ -60,9 +60,9 @@ func TestGroup_IsolatedLeaderNeitherCommitsNorConfirmsReads(t *testing.T) {
 	if !errors.Is(o.err, ErrUnknown) || read.err == nil {
 		t.Fatalf("write error = %v, read error = %v; want ErrUnknown and a non-nil error", o.err, read.err)
 	}
-	o = w.witness.put(w.mustLead(), "k", 10)
+	o = w.witness.put(w.waitForLeader(), "k", 10)
 	w.run(500)
-	if !o.over || o.err != nil {
+	if !o.done || o.err != nil {
 		t.Fatalf("write to the majority side: outcome is %+v, want a success", o)
 	}
 	w.quiesce()
@@ -78,16 +78,16 @@ func TestGroup_LaggingFollowerCatchesUpFromDiskUnlessTruncated(t *testing.T) {
 	const missed = 300 * 500
 	for _, event := range []string{"nothing", "restart", "truncation"} {
 		w := newWorld(t, 3, 0, 4)
-		lag := w.follower()
-		w.isolate(lag, true)
+		lagging := w.follower()
+		w.isolate(lagging, true)
 		w.run(1500)
 		for range 300 {
-			w.witness.put(w.mustLead(), "key", 500)
+			w.witness.put(w.waitForLeader(), "key", 500)
 			w.run(20)
 		}
 		for _, n := range w.nodes {
 			switch {
-			case n == lag:
+			case n == lagging:
 			case event == "restart":
 				n.disk.publish(n.machine.image())
 				n.sync()
@@ -98,7 +98,7 @@ func TestGroup_LaggingFollowerCatchesUpFromDiskUnlessTruncated(t *testing.T) {
 			}
 		}
 		w.quiesce()
-		gotSnapshot := lag.disk.files[len(lag.disk.files)-1].state.Index > 1
+		gotSnapshot := lagging.disk.snapshots[len(lagging.disk.snapshots)-1].state.Index > 1
 		sent := w.leader().host.Stats().CatchUpBytes
 		if gotSnapshot != (event == "truncation") || (!gotSnapshot && (sent < missed/2 || sent > 2*missed)) {
 			t.Errorf("after %s: snapshot sent = %t, %d bytes sent from disk for %d missed; want a snapshot "+
@@ -148,7 +148,7 @@ func newIncrementer(w *world, number int) *incrementer {
 // work checks the outcome of the current increment, and then either retries it or starts the next
 // one.
 func (c *incrementer) work() {
-	if c.op != nil && c.op.over && c.op.err == nil {
+	if c.op != nil && c.op.done && c.op.err == nil {
 		if c.op.value != int64(c.seq) {
 			c.w.witness.fatalf("increment number %d of %s returned %d, want the two to be equal",
 				c.seq, c.key, c.op.value)
@@ -156,7 +156,7 @@ func (c *incrementer) work() {
 		c.seq++
 		c.op = nil
 	}
-	if c.op != nil && !c.op.over && c.w.now-c.since < 300 {
+	if c.op != nil && !c.op.done && c.w.now-c.since < 300 {
 		return
 	}
 	n := c.w.leader()

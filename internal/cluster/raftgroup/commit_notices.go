@@ -35,7 +35,7 @@ func (all *commitNotices) canSkip(m *raftpb.Message, later []*raftpb.Message, la
 	if isSuperseded(m, later) {
 		return true
 	}
-	n := all.of(m.GetTo())
+	n := all.forReplica(m.GetTo())
 	onlyNewCommit := len(m.GetEntries()) == 0 && m.GetCommit() > n.commit
 	n.skipped = onlyNewCommit && !n.skipped && m.GetCommit() < last
 	n.commit = m.GetCommit()
@@ -57,7 +57,7 @@ func isSuperseded(m *raftpb.Message, later []*raftpb.Message) bool {
 }
 
 // forReplica returns the commitNotice for replica id, creating it if necessary.
-func (all *commitNotices) of(id uint64) *commitNotice {
+func (all *commitNotices) forReplica(id uint64) *commitNotice {
 	for i := range *all {
 		if n := &(*all)[i]; n.id == id {
 			return n

@@ -120,13 +120,13 @@ func (c *Configuration) Has(id uint64) bool {
 // configuration, it must also return true for a majority of the outgoing voters.
 func (c *Configuration) isQuorum(agrees func(id uint64) bool) bool {
 	isMajority := func(voters []uint64) bool {
-		yes := 0
+		count := 0
 		for _, id := range voters {
 			if agrees(id) {
-				yes++
+				count++
 			}
 		}
-		return yes > len(voters)/2
+		return count > len(voters)/2
 	}
 	return isMajority(c.Voters) && (!c.Joint() || isMajority(c.Outgoing))
 }
@@ -156,7 +156,7 @@ func (c *Configuration) confState() *raftpb.ConfState {
 
 // afterChange returns the configuration that results from the configuration change at index. cs is
 // Raft's state after the change, and context is the change's context, as encoded by changeContext.
-func (c *Configuration) changed(index uint64, cs *raftpb.ConfState, context []byte) (*Configuration, error) {
+func (c *Configuration) afterChange(index uint64, cs *raftpb.ConfState, context []byte) (*Configuration, error) {
 	next := &Configuration{
 		Index:        index,
 		Voters:       slices.Clone(cs.GetVoters()),
@@ -199,9 +199,9 @@ func (c *Configuration) Append(dst []byte) []byte {
 }
 
 // appendReplicaNodes appends the number of nodes, followed by each replica ID and node ID.
-func appendReplicaNodes(dst []byte, places []replicaNode) []byte {
-	dst = binary.AppendUvarint(dst, uint64(len(places)))
-	for _, p := range places {
+func appendReplicaNodes(dst []byte, nodes []replicaNode) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(nodes)))
+	for _, p := range nodes {
 		dst = binary.AppendUvarint(dst, p.id)
 		dst = append(dst, p.node[:]...)
 	}
@@ -243,8 +243,8 @@ func (c *Configuration) Replay(e *Entry) (*Configuration, error) {
 	autoLeave, entersJoint := cc.EnterJoint()
 	switch {
 	case mutant.On(mutant.NaiveSwap) && len(cc.Changes) > 0: // see replica.applyConfChange
-		for _, one := range cc.Changes {
-			t.Config, t.Progress, err = changer.Simple(one)
+		for _, change := range cc.Changes {
+			t.Config, t.Progress, err = changer.Simple(change)
 			if err != nil {
 				break
 			}
@@ -259,7 +259,7 @@ func (c *Configuration) Replay(e *Entry) (*Configuration, error) {
 	if err != nil {
 		return nil, fmt.Errorf("index %d: cannot apply configuration change: %w", e.Index, err)
 	}
-	return c.changed(e.Index, t.ConfState(), cc.GetContext())
+	return c.afterChange(e.Index, t.ConfState(), cc.GetContext())
 }
 
 // changer returns a confchange.Changer that is initialized with c.

@@ -12,8 +12,8 @@ import "github.com/prakashpandey/vegadb/internal/storage/wal"
 //	for each record of the group: d.Add(&rec)    // the same records as for Recovery
 //	hard, only := d.OnlySnapshotLost()
 type CorruptionCheck struct {
-	r     *Recovery
-	index uint64 // index of the corrupt snapshot
+	recovery *Recovery
+	index    uint64 // index of the corrupt snapshot
 	// reached is the group's highest index in the log. A snapshot either covers entries that were
 	// written to the log earlier, or was received from the leader, which the log also records. If
 	// the log does not reach the snapshot's index, the log's tail must therefore be missing.
@@ -26,7 +26,7 @@ type CorruptionCheck struct {
 func NewCorruptionCheck(group uint32, index, mustReach uint64) *CorruptionCheck {
 	r := NewRecovery(group, BaseSnapshot{Index: index, Raft: true, Source: "the corrupt snapshot", MustReach: mustReach})
 	r.anyTerm = true
-	return &CorruptionCheck{r: r, index: index}
+	return &CorruptionCheck{recovery: r, index: index}
 }
 
 // Add processes the group's next log record.
@@ -47,16 +47,16 @@ func (d *CorruptionCheck) Add(rec *wal.Record) {
 		d.reached = 0 // earlier records belong to a removed replica
 	}
 	if d.err == nil {
-		_, d.err = d.r.Add(&checked)
+		_, d.err = d.recovery.Add(&checked)
 	}
 	// Discard the committed entries, which a real recovery would apply.
-	for d.r.Next() != nil {
+	for d.recovery.Next() != nil {
 	}
 }
 
 // OnlySnapshotLost returns the replica's hard state and reports whether the corrupt snapshot is the
 // only missing data. Call it after the last record has been added.
 func (d *CorruptionCheck) OnlySnapshotLost() (HardState, bool) {
-	hard, raft := d.r.Raft()
-	return hard, d.err == nil && raft && max(d.reached, hard.Commit) >= d.index && d.r.Finish() == nil
+	hard, raft := d.recovery.Raft()
+	return hard, d.err == nil && raft && max(d.reached, hard.Commit) >= d.index && d.recovery.Finish() == nil
 }

@@ -67,16 +67,16 @@ func (r *replica) failEarly() {
 // diskWait monitors the loop's blocking calls to the log. If a call takes too long, diskWait lends
 // the loop's state to another goroutine until the call returns.
 type diskWait struct {
-	limit time.Duration
-	timer *time.Timer
-	over  chan struct{} // signals the borrower to give the state back
+	limit    time.Duration
+	timer    *time.Timer
+	returned chan struct{} // signals the borrower to give the state back
 }
 
 // newDiskWait returns a diskWait that calls borrow on a new goroutine whenever a call blocks for
 // longer than StallTimeout, or than o.RequestTimeout if that is shorter.
 func newDiskWait(o *Options, borrow func()) diskWait {
 	limit := min(StallTimeout, cmp.Or(o.RequestTimeout, StallTimeout))
-	w := diskWait{limit: limit, timer: time.AfterFunc(time.Hour, borrow), over: make(chan struct{})}
+	w := diskWait{limit: limit, timer: time.AfterFunc(time.Hour, borrow), returned: make(chan struct{})}
 	w.timer.Stop()
 	return w
 }
@@ -89,7 +89,7 @@ func (w *diskWait) begin() { w.timer.Reset(w.limit) }
 // borrower to return it.
 func (w *diskWait) end() {
 	if borrowed := !w.timer.Stop(); borrowed {
-		w.over <- struct{}{}
+		w.returned <- struct{}{}
 	}
 }
 
@@ -117,7 +117,7 @@ func (l *Loop) rejectRequests() {
 		select {
 		case <-l.wake:
 		case <-l.nextTick():
-		case <-l.wait.over:
+		case <-l.wait.returned:
 			return
 		}
 	}

@@ -17,16 +17,16 @@ import (
 // completes, the entry is applied, but its waiter must not be notified again.
 func TestDeadline_WriteOnSoleVoterTimesOutIfFsyncHangs(t *testing.T) {
 	w := &fakeEnv{}
-	loop, machine := drive(t, w, 1, Options{Policy: wal.Always, RequestTimeout: time.Second})
+	loop, machine := newTestLoop(t, w, 1, Options{Policy: wal.Always, RequestTimeout: time.Second})
 	iterateUntilLeader(t, w, loop)
 	var write waiter
 	loop.Propose(Proposal{Group: 1, Entry: anEntry(), Waiter: &write})
 	start := w.now
-	for ; write.failed == nil && w.now < start+2000; w.now += TickMs {
+	for ; write.err == nil && w.now < start+2000; w.now += TickMs {
 		w.iterate(t, loop)
 	}
-	if took := w.now - start; !errors.Is(write.failed, ErrUnknown) || took < 1000 {
-		t.Fatalf("after %d ms, the write's error is %v; want ErrUnknown after one second", took, write.failed)
+	if took := w.now - start; !errors.Is(write.err, ErrUnknown) || took < 1000 {
+		t.Fatalf("after %d ms, the write's error is %v; want ErrUnknown after one second", took, write.err)
 	}
 	w.durable = w.pos
 	w.iterate(t, loop)
@@ -60,7 +60,7 @@ func TestDeadline_RequestsFailWhileTheLoopWaitsForTheLog(t *testing.T) {
 	for method, inLog := range map[string]bool{"Flush": true, "Prepare": false} {
 		synctest.Test(t, func(t *testing.T) {
 			w := &fakeEnv{quietLog: true}
-			loop, machine := drive(t, w, 1, Options{Policy: wal.EverySec})
+			loop, machine := newTestLoop(t, w, 1, Options{Policy: wal.EverySec})
 			iterateUntilLeader(t, w, loop)
 			release := make(chan struct{})
 			loop.log = hangingLog{w, method, release}
@@ -77,14 +77,14 @@ func TestDeadline_RequestsFailWhileTheLoopWaitsForTheLog(t *testing.T) {
 			w.iterate(t, loop)
 
 			for name, request := range map[string]waiter{"first write": first, "later write": later, "read": read} {
-				if request.failed == nil || request.done {
+				if request.err == nil || request.done {
 					t.Errorf("%s hangs: the %s has outcome %+v, want only a failure", method, name, request)
 				}
 			}
-			if errors.Is(first.failed, ErrUnknown) != inLog || (len(machine.applied) == 1) != inLog {
+			if errors.Is(first.err, ErrUnknown) != inLog || (len(machine.applied) == 1) != inLog {
 				t.Errorf("%s hangs: the first write failed with %q and %v was applied; want ErrUnknown and "+
 					"an applied entry: %v",
-					method, first.failed, machine.applied, inLog)
+					method, first.err, machine.applied, inLog)
 			}
 		})
 	}
@@ -101,7 +101,7 @@ func (c *callCounter) Failed(error) { *c++ }
 func TestDeadline_ReadCompletesOnceIfACallBlocksOnTheLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &fakeEnv{quietLog: true}
-		loop, _ := drive(t, w, 1, Options{Policy: wal.EverySec})
+		loop, _ := newTestLoop(t, w, 1, Options{Policy: wal.EverySec})
 		iterateUntilLeader(t, w, loop)
 		release := make(chan struct{})
 		loop.log = hangingLog{w, "Prepare", release}

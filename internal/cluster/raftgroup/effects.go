@@ -51,7 +51,7 @@ type Install struct {
 }
 
 // markChanged adds group to fx.Changed, unless it is already listed.
-func (fx *Effects) changed(group uint32) {
+func (fx *Effects) markChanged(group uint32) {
 	if !slices.Contains(fx.Changed, group) {
 		fx.Changed = append(fx.Changed, group)
 	}

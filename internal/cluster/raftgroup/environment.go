@@ -78,7 +78,7 @@ type DiskMonitor interface {
 	// NoSpace is called for each proposal while the disk is full. doesNotFit is true if this
 	// particular proposal is too large for the remaining log space. Returning an error rejects the
 	// proposal. The error should be wal.ErrBusy if another node could accept the proposal.
-	NoSpace(group uint32, lacks bool) error
+	NoSpace(group uint32, doesNotFit bool) error
 	// Full is called when the disk becomes full and when it stops being full. freeBytes is the
 	// space that remains for the log.
 	Full(full bool, freeBytes int64)

@@ -14,7 +14,7 @@ import (
 // Host internals that they need.
 
 // ReplicaState exposes the replica state that traces display.
-type Inside struct {
+type ReplicaState struct {
 	Status
 	Role    raft.StateType
 	Offset  uint64          // index just before Entries[0]
@@ -22,14 +22,14 @@ type Inside struct {
 }
 
 // ReplicaState returns the state of the group's local replica, or nil if there is none.
-func (h *Host) Inside(group uint32) *Inside {
+func (h *Host) ReplicaState(group uint32) *ReplicaState {
 	s, ok := h.Status(group)
 	if !ok {
 		return nil
 	}
 	r := h.replicas[group]
 	s.Term = r.rn.BasicStatus().GetTerm()
-	return &Inside{s, r.role, r.log.offset, r.log.entries}
+	return &ReplicaState{s, r.role, r.log.offset, r.log.entries}
 }
 
 // Batches returns the numbers of the latest batch of records and of the latest durable batch.

@@ -17,7 +17,7 @@ import (
 const leaderClock = 1_700_000_000_000
 
 // newFollower returns a replica that follows replica 2 in term 2 and has applied index 1.
-func followerOf(t *testing.T, conf *Configuration) *harness {
+func newFollower(t *testing.T, conf *Configuration) *harness {
 	b := newHarness(t, conf, nil)
 	b.receive(newMessage(raftpb.MsgHeartbeat, 2, 2))
 	b.work()
@@ -35,15 +35,15 @@ func (b *harness) readAtFollower() *fakeWaiter {
 // sequence number.
 func (b *harness) requestSeq() (round uint64) {
 	b.t.Helper()
-	asked := b.takeRounds()
-	if len(asked) != 1 || asked[0].to != 2 {
-		b.t.Fatalf("requests were sent to nodes %v, want [2]", nodesOf(asked))
+	requests := b.takeRounds()
+	if len(requests) != 1 || requests[0].to != 2 {
+		b.t.Fatalf("requests were sent to nodes %v, want [2]", nodesOf(requests))
 	}
-	return asked[0].m.Seq
+	return requests[0].m.Seq
 }
 
 // commitResponse returns the response in which newFollower's leader reports the given commit index.
-func commitIs(index uint64) roundEntry {
+func commitResponse(index uint64) roundEntry {
 	return roundEntry{group: testGroup, to: 1, from: 2, term: 2, index: index, time: leaderClock + int64(index)}
 }
 
@@ -61,40 +61,40 @@ func (b *harness) respondTo(from, term, last uint64) roundEntry {
 }
 
 func TestFollowerRead_WaitsForTheCommitIndexOfTheLeader(t *testing.T) {
-	b := followerOf(t, voters(3))
+	b := newFollower(t, voters(3))
 	w := b.readAtFollower()
-	b.receiveRound(2, b.requestSeq(), true, commitIs(3))
-	b.appends(2, 2, 1, 1, 2, 2, 2)
+	b.receiveRound(2, b.requestSeq(), true, commitResponse(3))
+	b.receiveAppend(2, 2, 1, 1, 2, 2, 2)
 	b.work()
 	if now := b.r.c.Reads.LeaderTime.Load(); w.done || now != 0 {
 		t.Fatalf("with index 2 applied: read = %+v, LeaderTime = %d; want a pending read and 0", w, now)
 	}
-	b.appends(2, 2, 3, 2, 3)
+	b.receiveAppend(2, 2, 3, 2, 3)
 	b.work()
-	if now := b.r.c.Reads.LeaderTime.Load(); !w.done || now != commitIs(3).time {
+	if now := b.r.c.Reads.LeaderTime.Load(); !w.done || now != commitResponse(3).time {
 		t.Errorf("with index 3 applied: read = %+v, LeaderTime = %d; want a completed read and %d",
-			w, now, commitIs(3).time)
+			w, now, commitResponse(3).time)
 	}
 }
 
 func TestFollowerRead_NeedsARequestSentAfterItArrived(t *testing.T) {
-	b := followerOf(t, voters(3))
+	b := newFollower(t, voters(3))
 	first := b.readAtFollower()
 	round := b.requestSeq()
 	second := b.readAtFollower()
-	b.receiveRound(2, round, true, commitIs(1))
+	b.receiveRound(2, round, true, commitResponse(1))
 	next := b.requestSeq()
-	b.receiveRound(2, round, true, commitIs(1))
+	b.receiveRound(2, round, true, commitResponse(1))
 	if !first.done || second.done {
 		t.Fatalf("after the first response: reads = %+v, %+v; want only the first to be done", first, second)
 	}
-	if b.receiveRound(2, next, true, commitIs(1)); !second.done {
+	if b.receiveRound(2, next, true, commitResponse(1)); !second.done {
 		t.Errorf("after the second response: read = %+v, want it done", second)
 	}
 }
 
 func TestFollowerRead_OneRequestCoversAllGroups(t *testing.T) {
-	b := followerOf(t, voters(3))
+	b := newFollower(t, voters(3))
 	c := b.r.c
 	c.Group++
 	if err := b.h.Add(c); err != nil {
@@ -104,19 +104,19 @@ func TestFollowerRead_OneRequestCoversAllGroups(t *testing.T) {
 	heartbeat.To = new(uint64(1))
 	b.h.Receive(nodeID(2), &Message{Group: c.Group, Raft: heartbeat})
 	b.work()
-	var here, there fakeWaiter
-	b.h.ReadAtFollower(testGroup, &here)
-	b.h.ReadAtFollower(c.Group, &there)
+	var first, second fakeWaiter
+	b.h.ReadAtFollower(testGroup, &first)
+	b.h.ReadAtFollower(c.Group, &second)
 	b.work()
-	other := commitIs(1)
-	other.group = c.Group
-	if b.receiveRound(2, b.requestSeq(), true, commitIs(1), other); !here.done || !there.done {
-		t.Errorf("the reads of the two groups are %+v and %+v, want both done", here, there)
+	secondResp := commitResponse(1)
+	secondResp.group = c.Group
+	if b.receiveRound(2, b.requestSeq(), true, commitResponse(1), secondResp); !first.done || !second.done {
+		t.Errorf("the reads of the two groups are %+v and %+v, want both done", first, second)
 	}
 }
 
 func TestFollowerRead_LeaderRespondsWithoutARound(t *testing.T) {
-	b := leaderOf(t, voters(3))
+	b := newLeader(t, voters(3))
 	s := b.status()
 	want := roundEntry{group: testGroup, to: 3, from: 1, term: s.Term, index: s.Commit, time: leaderClock}
 	if got := b.respondTo(3, s.Term, 1); got != want {
@@ -152,16 +152,16 @@ func TestFollowerRead_ResponseIsValidOnlyInItsTerm(t *testing.T) {
 		"a later term":    func(e *roundEntry) { e.term++ },
 		"another replica": func(e *roundEntry) { e.from = 3 },
 	} {
-		b := followerOf(t, voters(3))
+		b := newFollower(t, voters(3))
 		w := b.readAtFollower()
-		e := commitIs(1)
+		e := commitResponse(1)
 		change(&e)
 		if b.receiveRound(2, b.requestSeq(), true, e); w.done {
 			t.Errorf("the follower accepted a response with %s", name)
 		}
 	}
 
-	b := leaderOf(t, voters(3))
+	b := newLeader(t, voters(3))
 	term := b.status().Term
 	if e := b.respondTo(3, term+1, 1); e.index != 0 {
 		t.Errorf("response to a follower in a later term = %+v, want a rejection (index 0)", e)
@@ -189,7 +189,7 @@ func TestFollowerRead_FailsWithoutAResponse(t *testing.T) {
 		t.Errorf("with a leader outside the configuration: read = %+v, want ErrNotLeader without a request", w)
 	}
 
-	b = followerOf(t, voters(3))
+	b = newFollower(t, voters(3))
 	w := b.readAtFollower()
 	for range 14 {
 		b.receive(newMessage(raftpb.MsgHeartbeat, 2, 2))
@@ -202,7 +202,7 @@ func TestFollowerRead_FailsWithoutAResponse(t *testing.T) {
 
 // Trap 3: Raft returns a read index to a follower that is too far behind to apply it soon.
 func TestFollowerRead_LaggingFollowerIsRejected(t *testing.T) {
-	b := leaderOf(t, voters(3))
+	b := newLeader(t, voters(3))
 	for range 3 {
 		b.write(strings.Repeat("v", maxFollowerLagBytes*2/5))
 		b.ack()
@@ -219,9 +219,9 @@ func TestFollowerRead_LaggingFollowerIsRejected(t *testing.T) {
 		t.Errorf("response to a follower that needs a snapshot = %+v, want a rejection (index 0)", e)
 	}
 
-	b = followerOf(t, voters(3))
+	b = newFollower(t, voters(3))
 	w := b.readAtFollower()
-	if b.receiveRound(2, b.requestSeq(), true, commitIs(0)); w.done || !errors.Is(w.err, ErrNotLeader) {
+	if b.receiveRound(2, b.requestSeq(), true, commitResponse(0)); w.done || !errors.Is(w.err, ErrNotLeader) {
 		t.Errorf("after the leader's rejection: read = %+v, want ErrNotLeader", w)
 	}
 }
@@ -235,21 +235,21 @@ func TestFollowerRead_LeaderNeverConfirmsWithoutAQuorum(t *testing.T) {
 		"a joint configuration": {Voters: []uint64{1, 2, 3}, Outgoing: []uint64{1, 4, 5}, nodes: nodes},
 		"a learner":             {Voters: []uint64{1, 3, 4}, Learners: []uint64{2}, nodes: nodes},
 	} {
-		b := leaderOf(t, voters(3))
+		b := newLeader(t, voters(3))
 		b.r.conf = conf
 		if e := b.respondTo(2, b.status().Term, 1); e.index != 0 {
 			t.Errorf("%s: response = %+v, want a rejection (index 0)", name, e)
 		}
 	}
 
-	b := leaderOf(t, voters(3))
-	ask := newMessage(raftpb.MsgReadIndex, 3, 0)
-	ask.Entries = []*raftpb.Entry{{Data: make([]byte, 8)}}
-	b.receive(ask)
-	if b.work(); len(b.sent(raftpb.MsgReadIndexResp)) > 0 {
+	b := newLeader(t, voters(3))
+	request := newMessage(raftpb.MsgReadIndex, 3, 0)
+	request.Entries = []*raftpb.Entry{{Data: make([]byte, 8)}}
+	b.receive(request)
+	if b.work(); len(b.takeSent(raftpb.MsgReadIndexResp)) > 0 {
 		t.Error("Raft sent a MsgReadIndexResp before a quorum confirmed the leader")
 	}
-	if b.beat(); len(b.sent(raftpb.MsgReadIndexResp)) != 1 {
+	if b.ackHeartbeats(); len(b.takeSent(raftpb.MsgReadIndexResp)) != 1 {
 		t.Error("Raft did not send one MsgReadIndexResp after a quorum confirmed the leader")
 	}
 }
@@ -259,19 +259,19 @@ func TestFollowerRead_LeaderNeverConfirmsWithoutAQuorum(t *testing.T) {
 // TestLease_SoleVoterServesNoReadsUntilItCommitsInItsTerm.
 func TestFollowerRead_IgnoresStateFromBeforeARestart(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
-	if e := b.respondTo(3, b.lead(), 1); e.index != 0 {
+	if e := b.respondTo(3, b.becomeLeader(), 1); e.index != 0 {
 		t.Errorf("response from a leader that has not committed in its term = %+v, want a rejection (index 0)", e)
 	}
 	if !b.h.raftConfig(b.r).StepDownOnRemoval {
 		t.Error("StepDownOnRemoval is not set, so a removed leader would keep serving reads")
 	}
 
-	b = followerOf(t, voters(3))
+	b = newFollower(t, voters(3))
 	w := b.readAtFollower()
 	round := b.requestSeq()
-	for _, other := range []uint64{round - 1, round + 1000} {
-		if b.receiveRound(2, other, true, commitIs(1)); w.done {
-			t.Errorf("round %d accepted the response to round %d", round, other)
+	for _, wrongRound := range []uint64{round - 1, round + 1000} {
+		if b.receiveRound(2, wrongRound, true, commitResponse(1)); w.done {
+			t.Errorf("round %d accepted the response to round %d", round, wrongRound)
 		}
 	}
 	if h := NewHost(Options{Seed: 5000}, 0); h.rounds.newest != 5000 {

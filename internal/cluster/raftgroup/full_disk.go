@@ -47,18 +47,18 @@ type backlogBatch struct {
 // fills up. It is normally an eighth of a segment, up to 4 MiB. It grows if there are many groups,
 // but never exceeds a quarter of a segment.
 func LogReserve(segmentBytes int64, partitions int) int64 {
-	const most, perGroup, usual = 4 << 20, 256, 64 << 20
+	const maxBase, perGroup, defaultSegment = 4 << 20, 256, 64 << 20
 	if segmentBytes <= 0 {
-		segmentBytes = usual
+		segmentBytes = defaultSegment
 	}
-	return min(segmentBytes/4, max(min(segmentBytes/8, most), int64(partitions+1)*perGroup))
+	return min(segmentBytes/4, max(min(segmentBytes/8, maxBase), int64(partitions+1)*perGroup))
 }
 
 // checkSpace refreshes the amount of free log space, and notifies the DiskMonitor when the disk
 // becomes full or stops being full. It runs once per iteration.
 func (w *logWriter) checkSpace() {
-	free, left, limited := w.log.FreeBytes()
-	w.freeBytes = free + left
+	free, reserveLeft, limited := w.log.FreeBytes()
+	w.freeBytes = free + reserveLeft
 	w.claimed = 0
 	// Once the log is full, require more free space before accepting writes again, to avoid
 	// flapping.
@@ -69,7 +69,7 @@ func (w *logWriter) checkSpace() {
 	full := w.HasBacklog() || (limited && (free < needed || w.NowMs() < w.fullUntil))
 	if full != w.full {
 		w.full = full
-		w.disk.Full(full, free+left)
+		w.disk.Full(full, free+reserveLeft)
 	}
 }
 

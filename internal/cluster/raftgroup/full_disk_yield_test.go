@@ -13,7 +13,7 @@ import (
 func TestFullDisk_LargeWriteMakesANodeFullOnlyIfAnotherCanTakeIt(t *testing.T) {
 	for rejection, wantFull := range map[error]bool{wal.ErrBusy: true, wal.ErrNoSpace: false} {
 		w := &fakeEnv{limited: true, free: 256 << 10, rejectWith: rejection}
-		loop, _ := drive(t, w, 1, Options{Policy: wal.Always, SegmentBytes: 1 << 20})
+		loop, _ := newTestLoop(t, w, 1, Options{Policy: wal.Always, SegmentBytes: 1 << 20})
 		iterateUntilLeader(t, w, loop)
 		loop.Propose(Proposal{Group: 1, Entry: make([]byte, 512<<10)})
 		w.iterate(t, loop)

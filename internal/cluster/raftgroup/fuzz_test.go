@@ -10,23 +10,23 @@ import (
 )
 
 // checkAllocs fails the test if fn allocates more than maxBytes.
-func within(t *testing.T, ceiling int, fn func()) {
+func checkAllocs(t *testing.T, maxBytes int, fn func()) {
 	t.Helper()
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	fn()
 	runtime.ReadMemStats(&after)
-	if got := after.TotalAlloc - before.TotalAlloc; got > uint64(ceiling) {
-		t.Fatalf("allocated %d bytes, want at most %d", got, ceiling)
+	if got := after.TotalAlloc - before.TotalAlloc; got > uint64(maxBytes) {
+		t.Fatalf("allocated %d bytes, want at most %d", got, maxBytes)
 	}
 }
 
 // allocSlack is the allowance, in bytes, for background allocations by the runtime and the fuzzer.
-const noise = 256 << 10
+const allocSlack = 256 << 10
 
 // sampleFrames returns one encoded frame for each type of message that nodes exchange.
-func someMessages() (frames [][]byte) {
-	kind := func(k raftpb.MessageType) *raftpb.Message {
+func sampleFrames() (frames [][]byte) {
+	newMsg := func(k raftpb.MessageType) *raftpb.Message {
 		m := &raftpb.Message{}
 		to := uint64(2)
 		from := uint64(1)
@@ -46,19 +46,19 @@ func someMessages() (frames [][]byte) {
 	for _, k := range []raftpb.MessageType{
 		raftpb.MsgAppResp, raftpb.MsgVote, raftpb.MsgVoteResp, raftpb.MsgTimeoutNow, raftpb.MsgPreVote, raftpb.MsgPreVoteResp,
 	} {
-		frames = append(frames, AppendMessage(nil, 1, kind(k)))
+		frames = append(frames, AppendMessage(nil, 1, newMsg(k)))
 	}
-	app := kind(raftpb.MsgApp)
+	app := newMsg(raftpb.MsgApp)
 	app.LogTerm, app.Index, app.Commit, app.Entries = &four, &four, &four, []*raftpb.Entry{entry(4, 5), entry(5, 6)}
-	beat := kind(raftpb.MsgHeartbeat)
-	beat.Context = make([]byte, 8)
-	prop := kind(raftpb.MsgProp)
-	ask := kind(raftpb.MsgReadIndex)
-	answer := kind(raftpb.MsgReadIndexResp)
+	heartbeat := newMsg(raftpb.MsgHeartbeat)
+	heartbeat.Context = make([]byte, 8)
+	prop := newMsg(raftpb.MsgProp)
+	readIndex := newMsg(raftpb.MsgReadIndex)
+	readIndexResp := newMsg(raftpb.MsgReadIndexResp)
 	prop.Term, prop.Entries = &zero, []*raftpb.Entry{entry(0, 0)}
-	ask.Term, ask.Entries = &zero, []*raftpb.Entry{entry(0, 0)}
-	answer.Entries = []*raftpb.Entry{entry(0, 0)}
-	for _, m := range []*raftpb.Message{app, beat, prop, ask, answer} {
+	readIndex.Term, readIndex.Entries = &zero, []*raftpb.Entry{entry(0, 0)}
+	readIndexResp.Entries = []*raftpb.Entry{entry(0, 0)}
+	for _, m := range []*raftpb.Message{app, heartbeat, prop, readIndex, readIndexResp} {
 		frames = append(frames, AppendMessage(nil, 7, m))
 	}
 	e := roundEntry{group: 7, to: 2, from: 1, term: 5}
@@ -69,7 +69,7 @@ func someMessages() (frames [][]byte) {
 // that every accepted message is valid and survives an encoding round trip.
 func FuzzMessages(f *testing.F) {
 	all := []byte{}
-	for _, frame := range someMessages() {
+	for _, frame := range sampleFrames() {
 		f.Add(frame)
 		all = append(all, frame...)
 	}
@@ -80,7 +80,7 @@ func FuzzMessages(f *testing.F) {
 		var err error
 		// Decoding expands the input. For example, a 4-byte entry becomes a struct of about 200
 		// bytes.
-		within(t, noise+256*len(frame), func() {
+		checkAllocs(t, allocSlack+256*len(frame), func() {
 			err = DecodeMessages(frame, func(m *Message) { messages = append(messages, m) })
 		})
 		if err != nil && !errors.Is(err, ErrMessage) {
@@ -88,11 +88,11 @@ func FuzzMessages(f *testing.F) {
 		}
 		for _, m := range messages {
 			if m.Round != nil {
-				again := appendRound(nil, m.Round.Seq, m.Round.IsResponse, m.Round.body)
-				if err := DecodeMessages(again, func(other *Message) {
-					if q := other.Round; q == nil || q.Seq != m.Round.Seq || q.IsResponse != m.Round.IsResponse || !bytes.Equal(q.body, m.Round.body) {
+				encoded := appendRound(nil, m.Round.Seq, m.Round.IsResponse, m.Round.body)
+				if err := DecodeMessages(encoded, func(decoded *Message) {
+					if q := decoded.Round; q == nil || q.Seq != m.Round.Seq || q.IsResponse != m.Round.IsResponse || !bytes.Equal(q.body, m.Round.body) {
 						t.Fatalf("round encoded as %x was decoded as %+v, which differs from the original",
-							again, other)
+							encoded, decoded)
 					}
 				}); err != nil {
 					t.Fatal(err)
@@ -102,12 +102,12 @@ func FuzzMessages(f *testing.F) {
 			if !isValid(m.Raft) || !isPeerMessage(m.Raft.GetType()) {
 				t.Fatalf("DecodeMessages() accepted a message that is unsafe to pass to Raft: %v", m.Raft)
 			}
-			again := AppendMessage(nil, m.Group, m.Raft)
+			encoded := AppendMessage(nil, m.Group, m.Raft)
 			n := 0
-			if err := DecodeMessages(again, func(other *Message) {
+			if err := DecodeMessages(encoded, func(decoded *Message) {
 				n++
-				if got := AppendMessage(nil, other.Group, other.Raft); !bytes.Equal(got, again) {
-					t.Fatalf("message encoded as %x was re-encoded as %x, want the same bytes", again, got)
+				if got := AppendMessage(nil, decoded.Group, decoded.Raft); !bytes.Equal(got, encoded) {
+					t.Fatalf("message encoded as %x was re-encoded as %x, want the same bytes", encoded, got)
 				}
 			}); err != nil || n != 1 {
 				t.Fatalf("decoding the re-encoded message returned %d messages and error %v, want 1 and nil", n, err)
@@ -119,7 +119,7 @@ func FuzzMessages(f *testing.F) {
 // The seed corpus must decode successfully. Otherwise FuzzMessages would exercise only the error
 // paths.
 func TestDecode_AcceptsEveryPeerMessageType(t *testing.T) {
-	for _, frame := range someMessages() {
+	for _, frame := range sampleFrames() {
 		n := 0
 		if err := DecodeMessages(frame, func(*Message) { n++ }); err != nil || n != 1 {
 			t.Errorf("decoding %x returned %d messages and error %v, want 1 and nil", frame, n, err)

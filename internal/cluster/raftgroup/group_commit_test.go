@@ -9,7 +9,7 @@ import "testing"
 func TestGroupCommit_DelaysProposalsOnlyUnderLoad(t *testing.T) {
 	c := groupCommit{threshold: 16}
 	// runSyncs simulates n fsyncs, each of which covers one proposal from every writer.
-	rounds := func(n, writers int) {
+	runSyncs := func(n, writers int) {
 		for range n {
 			c.proposed(writers)
 			c.synced()
@@ -18,11 +18,11 @@ func TestGroupCommit_DelaysProposalsOnlyUnderLoad(t *testing.T) {
 	if c.shouldDelay(true, false) {
 		t.Error("shouldDelay() = true before any fsync, want false")
 	}
-	rounds(100, 16-1)
+	runSyncs(100, 16-1)
 	if c.shouldDelay(true, false) {
 		t.Errorf("shouldDelay() = true with %d writers, want false", 16-1)
 	}
-	rounds(1, 300)
+	runSyncs(1, 300)
 	if !c.shouldDelay(true, false) {
 		t.Error("shouldDelay() = false with 300 writers, want true")
 	}
@@ -32,11 +32,11 @@ func TestGroupCommit_DelaysProposalsOnlyUnderLoad(t *testing.T) {
 	if c.shouldDelay(true, true) {
 		t.Error("shouldDelay() = true when a tick is due, want false")
 	}
-	rounds(2, 0)
+	runSyncs(2, 0)
 	if !c.shouldDelay(true, false) {
 		t.Error("shouldDelay() = false after 300 writers and two fsyncs without proposals, want true")
 	}
-	rounds(40, 3)
+	runSyncs(40, 3)
 	if c.shouldDelay(true, false) {
 		t.Errorf("shouldDelay() = true long after the load dropped to 3 writers (perSync = "+
 			"%d), want false", c.perSync)

@@ -71,9 +71,9 @@ func (r *replica) checkAppend(m *raftpb.Message) {
 // sufficient to compare against the nearest committed entry in memory.
 func (r *replica) contradicts(index, term uint64) bool {
 	nearest := min(max(index, r.log.offset), r.commit)
-	own, err := r.log.Term(nearest)
-	tooNew := index <= nearest && term > own
-	tooOld := index >= nearest && term < own
+	localTerm, err := r.log.Term(nearest)
+	tooNew := index <= nearest && term > localTerm
+	tooOld := index >= nearest && term < localTerm
 	return err == nil && (tooNew || tooOld)
 }
 

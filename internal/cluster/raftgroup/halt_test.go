@@ -30,7 +30,7 @@ func followerWithHistory(t *testing.T) *harness {
 	b := newHarness(t, voters(3), func(c *RaftConfig) {
 		c.History = fixedHistory{{Timeline: 1}, {Timeline: 7, From: 2}}
 	})
-	b.appends(2, 2, 1, 1, 4, 2, 2, 2, 2)
+	b.receiveAppend(2, 2, 1, 1, 4, 2, 2, 2, 2)
 	b.work()
 	b.out = nil
 	return b
@@ -39,7 +39,7 @@ func followerWithHistory(t *testing.T) *harness {
 func TestHalt_OnlyIfCommittedEntriesContradictTheLeader(t *testing.T) {
 	// withHistory delivers an empty MsgApp from replica 3 whose terms match the follower's log, and
 	// whose summary lists the given timelines.
-	withLineage := func(l ...changelog.Branch) func(*harness) {
+	withHistory := func(l ...changelog.Branch) func(*harness) {
 		return func(b *harness) {
 			m := newMessage(raftpb.MsgApp, 3, 2)
 			m.Index = new(uint64(5))
@@ -55,7 +55,7 @@ func TestHalt_OnlyIfCommittedEntriesContradictTheLeader(t *testing.T) {
 	}
 	// appendFrom3 delivers a MsgApp from replica 3.
 	appendFrom3 := func(m msgApp) func(*harness) {
-		return func(b *harness) { b.appends(3, m.term, m.prev, m.prevTerm, m.commit, m.entryTerms...) }
+		return func(b *harness) { b.receiveAppend(3, m.term, m.prev, m.prevTerm, m.commit, m.entryTerms...) }
 	}
 	for _, test := range []struct {
 		name  string
@@ -74,10 +74,10 @@ func TestHalt_OnlyIfCommittedEntriesContradictTheLeader(t *testing.T) {
 			appendFrom3(msgApp{term: 3, prev: 3, prevTerm: 3, commit: 4}), true},
 		{"an older term after the committed entries",
 			appendFrom3(msgApp{term: 3, prev: 9, prevTerm: 1, commit: 4}), true},
-		{"the same timeline", withLineage(branch{Timeline: 7, From: 2}, branch{Timeline: 8, From: 5}), false},
-		{"a leader that has applied fewer entries", withLineage(branch{Timeline: 1}), false},
-		{"a timeline history that starts later", withLineage(branch{Timeline: 8, From: 9}), false},
-		{"the same term on another timeline", withLineage(branch{Timeline: 1}, branch{Timeline: 8, From: 2}), true},
+		{"the same timeline", withHistory(branch{Timeline: 7, From: 2}, branch{Timeline: 8, From: 5}), false},
+		{"a leader that has applied fewer entries", withHistory(branch{Timeline: 1}), false},
+		{"a timeline history that starts later", withHistory(branch{Timeline: 8, From: 9}), false},
+		{"the same term on another timeline", withHistory(branch{Timeline: 1}, branch{Timeline: 8, From: 2}), true},
 		{"a snapshot from the same history", func(b *harness) {
 			b.h.CheckSnapshot(testGroup, 3, 20, 3,
 				fixedHistory{{Timeline: 7, From: 2}, {Timeline: 8, From: 5}}.Summary())
@@ -108,7 +108,7 @@ func TestHalt_AppendWithAnOutdatedSummaryIsNotAcknowledged(t *testing.T) {
 		m.Context = fixedHistory{{Timeline: 1}}.Summary()
 		b.receive(m)
 		b.work()
-		if got := len(b.sent(raftpb.MsgAppResp)); got != wantResponses {
+		if got := len(b.takeSent(raftpb.MsgAppResp)); got != wantResponses {
 			t.Errorf("an append with commit index %d received %d responses, want %d", commit, got, wantResponses)
 		}
 	}
@@ -118,7 +118,7 @@ func TestHalt_ReplicaSendsAndStoresNothing(t *testing.T) {
 	b := followerWithHistory(t)
 	b.h.Halt(testGroup)
 	b.records = nil
-	b.appends(2, 2, 5, 2, 6, 2)
+	b.receiveAppend(2, 2, 5, 2, 6, 2)
 	b.runTicks(5000)
 	b.receive(newMessage(raftpb.MsgVote, 3, 9))
 	b.work()
@@ -132,14 +132,14 @@ func TestHalt_ReplicaSendsAndStoresNothing(t *testing.T) {
 
 func TestLeader_SendsHistorySummaryUntilAnAppendIsAccepted(t *testing.T) {
 	b := followerWithHistory(t)
-	b.lead()
+	b.becomeLeader()
 	b.ack() // from replica 2
 	b.out = nil
 	b.propose("value")
 	b.receive(newMessage(raftpb.MsgHeartbeatResp, 3, b.status().Term))
 	b.work()
 	hasSummary := map[uint64]bool{}
-	for _, m := range b.sent(raftpb.MsgApp) {
+	for _, m := range b.takeSent(raftpb.MsgApp) {
 		hasSummary[m.GetTo()] = m.Context != nil
 	}
 	if len(hasSummary) != 2 || hasSummary[2] || !hasSummary[3] {

@@ -18,7 +18,7 @@ func deposedLeader(t *testing.T, transfer bool) (b *harness, term uint64, read, 
 	t.Helper()
 	b = newHarness(t, voters(3), nil)
 	b.runTicks(1000)
-	term = b.lead()
+	term = b.becomeLeader()
 	b.ack()
 	read = new(fakeWaiter)
 	write = new(fakeWaiter)
@@ -65,14 +65,14 @@ func TestHandOver_RequestsWaitForTheNextLeader(t *testing.T) {
 	if b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "later")}) {
 		t.Error("Propose() = true while another replica is the leader, want false")
 	}
-	asked := b.sent(raftpb.MsgReadIndex)
-	if len(asked) != 1 || asked[0].GetTo() != 2 {
-		t.Fatalf("ReadIndex requests = %v, want one to the new leader", asked)
+	requests := b.takeSent(raftpb.MsgReadIndex)
+	if len(requests) != 1 || requests[0].GetTo() != 2 {
+		t.Fatalf("ReadIndex requests = %v, want one to the new leader", requests)
 	}
-	answer := newMessage(raftpb.MsgReadIndexResp, 2, term+1)
-	answer.Index = proto.Uint64(b.status().Applied)
-	answer.Entries = asked[0].GetEntries()
-	b.receive(answer)
+	resp := newMessage(raftpb.MsgReadIndexResp, 2, term+1)
+	resp.Index = proto.Uint64(b.status().Applied)
+	resp.Entries = requests[0].GetEntries()
+	b.receive(resp)
 	b.work()
 	if !read.done || read.err != nil || b.hasLease() {
 		t.Errorf("read done = %v, error = %v, lease = %v; want a successful read and no lease",

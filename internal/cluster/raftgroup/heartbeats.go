@@ -27,8 +27,8 @@ type heartbeatBatch struct {
 // isPlainHeartbeat reports whether m is a heartbeat or heartbeat response that may wait for the
 // next batch.
 func isPlainHeartbeat(m *raftpb.Message) bool {
-	beats := m.GetType() == raftpb.MsgHeartbeat || m.GetType() == raftpb.MsgHeartbeatResp
-	return beats && m.Context == nil && !m.GetReject()
+	heartbeat := m.GetType() == raftpb.MsgHeartbeat || m.GetType() == raftpb.MsgHeartbeatResp
+	return heartbeat && m.Context == nil && !m.GetReject()
 }
 
 // learnerBatches is the heartbeat interval, in batches, for an up-to-date learner when
@@ -57,15 +57,15 @@ func (r *replica) skipsHeartbeat(m *raftpb.Message) bool {
 	if !b.fewer || m.GetType() != raftpb.MsgHeartbeat {
 		return false
 	}
-	every := h.batchTicks()
+	interval := h.batchTicks()
 	// Keep m only if a batch is sent before Raft produces the next heartbeat.
 	ahead := b.ticks + h.o.HeartbeatTicks - 1
-	if !b.due && ahead%every >= h.o.HeartbeatTicks {
+	if !b.due && ahead%interval >= h.o.HeartbeatTicks {
 		return true
 	}
 	// Adding the replica ID spreads the learners' heartbeats over different batches.
 	idleLearner := m.GetCommit() == r.log.last() && !r.conf.votes(m.GetTo())
-	return idleLearner && (uint64(ahead/every)+m.GetTo())%learnerBatches != 0
+	return idleLearner && (uint64(ahead/interval)+m.GetTo())%learnerBatches != 0
 }
 
 // activeMs returns how long replica id is considered active after Raft last reported it as recently
@@ -79,9 +79,9 @@ func (r *replica) activeMs(id uint64) int64 {
 }
 
 // tick counts one tick, and marks the batch as due once per interval ticks.
-func (b *heartbeatBatch) tick(every int) {
+func (b *heartbeatBatch) tick(interval int) {
 	b.ticks++
-	b.due = b.due || b.ticks%every == 0
+	b.due = b.due || b.ticks%interval == 0
 }
 
 func (b *heartbeatBatch) add(node ring.NodeID, group uint32, m *raftpb.Message) {

@@ -16,10 +16,10 @@ import (
 // are dropped.
 func TestHeartbeats_AreCoalescedAcrossGroups(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
-	b.lead()
+	b.becomeLeader()
 	b.ackFrom(2, 3)
-	const others = 4
-	for group := uint32(testGroup + 1); group <= testGroup+others; group++ {
+	const followedGroups = 4
+	for group := uint32(testGroup + 1); group <= testGroup+followedGroups; group++ {
 		if err := b.h.Add(RaftConfig{
 			Group: group, Hard: HardState{Replica: 1, Term: 1, Commit: 1}, Conf: voters(3), Machine: b, Applied: 1, AppliedTerm: 1,
 		}); err != nil {
@@ -27,12 +27,12 @@ func TestHeartbeats_AreCoalescedAcrossGroups(t *testing.T) {
 		}
 		b.runTicks(50) // put the groups out of phase
 	}
-	b.sent(raftpb.MsgHeartbeat)
+	b.takeSent(raftpb.MsgHeartbeat)
 	beats := 0
-	var at []int
+	var sendTicks []int
 	for tick := range 20 {
 		// Replica 2 is the leader of these groups.
-		for group := uint32(testGroup + 1); group <= testGroup+others; group++ {
+		for group := uint32(testGroup + 1); group <= testGroup+followedGroups; group++ {
 			m := newMessage(raftpb.MsgHeartbeat, 2, 5)
 			to := uint64(1)
 			m.To = &to
@@ -42,20 +42,20 @@ func TestHeartbeats_AreCoalescedAcrossGroups(t *testing.T) {
 		}
 		b.ackFrom(2, 3) // keep the leader from stepping down
 		b.runTicks(50)
-		sent := len(b.sent(raftpb.MsgHeartbeat))
-		responses := len(b.sent(raftpb.MsgHeartbeatResp))
+		sent := len(b.takeSent(raftpb.MsgHeartbeat))
+		responses := len(b.takeSent(raftpb.MsgHeartbeatResp))
 		if sent+responses > 0 {
-			at = append(at, tick)
+			sendTicks = append(sendTicks, tick)
 		}
-		if sent > 0 && responses < others {
+		if sent > 0 && responses < followedGroups {
 			t.Errorf("tick %d: sent %d heartbeats with %d responses, want at least %d responses",
-				tick, sent, responses, others)
+				tick, sent, responses, followedGroups)
 		}
 		beats += sent
 	}
-	if beats != 2*10 || len(at) != 10 || slices.ContainsFunc(at, func(tick int) bool { return tick%2 != at[0]%2 }) {
+	if beats != 2*10 || len(sendTicks) != 10 || slices.ContainsFunc(sendTicks, func(tick int) bool { return tick%2 != sendTicks[0]%2 }) {
 		t.Errorf("sent %d heartbeats in 20 ticks, with messages on ticks %v; want 20, on "+
-			"every second tick", beats, at)
+			"every second tick", beats, sendTicks)
 	}
 }
 
@@ -72,8 +72,8 @@ func TestHeartbeats_OnlyFramesOfHeartbeatsMayWait(t *testing.T) {
 		return b
 	}
 	beat := raftpb.MsgHeartbeat
-	answer := raftpb.MsgHeartbeatResp
-	if !onlyHeartbeats(frame(beat, answer, beat)) {
+	resp := raftpb.MsgHeartbeatResp
+	if !onlyHeartbeats(frame(beat, resp, beat)) {
 		t.Error("onlyHeartbeats() = false for heartbeats and responses, want true")
 	}
 	read := newMessage(beat, 2, 5)
@@ -98,11 +98,11 @@ func TestHeartbeats_OnlyFramesOfHeartbeatsMayWait(t *testing.T) {
 func heartbeatTicks(b *harness, check func()) map[uint64][]int {
 	b.h.SetFewerHeartbeats(true)
 	b.runTicks(200)
-	b.sent(raftpb.MsgHeartbeat)
+	b.takeSent(raftpb.MsgHeartbeat)
 	at := map[uint64][]int{}
 	for tick := range 100 {
 		b.runTicks(50)
-		for _, m := range b.sent(raftpb.MsgHeartbeat) {
+		for _, m := range b.takeSent(raftpb.MsgHeartbeat) {
 			at[m.GetTo()] = append(at[m.GetTo()], tick)
 			b.receive(newMessage(raftpb.MsgHeartbeatResp, m.GetTo(), m.GetTerm()))
 		}
@@ -126,7 +126,7 @@ func TestHeartbeats_ReducedRateKeepsReplicasActive(t *testing.T) {
 		conf.nodes = append(conf.nodes, replicaNode{4, nodeID(4)})
 		b := newHarness(t, conf, nil)
 		b.h.heartbeats.ticks += phase
-		b.lead()
+		b.becomeLeader()
 		b.ackFrom(2, 3, 4)
 		at := heartbeatTicks(b, func() {
 			b.h.Progress(testGroup, func(p Progress) {
@@ -147,7 +147,7 @@ func TestHeartbeats_LaggingLearnerHasTheSameRateAsAVoter(t *testing.T) {
 	conf.Learners = []uint64{4}
 	conf.nodes = append(conf.nodes, replicaNode{4, nodeID(4)})
 	b := newHarness(t, conf, nil)
-	b.lead()
+	b.becomeLeader()
 	b.ackFrom(2, 3)
 	if at := heartbeatTicks(b, func() {}); !isEvery(4, at[4]) {
 		t.Errorf("heartbeat ticks for the learner = %v, want every 4th tick", at[4])

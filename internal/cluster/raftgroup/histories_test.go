@@ -62,12 +62,12 @@ type randomHistory struct {
 // events lists the faults and operator actions that can occur in a history. Each is applied to a
 // randomly chosen node n, and all durations are in milliseconds.
 var events = []func(w *world, n *node){
-	func(w *world, n *node) { w.bounce(n, w.rng.IntN(1500)) },
-	func(w *world, n *node) { w.bounce(n, 0) },
+	func(w *world, n *node) { w.restart(n, w.rng.IntN(1500)) },
+	func(w *world, n *node) { w.restart(n, 0) },
 	func(w *world, n *node) { // crash all nodes simultaneously
 		if w.rng.IntN(4) == 0 {
 			for _, n := range w.nodes {
-				w.bounce(n, 0)
+				w.restart(n, 0)
 			}
 		}
 	},
@@ -113,7 +113,7 @@ var events = []func(w *world, n *node){
 	func(w *world, n *node) {
 		if l := w.leader(); l != nil && l != n {
 			w.isolate(l, true)
-			w.after(w.rng.IntN(200), func() { w.bounce(n, 0) })
+			w.after(w.rng.IntN(200), func() { w.restart(n, 0) })
 		}
 	},
 	func(w *world, n *node) { n.writeSnapshot() },
@@ -126,7 +126,7 @@ var events = []func(w *world, n *node){
 	func(w *world, n *node) { w.admin.addLearner(n) },
 	func(w *world, n *node) { w.admin.promoteOne() },
 	func(w *world, _ *node) {
-		_, s := w.admin.leads()
+		_, s := w.admin.stableLeader()
 		if all := s.Conf; all != nil && len(all.Replicas()) > 1 {
 			r := all.Replicas()[w.rng.IntN(len(all.Replicas()))]
 			if r.Role == Learner || len(all.Voters) > 2 {
@@ -135,7 +135,7 @@ var events = []func(w *world, n *node){
 		}
 	},
 	func(w *world, _ *node) { // demote a voter to a learner
-		l, s := w.admin.leads()
+		l, s := w.admin.stableLeader()
 		if l != nil && len(s.Conf.Voters) > 2 {
 			if id := s.Conf.Voters[w.rng.IntN(len(s.Conf.Voters))]; id != l.replica() {
 				w.admin.change(l, Change{Demote: []uint64{id}})
@@ -147,11 +147,11 @@ var events = []func(w *world, n *node){
 func (w *world) anyNode() *node { return w.nodes[w.rng.IntN(len(w.nodes))] }
 
 // restart crashes a node and starts it again after afterMs.
-func (w *world) bounce(n *node, afterMs int) {
+func (w *world) restart(n *node, afterMs int) {
 	n.crash()
-	life := n.life
+	life := n.incarnation
 	up := func() {
-		if n.life == life && n.host == nil {
+		if n.incarnation == life && n.host == nil {
 			n.start()
 		}
 	}
@@ -172,29 +172,29 @@ func (w *world) transfer(n *node) {
 
 // newHistory derives the group size, timeouts, disk speed and mix of events from seed.
 func newHistory(t *testing.T, seed uint64) *randomHistory {
-	draw := rand.New(rand.NewPCG(seed, 2))
-	one := func(of ...int) int { return of[draw.IntN(len(of))] }
-	voters := one(3, 3, 3, 5, 5, 1, 2)
-	ticks := one(5, 6, 8, 12, 12, 12)
-	w := newWorldOf(t, voters, 5-voters+draw.IntN(2), seed, ticks, one(1, 2))
-	h := &randomHistory{w: w, weights: make([]int, len(events)), interval: one(4, 8, 15, 30)}
+	rng := rand.New(rand.NewPCG(seed, 2))
+	pick := func(of ...int) int { return of[rng.IntN(len(of))] }
+	voters := pick(3, 3, 3, 5, 5, 1, 2)
+	ticks := pick(5, 6, 8, 12, 12, 12)
+	w := newWorldWithTicks(t, voters, 5-voters+rng.IntN(2), seed, ticks, pick(1, 2))
+	h := &randomHistory{w: w, weights: make([]int, len(events)), interval: pick(4, 8, 15, 30)}
 	// Skew the weights, so that some histories are dominated by one kind of event.
 	for i := range h.weights {
-		h.weights[i] = one(0, 1, 1, 1, 3, 10)
+		h.weights[i] = pick(0, 1, 1, 1, 3, 10)
 	}
 	for i := range 2 {
 		h.clients = append(h.clients, newIncrementer(w, i))
 	}
-	recording := float64(one(0, 0, 1, 10)) / 100
-	slowMs := one(0, 10, 30)
+	recording := float64(pick(0, 0, 1, 10)) / 100
+	slowMs := pick(0, 10, 30)
 	for _, n := range w.nodes { // give each clock a different rate
 		n.crash()
-		n.rate = 0.95 + w.rng.Float64()*0.1
-		n.recording = recording
+		n.clockRate = 0.95 + w.rng.Float64()*0.1
+		n.rewriteProb = recording
 		n.disk.slowMs = slowMs
 		n.start()
 	}
-	w.admin.dropping = draw.IntN(4) > 0
+	w.admin.deleteRemoved = rng.IntN(4) > 0
 	return h
 }
 
@@ -222,7 +222,7 @@ func (h *randomHistory) event() {
 // that the replicas converge and the clients make progress.
 func (h *randomHistory) run() {
 	w := h.w
-	w.mustLead()
+	w.waitForLeader()
 	for range 1000 {
 		if w.rng.IntN(h.interval) == 0 {
 			h.event()
@@ -230,7 +230,7 @@ func (h *randomHistory) run() {
 		h.load()
 		w.step()
 	}
-	w.admin.dropping = true
+	w.admin.deleteRemoved = true
 	w.quiesce()
 	for _, c := range h.clients { // check liveness
 		seq := c.seq

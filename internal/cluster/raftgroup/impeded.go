@@ -68,8 +68,8 @@ func (r *replica) checkCommitProgress() {
 		return
 	}
 	// Step down only if there is another voter that could take over.
-	for _, other := range r.conf.nodes {
-		if other.id != r.id && r.conf.votes(other.id) {
+	for _, member := range r.conf.nodes {
+		if member.id != r.id && r.conf.votes(member.id) {
 			h.beginPause()
 			h.logger.Warningf(
 				"group %d: nothing was committed for %d ms although the others are responding; "+

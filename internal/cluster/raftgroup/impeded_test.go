@@ -16,7 +16,7 @@ import (
 func (b *harness) runHeartbeatsOnly(ms int64) {
 	for end := b.now + ms; b.now < end; {
 		b.runTicks(50)
-		b.beat()
+		b.ackHeartbeats()
 	}
 }
 
@@ -27,7 +27,7 @@ func TestLeader_StepsDownWithBackoffIfItCannotCommit(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
 	b.runTicks(1000)
 	for _, pause := range []int64{firstPauseMs, 2 * firstPauseMs} {
-		b.lead()
+		b.becomeLeader()
 		b.ack()
 		b.runHeartbeatsOnly(2 * impededMs)
 		if !b.status().Leads || b.h.Impeded() {
@@ -70,7 +70,7 @@ func TestLeader_StepsDownWithBackoffIfItCannotCommit(t *testing.T) {
 func TestLeader_StaysPausedDuringSplitVotes(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
 	b.runTicks(1000)
-	b.lead()
+	b.becomeLeader()
 	b.ack()
 	b.h.Propose(Proposal{Group: testGroup, Entry: make([]byte, 16)})
 	for b.status().Leads {

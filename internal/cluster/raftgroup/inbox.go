@@ -24,11 +24,11 @@ type Inbox struct {
 	// the proposals queued since then.
 	logBytes, pendingBytes atomic.Int64
 
-	mu      sync.Mutex // guards the fields below
-	emptied sync.Cond  // signaled when the loop takes the queued frames
-	waiting requests
-	chunk   []byte // block into which proposals are copied
-	closed  bool
+	mu          sync.Mutex // guards the fields below
+	emptied     sync.Cond  // signaled when the loop takes the queued frames
+	waiting     requests
+	proposalBuf []byte // block into which proposals are copied
+	closed      bool
 	// roundPending is set while a read round is waiting for responses. New reads have to wait for
 	// the next round anyway, so they do not wake the loop.
 	roundPending bool

@@ -18,7 +18,7 @@ import (
 func TestLargeAppend_IsNotResentWhileInFlight(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
 	b.runTicks(1000)
-	b.lead()
+	b.becomeLeader()
 	b.ack()
 	b.h.Unreachable(nodeID(2)) // makes Raft probe replica 2
 	b.out = nil
@@ -27,7 +27,7 @@ func TestLargeAppend_IsNotResentWhileInFlight(t *testing.T) {
 		t.Fatal("Propose() = false on the leader, want true")
 	}
 	b.work()
-	appends := func() (n int) {
+	countAppends := func() (n int) {
 		for _, m := range b.out {
 			if m.GetType() == raftpb.MsgApp && m.GetTo() == 2 && len(m.GetEntries()) == 1 && len(m.GetEntries()[0].GetData()) == len(entry) {
 				n++
@@ -39,12 +39,12 @@ func TestLargeAppend_IsNotResentWhileInFlight(t *testing.T) {
 	for range 10 {
 		respond()
 	}
-	if n := appends(); n != 1 {
+	if n := countAppends(); n != 1 {
 		t.Errorf("the append was sent %d times while in flight, want 1", n)
 	}
 	b.h.Unreachable(nodeID(2)) // the append is lost with the connection
 	respond()
-	if n := appends(); n != 2 {
+	if n := countAppends(); n != 2 {
 		t.Errorf("the append was sent %d times after one loss, want 2", n)
 	}
 }
@@ -54,7 +54,7 @@ func TestLargeAppend_IsNotResentWhileInFlight(t *testing.T) {
 func TestPropose_ReturnsAnOwnedEntryOnlyAfterRaftHasCopiedIt(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
 	b.runTicks(1000)
-	b.lead()
+	b.becomeLeader()
 	b.ack()
 	b.out = nil
 	want := bytes.Repeat([]byte("entry"), buffers.Small)

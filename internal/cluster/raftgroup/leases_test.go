@@ -31,7 +31,7 @@ func (b *harness) startRound() sentRound {
 // leaseHolder returns a leader that has just taken a lease.
 func leaseHolder(t *testing.T) *harness {
 	t.Helper()
-	b := leaderOf(t, voters(3))
+	b := newLeader(t, voters(3))
 	if b.confirm(b.startRound()); !b.hasLease() {
 		t.Fatal("the leader has no lease after a confirmed round")
 	}
@@ -39,7 +39,7 @@ func leaseHolder(t *testing.T) *harness {
 }
 
 // followerWithPromise returns a follower that has just confirmed its leader, replica 2, in term 2.
-func promiser(t *testing.T) *harness {
+func followerWithPromise(t *testing.T) *harness {
 	b := newHarness(t, voters(3), nil)
 	b.advanceClock(1000)
 	b.receive(newMessage(raftpb.MsgHeartbeat, 2, 2))
@@ -70,7 +70,7 @@ func (b *harness) requestVote(context string) {
 // msUntilSent advances the clock until the replica sends a message of the given type, and returns
 // the elapsed time.
 func (b *harness) msUntilSent(kind raftpb.MessageType) (ms int64) {
-	for ; len(b.sent(kind)) == 0; ms++ {
+	for ; len(b.takeSent(kind)) == 0; ms++ {
 		if ms > 1000 {
 			b.t.Fatalf("the replica never sent a %v", kind)
 		}
@@ -88,12 +88,12 @@ func TestLease_EndsBeforeAVoterForgetsTheLeader(t *testing.T) {
 	for leader := leaseHolder(t); leader.hasLease(); lease++ {
 		leader.advanceClock(1)
 	}
-	atLeast := lease * 125 / 100 // allow for a 25% faster clock on the voter
+	minDelay := lease * 125 / 100 // allow for a 25% faster clock on the voter
 
-	voter := promiser(t)
+	voter := followerWithPromise(t)
 	_ = voter.r.rn.ForgetLeader()
 	voter.requestVote("")
-	candidate := promiser(t)
+	candidate := followerWithPromise(t)
 	candidate.campaign()
 	restarted := newHarness(t, voters(3), nil)
 	restarted.campaign()
@@ -102,20 +102,20 @@ func TestLease_EndsBeforeAVoterForgetsTheLeader(t *testing.T) {
 		"vote request":                 candidate.msUntilSent(raftpb.MsgVote),
 		"vote request after a restart": restarted.msUntilSent(raftpb.MsgVote),
 	} {
-		if delay < atLeast || delay > voter.h.electionMs()/2 {
-			t.Errorf("the %s took %d ms, want between %d ms and half an election timeout", name, delay, atLeast)
+		if delay < minDelay || delay > voter.h.electionMs()/2 {
+			t.Errorf("the %s took %d ms, want between %d ms and half an election timeout", name, delay, minDelay)
 		}
 	}
 }
 
 func TestLease_PromiseDoesNotDelayATransfer(t *testing.T) {
-	successor := promiser(t)
+	successor := followerWithPromise(t)
 	successor.receive(newMessage(raftpb.MsgTimeoutNow, 2, 2))
 	successor.receiveRound(2, 2, false, roundEntry{group: testGroup, to: 1, from: 2, term: 2})
 	if ms := successor.msUntilSent(raftpb.MsgVote); ms != 0 {
 		t.Errorf("the successor's vote request was delayed by %d ms, want 0", ms)
 	}
-	voter := promiser(t)
+	voter := followerWithPromise(t)
 	voter.requestVote(transferContext)
 	if ms := voter.msUntilSent(raftpb.MsgVoteResp); ms != 0 {
 		t.Errorf("the vote for the successor was delayed by %d ms, want 0", ms)
@@ -147,7 +147,7 @@ func TestLease_IsNotTakenAgainAfterAFailedTransfer(t *testing.T) {
 	b := leaseHolder(t)
 	b.h.Transfer(testGroup, 2)
 	for range 30 {
-		b.beat()
+		b.ackHeartbeats()
 		b.runTicks(50)
 	}
 	if s := b.status(); !s.Leads || s.Transferring {
@@ -155,8 +155,8 @@ func TestLease_IsNotTakenAgainAfterAFailedTransfer(t *testing.T) {
 	}
 	w := b.read()
 	b.runTicks(50)
-	asked := b.takeRounds()
-	if b.confirm(asked[len(asked)-1]); !w.done || b.hasLease() {
+	requests := b.takeRounds()
+	if b.confirm(requests[len(requests)-1]); !w.done || b.hasLease() {
 		t.Errorf("read confirmed: %v, lease: %v; want a confirmed read without a lease", w.done, b.hasLease())
 	}
 }
@@ -173,7 +173,7 @@ func TestLease_IsMeasuredFromTheRequestOnBothClocks(t *testing.T) {
 		{"a suspended machine", Instant{1, 2000}, false},
 		{"a backward wall clock jump", Instant{1, -2000}, false},
 	} {
-		b := leaderOf(t, voters(3))
+		b := newLeader(t, voters(3))
 		q := b.startRound()
 		now := Instant{b.now + c.elapsed.Monotonic, c.elapsed.Wall}
 		b.h.SetClocks(now)
@@ -185,7 +185,7 @@ func TestLease_IsMeasuredFromTheRequestOnBothClocks(t *testing.T) {
 }
 
 func TestLease_IsNotTakenBeforeAllNodesKeepPromises(t *testing.T) {
-	b := leaderOf(t, voters(3))
+	b := newLeader(t, voters(3))
 	b.h.o.Leases = func() bool { return false }
 	if b.confirm(b.startRound()); b.hasLease() {
 		t.Error("the leader took a lease although Options.Leases returned false")
@@ -196,7 +196,7 @@ func TestLease_IsRenewedOnlyWhileItIsUsed(t *testing.T) {
 	b := leaseHolder(t)
 	lastRead := b.now
 	for b.now < lastRead+2*renewForMs {
-		b.beat()
+		b.ackHeartbeats()
 		b.runTicks(50)
 		for _, q := range b.takeRounds() {
 			if q.to == 3 { // one follower completes the quorum
@@ -214,7 +214,7 @@ func TestLease_IsRenewedOnlyWhileItIsUsed(t *testing.T) {
 
 func TestLease_ReplicaDoesNotVoteRightAfterStartup(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
-	ask := func() int {
+	requestVotes := func() int {
 		for _, kind := range []raftpb.MessageType{raftpb.MsgPreVote, raftpb.MsgVote} {
 			m := newMessage(kind, 3, 3)
 			m.Index = proto.Uint64(9)
@@ -222,14 +222,14 @@ func TestLease_ReplicaDoesNotVoteRightAfterStartup(t *testing.T) {
 			b.receive(m)
 		}
 		b.work()
-		return len(b.sent(raftpb.MsgPreVoteResp)) + len(b.sent(raftpb.MsgVoteResp))
+		return len(b.takeSent(raftpb.MsgPreVoteResp)) + len(b.takeSent(raftpb.MsgVoteResp))
 	}
 	b.runTicks(550)
-	if ask() > 0 {
+	if requestVotes() > 0 {
 		t.Error("the replica responded to a vote request within an election timeout of starting")
 	}
 	b.runTicks(50)
-	if ask() == 0 {
+	if requestVotes() == 0 {
 		t.Error("the replica did not respond to vote requests an election timeout after starting")
 	}
 }
@@ -258,7 +258,7 @@ func TestLease_SoleVoterServesNoReadsUntilItCommitsInItsTerm(t *testing.T) {
 	b := newHarness(t, conf, func(c *RaftConfig) {
 		c.Entries = []Entry{{Type: RecordEntry, Term: 1, Index: 2, Payload: putEntry("k", "acknowledged")}}
 	})
-	b.slow = true
+	b.slowDisk = true
 	for range 100 {
 		b.runTicks(50)
 		if b.status().Leads {
@@ -268,18 +268,18 @@ func TestLease_SoleVoterServesNoReadsUntilItCommitsInItsTerm(t *testing.T) {
 	}
 	var w fakeWaiter
 	b.h.Read(testGroup, &w)
-	asks := &raftpb.Message{Type: raftpb.MsgReadIndex.Enum(), From: proto.Uint64(2), Entries: []*raftpb.Entry{{Data: []byte("12345678")}}}
-	b.receive(asks)
+	request := &raftpb.Message{Type: raftpb.MsgReadIndex.Enum(), From: proto.Uint64(2), Entries: []*raftpb.Entry{{Data: []byte("12345678")}}}
+	b.receive(request)
 	b.work()
-	if w.done || len(b.sent(raftpb.MsgReadIndexResp)) > 0 {
+	if w.done || len(b.takeSent(raftpb.MsgReadIndexResp)) > 0 {
 		t.Fatalf("a read was served with %d entries applied, before the leader committed in its term", len(b.applied))
 	}
-	b.slow = false
+	b.slowDisk = false
 	b.h.Persisted(b.h.batch)
 	b.work()
-	b.receive(asks)
+	b.receive(request)
 	b.work()
-	responses := b.sent(raftpb.MsgReadIndexResp)
+	responses := b.takeSent(raftpb.MsgReadIndexResp)
 	if !w.done || len(responses) != 1 || responses[0].GetIndex() < 2 || len(b.applied) != 1 {
 		t.Errorf("read = %+v, ReadIndex responses = %v, %d entries applied; want a completed read, one "+
 			"response with index 2 or higher, and 1", w, responses, len(b.applied))
@@ -296,7 +296,7 @@ func TestLease_DuplicateResponseDoesNotConfirmALaterRound(t *testing.T) {
 	b.work()
 	confirm := newMessage(raftpb.MsgReadIndexResp, 2, 2)
 	confirm.Index = proto.Uint64(1)
-	confirm.Entries = b.sent(raftpb.MsgReadIndex)[0].GetEntries()
+	confirm.Entries = b.takeSent(raftpb.MsgReadIndex)[0].GetEntries()
 	b.receive(confirm)
 	b.work()
 	b.h.Read(testGroup, &second)
@@ -307,7 +307,7 @@ func TestLease_DuplicateResponseDoesNotConfirmALaterRound(t *testing.T) {
 		t.Errorf("after a duplicate response, first read done = %v, second read done = %v; want true and false",
 			first.done, second.done)
 	}
-	confirm.Entries = b.sent(raftpb.MsgReadIndex)[0].GetEntries()
+	confirm.Entries = b.takeSent(raftpb.MsgReadIndex)[0].GetEntries()
 	b.receive(confirm)
 	b.work()
 	if !second.done {

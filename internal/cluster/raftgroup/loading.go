@@ -48,7 +48,7 @@ func (r *replica) observe(m *raftpb.Message) {
 	if !isReply(m) || r.role != raft.StateLeader || m.GetTerm() != r.term || !r.conf.Has(m.GetFrom()) {
 		return
 	}
-	p := r.followerOf(m.GetFrom())
+	p := r.stateOf(m.GetFrom())
 	if !m.GetReject() {
 		p.applied = max(p.applied, m.GetCommit())
 		p.snapshotIndex = max(p.snapshotIndex, m.GetRejectHint())

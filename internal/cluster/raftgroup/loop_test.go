@@ -23,17 +23,17 @@ type fakeEnv struct {
 	LogReader // never called
 
 	now     int64
-	in      *requests
+	inbox   *requests
 	events  []string
 	appends []wal.Record
 
-	pos, durable  uint64
-	busy, noSpace int // number of upcoming appends that fail with each error
-	free, left    int64
-	limited       bool
-	paused        func() error
-	rejectWith    error
-	quietLog      bool
+	pos, durable      uint64
+	busy, noSpace     int // number of upcoming appends that fail with each error
+	free, reserveLeft int64
+	limited           bool
+	onPause           func() error
+	rejectWith        error
+	quietLog          bool
 }
 
 func (w *fakeEnv) record(format string, args ...any) {
@@ -63,9 +63,9 @@ func (w *fakeEnv) DurablePos() uint64              { return w.durable }
 func (w *fakeEnv) Kick()                           { w.record("kick") }
 func (w *fakeEnv) Flush(uint64) error              { w.record("flush"); return nil }
 func (w *fakeEnv) Sync(context.Context) error      { w.record("sync"); return nil }
-func (w *fakeEnv) FreeBytes() (int64, int64, bool) { return w.free, w.left, w.limited }
+func (w *fakeEnv) FreeBytes() (int64, int64, bool) { return w.free, w.reserveLeft, w.limited }
 func (w *fakeEnv) Prepare(size, _ int64) error {
-	if w.limited && size > w.free+w.left {
+	if w.limited && size > w.free+w.reserveLeft {
 		return wal.ErrNoSpace
 	}
 	return nil
@@ -73,8 +73,8 @@ func (w *fakeEnv) Prepare(size, _ int64) error {
 
 func (w *fakeEnv) UnknownGroup(*Message)     {}
 func (w *fakeEnv) RoutingError(uint32) error { return errors.New("not here") }
-func (w *fakeEnv) NoSpace(_ uint32, lacks bool) error {
-	w.record("no space, lacks %v", lacks)
+func (w *fakeEnv) NoSpace(_ uint32, doesNotFit bool) error {
+	w.record("no space, lacks %v", doesNotFit)
 	return w.rejectWith
 }
 func (w *fakeEnv) Full(full bool, _ int64) { w.record("full %v", full) }
@@ -92,8 +92,8 @@ func (w *fakeEnv) SendLarge(to ring.NodeID, _ []byte, _ ...[]byte) bool {
 func (w *fakeEnv) Changed(uint32) {}
 func (w *fakeEnv) Pause(time.Duration) error {
 	w.record("pause")
-	if w.paused != nil {
-		return w.paused()
+	if w.onPause != nil {
+		return w.onPause()
 	}
 	return nil
 }
@@ -109,31 +109,31 @@ func (m *indexMachine) Advance(uint64, uint64, *Configuration) {}
 func (m *indexMachine) ClientError(err error) error            { return err }
 
 type waiter struct {
-	done   bool
-	failed error
+	done bool
+	err  error
 }
 
 func (w *waiter) Done()            { w.done = true }
-func (w *waiter) Failed(err error) { w.failed = err }
+func (w *waiter) Failed(err error) { w.err = err }
 
 // newTestLoop returns a loop that hosts replica 1 of a group with numVoters voters. The loop is not
 // running, so the test must execute each iteration itself.
-func drive(t testing.TB, w *fakeEnv, count int, o Options) (*Loop, *indexMachine) {
+func newTestLoop(t testing.TB, w *fakeEnv, numVoters int, o Options) (*Loop, *indexMachine) {
 	t.Helper()
 	o.Partitions = 1
 	o.Clock = func() time.Duration { return time.Duration(w.now) * time.Millisecond }
 	d := NewLoop(o)
 	m := &indexMachine{}
 	err := d.host.Add(RaftConfig{
-		Group: 1, Hard: HardState{Replica: 1, Term: 1, Commit: 1}, Conf: voters(count), Machine: m,
-		Applied: 1, AppliedTerm: 1, Campaign: count == 1,
+		Group: 1, Hard: HardState{Replica: 1, Term: 1, Commit: 1}, Conf: voters(numVoters), Machine: m,
+		Applied: 1, AppliedTerm: 1, Campaign: numVoters == 1,
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	d.attach(Environment{Log: w, Transport: w, Supervisor: w, Disk: w})
 	d.pause = w.Pause
-	w.in = &d.waiting
+	w.inbox = &d.waiting
 	return d, m
 }
 
@@ -163,7 +163,7 @@ func iterateUntilLeader(t testing.TB, w *fakeEnv, d *Loop) {
 
 func TestLoop_SkipsTicksAfterAPauseButNotAtStartup(t *testing.T) {
 	w := &fakeEnv{now: 60_000}
-	d, _ := drive(t, w, 3, Options{})
+	d, _ := newTestLoop(t, w, 3, Options{})
 	w.iterate(t, d)
 	if n := d.host.counters.WorkerSkippedTicks; n != 0 {
 		t.Errorf("%d ticks were skipped at startup, want 0", n)
@@ -177,10 +177,10 @@ func TestLoop_SkipsTicksAfterAPauseButNotAtStartup(t *testing.T) {
 
 func TestLoop_NothingIsAcknowledgedBeforeItIsDurable(t *testing.T) {
 	w := &fakeEnv{}
-	d, _ := drive(t, w, 1, Options{Policy: wal.Always})
+	d, _ := newTestLoop(t, w, 1, Options{Policy: wal.Always})
 	iterateUntilLeader(t, w, d)
 	var done waiter
-	w.in.proposals = []Proposal{{Group: 1, Entry: anEntry(), Waiter: &done}}
+	w.inbox.proposals = []Proposal{{Group: 1, Entry: anEntry(), Waiter: &done}}
 	for range 3 {
 		w.iterate(t, d)
 	}
@@ -190,13 +190,13 @@ func TestLoop_NothingIsAcknowledgedBeforeItIsDurable(t *testing.T) {
 	w.durable = w.pos
 	w.iterate(t, d)
 	if !done.done {
-		t.Errorf("the write was not acknowledged after its record became durable (error %v)", done.failed)
+		t.Errorf("the write was not acknowledged after its record became durable (error %v)", done.err)
 	}
 }
 
 func TestLoop_SendsMessagesInNodeOrder(t *testing.T) {
 	w := &fakeEnv{}
-	d, _ := drive(t, w, 5, Options{Policy: wal.Always})
+	d, _ := newTestLoop(t, w, 5, Options{Policy: wal.Always})
 	// Run long enough for the replica to start an election.
 	for range 40 {
 		w.now += 50
@@ -211,23 +211,23 @@ func TestLoop_SendsMessagesInNodeOrder(t *testing.T) {
 
 func TestLoop_WeakPolicyAcknowledgesInTheSameIteration(t *testing.T) {
 	w := &fakeEnv{}
-	d, _ := drive(t, w, 1, Options{Policy: wal.EverySec})
+	d, _ := newTestLoop(t, w, 1, Options{Policy: wal.EverySec})
 	iterateUntilLeader(t, w, d)
 	var done waiter
-	w.in.proposals = []Proposal{{Group: 1, Entry: anEntry(), Waiter: &done}}
+	w.inbox.proposals = []Proposal{{Group: 1, Entry: anEntry(), Waiter: &done}}
 	w.iterate(t, d)
 	if want := []string{"maintain", "append", "flush"}; !done.done || !slices.Equal(w.events[:3], want) {
 		t.Errorf("done = %v after events %v, want true after %v", done.done, w.events, want)
 	}
 }
 
-func TestTurn_RetriesAppendsWhileTheLogIsBusy(t *testing.T) {
+func TestLoop_RetriesAppendsWhileTheLogIsBusy(t *testing.T) {
 	w := &fakeEnv{}
-	d, m := drive(t, w, 1, Options{Policy: wal.Always})
+	d, m := newTestLoop(t, w, 1, Options{Policy: wal.Always})
 	iterateUntilLeader(t, w, d)
 	before := len(m.applied)
 	w.busy = 2
-	w.in.proposals = []Proposal{{Group: 1, Entry: anEntry()}}
+	w.inbox.proposals = []Proposal{{Group: 1, Entry: anEntry()}}
 	w.iterate(t, d)
 	if want := []string{"maintain", "flush", "pause", "flush", "pause", "append", "kick"}; !slices.Equal(w.events, want) {
 		t.Errorf("events = %v, want %v", w.events, want)
@@ -238,8 +238,8 @@ func TestTurn_RetriesAppendsWhileTheLogIsBusy(t *testing.T) {
 		t.Errorf("%d entries were applied, want 1", len(m.applied)-before)
 	}
 	w.busy = 1
-	w.paused = func() error { return wal.ErrClosed }
-	w.in.proposals = []Proposal{{Group: 1, Entry: anEntry()}}
+	w.onPause = func() error { return wal.ErrClosed }
+	w.inbox.proposals = []Proposal{{Group: 1, Entry: anEntry()}}
 	if err := d.iterate(); !errors.Is(err, wal.ErrClosed) {
 		t.Errorf("iterate() = %v when stopped during a pause, want wal.ErrClosed", err)
 	}
@@ -247,14 +247,14 @@ func TestTurn_RetriesAppendsWhileTheLogIsBusy(t *testing.T) {
 
 func TestDisk_BacklogIsAppendedInOrder(t *testing.T) {
 	w := &fakeEnv{}
-	d, m := drive(t, w, 1, Options{Policy: wal.Always})
+	d, m := newTestLoop(t, w, 1, Options{Policy: wal.Always})
 	iterateUntilLeader(t, w, d)
 	before := len(m.applied)
 	logged := len(w.appends)
 	w.noSpace = 2
 	// The second write arrives while the first is in the backlog, and must not overtake it.
 	for range 2 {
-		w.in.proposals = []Proposal{{Group: 1, Entry: anEntry()}}
+		w.inbox.proposals = []Proposal{{Group: 1, Entry: anEntry()}}
 		w.iterate(t, d)
 		if !d.HasBacklog() {
 			t.Fatal("HasBacklog() = false while the log is full, want true")
@@ -290,17 +290,17 @@ func TestDisk_BacklogIsAppendedInOrder(t *testing.T) {
 
 func TestDisk_FullDiskRejectsProposalsAndReportsItsRecovery(t *testing.T) {
 	w := &fakeEnv{}
-	d, _ := drive(t, w, 1, Options{Policy: wal.Always})
+	d, _ := newTestLoop(t, w, 1, Options{Policy: wal.Always})
 	iterateUntilLeader(t, w, d)
 	w.limited = true
 	w.free = 10
-	w.left = d.reserve
+	w.reserveLeft = d.reserve
 	w.rejectWith = wal.ErrNoSpace
 	var rejected waiter
-	w.in.proposals = []Proposal{{Group: 1, Entry: anEntry(), Waiter: &rejected}}
+	w.inbox.proposals = []Proposal{{Group: 1, Entry: anEntry(), Waiter: &rejected}}
 	w.iterate(t, d)
-	if !errors.Is(rejected.failed, wal.ErrNoSpace) {
-		t.Errorf("the proposal's error is %v, want wal.ErrNoSpace", rejected.failed)
+	if !errors.Is(rejected.err, wal.ErrNoSpace) {
+		t.Errorf("the proposal's error is %v, want wal.ErrNoSpace", rejected.err)
 	}
 	// This is more free space than before, but not enough to leave the full state.
 	w.free = d.reserve / 2
@@ -314,9 +314,9 @@ func TestDisk_FullDiskRejectsProposalsAndReportsItsRecovery(t *testing.T) {
 
 func TestDisk_StallTimeoutScalesWithRecordSize(t *testing.T) {
 	w := &fakeEnv{}
-	d, _ := drive(t, w, 1, Options{Policy: wal.Always})
+	d, _ := newTestLoop(t, w, 1, Options{Policy: wal.Always})
 	iterateUntilLeader(t, w, d)
-	w.in.proposals = []Proposal{{Group: 1, Entry: make([]byte, 16<<20)}}
+	w.inbox.proposals = []Proposal{{Group: 1, Entry: make([]byte, 16<<20)}}
 	w.iterate(t, d)
 	w.now += 2 * stallTimeoutMs // 4 MiB/s
 	w.iterate(t, d)
@@ -332,9 +332,9 @@ func TestDisk_StallTimeoutScalesWithRecordSize(t *testing.T) {
 
 func TestDisk_StallIsDetected(t *testing.T) {
 	w := &fakeEnv{}
-	d, _ := drive(t, w, 1, Options{Policy: wal.Always})
+	d, _ := newTestLoop(t, w, 1, Options{Policy: wal.Always})
 	iterateUntilLeader(t, w, d)
-	w.in.proposals = []Proposal{{Group: 1, Entry: anEntry()}}
+	w.inbox.proposals = []Proposal{{Group: 1, Entry: anEntry()}}
 	w.iterate(t, d)
 	w.now += stallTimeoutMs
 	w.iterate(t, d)
@@ -380,12 +380,12 @@ func TestDisks_RejectWritesThatCannotBeCommitted(t *testing.T) {
 
 // The loop itself must not allocate during an iteration. The host's allocations for a write are not
 // measured here.
-func TestTurn_AllocatesNothing(t *testing.T) {
+func TestLoop_IterationAllocatesNothing(t *testing.T) {
 	w := &fakeEnv{quietLog: true}
-	d, _ := drive(t, w, 3, Options{Policy: wal.Always})
+	d, _ := newTestLoop(t, w, 3, Options{Policy: wal.Always})
 	call := func() {}
 	if n := testing.AllocsPerRun(100, func() {
-		w.in.calls = append(w.in.calls, call)
+		w.inbox.calls = append(w.inbox.calls, call)
 		w.iterate(t, d)
 	}); n != 0 {
 		t.Errorf("an iteration made %v allocations, want 0", n)
@@ -408,13 +408,13 @@ func appendFrom(term, index uint64, entries ...[]byte) Frame {
 // half of it on writes, even if more arrive in a single iteration.
 func TestDisk_ReplicatedWritesUseAtMostHalfOfTheReserve(t *testing.T) {
 	w := &fakeEnv{}
-	d, _ := drive(t, w, 3, Options{Policy: wal.Always})
+	d, _ := newTestLoop(t, w, 3, Options{Policy: wal.Always})
 	w.iterate(t, d)
 	w.limited = true
-	w.left = d.reserve
+	w.reserveLeft = d.reserve
 	const size = 64 << 10
 	for i := range uint64(2 * d.reserve / size) { // all arrive in one iteration
-		w.in.frames = append(w.in.frames, appendFrom(1, 1+i, bytes.Repeat([]byte{1}, size)))
+		w.inbox.frames = append(w.inbox.frames, appendFrom(1, 1+i, bytes.Repeat([]byte{1}, size)))
 	}
 	before := len(w.appends)
 	w.iterate(t, d)
@@ -432,12 +432,12 @@ func TestDisk_ReplicatedWritesUseAtMostHalfOfTheReserve(t *testing.T) {
 // be truncated up to the index at which it matches the leader's log.
 func TestDisk_FullFollowerStillRespondsToAppends(t *testing.T) {
 	w := &fakeEnv{}
-	d, _ := drive(t, w, 3, Options{Policy: wal.Always})
+	d, _ := newTestLoop(t, w, 3, Options{Policy: wal.Always})
 	w.iterate(t, d)
 	w.limited = true
-	w.left = d.reserve / 2
+	w.reserveLeft = d.reserve / 2
 	before := len(w.appends)
-	w.in.frames = []Frame{appendFrom(2, 1, nil, anEntry())} // a new leader's empty entry, then a write
+	w.inbox.frames = []Frame{appendFrom(2, 1, nil, anEntry())} // a new leader's empty entry, then a write
 	w.iterate(t, d)
 	var types []uint8
 	for _, r := range w.appends[before:] {

@@ -62,7 +62,7 @@ func openCounter(t *testing.T, i int, fs *vfs.Mem, peers *sync.Map) *counter {
 
 // startCounters starts a group of three and waits for a leader. When the test ends, it closes
 // whichever members are in the returned slice at that time.
-func threeCounters(t *testing.T) (all []*counter, leader *counter) {
+func startCounters(t *testing.T) (all []*counter, leader *counter) {
 	peers := new(sync.Map)
 	for i := range 3 {
 		all = append(all, openCounter(t, i, vfs.NewMem(), peers))
@@ -72,19 +72,19 @@ func threeCounters(t *testing.T) (all []*counter, leader *counter) {
 			_ = c.Close()
 		}
 	})
-	return all, leaderAmong(all)
+	return all, waitForLeader(all)
 }
 
 // waitForLeader allows time for an election, and returns the member that considers itself the
 // leader.
-func leaderAmong(all []*counter) *counter {
+func waitForLeader(all []*counter) *counter {
 	time.Sleep(10 * time.Second) // synctest's fake time
 	return all[slices.IndexFunc(all, func(c *counter) bool { return c.Leader() == c.id })]
 }
 
 func TestMember_AcknowledgedWritesSurvivePowerLossOnAllNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		all, leader := threeCounters(t)
+		all, leader := startCounters(t)
 		for want := 1; want <= 5; want++ {
 			if got, err := leader.Propose([]byte("+")); got != want || err != nil {
 				t.Fatalf("Propose() number %d = %v, %v; want the same number and no error", want, got, err)
@@ -102,7 +102,7 @@ func TestMember_AcknowledgedWritesSurvivePowerLossOnAllNodes(t *testing.T) {
 			}
 			all[i] = openCounter(t, i, disks[i], peers)
 		}
-		leaderAmong(all)
+		waitForLeader(all)
 		for _, c := range all {
 			var got int
 			if err := c.Read(func() { got = c.count }); got != 5 || err != nil {
@@ -114,7 +114,7 @@ func TestMember_AcknowledgedWritesSurvivePowerLossOnAllNodes(t *testing.T) {
 
 func TestMember_WithoutAMajorityNeitherWritesNorReads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		all, old := threeCounters(t)
+		all, old := startCounters(t)
 		old.isolated.Store(true)
 		if _, err := old.Propose([]byte("+")); !errors.Is(err, ErrUnknown) {
 			t.Errorf("Propose() on the isolated leader returned %v, want ErrUnknown", err)
@@ -122,11 +122,11 @@ func TestMember_WithoutAMajorityNeitherWritesNorReads(t *testing.T) {
 		if err := old.Read(func() { t.Error("the isolated leader executed a read") }); !errors.Is(err, ErrTimeout) {
 			t.Errorf("Read() on the isolated leader returned %v, want ErrTimeout", err)
 		}
-		if got, err := leaderAmong(all).Propose([]byte("+")); got != 1 || err != nil {
+		if got, err := waitForLeader(all).Propose([]byte("+")); got != 1 || err != nil {
 			t.Errorf("Propose() on the new leader = %v, %v; want 1, nil", got, err)
 		}
 		old.isolated.Store(false)
-		leaderAmong(all)
+		waitForLeader(all)
 		var got int
 		if err := old.Read(func() { got = old.count }); got != 1 || err != nil {
 			t.Errorf("Read() on the old leader = %d, %v; want 1, nil", got, err)
@@ -142,7 +142,7 @@ func TestMember_RejectsANonMemberAndAnEmptyEntry(t *testing.T) {
 		if _, err := Open(MemberConfig{Dir: "log", FS: vfs.NewMem(), Self: nodeID(4), Members: []ring.NodeID{{1}}}); err == nil {
 			t.Error("Open() succeeded for a node that is not a member, want an error")
 		}
-		_, leader := threeCounters(t)
+		_, leader := startCounters(t)
 		if _, err := leader.Propose(nil); err == nil {
 			t.Error("Propose() succeeded for an empty entry, want an error")
 		}

@@ -24,7 +24,7 @@ type memLog struct {
 	// newestTerm is the term of the last entry, and newestFrom is the first index in that term.
 	// Raft looks up terms very frequently, mostly for recent entries, and caching them here avoids
 	// dereferencing the entry.
-	newest, newestFrom uint64
+	newestTerm, newestFrom uint64
 	// applied returns the index, term and configuration that a snapshot taken now would have.
 	applied func() (index, term uint64, conf *raftpb.ConfState)
 }
@@ -66,7 +66,7 @@ func (l *memLog) Term(index uint64) (uint64, error) {
 	case index > l.last():
 		return 0, raft.ErrUnavailable
 	case index >= l.newestFrom:
-		return l.newest, nil
+		return l.newestTerm, nil
 	}
 	return l.entries[index-l.offset-1].GetTerm(), nil
 }
@@ -86,7 +86,7 @@ func (l *memLog) Entries(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
 
 // limitSize returns the longest prefix of entries that fits in maxBytes, along with its size. The
 // first entry is always included.
-func limitSize(entries []*raftpb.Entry, maxBytes uint64) (first []*raftpb.Entry, bytes int64) {
+func limitSize(entries []*raftpb.Entry, maxBytes uint64) (prefix []*raftpb.Entry, bytes int64) {
 	for i, e := range entries {
 		if i > 0 && uint64(bytes+entryBytes(e)) > maxBytes {
 			return entries[:i:i], bytes
@@ -127,8 +127,8 @@ func (l *memLog) append(entries []*raftpb.Entry) {
 	l.entries = append(l.entries, entries...)
 	for _, e := range entries {
 		l.bytes += entryBytes(e)
-		if term := e.GetTerm(); term != l.newest {
-			l.newest = term
+		if term := e.GetTerm(); term != l.newestTerm {
+			l.newestTerm = term
 			l.newestFrom = e.GetIndex()
 		}
 	}
@@ -176,6 +176,6 @@ func (l *memLog) reset(index, term uint64) {
 	l.bytes = 0
 	l.offset = index
 	l.onDisk.reset(index, term)
-	l.newest = term
+	l.newestTerm = term
 	l.newestFrom = index
 }

@@ -13,24 +13,24 @@ import (
 // The in-memory log must stay bounded even if one follower never acknowledges anything.
 func TestMemoryLog_IsBounded(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
-	b.lead()
+	b.becomeLeader()
 	b.ack()
 	for range 200 {
 		b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", strings.Repeat("x", 1000))})
 		b.work()
 		b.ack()
-		b.beat()
+		b.ackHeartbeats()
 		b.runTicks(50)
 	}
-	if most := b.h.o.CatchUpBytes + 10_000; b.h.LogBytes() > most {
-		t.Errorf("LogBytes() = %d, want at most %d", b.h.LogBytes(), most)
+	if limit := b.h.o.CatchUpBytes + 10_000; b.h.LogBytes() > limit {
+		t.Errorf("LogBytes() = %d, want at most %d", b.h.LogBytes(), limit)
 	}
 }
 
 // A large entry must stay in memory until every active replica has acknowledged it, and no longer.
 func TestMemoryLog_LargeEntryStaysInMemoryOnlyWhileAReplicaNeedsIt(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
-	b.lead()
+	b.becomeLeader()
 	b.ackFrom(2, 3)
 	size := int(b.h.o.KeepBytes) * 4
 	last := b.propose(strings.Repeat("x", size))

@@ -94,7 +94,7 @@ var ErrMessage = errors.New("malformed frame of Raft messages")
 // messages are copied, so that a single entry cannot pin a frame that is full of other groups'
 // entries.
 func DecodeMessages(frame []byte, f func(*Message)) error {
-	whole := len(frame)
+	frameLen := len(frame)
 	for len(frame) > 0 {
 		if len(frame) < 4 {
 			return fmt.Errorf("%w: truncated length prefix", ErrMessage)
@@ -107,7 +107,7 @@ func DecodeMessages(frame []byte, f func(*Message)) error {
 		if err != nil {
 			return err
 		}
-		if int(n) < whole/2 {
+		if int(n) < frameLen/2 {
 			copyEntries(m.Raft.GetEntries())
 		}
 		f(m)
@@ -136,11 +136,11 @@ func copyEntries(entries []*raftpb.Entry) {
 // decoder decodes the fields of a message.
 type decoder struct{ varint.Reader }
 
-func decoderOf(b []byte) decoder { return decoder{varint.Reader{Unread: b}} }
+func newDecoder(b []byte) decoder { return decoder{varint.Reader{Unread: b}} }
 
 // decodedMessage bundles a Message with the storage for its pointer fields, so that decoding needs
 // only one allocation.
-type message struct {
+type decodedMessage struct {
 	m      Message
 	raft   raftpb.Message
 	kind   raftpb.MessageType
@@ -154,8 +154,8 @@ func decodeMessage(b []byte) (*Message, error) {
 		q, err := decodeRound(b)
 		return &Message{Round: q}, err
 	}
-	d := decoderOf(b)
-	v := &message{}
+	d := newDecoder(b)
+	v := &decodedMessage{}
 	v.m.Raft = &v.raft
 	v.m.Group = uint32(d.AtMost(math.MaxUint32))
 	v.kind = raftpb.MessageType(d.Byte())

@@ -18,15 +18,15 @@ import (
 // node is a simulated node in a world (see world_test.go). It drives a Host as package node does in
 // production, but with an in-memory disk and a clock that may run fast or slow.
 type node struct {
-	w       *world
-	index   int
-	life    int // incremented on every start and crash
-	rate    float64
-	host    *Host // nil while the node is down
-	fx      Effects
-	machine *machine
-	disk    disk
-	gone    uint64 // highest ID of a replica removed from this node
+	w           *world
+	index       int
+	incarnation int // incremented on every start and crash
+	clockRate   float64
+	host        *Host // nil while the node is down
+	fx          Effects
+	machine     *machine
+	disk        disk
+	gone        uint64 // highest ID of a replica removed from this node
 
 	ticks       int64
 	pausedUntil int64 // the process is frozen until this time
@@ -35,19 +35,19 @@ type node struct {
 	arrived     *image   // the most recently received snapshot
 	// rewriteProb is the probability that an iteration rewrites the hard states, as a node does
 	// before it truncates the log.
-	recording float64
-	leads     bool
-	term      uint64
+	rewriteProb float64
+	leads       bool
+	term        uint64
 }
 
 // disk is a simulated disk that holds a log and snapshots. A crash preserves the synced records and
 // a random prefix of the unsynced records.
 type disk struct {
-	records []wal.Record
-	synced  int
-	syncs   []pendingSync
-	files   []image // in ascending index order
-	floor   uint64
+	records      []wal.Record
+	synced       int
+	syncs        []pendingSync
+	snapshots    []image // in ascending index order
+	lowWatermark uint64
 	// No fsync completes before stalledUntil.
 	stalledUntil int64
 	slowMs       int // maximum extra fsync latency
@@ -69,7 +69,7 @@ type image struct {
 }
 
 // clock returns the node's local time, which runs at its own rate.
-func (n *node) clock() int64 { return int64(float64(n.w.now) * n.rate) }
+func (n *node) clock() int64 { return int64(float64(n.w.now) * n.clockRate) }
 
 func (n *node) status() (Status, bool) {
 	if n.host == nil {
@@ -90,16 +90,16 @@ func (n *node) replica() uint64 {
 func (n *node) paused() bool { return n.w.now < n.pausedUntil }
 
 // iterate simulates one iteration of the event loop.
-func (n *node) turn() {
+func (n *node) iterate() {
 	if n.host == nil || n.paused() {
 		return
 	}
 	n.host.Now(n.clock())
 	n.endSyncs()
-	n.excuseVoters()
+	n.skipStaleVoters()
 	for _, p := range n.inbox {
 		err := DecodeMessages(p.frame, func(m *Message) {
-			n.welcome(m)
+			n.maybeJoin(m)
 			n.host.Receive(nodeID(p.from), m)
 		})
 		if err != nil {
@@ -114,7 +114,7 @@ func (n *node) turn() {
 	n.ticks += due
 	calls := n.calls
 	n.calls = nil
-	if n.w.rng.Float64() < n.recording {
+	if n.w.rng.Float64() < n.rewriteProb {
 		n.append(n.host.StateRecords()...)
 	}
 	for _, f := range calls {
@@ -224,21 +224,21 @@ func (n *node) crash() {
 	n.arrived = nil
 	n.leads = false
 	n.machine.installing = false
-	n.life++
-	n.w.witness.forget(n)
+	n.incarnation++
+	n.w.witness.failPending(n)
 }
 
 // start recovers the node from its disk.
 func (n *node) start() {
 	w := n.w
 	m := n.machine
-	n.life++
+	n.incarnation++
 	m.reset()
-	base := BaseSnapshot{MustReach: n.disk.floor}
-	if last := len(n.disk.files); last > 0 {
-		img := &n.disk.files[last-1]
+	base := BaseSnapshot{MustReach: n.disk.lowWatermark}
+	if last := len(n.disk.snapshots); last > 0 {
+		img := &n.disk.snapshots[last-1]
 		m.load(img)
-		base = BaseSnapshot{Index: img.state.Index, Term: img.state.Term, Raft: true, Source: "the snapshot", MustReach: max(n.disk.floor, img.state.Index)}
+		base = BaseSnapshot{Index: img.state.Index, Term: img.state.Term, Raft: true, Source: "the snapshot", MustReach: max(n.disk.lowWatermark, img.state.Index)}
 	}
 	r := NewRecovery(testGroup, base)
 	for i := range n.disk.records {
@@ -264,8 +264,8 @@ func (n *node) start() {
 	n.ticks = n.clock() / 50
 	hard, raft := r.Raft()
 	if !raft {
-		n.disk.files = nil
-		n.disk.floor = 0
+		n.disk.snapshots = nil
+		n.disk.lowWatermark = 0
 		m.reset()
 		return
 	}
@@ -295,8 +295,8 @@ func (n *node) drop() {
 	n.arrived = nil
 	n.append(GoneRecord(testGroup, id))
 	n.sync()
-	n.disk.files = nil
-	n.disk.floor = 0
+	n.disk.snapshots = nil
+	n.disk.lowWatermark = 0
 	n.machine.reset()
 }
 
@@ -318,14 +318,14 @@ func (n *node) writeSnapshot() {
 
 // publish stores a snapshot, replacing any snapshot with the same index.
 func (d *disk) publish(img image) {
-	d.files = slices.DeleteFunc(d.files, func(f image) bool { return f.state.Index == img.state.Index })
-	d.files = append(d.files, img)
-	slices.SortFunc(d.files, func(a, b image) int { return int(a.state.Index) - int(b.state.Index) })
+	d.snapshots = slices.DeleteFunc(d.snapshots, func(f image) bool { return f.state.Index == img.state.Index })
+	d.snapshots = append(d.snapshots, img)
+	slices.SortFunc(d.snapshots, func(a, b image) int { return int(a.state.Index) - int(b.state.Index) })
 }
 
-const keepFiles = 2
+const keepSnapshots = 2
 
-func (d *disk) prune() { d.files = d.files[max(0, len(d.files)-keepFiles):] }
+func (d *disk) prune() { d.snapshots = d.snapshots[max(0, len(d.snapshots)-keepSnapshots):] }
 
 // truncateLog truncates the log as package node does, but to a random point within the allowed
 // range.
@@ -341,20 +341,20 @@ func (n *node) truncateLog() {
 			n.append(GoneRecord(testGroup, n.gone))
 		}
 		n.sync()
-		if len(d.files) == keepFiles {
-			d.floor = max(d.floor, d.files[0].state.Index)
+		if len(d.snapshots) == keepSnapshots {
+			d.lowWatermark = max(d.lowWatermark, d.snapshots[0].state.Index)
 		}
-		give := 0
+		discard := 0
 		for i, rec := range d.records[:before] {
 			if rec.Type == RecordGone {
-				give = i + 1 // no earlier record is needed
+				discard = i + 1 // no earlier record is needed
 			}
 		}
-		for give < before && (!IsEntry(d.records[give].Type) || d.records[give].Index <= d.floor) {
-			give++
+		for discard < before && (!IsEntry(d.records[discard].Type) || d.records[discard].Index <= d.lowWatermark) {
+			discard++
 		}
-		give = n.w.rng.IntN(give + 1)
-		d.records = slices.Clone(d.records[give:])
+		discard = n.w.rng.IntN(discard + 1)
+		d.records = slices.Clone(d.records[discard:])
 		d.synced = len(d.records)
 	})
 }
@@ -364,31 +364,31 @@ func (n *node) truncateLog() {
 func (n *node) sendSnapshot(s SendSnapshot) {
 	w := n.w
 	to := n.w.at(nodeIndex(s.Node))
-	life := n.life
-	told := false
-	sent := func(ok bool) {
-		if n.life == life && !told {
-			told = true
+	life := n.incarnation
+	reported := false
+	report := func(ok bool) {
+		if n.incarnation == life && !reported {
+			reported = true
 			n.calls = append(n.calls, func() { n.host.SnapshotSent(testGroup, s.To, ok) })
 		}
 	}
-	w.later(n, 2000, func() { sent(false) }) // time out if the receiver has crashed
+	w.later(n, 2000, func() { report(false) }) // time out if the receiver has crashed
 	w.later(n, int64(20+w.rng.IntN(300)), func() {
-		if len(n.disk.files) == 0 || n.disk.files[len(n.disk.files)-1].state.Index < s.First {
+		if len(n.disk.snapshots) == 0 || n.disk.snapshots[len(n.disk.snapshots)-1].state.Index < s.First {
 			if n.machine.installing || n.replica() != s.From || n.w.now < n.disk.stalledUntil {
-				sent(false)
+				report(false)
 				return
 			}
 			n.sync()
 			n.disk.publish(n.machine.image())
 		}
-		img := n.disk.files[len(n.disk.files)-1]
+		img := n.disk.snapshots[len(n.disk.snapshots)-1]
 		if w.cut[[2]int{n.index, to.index}] || w.rng.Float64() < w.loss || img.state.Index < s.First || to.host == nil || to.paused() {
-			sent(false)
+			report(false)
 			return
 		}
 		if st, ok := to.status(); !ok || st.Replica != s.To || st.Installing {
-			sent(false)
+			report(false)
 			return
 		}
 		to.disk.publish(img)
@@ -398,7 +398,7 @@ func (n *node) sendSnapshot(s SendSnapshot) {
 				if ok {
 					to.arrived = &img
 				}
-				sent(ok)
+				report(ok)
 			})
 		})
 	})
@@ -424,9 +424,9 @@ func (n *node) install(in Install) {
 
 // maybeJoin creates an empty replica when the node first receives a message from a group that it
 // should join.
-func (n *node) welcome(m *Message) {
+func (n *node) maybeJoin(m *Message) {
 	to := m.Raft.GetTo()
-	if n.replica() != 0 || to <= n.gone || !n.w.admin.wants(to, n.index) || asksForVote(m) {
+	if n.replica() != 0 || to <= n.gone || !n.w.admin.shouldHost(to, n.index) || isVoteRequest(m) {
 		return
 	}
 	n.add(RaftConfig{Hard: HardState{Replica: to}})
@@ -476,7 +476,7 @@ func (m *machine) load(img *image) {
 			m.n.w.t.Fatal(err)
 		}
 	}
-	m.n.w.witness.reached(m)
+	m.n.w.witness.checkState(m)
 }
 
 // digest returns a hash of all replicated state.
@@ -516,7 +516,7 @@ func (m *machine) Apply(index, term uint64, e []byte, w Waiter) error {
 		return err
 	}
 	m.n.w.witness.applied(m.n, index, term, e)
-	m.n.w.witness.reached(m)
+	m.n.w.witness.checkState(m)
 	return nil
 }
 
@@ -526,7 +526,7 @@ func (m *machine) Advance(index, term uint64, conf *Configuration) {
 	}
 	m.group.Advance(index, term, conf)
 	m.n.w.witness.applied(m.n, index, term, nil)
-	m.n.w.witness.reached(m)
+	m.n.w.witness.checkState(m)
 }
 
 func (m *machine) ClientError(err error) error { return err }

@@ -19,7 +19,7 @@ type OrderedWaiter interface {
 }
 
 // requiredTerm returns the term in which w's entry must be appended, or 0 if any term is allowed.
-func onlyTerm(w Waiter) uint64 {
+func requiredTerm(w Waiter) uint64 {
 	if ordered, ok := w.(OrderedWaiter); ok {
 		return ordered.OnlyInTerm()
 	}

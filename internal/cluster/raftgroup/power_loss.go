@@ -43,7 +43,7 @@ type lossRecovery struct {
 	lostTerm  uint64            // 0 if there was no power failure
 	crashTerm uint64            // see Host.AfterCrash; 0 if there was no crash
 	logEnds   map[uint64]logEnd // by replica ID
-	excused   []uint64          // voters that need not respond; see Host.StopWaiting
+	skipped   []uint64          // voters that need not respond; see Host.StopWaiting
 	queryAt   int64             // when to send the next query
 }
 
@@ -101,7 +101,7 @@ func (r *replica) explainLoss(term uint64) bool {
 // only on that voter may be lost as a result.
 func (h *Host) StopWaiting(group uint32, voter uint64) {
 	if r := h.replicas[group]; r != nil {
-		r.loss.excused = append(r.loss.excused, voter)
+		r.loss.skipped = append(r.loss.skipped, voter)
 	}
 }
 
@@ -118,7 +118,7 @@ func (r *replica) votersToCompare() []Replica {
 		return nil
 	}
 	return slices.DeleteFunc(r.conf.Replicas(), func(v Replica) bool {
-		return v.ID == r.id || v.Role != Voter || slices.Contains(r.loss.excused, v.ID)
+		return v.ID == r.id || v.Role != Voter || slices.Contains(r.loss.skipped, v.ID)
 	})
 }
 

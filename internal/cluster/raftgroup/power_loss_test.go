@@ -10,7 +10,7 @@ import (
 
 // skipStaleVoters makes a recovering replica stop waiting for its voters if it has missed a
 // membership change, as package replicas does.
-func (n *node) excuseVoters() {
+func (n *node) skipStaleVoters() {
 	s, _ := n.status()
 	for _, voter := range s.Awaited {
 		if reported := n.w.admin.reported; reported != nil && reported.Index > s.Conf.Index {
@@ -19,7 +19,7 @@ func (n *node) excuseVoters() {
 	}
 }
 
-func TestPowerCut_OnOneNodeLosesNoWritesInRandomHistories(t *testing.T) {
+func TestPowerLoss_OnOneNodeLosesNoWritesInRandomHistories(t *testing.T) {
 	for i := range uint64(*seeds) {
 		h := newHistory(t, *firstSeed+i)
 		h.w.weakFsync = true
@@ -49,17 +49,17 @@ func (n *node) losePower() {
 // mustPut performs two writes, so that the logs also record the commit of the first.
 func (w *world) mustPut() {
 	for range 2 {
-		o := w.witness.put(w.mustLead(), "k", 10)
-		w.until("a write is acknowledged", func() bool { return o.over && o.err == nil })
+		o := w.witness.put(w.waitForLeader(), "k", 10)
+		w.until("a write is acknowledged", func() bool { return o.done && o.err == nil })
 	}
 }
 
 // Two replicas commit a write, and one of them loses it in a power failure. While the replica with
 // the only remaining copy is isolated, the other two must not elect a leader.
-func TestPowerCut_ReplicaElectsNobodyWithoutTheOnlyCopyOfAWrite(t *testing.T) {
+func TestPowerLoss_ReplicaElectsNobodyWithoutTheOnlyCopyOfAWrite(t *testing.T) {
 	for _, role := range []string{"leader", "follower"} {
 		w := weakWorld(t)
-		victim := w.mustLead()
+		victim := w.waitForLeader()
 		keeper := w.follower()
 		if role == "follower" {
 			victim, keeper = keeper, victim
@@ -82,7 +82,7 @@ func TestPowerCut_ReplicaElectsNobodyWithoutTheOnlyCopyOfAWrite(t *testing.T) {
 	}
 }
 
-func TestPowerCut_FollowerRejoinsWithoutAnElectionTimeout(t *testing.T) {
+func TestPowerLoss_FollowerRejoinsWithoutAnElectionTimeout(t *testing.T) {
 	w := weakWorld(t)
 	w.mustPut()
 	w.run(1000)
@@ -98,7 +98,7 @@ func TestPowerCut_FollowerRejoinsWithoutAnElectionTimeout(t *testing.T) {
 
 // All nodes lose power when only one of them has synced a write, and that node is then isolated for
 // a while. The write must survive. Node 4 covers the case in which that replica is a learner.
-func TestPowerCut_OnAllNodesKeepsAWriteSyncedByOneReplica(t *testing.T) {
+func TestPowerLoss_OnAllNodesKeepsAWriteSyncedByOneReplica(t *testing.T) {
 	for index := 1; index <= 4; index++ {
 		w := weakWorld(t)
 		keeper := w.at(index)
@@ -123,7 +123,7 @@ func TestPowerCut_OnAllNodesKeepsAWriteSyncedByOneReplica(t *testing.T) {
 
 // A follower loses power but restarts as if only its process had crashed. It must detect the
 // missing entries from the leader's messages, and report the loss once.
-func TestPowerCut_MistakenForACrashIsDetected(t *testing.T) {
+func TestPowerLoss_MistakenForACrashIsDetected(t *testing.T) {
 	w := weakWorld(t)
 	w.mustPut()
 	w.quiesce()

@@ -18,7 +18,7 @@ import (
 
 // mustRecover runs recovery on recs, as at startup, and returns the payloads of the committed
 // entries.
-func restored(t *testing.T, base BaseSnapshot, recs []wal.Record) (committed []string, r *Recovery) {
+func mustRecover(t *testing.T, base BaseSnapshot, recs []wal.Record) (committed []string, r *Recovery) {
 	t.Helper()
 	r = NewRecovery(testGroup, base)
 	for i := range recs {
@@ -40,13 +40,13 @@ func restored(t *testing.T, base BaseSnapshot, recs []wal.Record) (committed []s
 // entries.
 func TestRaft_RewrittenHardStateCommitsNoOverwrittenEntry(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
-	b.appends(2, 2, 1, 1, 1, 2, 2)
+	b.receiveAppend(2, 2, 1, 1, 1, 2, 2)
 	b.work()
-	b.appends(3, 3, 1, 1, 3, 3, 3) // overwrites and commits indexes 2 and 3
+	b.receiveAppend(3, 3, 1, 1, 3, 3, 3) // overwrites and commits indexes 2 and 3
 	b.records = append(b.records, b.h.StateRecords()...)
 	b.work()
-	handed, r := restored(t, BaseSnapshot{Index: 1, Term: 1, Raft: true}, b.records)
-	for _, payload := range handed {
+	committed, r := mustRecover(t, BaseSnapshot{Index: 1, Term: 1, Raft: true}, b.records)
+	for _, payload := range committed {
 		if !strings.Contains(payload, "@3") {
 			t.Errorf("recovery treated %q as committed, want only entries from term 3", payload)
 		}
@@ -69,7 +69,7 @@ func TestRaft_OverwrittenProposalIsUnknownUntilAnotherIsCommittedInItsPlace(t *t
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newHarness(t, voters(3), nil)
-			term := b.lead()
+			term := b.becomeLeader()
 			b.ack()
 			first := b.status().Last + 1
 			var w fakeWaiter
@@ -77,16 +77,16 @@ func TestRaft_OverwrittenProposalIsUnknownUntilAnotherIsCommittedInItsPlace(t *t
 			b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "another")})
 			b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "mine"), Waiter: &w})
 			b.work()
-			b.appends(3, term+1, first-1, term, 0, term+1) // replica 3 is the new leader
+			b.receiveAppend(3, term+1, first-1, term, 0, term+1) // replica 3 is the new leader
 			b.work()
 			if w.done || w.err != nil {
 				t.Fatalf("the proposal completed too early: %+v", w)
 			}
 			if c.commits {
-				b.appends(3, term+1, first, term+1, first+2, term+1, term+1)
+				b.receiveAppend(3, term+1, first, term+1, first+2, term+1, term+1)
 				b.work()
 			} else {
-				b.lead() // appends an empty entry
+				b.becomeLeader() // appends an empty entry
 				b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "in its place")})
 				b.work()
 			}
@@ -100,7 +100,7 @@ func TestRaft_OverwrittenProposalIsUnknownUntilAnotherIsCommittedInItsPlace(t *t
 // A new leader's first entry is empty. Committing it must still reject a proposal that it replaced.
 func TestRaft_ProposalReplacedByAnEmptyEntryIsRejected(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
-	term := b.lead()
+	term := b.becomeLeader()
 	b.ack()
 	var w fakeWaiter
 	b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "mine"), Waiter: &w})
@@ -123,19 +123,19 @@ func TestRaft_ProposalReplacedByAnEmptyEntryIsRejected(t *testing.T) {
 // and may never append anything at their indexes. Their proposals must fail anyway.
 func TestRaft_OverwrittenProposalsFailAfterReelection(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
-	term := b.lead()
+	term := b.becomeLeader()
 	b.ack()
 	ws := make([]fakeWaiter, 3)
 	for i := range ws {
 		b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "mine"), Waiter: &ws[i]})
 	}
 	b.work()
-	b.appends(3, term+1, b.status().Last-3, term, 0, term+1)
+	b.receiveAppend(3, term+1, b.status().Last-3, term, 0, term+1)
 	b.work()
-	b.lead()
+	b.becomeLeader()
 	for range 60 {
 		b.ack()
-		b.beat()
+		b.ackHeartbeats()
 		b.runTicks(50)
 	}
 	for i := range ws {
@@ -149,7 +149,7 @@ func TestRaft_OverwrittenProposalsFailAfterReelection(t *testing.T) {
 // applies it.
 func TestRaft_InvalidConfigurationChangeIsRejected(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
-	b.lead()
+	b.becomeLeader()
 	b.ack()
 	last := b.status().Last
 	if err := b.h.Reconfigure(testGroup, Change{Remove: []uint64{1, 2, 3}}); err == nil {
@@ -165,7 +165,7 @@ func TestRaft_InvalidConfigurationChangeIsRejected(t *testing.T) {
 // would otherwise forward to the new leader.
 func TestRaft_DeposedLeaderDoesNotForwardRequests(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
-	term := b.lead()
+	term := b.becomeLeader()
 	b.ack()
 	b.work()
 	b.receive(newMessage(raftpb.MsgHeartbeat, 3, term+1))
@@ -198,16 +198,16 @@ func TestRaft_ReplicaStopsIfItLostAcknowledgedEntries(t *testing.T) {
 func TestRaft_TermsVotesAndResetsRequireFsync(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
 	b.runTicks(700)
-	ask := newMessage(raftpb.MsgVote, 3, 3)
-	ask.Index = proto.Uint64(9)
-	ask.LogTerm = proto.Uint64(9)
+	voteRequest := newMessage(raftpb.MsgVote, 3, 3)
+	voteRequest.Index = proto.Uint64(9)
+	voteRequest.LogTerm = proto.Uint64(9)
 	for _, event := range []struct {
 		name string
 		do   func()
 		sync bool
 	}{
-		{"a vote", func() { b.receive(ask) }, true},
-		{"entries", func() { b.appends(3, 3, 1, 1, 1, 3) }, false},
+		{"a vote", func() { b.receive(voteRequest) }, true},
+		{"entries", func() { b.receiveAppend(3, 3, 1, 1, 1, 3) }, false},
 		{"a configuration", func() {
 			m := newMessage(raftpb.MsgApp, 3, 3)
 			m.Index = proto.Uint64(2)
@@ -236,10 +236,10 @@ func TestRaft_TermsVotesAndResetsRequireFsync(t *testing.T) {
 // follower must not appear inactive as a result.
 func TestRaft_FollowersStayActiveWhileTheLeaderChecksItsMajority(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
-	b.lead()
+	b.becomeLeader()
 	b.ack()
 	for range 40 {
-		b.beat()
+		b.ackHeartbeats()
 		b.runTicks(50)
 		active := false
 		b.h.Progress(testGroup, func(p Progress) { active = active || (p.ID == 2 && p.Active && p.CaughtUp) })
@@ -275,9 +275,9 @@ func TestRaft_CanceledProposalIsNotForwardedToALaterLeader(t *testing.T) {
 	b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "wanted"), Waiter: cancelable{t.Context()}})
 	b.work()
 	cancel()
-	b.appends(2, 2, 1, 1, 1, 2)
+	b.receiveAppend(2, 2, 1, 1, 1, 2)
 	b.work()
-	if sent := b.sent(raftpb.MsgProp); len(sent) != 1 || len(sent[0].GetEntries()) != 1 {
+	if sent := b.takeSent(raftpb.MsgProp); len(sent) != 1 || len(sent[0].GetEntries()) != 1 {
 		t.Errorf("the replica forwarded %v, want only the entry that was not canceled", sent)
 	}
 }
@@ -286,24 +286,24 @@ func TestRaft_CanceledProposalIsNotForwardedToALaterLeader(t *testing.T) {
 // nodes, which requires a later entry to be committed.
 func TestRaft_ConfigurationIsSealedByALaterEntry(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
-	b.lead()
+	b.becomeLeader()
 	b.ack()
 	if err := b.h.Reconfigure(testGroup, Change{Remove: []uint64{3}}); err != nil {
 		t.Fatal(err)
 	}
 	b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "appended before the change is applied")})
 	b.work()
-	b.sent(raftpb.MsgApp)
+	b.takeSent(raftpb.MsgApp)
 	b.ack()
 	s := b.status()
 	if len(s.Conf.Voters) != 2 || s.Sealed {
 		t.Fatalf("configuration = %+v, Sealed = %v; want two voters and false", s.Conf, s.Sealed)
 	}
-	told := false
-	for _, m := range b.sent(raftpb.MsgApp) {
-		told = told || (m.GetTo() == 2 && len(m.GetEntries()) > 0 && m.GetCommit() >= s.Conf.Index)
+	notified := false
+	for _, m := range b.takeSent(raftpb.MsgApp) {
+		notified = notified || (m.GetTo() == 2 && len(m.GetEntries()) > 0 && m.GetCommit() >= s.Conf.Index)
 	}
-	if !told {
+	if !notified {
 		t.Error("no later append told replica 2 that the change is committed")
 	}
 	if b.ack(); !b.status().Sealed {
@@ -314,17 +314,17 @@ func TestRaft_ConfigurationIsSealedByALaterEntry(t *testing.T) {
 func TestRaft_VoteIsDurableBeforeItIsSent(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
 	b.runTicks(700)
-	ask := newMessage(raftpb.MsgVote, 3, 3)
-	b.receive(ask) // rejected, because the candidate's log is behind
+	voteRequest := newMessage(raftpb.MsgVote, 3, 3)
+	b.receive(voteRequest) // rejected, because the candidate's log is behind
 	b.work()
-	b.sent(raftpb.MsgVoteResp)
-	b.slow = true
-	ask = newMessage(raftpb.MsgVote, 2, 3)
-	ask.Index = proto.Uint64(9)
-	ask.LogTerm = proto.Uint64(2)
-	b.receive(ask)
+	b.takeSent(raftpb.MsgVoteResp)
+	b.slowDisk = true
+	voteRequest = newMessage(raftpb.MsgVote, 2, 3)
+	voteRequest.Index = proto.Uint64(9)
+	voteRequest.LogTerm = proto.Uint64(2)
+	b.receive(voteRequest)
 	b.work()
-	if len(b.sent(raftpb.MsgVoteResp)) > 0 {
+	if len(b.takeSent(raftpb.MsgVoteResp)) > 0 {
 		t.Error("the vote was sent before it was durable")
 	}
 	h, err := decodeHardState(&b.records[len(b.records)-1])
@@ -333,7 +333,7 @@ func TestRaft_VoteIsDurableBeforeItIsSent(t *testing.T) {
 	}
 	b.h.Persisted(b.h.batch)
 	b.work()
-	if len(b.sent(raftpb.MsgVoteResp)) != 1 {
+	if len(b.takeSent(raftpb.MsgVoteResp)) != 1 {
 		t.Error("the vote was not sent after it became durable")
 	}
 }
@@ -346,7 +346,7 @@ func TestRaft_WhileVotersAreReplacedAnEntryNeedsBothMajorities(t *testing.T) {
 	conf.Learners = conf.Voters[3:]
 	conf.Voters = conf.Voters[:3:3]
 	b := newHarness(t, conf, nil)
-	b.lead()
+	b.becomeLeader()
 	b.ack()
 	if err := b.h.Reconfigure(testGroup, Change{Promote: []uint64{4}, Remove: []uint64{3}}); err != nil {
 		t.Fatal(err)
@@ -367,31 +367,31 @@ func TestRaft_WhileVotersAreReplacedAnEntryNeedsBothMajorities(t *testing.T) {
 }
 
 // fakeOrderedWaiter is an OrderedWaiter that records its entry's position and its error.
-type ordered struct {
-	only, index, term uint64
-	err               error
+type fakeOrderedWaiter struct {
+	requiredTerm, index, term uint64
+	err                       error
 }
 
-func (o *ordered) Done()                       {}
-func (o *ordered) Failed(err error)            { o.err = err }
-func (o *ordered) Appended(index, term uint64) { o.index, o.term = index, term }
-func (o *ordered) OnlyInTerm() uint64          { return o.only }
+func (o *fakeOrderedWaiter) Done()                       {}
+func (o *fakeOrderedWaiter) Failed(err error)            { o.err = err }
+func (o *fakeOrderedWaiter) Appended(index, term uint64) { o.index, o.term = index, term }
+func (o *fakeOrderedWaiter) OnlyInTerm() uint64          { return o.requiredTerm }
 
 func TestPropose_EntryThatFollowsAnotherIsAppendedOnlyInItsTerm(t *testing.T) {
-	b := leading(t)
-	first := &ordered{}
+	b := newSyncedLeader(t)
+	first := &fakeOrderedWaiter{}
 	b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "1"), Waiter: first})
 	b.work()
 	if st := b.status(); first.index != st.Last || first.term != st.Term {
 		t.Fatalf("Appended reported index %d in term %d, want index %d in term %d",
 			first.index, first.term, st.Last, st.Term)
 	}
-	if b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "2"), Waiter: &ordered{only: first.term + 1}}) {
+	if b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "2"), Waiter: &fakeOrderedWaiter{requiredTerm: first.term + 1}}) {
 		t.Error("Propose() = true for an entry that requires another term, want false")
 	}
 
 	b.h.Transfer(testGroup, 2) // keeps the next proposal in the queue
-	queued := &ordered{only: first.term}
+	queued := &fakeOrderedWaiter{requiredTerm: first.term}
 	if !b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "3"), Waiter: queued}) {
 		t.Fatal("Propose() = false for an entry that requires the current term, want true")
 	}

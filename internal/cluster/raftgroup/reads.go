@@ -31,13 +31,13 @@ type readQueue struct {
 	next       uint64      // counter for Raft round contexts
 	waiting    []waitingRead
 
-	inNextRound bool      // whether the group has joined the next host round
-	hostRounds  []inRound // host rounds in progress, oldest first
+	inNextRound bool        // whether the group has joined the next host round
+	hostRounds  []hostRound // host rounds in progress, oldest first
 	acks        []roundAck
 	spare       []Waiter // empty slice for reuse
 
 	// followerReads holds the reads that are waiting for the leader's response, oldest first.
-	following []followerRead
+	followerReads []followerRead
 }
 
 // raftRound is one of Raft's own ReadIndex rounds, together with the reads that are waiting for it.
@@ -179,23 +179,23 @@ func (q *readQueue) applied(index uint64) {
 // unconfirmed for a tick, the group also joins a new round, in case messages were lost.
 func (r *replica) expireReads() {
 	q := &r.reads
-	old := r.host.now - r.host.electionMs()
+	cutoff := r.host.now - r.host.electionMs()
 	reason := ErrNotLeader
 	if r.lead == 0 {
 		reason = ErrTimeout
 	}
-	if len(q.unassigned) > 0 && q.since < old {
+	if len(q.unassigned) > 0 && q.since < cutoff {
 		q.fail(reason, q.unassigned...)
 		q.unassigned = nil
 	}
-	if len(q.following) > 0 && q.following[0].since < old {
+	if len(q.followerReads) > 0 && q.followerReads[0].since < cutoff {
 		q.failFollowing()
 	}
-	for len(q.hostRounds) > 0 && q.hostRounds[0].since < old {
+	for len(q.hostRounds) > 0 && q.hostRounds[0].since < cutoff {
 		q.fail(reason, q.hostRounds[0].readers...)
 		q.hostRounds = slices.Delete(q.hostRounds, 0, 1)
 	}
-	for len(q.rounds) > 0 && q.rounds[0].began.Monotonic < old {
+	for len(q.rounds) > 0 && q.rounds[0].began.Monotonic < cutoff {
 		q.fail(reason, q.rounds[0].readers...)
 		q.rounds = q.rounds[1:]
 	}

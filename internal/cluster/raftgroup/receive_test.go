@@ -15,25 +15,25 @@ import (
 
 // faultyPeer generates random messages such as a buggy peer, or a peer that has lost its state,
 // might send. It favors values at or just beyond the boundaries of the receiver's state.
-type stranger struct{ *rand.Rand }
+type faultyPeer struct{ *rand.Rand }
 
-func (s stranger) pick(of ...uint64) uint64 { return of[s.IntN(len(of))] }
+func (s faultyPeer) pick(of ...uint64) uint64 { return of[s.IntN(len(of))] }
 
-func (s stranger) message(b *harness) *raftpb.Message {
+func (s faultyPeer) message(b *harness) *raftpb.Message {
 	st := b.status()
 	kinds := []raftpb.MessageType{
 		raftpb.MsgProp, raftpb.MsgApp, raftpb.MsgAppResp, raftpb.MsgVote, raftpb.MsgVoteResp, raftpb.MsgHeartbeat, raftpb.MsgHeartbeatResp,
 		raftpb.MsgTimeoutNow, raftpb.MsgReadIndex, raftpb.MsgReadIndexResp, raftpb.MsgPreVote, raftpb.MsgPreVoteResp,
 	}
 	kind := kinds[s.IntN(len(kinds))]
-	number := func() uint64 { // returns an index near a boundary
+	randomIndex := func() uint64 { // returns an index near a boundary
 		return s.pick(0, 1, st.Applied, st.Commit, st.Last, st.Last-1, uint64(s.IntN(int(st.Last)+2)), st.Last+1, st.Last+5, math.MaxUint64)
 	}
 	term := s.pick(0, st.Term, st.Term, st.Term, st.Term, st.Term+1, st.Term-1, math.MaxUint64)
 	m := &raftpb.Message{
 		Type: &kind, To: proto.Uint64(1), From: proto.Uint64(s.pick(0, 1, 2, 2, 3, 3, 4, raft.LocalAppendThread, raft.LocalApplyThread)), Term: &term,
-		LogTerm: proto.Uint64(s.pick(0, 1, st.Term, st.Term-1, math.MaxUint64)), Index: proto.Uint64(number()), Commit: proto.Uint64(number()),
-		RejectHint: proto.Uint64(number()), Reject: proto.Bool(s.IntN(3) == 0),
+		LogTerm: proto.Uint64(s.pick(0, 1, st.Term, st.Term-1, math.MaxUint64)), Index: proto.Uint64(randomIndex()), Commit: proto.Uint64(randomIndex()),
+		RejectHint: proto.Uint64(randomIndex()), Reject: proto.Bool(s.IntN(3) == 0),
 	}
 	switch kind {
 	case raftpb.MsgHeartbeat, raftpb.MsgHeartbeatResp:
@@ -62,11 +62,11 @@ func (s stranger) message(b *harness) *raftpb.Message {
 func TestReceive_NoMessageCausesAPanic(t *testing.T) {
 	seed := suite.Seed(t)
 	for round := range 3000 {
-		s := stranger{rand.New(rand.NewPCG(seed, uint64(round)))}
+		s := faultyPeer{rand.New(rand.NewPCG(seed, uint64(round)))}
 		b := newHarness(t, voters(3), func(c *RaftConfig) { c.Forward, c.MinEntryBytes = s.IntN(2) == 0, 16 })
 		switch s.IntN(3) {
 		case 0:
-			b.lead()
+			b.becomeLeader()
 			b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "v")})
 			b.work()
 			if s.IntN(2) == 0 {
@@ -101,7 +101,7 @@ func TestReceive_NoMessageCausesAPanic(t *testing.T) {
 // credit the follower with entries that the follower does not have.
 func TestReceive_LeaderMissingCommittedEntriesStops(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
-	b.lead()
+	b.becomeLeader()
 	last := b.status().Last
 	b.h.Receive(nodeID(2), &Message{Group: testGroup, Raft: &raftpb.Message{
 		Type: raftpb.MsgAppResp.Enum(), To: proto.Uint64(1), From: proto.Uint64(2), Term: proto.Uint64(b.status().Term), Index: proto.Uint64(last + 10),
@@ -115,7 +115,7 @@ func TestReceive_LeaderMissingCommittedEntriesStops(t *testing.T) {
 // restart. It must be dropped, because Raft would look up a read that does not exist.
 func TestReceive_UnrequestedConfirmationsAreDropped(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
-	b.lead()
+	b.becomeLeader()
 	b.ack()
 	// confirm delivers heartbeat responses from both followers. The context is a little-endian
 	// counter, which is 1 for the leader's first read.
@@ -128,15 +128,15 @@ func TestReceive_UnrequestedConfirmationsAreDropped(t *testing.T) {
 		b.work()
 	}
 	confirm(9, 0, 0, 0, 0, 0, 0, 0)
-	ask := &raftpb.Message{Type: raftpb.MsgReadIndex.Enum(), From: proto.Uint64(2)}
-	ask.Entries = []*raftpb.Entry{{Data: []byte("12345678")}}
-	b.receive(ask)
+	request := &raftpb.Message{Type: raftpb.MsgReadIndex.Enum(), From: proto.Uint64(2)}
+	request.Entries = []*raftpb.Entry{{Data: []byte("12345678")}}
+	b.receive(request)
 	b.work()
 	confirm(2, 0, 0, 0, 0, 0, 0, 0)
-	if len(b.sent(raftpb.MsgReadIndexResp)) > 0 {
+	if len(b.takeSent(raftpb.MsgReadIndexResp)) > 0 {
 		t.Error("a response with an unrequested context confirmed the read")
 	}
-	if confirm(1, 0, 0, 0, 0, 0, 0, 0); len(b.sent(raftpb.MsgReadIndexResp)) == 0 {
+	if confirm(1, 0, 0, 0, 0, 0, 0, 0); len(b.takeSent(raftpb.MsgReadIndexResp)) == 0 {
 		t.Error("a response with the requested context did not confirm the read")
 	}
 }
@@ -154,8 +154,8 @@ func TestReceive_RaftPanicStopsTheHost(t *testing.T) {
 // A snapshot must be rejected if its configuration, term or sender is invalid. The case with an
 // empty name changes nothing, and must be accepted.
 func TestReceive_InvalidSnapshotIsRejected(t *testing.T) {
-	good := func(b *harness) (from, term uint64, conf *Configuration) { return 2, b.status().Term + 1, voters(3) }
-	for what, bad := range map[string]func(from, term *uint64, conf *Configuration){
+	validArgs := func(b *harness) (from, term uint64, conf *Configuration) { return 2, b.status().Term + 1, voters(3) }
+	for name, corrupt := range map[string]func(from, term *uint64, conf *Configuration){
 		"":               func(_, _ *uint64, _ *Configuration) {},
 		"no voters":      func(_, _ *uint64, c *Configuration) { c.Voters, c.Learners = nil, []uint64{1, 2, 3} },
 		"two roles":      func(_, _ *uint64, c *Configuration) { c.Learners = []uint64{2} },
@@ -165,12 +165,12 @@ func TestReceive_InvalidSnapshotIsRejected(t *testing.T) {
 		"term 0":         func(_, term *uint64, _ *Configuration) { *term = 0 },
 	} {
 		b := newHarness(t, voters(3), nil)
-		from, term, conf := good(b)
-		bad(&from, &term, conf)
-		taken := b.h.SnapshotArrived(nodeID(2), testGroup, 1, from, term, 50, 1, conf)
+		from, term, conf := validArgs(b)
+		corrupt(&from, &term, conf)
+		accepted := b.h.SnapshotArrived(nodeID(2), testGroup, 1, from, term, 50, 1, conf)
 		b.work()
-		if taken != (what == "") || (b.install != nil) != taken {
-			t.Errorf("%q: SnapshotArrived() = %v with install %v, want %v", what, taken, b.install, what == "")
+		if accepted != (name == "") || (b.install != nil) != accepted {
+			t.Errorf("%q: SnapshotArrived() = %v with install %v, want %v", name, accepted, b.install, name == "")
 		}
 	}
 }

@@ -36,15 +36,15 @@ func (h *Host) Reconfigure(group uint32, c Change) error {
 			cc.Changes = append(cc.Changes, &raftpb.ConfChangeSingle{Type: t.Enum(), NodeId: &id})
 		}
 	}
-	var places []replicaNode
+	var added []replicaNode
 	for _, a := range c.Add {
 		add(raftpb.ConfChangeAddLearnerNode, a.ID)
-		places = append(places, replicaNode{a.ID, a.Node})
+		added = append(added, replicaNode{a.ID, a.Node})
 	}
 	add(raftpb.ConfChangeAddNode, c.Promote...)
 	add(raftpb.ConfChangeAddLearnerNode, c.Demote...)
 	add(raftpb.ConfChangeRemoveNode, c.Remove...)
-	cc.Context = changeContext(c.Revision, places)
+	cc.Context = changeContext(c.Revision, added)
 	// Validate the change before proposing it, because an invalid change would stop every replica
 	// that applies it.
 	b, err := proto.Marshal(cc)
@@ -88,7 +88,7 @@ func (r *replica) applyConfiguration(e *raftpb.Entry, fx *Effects) error {
 	var next *Configuration
 	err := proto.Unmarshal(e.Data, &cc)
 	if err == nil {
-		next, err = r.conf.changed(e.GetIndex(), r.applyConfChange(&cc), cc.GetContext())
+		next, err = r.conf.afterChange(e.GetIndex(), r.applyConfChange(&cc), cc.GetContext())
 	}
 	if err != nil {
 		return fmt.Errorf("group %d, index %d: cannot decode configuration change: %w",
@@ -96,9 +96,9 @@ func (r *replica) applyConfiguration(e *raftpb.Entry, fx *Effects) error {
 	}
 	r.conf = next
 	r.sealAt = r.log.last()
-	r.seal = true
+	r.needsSeal = true
 	r.c.Machine.Advance(e.GetIndex(), e.GetTerm(), next)
-	fx.changed(r.group)
+	fx.markChanged(r.group)
 	return r.recordApplied(r.unapplied.remaining()[:1])
 }
 
@@ -106,8 +106,8 @@ func (r *replica) applyConfiguration(e *raftpb.Entry, fx *Effects) error {
 func (r *replica) applyConfChange(cc *raftpb.ConfChangeV2) (next *raftpb.ConfState) {
 	if mutant.On(mutant.NaiveSwap) && len(cc.Changes) > 0 {
 		// bug: applies the changes one by one, without a joint configuration
-		for _, one := range cc.Changes {
-			next = r.rn.ApplyConfChange(&raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{one}})
+		for _, change := range cc.Changes {
+			next = r.rn.ApplyConfChange(&raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{change}})
 		}
 		return next
 	}
@@ -120,8 +120,8 @@ func (r *replica) applyConfChange(cc *raftpb.ConfChangeV2) (next *raftpb.ConfSta
 // that the configuration change was committed. Once the empty entry commits, a majority has durably
 // recorded that it was, and the configuration is said to be sealed. See Status.Sealed.
 func (r *replica) proposeSeal() {
-	if !r.seal || r.role != raft.StateLeader || r.transferring != 0 {
+	if !r.needsSeal || r.role != raft.StateLeader || r.transferring != 0 {
 		return
 	}
-	r.seal = r.rn.Propose(nil) != nil
+	r.needsSeal = r.rn.Propose(nil) != nil
 }

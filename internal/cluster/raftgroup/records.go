@@ -122,12 +122,12 @@ func GoneRecord(group uint32, replica uint64) wal.Record {
 // RecordReset and the replica ID in a RecordGone.
 func decodeNumber(rec *wal.Record) (uint64, error) {
 	if len(rec.Payload) != resetBytes {
-		return 0, wrongSize(rec, resetBytes)
+		return 0, wrongSizeError(rec, resetBytes)
 	}
 	return le.Uint64(rec.Payload), nil
 }
 
-func wrongSize(rec *wal.Record, want int) error {
+func wrongSizeError(rec *wal.Record, want int) error {
 	return fmt.Errorf("group %d: log record of type %d has %d bytes, want %d",
 		rec.Group, rec.Type, len(rec.Payload), want)
 }
@@ -155,7 +155,7 @@ func ForkRecord(group uint32, o Origin) wal.Record {
 // DecodeOrigin decodes a RecordFork.
 func DecodeOrigin(rec *wal.Record) (Origin, error) {
 	if len(rec.Payload) != originBytes {
-		return Origin{}, wrongSize(rec, originBytes)
+		return Origin{}, wrongSizeError(rec, originBytes)
 	}
 	return Origin{
 		Parent:  le.Uint32(rec.Payload),

@@ -115,9 +115,9 @@ func (r *Recovery) Add(rec *wal.Record) (apply bool, err error) {
 		err = r.remove(rec)
 	case r.gap != nil:
 	case IsEntry(rec.Type):
-		apply, err = r.entry(rec)
+		apply, err = r.addEntry(rec)
 	case rec.Type == RecordState:
-		err = r.state(rec)
+		err = r.addHardState(rec)
 	case rec.Type == RecordFork:
 		err = r.fork(rec)
 	case rec.Type == RecordReset:
@@ -126,7 +126,7 @@ func (r *Recovery) Add(rec *wal.Record) (apply bool, err error) {
 		r.raft = false
 		r.hard = HardState{}
 	default:
-		err = unknown(rec)
+		err = unknownTypeError(rec)
 	}
 	if errors.Is(err, ErrGap) {
 		r.gap = err
@@ -135,7 +135,7 @@ func (r *Recovery) Add(rec *wal.Record) (apply bool, err error) {
 	return apply, err
 }
 
-func unknown(rec *wal.Record) error {
+func unknownTypeError(rec *wal.Record) error {
 	return fmt.Errorf(
 		"group %d, index %d: log record of unknown type %d; if it was written by a newer version, start that version",
 		rec.Group, rec.Index, rec.Type)
@@ -144,7 +144,7 @@ func unknown(rec *wal.Record) error {
 // addEntry handles an entry record. In a standalone group, it reports that the entry can be applied
 // now. In a Raft group, it adds the entry to the tail, overwriting any entries at or after its
 // index.
-func (r *Recovery) entry(rec *wal.Record) (apply bool, err error) {
+func (r *Recovery) addEntry(rec *wal.Record) (apply bool, err error) {
 	if rec.Index == 0 {
 		return false, r.gapError("an entry has no index")
 	}
@@ -155,7 +155,7 @@ func (r *Recovery) entry(rec *wal.Record) (apply bool, err error) {
 	switch {
 	case rec.Index <= r.base.Index && r.returned == r.base.Index:
 		// The snapshot includes the effect of this entry.
-		r.covered(rec)
+		r.addCovered(rec)
 		return false, nil
 	case r.otherHistory(rec):
 		return false, nil
@@ -196,7 +196,7 @@ func (r *Recovery) missingBefore(index uint64) error {
 
 // addCovered handles an entry that is covered by the snapshot. When the entry was written, it
 // overwrote all entries with a higher index, so the tail is discarded.
-func (r *Recovery) covered(rec *wal.Record) {
+func (r *Recovery) addCovered(rec *wal.Record) {
 	r.dropTail()
 	if rec.Index == r.base.Index {
 		r.termAtBase = rec.Term
@@ -228,7 +228,7 @@ func (r *Recovery) otherHistory(rec *wal.Record) bool {
 }
 
 // addHardState handles a RecordState, which also shows that the group uses Raft.
-func (r *Recovery) state(rec *wal.Record) error {
+func (r *Recovery) addHardState(rec *wal.Record) error {
 	h, err := decodeHardState(rec)
 	if err != nil {
 		return err

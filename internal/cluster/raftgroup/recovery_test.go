@@ -44,14 +44,14 @@ func (k *entryList) feed(r *Recovery, recs ...wal.Record) error {
 func (k entryList) String() string { return strings.Join(k, " ") }
 
 // entryRecs returns an entry record in the given term for each index.
-func run(term uint64, indexes ...uint64) (recs []wal.Record) {
+func entryRecs(term uint64, indexes ...uint64) (recs []wal.Record) {
 	for _, i := range indexes {
 		recs = append(recs, wal.Record{Group: 1, Type: RecordEntry, Term: term, Index: i, Payload: fmt.Appendf(nil, "%d@%d", i, term)})
 	}
 	return recs
 }
 
-func state(replica, term, commit uint64) wal.Record {
+func stateRec(replica, term, commit uint64) wal.Record {
 	return StateRecord(1, HardState{Replica: replica, Term: term, Commit: commit})
 }
 
@@ -98,7 +98,7 @@ func TestRecovery_StandaloneSnapshotAndLogMustBeContiguous(t *testing.T) {
 			}
 			r := NewRecovery(1, base)
 			var got entryList
-			if err := got.feed(r, run(1, c.log...)...); err != nil {
+			if err := got.feed(r, entryRecs(1, c.log...)...); err != nil {
 				t.Fatal(err)
 			}
 			err := r.Finish()
@@ -122,147 +122,147 @@ func TestRecovery_StandaloneSnapshotAndLogMustBeContiguous(t *testing.T) {
 
 func TestRecovery_EntriesOfARaftGroupWaitUntilTheyAreCommitted(t *testing.T) {
 	for name, c := range map[string]struct {
-		base    BaseSnapshot
-		recs    []wal.Record
-		applied string
-		tail    string
-		hard    HardState
-		gap     string
-		apart   bool
+		base     BaseSnapshot
+		recs     []wal.Record
+		applied  string
+		tail     string
+		hard     HardState
+		gap      string
+		diverged bool
 	}{
 		"nothing is committed": {
-			recs: join(one(state(1, 1, 0)), run(1, 1, 2)), tail: "1@1 2@1", hard: HardState{Replica: 1, Term: 1},
+			recs: join(one(stateRec(1, 1, 0)), entryRecs(1, 1, 2)), tail: "1@1 2@1", hard: HardState{Replica: 1, Term: 1},
 		},
 		"some entries are committed": {
-			recs:    join(one(state(1, 1, 0)), run(1, 1, 2, 3), one(state(1, 1, 2)), run(1, 4)),
+			recs:    join(one(stateRec(1, 1, 0)), entryRecs(1, 1, 2, 3), one(stateRec(1, 1, 2)), entryRecs(1, 4)),
 			applied: "1@1 2@1", tail: "3@1 4@1", hard: HardState{Replica: 1, Term: 1, Commit: 2},
 		},
 		"uncommitted entries are overwritten": {
-			recs:    join(one(state(2, 1, 0)), run(1, 1, 2, 3, 4), one(state(2, 1, 2)), run(3, 3), one(state(2, 3, 3))),
+			recs:    join(one(stateRec(2, 1, 0)), entryRecs(1, 1, 2, 3, 4), one(stateRec(2, 1, 2)), entryRecs(3, 3), one(stateRec(2, 3, 3))),
 			applied: "1@1 2@1 3@3", hard: HardState{Replica: 2, Term: 3, Commit: 3},
 		},
 		"committed entries cannot be overwritten": {
-			recs:    join(one(state(2, 1, 0)), run(1, 1, 2, 3), one(state(2, 1, 2)), run(3, 2)),
+			recs:    join(one(stateRec(2, 1, 0)), entryRecs(1, 1, 2, 3), one(stateRec(2, 1, 2)), entryRecs(3, 2)),
 			applied: "1@1 2@1", gap: "from index 3 to 2",
 		},
 		"standalone group becomes a Raft group": {
-			recs:    join(run(1, 1, 2, 3), one(state(1, 1, 3)), run(1, 4, 5), one(state(1, 1, 4))),
+			recs:    join(entryRecs(1, 1, 2, 3), one(stateRec(1, 1, 3)), entryRecs(1, 4, 5), one(stateRec(1, 1, 4))),
 			applied: "1@1 2@1 3@1 4@1", tail: "5@1", hard: HardState{Replica: 1, Term: 1, Commit: 4},
 		},
 		"first hard state was truncated": {
 			base:    BaseSnapshot{Index: 9, Term: 1, Raft: true},
-			recs:    join(run(1, 8, 9, 10, 11), run(2, 11), one(state(1, 2, 10))),
+			recs:    join(entryRecs(1, 8, 9, 10, 11), entryRecs(2, 11), one(stateRec(1, 2, 10))),
 			applied: "10@1", tail: "11@2", hard: HardState{Replica: 1, Term: 2, Commit: 10},
 		},
 		"log starts among entries that a new leader replaced": {
 			base:    BaseSnapshot{Index: 9, Term: 2, Raft: true},
-			recs:    join(run(1, 12, 13), run(2, 8, 9, 10), one(state(1, 2, 10))),
+			recs:    join(entryRecs(1, 12, 13), entryRecs(2, 8, 9, 10), one(stateRec(1, 2, 10))),
 			applied: "10@2", hard: HardState{Replica: 1, Term: 2, Commit: 10},
 		},
 		"log starts among entries that a snapshot replaced": {
 			base: BaseSnapshot{Index: 9, Term: 2, Raft: true},
-			recs: join(run(1, 12, 13), one(ResetRecord(1, 9, 2)), one(state(1, 2, 9))),
+			recs: join(entryRecs(1, 12, 13), one(ResetRecord(1, 9, 2)), one(stateRec(1, 2, 9))),
 			hard: HardState{Replica: 1, Term: 2, Commit: 9},
 		},
 		"both the log and its replacement start too late": {
 			base: BaseSnapshot{Index: 9, Term: 1, Raft: true},
-			recs: join(run(1, 12, 13), run(2, 11), one(state(1, 2, 9))),
+			recs: join(entryRecs(1, 12, 13), entryRecs(2, 11), one(stateRec(1, 2, 9))),
 			gap:  "reaches index 9 and the log continues at 12",
 		},
 		"received snapshot replaces the log": {
 			base: BaseSnapshot{Index: 50, Term: 4, Raft: true},
-			recs: join(one(state(3, 1, 0)), run(1, 1, 2, 3), one(ResetRecord(1, 50, 4)), one(state(3, 4, 50)), run(4, 51, 52)),
+			recs: join(one(stateRec(3, 1, 0)), entryRecs(1, 1, 2, 3), one(ResetRecord(1, 50, 4)), one(stateRec(3, 4, 50)), entryRecs(4, 51, 52)),
 			tail: "51@4 52@4", hard: HardState{Replica: 3, Term: 4, Commit: 50},
 		},
 		"received snapshot overlaps the log": {
 			base: BaseSnapshot{Index: 2, Term: 4, Raft: true},
-			recs: join(one(state(3, 1, 0)), run(1, 1, 2, 3, 4), one(ResetRecord(1, 2, 4)), one(state(3, 4, 2)), run(4, 3)),
+			recs: join(one(stateRec(3, 1, 0)), entryRecs(1, 1, 2, 3, 4), one(ResetRecord(1, 2, 4)), one(stateRec(3, 4, 2)), entryRecs(4, 3)),
 			tail: "3@4", hard: HardState{Replica: 3, Term: 4, Commit: 2},
 		},
 		"received snapshot discards later entries": {
 			base: BaseSnapshot{Index: 2, Term: 1, Raft: true},
-			recs: join(one(state(3, 1, 0)), run(1, 1, 2, 3, 4), one(ResetRecord(1, 2, 1)), one(state(3, 4, 2))),
+			recs: join(one(stateRec(3, 1, 0)), entryRecs(1, 1, 2, 3, 4), one(ResetRecord(1, 2, 1)), one(stateRec(3, 4, 2))),
 			hard: HardState{Replica: 3, Term: 4, Commit: 2},
 		},
 		"crash before a received snapshot was recorded": {
 			base: BaseSnapshot{Index: 50, Term: 4, Raft: true},
-			recs: join(one(state(3, 1, 0)), run(1, 1, 2, 3), one(state(3, 4, 2))),
+			recs: join(one(stateRec(3, 1, 0)), entryRecs(1, 1, 2, 3), one(stateRec(3, 4, 2))),
 			hard: HardState{Replica: 3, Term: 4, Commit: 2},
 		},
 		"received snapshot is missing": {
-			recs: join(one(state(3, 1, 0)), run(1, 1), one(ResetRecord(1, 50, 4)), run(4, 51)),
+			recs: join(one(stateRec(3, 1, 0)), entryRecs(1, 1), one(ResetRecord(1, 50, 4)), entryRecs(4, 51)),
 			gap:  "a snapshot at index 50 was installed and is now missing",
 		},
 		"received snapshot is missing and has no later entries": {
 			base:    BaseSnapshot{Index: 1, Term: 1, Raft: true},
-			recs:    join(one(state(3, 1, 0)), run(1, 1, 2), one(state(3, 4, 2)), one(ResetRecord(1, 50, 4))),
+			recs:    join(one(stateRec(3, 1, 0)), entryRecs(1, 1, 2), one(stateRec(3, 4, 2)), one(ResetRecord(1, 50, 4))),
 			applied: "2@1", gap: "a snapshot at index 50 was installed and is now missing",
 		},
 		"crash before a received snapshot was recorded leaves a diverged log": {
 			base: BaseSnapshot{Index: 3, Term: 4, Raft: true},
-			recs: join(one(state(3, 1, 0)), run(1, 1, 2, 3, 4, 5), one(state(3, 4, 0))),
-			hard: HardState{Replica: 3, Term: 4}, apart: true,
+			recs: join(one(stateRec(3, 1, 0)), entryRecs(1, 1, 2, 3, 4, 5), one(stateRec(3, 4, 0))),
+			hard: HardState{Replica: 3, Term: 4}, diverged: true,
 		},
 		"diverged log without a record at the snapshot's index": {
 			base: BaseSnapshot{Index: 3, Term: 4, Raft: true},
-			recs: join(run(1, 4, 5), one(state(3, 4, 0))),
-			hard: HardState{Replica: 3, Term: 4}, apart: true,
+			recs: join(entryRecs(1, 4, 5), one(stateRec(3, 4, 0))),
+			hard: HardState{Replica: 3, Term: 4}, diverged: true,
 		},
 		"diverged log with a higher term": {
 			base: BaseSnapshot{Index: 3, Term: 4, Raft: true},
-			recs: join(run(1, 1, 2, 3), run(5, 4, 5), one(state(3, 5, 0))),
-			hard: HardState{Replica: 3, Term: 5}, apart: true,
+			recs: join(entryRecs(1, 1, 2, 3), entryRecs(5, 4, 5), one(stateRec(3, 5, 0))),
+			hard: HardState{Replica: 3, Term: 5}, diverged: true,
 		},
 		"diverged log that ends at the snapshot": {
 			base: BaseSnapshot{Index: 3, Term: 4, Raft: true},
-			recs: join(run(1, 1, 2, 3), one(state(3, 4, 0))),
-			hard: HardState{Replica: 3, Term: 4}, apart: true,
+			recs: join(entryRecs(1, 1, 2, 3), one(stateRec(3, 4, 0))),
+			hard: HardState{Replica: 3, Term: 4}, diverged: true,
 		},
 		"diverged log was reset by an earlier startup": {
 			base:    BaseSnapshot{Index: 3, Term: 4, Raft: true},
-			recs:    join(run(1, 1, 2, 3, 4), one(state(3, 4, 0)), one(ResetRecord(1, 3, 4)), run(4, 4), one(state(3, 4, 4))),
+			recs:    join(entryRecs(1, 1, 2, 3, 4), one(stateRec(3, 4, 0)), one(ResetRecord(1, 3, 4)), entryRecs(4, 4), one(stateRec(3, 4, 4))),
 			applied: "4@4", hard: HardState{Replica: 3, Term: 4, Commit: 4},
 		},
 		"diverged log was overwritten by the leader": {
 			base:    BaseSnapshot{Index: 3, Term: 4, Raft: true},
-			recs:    join(run(1, 1, 2, 3, 4), run(4, 2, 3, 4), one(state(3, 4, 4))),
+			recs:    join(entryRecs(1, 1, 2, 3, 4), entryRecs(4, 2, 3, 4), one(stateRec(3, 4, 4))),
 			applied: "4@4", hard: HardState{Replica: 3, Term: 4, Commit: 4},
 		},
 		"committed entry is missing": {
-			recs:    join(one(state(1, 1, 0)), run(1, 1, 2), one(state(1, 1, 3))),
+			recs:    join(one(stateRec(1, 1, 0)), entryRecs(1, 1, 2), one(stateRec(1, 1, 3))),
 			applied: "1@1 2@1", gap: "had committed index 3",
 		},
 		"term decreases": {
-			recs: join(one(state(1, 5, 0)), one(state(1, 4, 0))), gap: "the term decreases from 5 to 4",
+			recs: join(one(stateRec(1, 5, 0)), one(stateRec(1, 4, 0))), gap: "the term decreases from 5 to 4",
 		},
 		"entry is missing": {
-			recs: join(one(state(1, 1, 0)), run(1, 1, 3)), gap: "the log continues at 3",
+			recs: join(one(stateRec(1, 1, 0)), entryRecs(1, 1, 3)), gap: "the log continues at 3",
 		},
 		"replica was removed": {
-			recs: join(one(state(5, 1, 0)), run(1, 1, 2), one(state(5, 1, 2)), one(GoneRecord(1, 5))),
+			recs: join(one(stateRec(5, 1, 0)), entryRecs(1, 1, 2), one(stateRec(5, 1, 2)), one(GoneRecord(1, 5))),
 		},
 		"removed replica has a successor": {
-			recs: join(one(state(5, 1, 0)), run(1, 1, 2), one(state(5, 1, 2)), one(GoneRecord(1, 5)),
-				one(state(6, 2, 0)), run(2, 1), one(state(6, 2, 1))),
+			recs: join(one(stateRec(5, 1, 0)), entryRecs(1, 1, 2), one(stateRec(5, 1, 2)), one(GoneRecord(1, 5)),
+				one(stateRec(6, 2, 0)), entryRecs(2, 1), one(stateRec(6, 2, 1))),
 			applied: "1@2", hard: HardState{Replica: 6, Term: 2, Commit: 1},
 		},
 		"removed replica reappears": {
-			recs: join(one(state(5, 1, 0)), one(GoneRecord(1, 5)), one(state(5, 2, 0))), gap: "already removed",
+			recs: join(one(stateRec(5, 1, 0)), one(GoneRecord(1, 5)), one(stateRec(5, 2, 0))), gap: "already removed",
 		},
 		"successor starts from a snapshot": {
 			// MustReach was left behind by the removed replica.
 			base: BaseSnapshot{Index: 70, Term: 6, Raft: true, MustReach: 900},
-			recs: join(one(state(5, 1, 0)), run(1, 1, 2), one(state(5, 1, 2)), one(GoneRecord(1, 5)),
-				one(state(6, 6, 0)), one(ResetRecord(1, 70, 6)), run(6, 71), one(state(6, 6, 71))),
+			recs: join(one(stateRec(5, 1, 0)), entryRecs(1, 1, 2), one(stateRec(5, 1, 2)), one(GoneRecord(1, 5)),
+				one(stateRec(6, 6, 0)), one(ResetRecord(1, 70, 6)), entryRecs(6, 71), one(stateRec(6, 6, 71))),
 			applied: "71@6", hard: HardState{Replica: 6, Term: 6, Commit: 71},
 		},
 		"only the tail of a removed replica's log remains": {
-			recs: join(run(1, 150, 151), one(state(5, 1, 150)), one(GoneRecord(1, 5)), one(state(6, 2, 0)), run(2, 1), one(state(6, 2, 1))),
+			recs: join(entryRecs(1, 150, 151), one(stateRec(5, 1, 150)), one(GoneRecord(1, 5)), one(stateRec(6, 2, 0)), entryRecs(2, 1), one(stateRec(6, 2, 1))),
 
 			applied: "1@2", hard: HardState{Replica: 6, Term: 2, Commit: 1},
 		},
 		"only the tail of a live replica's log remains": {
-			recs: join(run(1, 150, 151), one(state(5, 1, 150))), gap: "the log continues at 150",
+			recs: join(entryRecs(1, 150, 151), one(stateRec(5, 1, 150))), gap: "the log continues at 150",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -290,8 +290,8 @@ func TestRecovery_EntriesOfARaftGroupWaitUntilTheyAreCommitted(t *testing.T) {
 				t.Errorf("tail = %q, hard state = %+v (found: %v), error = %v; want %q, %+v, nil",
 					tail, hard, raft, err, c.tail, c.hard)
 			}
-			if r.Diverged() != c.apart {
-				t.Errorf("Diverged() = %v, want %v", r.Diverged(), c.apart)
+			if r.Diverged() != c.diverged {
+				t.Errorf("Diverged() = %v, want %v", r.Diverged(), c.diverged)
 			}
 		})
 	}
@@ -317,16 +317,16 @@ func TestRecovery_StandaloneGroupNeverLosesEntriesSilently(t *testing.T) {
 		last := rapid.Uint64Range(1, 30).Draw(t, "last")
 		published := rapid.Uint64Range(0, last).Draw(t, "newest published")
 		used := rapid.Uint64Range(0, published).Draw(t, "used")
-		floor := rapid.Uint64Range(0, published).Draw(t, "floor")
+		lowWatermark := rapid.Uint64Range(0, published).Draw(t, "floor")
 		restored := used
-		r := NewRecovery(1, BaseSnapshot{Index: used, Term: 1, MustReach: max(published, floor)})
+		r := NewRecovery(1, BaseSnapshot{Index: used, Term: 1, MustReach: max(published, lowWatermark)})
 		for i := uint64(1); i <= last; i++ {
 			// Truncation removes whole segments, so any record up to the low watermark may be
 			// missing.
-			if i <= floor && rapid.Bool().Draw(t, "truncated") {
+			if i <= lowWatermark && rapid.Bool().Draw(t, "truncated") {
 				continue
 			}
-			rec := run(1, i)[0]
+			rec := entryRecs(1, i)[0]
 			apply, err := r.Add(&rec)
 			if err != nil {
 				t.Fatal(err)
@@ -342,7 +342,7 @@ func TestRecovery_StandaloneGroupNeverLosesEntriesSilently(t *testing.T) {
 		if err == nil && restored != last {
 			t.Fatalf("restored %d of %d entries without an error", restored, last)
 		}
-		if used >= floor && err != nil {
+		if used >= lowWatermark && err != nil {
 			t.Fatalf("Finish() = %v although no records are missing, want nil", err)
 		}
 	})
@@ -374,7 +374,7 @@ func TestRecovery_RaftGroupRestoresTheRecordedState(t *testing.T) {
 				for range rapid.IntRange(1, 4).Draw(t, "entries") {
 					last++
 					terms = append(terms, h.Term)
-					recs = append(recs, run(h.Term, last)...)
+					recs = append(recs, entryRecs(h.Term, last)...)
 				}
 				recs = append(recs, StateRecord(1, h))
 			case "commit":
@@ -396,16 +396,16 @@ func TestRecovery_RaftGroupRestoresTheRecordedState(t *testing.T) {
 		}
 		used := rapid.SampledFrom(images).Draw(t, "used")
 		// An entry that is still needed retains its segment, and therefore all later records.
-		give := rapid.IntRange(0, used.from).Draw(t, "truncated records")
-		for i, rec := range recs[:give] {
+		truncated := rapid.IntRange(0, used.from).Draw(t, "truncated records")
+		for i, rec := range recs[:truncated] {
 			if IsEntry(rec.Type) && rec.Index > used.base.Index {
-				give = i
+				truncated = i
 				break
 			}
 		}
 		var got entryList
 		r := NewRecovery(1, used.base)
-		if err := got.feed(r, recs[give:]...); err != nil {
+		if err := got.feed(r, recs[truncated:]...); err != nil {
 			t.Fatal(err)
 		}
 		if err := r.Finish(); err != nil {
@@ -442,41 +442,41 @@ func FuzzRecovery(f *testing.F) {
 	f.Add([]byte{4, 1, 0, 1, 1, 1, 5, 1, 9, 6, 1, 2, 4, 3, 0}, uint8(3), true)
 	f.Fuzz(func(t *testing.T, b []byte, base uint8, raft bool) {
 		r := NewRecovery(1, BaseSnapshot{Index: uint64(base), Term: 1, Raft: raft})
-		at := uint64(base)
+		applied := uint64(base)
 		for ; len(b) >= 3; b = b[3:] {
 			rec := wal.Record{Group: 1, Type: b[0] % 8, Term: uint64(b[1]), Index: uint64(b[2])}
 			switch rec.Type {
 			case RecordState:
-				rec = state(uint64(b[1]), uint64(b[2]%16), uint64(b[2]))
+				rec = stateRec(uint64(b[1]), uint64(b[2]%16), uint64(b[2]))
 			case RecordReset:
 				rec = ResetRecord(1, uint64(b[2]), uint64(b[1]))
 			case RecordGone:
 				rec = GoneRecord(1, uint64(b[1]))
 			}
-			voids := r.Invalidates(&rec)
+			invalidates := r.Invalidates(&rec)
 			apply, err := r.Add(&rec)
 			if err != nil {
 				continue
 			}
-			if voids {
-				at = 0
+			if invalidates {
+				applied = 0
 			}
 			if rec.Type == RecordGone {
-				at = r.Applied()
+				applied = r.Applied()
 			}
 			if apply {
-				if at++; rec.Index != at {
-					t.Fatalf("Add() returned index %d after %d, want consecutive indexes", rec.Index, at-1)
+				if applied++; rec.Index != applied {
+					t.Fatalf("Add() returned index %d after %d, want consecutive indexes", rec.Index, applied-1)
 				}
 			}
 			for e := r.Next(); e != nil; e = r.Next() {
-				if at++; e.Index != at {
-					t.Fatalf("Next() returned index %d after %d, want consecutive indexes", e.Index, at-1)
+				if applied++; e.Index != applied {
+					t.Fatalf("Next() returned index %d after %d, want consecutive indexes", e.Index, applied-1)
 				}
 			}
-			if r.Applied() != at || r.Last() < at || uint64(len(r.Tail())) != r.Last()-at {
+			if r.Applied() != applied || r.Last() < applied || uint64(len(r.Tail())) != r.Last()-applied {
 				t.Fatalf("after returning index %d: Applied() = %d, Last() = %d, tail length = %d; want "+
-					"them to be consistent", at, r.Applied(), r.Last(), len(r.Tail()))
+					"them to be consistent", applied, r.Applied(), r.Last(), len(r.Tail()))
 			}
 		}
 		_ = r.Finish()

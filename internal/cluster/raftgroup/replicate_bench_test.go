@@ -14,8 +14,8 @@ import (
 func BenchmarkReplicate(b *testing.B) {
 	for _, callers := range []int{64, 1024} {
 		b.Run(fmt.Sprintf("callers=%d", callers), func(b *testing.B) {
-			c := newReplicated(b, 64)
-			c.settle(b)
+			c := newBenchCluster(b, 64)
+			c.electLeaders(b)
 			for i := range callers {
 				c.callers = append(c.callers, &benchCaller{c: c, group: uint32(i%len(c.leaders)) + 1})
 			}
@@ -39,8 +39,8 @@ func BenchmarkReplicate(b *testing.B) {
 }
 
 // benchCluster is a cluster of three hosts that run on one goroutine.
-type replicated struct {
-	nodes    [3]*replicatedNode
+type benchCluster struct {
+	nodes    [3]*benchNode
 	leaders  []int // node index of each group's leader, indexed by group-1
 	callers  []*benchCaller
 	ready    []*benchCaller
@@ -48,11 +48,11 @@ type replicated struct {
 	messages int
 }
 
-type replicatedNode struct {
-	host          *Host
-	fx            Effects
-	batch         uint64 // the batch of records being synced
-	inbox, coming []benchFrame
+type benchNode struct {
+	host             *Host
+	fx               Effects
+	batch            uint64 // the batch of records being synced
+	inbox, nextInbox []benchFrame
 }
 
 type benchFrame struct {
@@ -62,7 +62,7 @@ type benchFrame struct {
 
 // benchCaller is a client that issues writes sequentially.
 type benchCaller struct {
-	c     *replicated
+	c     *benchCluster
 	group uint32
 }
 
@@ -79,15 +79,15 @@ func (benchMachine) Apply(uint64, uint64, []byte, Waiter) error { return nil }
 func (benchMachine) Advance(uint64, uint64, *Configuration)     {}
 func (benchMachine) ClientError(err error) error                { return err }
 
-func newReplicated(b *testing.B, groups int) *replicated {
-	c := &replicated{leaders: make([]int, groups)}
+func newBenchCluster(b *testing.B, groups int) *benchCluster {
+	c := &benchCluster{leaders: make([]int, groups)}
 	conf := &Configuration{}
 	for i := range c.nodes {
 		conf.Voters = append(conf.Voters, uint64(i+1))
 		conf.nodes = append(conf.nodes, replicaNode{uint64(i + 1), nodeID(i)})
 	}
 	for i := range c.nodes {
-		n := &replicatedNode{host: NewHost(Options{TickMs: 50, ElectionTicks: 10, HeartbeatTicks: 2, KeepBytes: 256 << 10, CatchUpBytes: 256 << 20, Seed: 1}, 0)}
+		n := &benchNode{host: NewHost(Options{TickMs: 50, ElectionTicks: 10, HeartbeatTicks: 2, KeepBytes: 256 << 10, CatchUpBytes: 256 << 20, Seed: 1}, 0)}
 		n.host.Now(10_000)
 		for g := range groups {
 			c.leaders[g] = g % len(c.nodes)
@@ -102,7 +102,7 @@ func newReplicated(b *testing.B, groups int) *replicated {
 }
 
 // electLeaders makes each group elect its designated leader.
-func (c *replicated) settle(b *testing.B) {
+func (c *benchCluster) electLeaders(b *testing.B) {
 	for g, leader := range c.leaders {
 		if err := c.nodes[leader].host.replicas[uint32(g+1)].rn.Campaign(); err != nil {
 			b.Fatal(err)
@@ -121,7 +121,7 @@ func (c *replicated) settle(b *testing.B) {
 
 // step runs one iteration on every node. Messages and records from the previous step have been
 // delivered and are durable by then.
-func (c *replicated) step(b *testing.B) {
+func (c *benchCluster) step(b *testing.B) {
 	for _, w := range c.ready {
 		entry := make([]byte, 160)
 		c.nodes[c.leaders[w.group-1]].host.Propose(Proposal{Group: w.group, Entry: entry, Waiter: w})
@@ -149,13 +149,13 @@ func (c *replicated) step(b *testing.B) {
 		for to, frame := range n.fx.Out {
 			if len(frame) > 0 {
 				peer := c.nodes[to[0]]
-				peer.coming = append(peer.coming, benchFrame{nodeID(i), append([]byte(nil), frame...)})
+				peer.nextInbox = append(peer.nextInbox, benchFrame{nodeID(i), append([]byte(nil), frame...)})
 			}
 		}
 		n.fx.Reset()
 	}
 	for _, n := range c.nodes {
-		n.inbox, n.coming = n.coming, n.inbox
+		n.inbox, n.nextInbox = n.nextInbox, n.inbox
 		for _, r := range n.host.order {
 			r.compact(r.applied)
 		}

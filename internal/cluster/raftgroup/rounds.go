@@ -63,9 +63,9 @@ type roundEntry struct {
 //
 // Numbers are uvarints unless noted otherwise.
 const (
-	typeRequest  = 252
-	typeResponse = 253
-	roundHead    = 2
+	typeRequest      = 252
+	typeResponse     = 253
+	roundHeaderBytes = 2
 )
 
 // appendRound appends the encoding of a round request or response, given its encoded entries.
@@ -88,12 +88,12 @@ func (e *roundEntry) append(dst []byte) []byte {
 
 // isRound reports whether an encoded message is a round.
 func isRound(b []byte) bool {
-	return len(b) >= roundHead && b[0] == 0 && (b[1] == typeRequest || b[1] == typeResponse)
+	return len(b) >= roundHeaderBytes && b[0] == 0 && (b[1] == typeRequest || b[1] == typeResponse)
 }
 
 // decodeRound decodes a round. The result aliases b.
 func decodeRound(b []byte) (*Round, error) {
-	d := decoderOf(b[roundHead:])
+	d := newDecoder(b[roundHeaderBytes:])
 	q := &Round{IsResponse: b[1] == typeResponse, Seq: d.Number()}
 	q.body = d.Unread
 	for len(d.Unread) > 0 {
@@ -149,7 +149,7 @@ type peer struct {
 	// hasFollowerReads is set if the node has sent a follower read request. Its reads may be
 	// waiting for entries, so any appends to it that were delayed (see spare.go) are sent along
 	// with the responses.
-	waits bool
+	hasFollowerReads bool
 }
 
 // joinNextRound adds the group to the next round.
@@ -304,8 +304,8 @@ func (h *Host) receiveRound(from ring.NodeID, m *Round) {
 	if len(p.responses) > maxResponseBytes {
 		return
 	}
-	yes := q.confirmations[:0]
-	for d := decoderOf(m.body); len(d.Unread) > 0; {
+	confirmed := q.confirmations[:0]
+	for d := newDecoder(m.body); len(d.Unread) > 0; {
 		e := d.roundEntry()
 		switch r := h.activeReplica(e.group, e.to); {
 		case r == nil:
@@ -313,17 +313,17 @@ func (h *Host) receiveRound(from ring.NodeID, m *Round) {
 		// A nonzero index marks a follower's read request.
 		case e.index != 0:
 			e.index, e.time = r.serveReadIndex(&e)
-			p.waits = true
+			p.hasFollowerReads = true
 		case r.term != e.term || r.lead != e.from:
 			continue
 		default:
 			r.promise()
 		}
 		e.to, e.from = e.from, e.to
-		yes = e.append(yes)
+		confirmed = e.append(confirmed)
 	}
-	q.confirmations = yes
-	p.responses = appendRound(p.responses, m.Seq, true, yes)
+	q.confirmations = confirmed
+	p.responses = appendRound(p.responses, m.Seq, true, confirmed)
 }
 
 // receiveResponse credits a node's response to each of the groups listed in it.
@@ -343,7 +343,7 @@ func (h *Host) receiveResponse(from ring.NodeID, m *Round) {
 		q.ranked++
 		p.rank = q.ranked
 	}
-	for d := decoderOf(m.body); len(d.Unread) > 0; {
+	for d := newDecoder(m.body); len(d.Unread) > 0; {
 		e := d.roundEntry()
 		switch r := h.activeReplica(e.group, e.to); {
 		case r == nil || r.term != e.term || !r.conf.votes(e.from):
@@ -364,12 +364,12 @@ func (h *Host) sendResponses(fx *Effects) {
 		if len(p.responses) == 0 {
 			continue
 		}
-		if p.waits {
+		if p.hasFollowerReads {
 			h.spare.release(p.node, h.now, fx)
 		}
 		fx.add(p.node, p.responses)
 		p.responses = p.responses[:0]
-		p.waits = false
+		p.hasFollowerReads = false
 		if cap(p.responses) > keepResponseBytes {
 			p.responses = nil
 			q.confirmations = nil
@@ -379,7 +379,7 @@ func (h *Host) sendResponses(fx *Effects) {
 
 // hostRound holds the reads from one group that are waiting for one of the host's rounds to be
 // confirmed.
-type inRound struct {
+type hostRound struct {
 	seq     uint64
 	index   uint64 // commit index when the round began
 	began   Instant
@@ -397,20 +397,20 @@ type roundAck struct {
 // also confirms earlier reads.
 func (q *readQueue) assignToRound(r *replica) {
 	h := r.host
-	in := inRound{seq: h.rounds.newest, index: r.commit, began: h.instant(), since: h.now, readers: q.unassigned}
+	round := hostRound{seq: h.rounds.newest, index: r.commit, began: h.instant(), since: h.now, readers: q.unassigned}
 	if len(q.unassigned) > 0 {
-		in.since = q.since
+		round.since = q.since
 	}
 	q.unassigned = q.spare
 	q.spare = nil
 	if n := len(q.hostRounds); n == maxRounds {
 		last := &q.hostRounds[n-1]
-		in.since = min(in.since, last.since)
-		in.readers = append(last.readers, in.readers...)
-		*last = inRound{}
+		round.since = min(round.since, last.since)
+		round.readers = append(last.readers, round.readers...)
+		*last = hostRound{}
 		q.hostRounds = q.hostRounds[:n-1]
 	}
-	q.hostRounds = append(q.hostRounds, in)
+	q.hostRounds = append(q.hostRounds, round)
 }
 
 // recordAck records that voter id has confirmed round seq.

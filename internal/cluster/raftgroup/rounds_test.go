@@ -22,7 +22,7 @@ type sentRound struct {
 }
 
 func (q sentRound) entries() (all []roundEntry) {
-	for d := decoderOf(q.m.body); len(d.Unread) > 0; {
+	for d := newDecoder(q.m.body); len(d.Unread) > 0; {
 		all = append(all, d.roundEntry())
 	}
 	return all
@@ -38,8 +38,8 @@ func (b *harness) takeRounds() []sentRound {
 }
 
 // nodesOf returns the destination nodes of the given rounds.
-func nodesOf(asked []sentRound) (nodes []int) {
-	for _, q := range asked {
+func nodesOf(rounds []sentRound) (nodes []int) {
+	for _, q := range rounds {
 		nodes = append(nodes, q.to)
 	}
 	return nodes
@@ -78,33 +78,33 @@ func (b *harness) read() *fakeWaiter {
 }
 
 // newLeader returns a leader that has committed an entry in its term.
-func leaderOf(t *testing.T, conf *Configuration) *harness {
+func newLeader(t *testing.T, conf *Configuration) *harness {
 	b := newHarness(t, conf, nil)
-	b.lead()
+	b.becomeLeader()
 	b.ack()
 	return b
 }
 
 func TestReadRound_ReadCompletesOnceAQuorumConfirms(t *testing.T) {
-	b := leaderOf(t, voters(3))
+	b := newLeader(t, voters(3))
 	b.r.conf = voters(5)
 	w := b.read()
-	asked := b.takeRounds()
-	if !slices.Equal(nodesOf(asked), []int{2, 3, 4, 5}) {
-		t.Fatalf("requests were sent to nodes %v, want [2 3 4 5]", nodesOf(asked))
+	requests := b.takeRounds()
+	if !slices.Equal(nodesOf(requests), []int{2, 3, 4, 5}) {
+		t.Fatalf("requests were sent to nodes %v, want [2 3 4 5]", nodesOf(requests))
 	}
-	if len(b.sent(raftpb.MsgHeartbeat)) > 0 {
+	if len(b.takeSent(raftpb.MsgHeartbeat)) > 0 {
 		t.Error("the read sent a Raft heartbeat, want only round requests")
 	}
-	b.confirm(asked[0])
+	b.confirm(requests[0])
 	if w.done {
 		t.Error("the read completed with two of five confirmations")
 	}
-	b.confirm(asked[0]) // a duplicate response
+	b.confirm(requests[0]) // a duplicate response
 	if w.done {
 		t.Error("the read completed after a duplicate response")
 	}
-	b.confirm(asked[3])
+	b.confirm(requests[3])
 	if !w.done || w.err != nil {
 		t.Errorf("after three of five confirmations, the read is %+v, want it done", w)
 	}
@@ -129,13 +129,13 @@ func TestReadRound_InvalidResponsesAreIgnored(t *testing.T) {
 		"that is a request":   func(b *harness, q sentRound, e roundEntry) { b.receiveRound(2, q.m.Seq, false, e) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := leaderOf(t, conf)
+			b := newLeader(t, conf)
 			before := b.read()
-			asked := b.takeRounds()
-			if !slices.Equal(nodesOf(asked), []int{2, 3}) {
-				t.Fatalf("requests were sent to nodes %v, want [2 3]", nodesOf(asked))
+			requests := b.takeRounds()
+			if !slices.Equal(nodesOf(requests), []int{2, 3}) {
+				t.Fatalf("requests were sent to nodes %v, want [2 3]", nodesOf(requests))
 			}
-			b.confirm(asked[1])
+			b.confirm(requests[1])
 			w := b.read() // starts a new round
 			q := b.takeRounds()
 			if !before.done || len(q) != 1 || q[0].to != 3 {
@@ -159,19 +159,19 @@ func TestReadRound_InvalidResponsesAreIgnored(t *testing.T) {
 // responds first, the read must wait for a node from the other pair.
 func TestReadRound_JointConfigurationNeedsBothMajorities(t *testing.T) {
 	for first := range 2 {
-		b := leaderOf(t, voters(3))
+		b := newLeader(t, voters(3))
 		b.r.conf = &Configuration{Voters: []uint64{1, 4, 5}, Outgoing: []uint64{1, 2, 3}, nodes: voters(5).nodes}
 		w := b.read()
-		asked := b.takeRounds()
-		if !slices.Equal(nodesOf(asked), []int{2, 3, 4, 5}) {
-			t.Fatalf("requests were sent to nodes %v, want [2 3 4 5]", nodesOf(asked))
+		requests := b.takeRounds()
+		if !slices.Equal(nodesOf(requests), []int{2, 3, 4, 5}) {
+			t.Fatalf("requests were sent to nodes %v, want [2 3 4 5]", nodesOf(requests))
 		}
-		b.confirm(asked[2*first])
-		b.confirm(asked[2*first+1])
+		b.confirm(requests[2*first])
+		b.confirm(requests[2*first+1])
 		if w.done {
-			t.Errorf("the read completed with confirmations from only nodes %v", nodesOf(asked[2*first:2*first+2]))
+			t.Errorf("the read completed with confirmations from only nodes %v", nodesOf(requests[2*first:2*first+2]))
 		}
-		if b.confirm(asked[2-2*first]); !w.done {
+		if b.confirm(requests[2-2*first]); !w.done {
 			t.Error("the read did not complete after both majorities confirmed it")
 		}
 	}
@@ -180,8 +180,8 @@ func TestReadRound_JointConfigurationNeedsBothMajorities(t *testing.T) {
 func TestReadRound_ReplicaConfirmsOnlyItsOwnLeader(t *testing.T) {
 	good := roundEntry{group: testGroup, to: 1, from: 2, term: 2}
 	for name, c := range map[string]struct {
-		change func(e *roundEntry)
-		yes    bool
+		change   func(e *roundEntry)
+		confirms bool
 	}{
 		"its leader":       {func(*roundEntry) {}, true},
 		"an earlier term":  {func(e *roundEntry) { e.term = 1 }, false},
@@ -202,8 +202,8 @@ func TestReadRound_ReplicaConfirmsOnlyItsOwnLeader(t *testing.T) {
 				t.Fatalf("sent rounds = %+v, want one response to node 2 with sequence number 77", sent)
 			}
 			want := []roundEntry{{group: testGroup, to: 2, from: 1, term: 2}}
-			if got := sent[0].entries(); c.yes != slices.Equal(got, want) || (!c.yes && len(got) > 0) {
-				t.Errorf("response entries = %+v, want a confirmation: %v", got, c.yes)
+			if got := sent[0].entries(); c.confirms != slices.Equal(got, want) || (!c.confirms && len(got) > 0) {
+				t.Errorf("response entries = %+v, want a confirmation: %v", got, c.confirms)
 			}
 		})
 	}
@@ -214,12 +214,12 @@ func TestReadRound_ReplicaThatHasVotedDoesNotConfirm(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
 	b.receive(newMessage(raftpb.MsgHeartbeat, 2, 2))
 	b.runTicks(2000) // lose contact with the leader
-	ask := newMessage(raftpb.MsgVote, 3, b.status().Term+1)
-	ask.Index = proto.Uint64(9)
-	ask.LogTerm = proto.Uint64(9)
-	b.receive(ask)
+	voteRequest := newMessage(raftpb.MsgVote, 3, b.status().Term+1)
+	voteRequest.Index = proto.Uint64(9)
+	voteRequest.LogTerm = proto.Uint64(9)
+	b.receive(voteRequest)
 	b.work()
-	if votes := b.sent(raftpb.MsgVoteResp); len(votes) != 1 || votes[0].GetReject() {
+	if votes := b.takeSent(raftpb.MsgVoteResp); len(votes) != 1 || votes[0].GetReject() {
 		t.Fatalf("vote responses = %v, want one granted vote", votes)
 	}
 	b.takeRounds()
@@ -234,23 +234,23 @@ func TestReadRound_ReplicaThatHasVotedDoesNotConfirm(t *testing.T) {
 // round's commit index has been applied.
 func TestReadRound_WaitsForTheCommitIndexToBeKnownAndApplied(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
-	b.lead()
+	b.becomeLeader()
 	w := b.read()
-	if asked := b.takeRounds(); len(asked) > 0 {
+	if requests := b.takeRounds(); len(requests) > 0 {
 		t.Fatal("the leader started a round before committing an entry in its term")
 	}
 	b.ack()
-	asked := b.takeRounds()
-	if len(asked) != 2 {
-		t.Fatalf("after the commit, requests were sent to nodes %v, want two nodes", nodesOf(asked))
+	requests := b.takeRounds()
+	if len(requests) != 2 {
+		t.Fatalf("after the commit, requests were sent to nodes %v, want two nodes", nodesOf(requests))
 	}
 	// With a slow local disk, the followers commit the next entry before the leader can apply it.
-	b.slow = true
+	b.slowDisk = true
 	b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "v2")})
 	b.work()
 	b.ackFrom(2, 3)
 	later := b.read()
-	if b.confirm(asked[0]); !w.done {
+	if b.confirm(requests[0]); !w.done {
 		t.Error("the read did not complete although its round's commit index is applied")
 	}
 	b.confirm(b.takeRounds()[0])
@@ -266,14 +266,14 @@ func TestReadRound_WaitsForTheCommitIndexToBeKnownAndApplied(t *testing.T) {
 // A replica may lose and regain leadership while its group is waiting for the next round, so the
 // check must be made when the round starts.
 func TestReadRound_SkipsAGroupWhoseCommitIndexIsUnknown(t *testing.T) {
-	b := leaderOf(t, voters(3))
+	b := newLeader(t, voters(3))
 	b.read()
-	asked := b.takeRounds()
+	requests := b.takeRounds()
 	w := b.read()
 	b.r.appliedTerm-- // as if it had just been elected
-	b.confirm(asked[0])
-	if asked := b.takeRounds(); len(asked) > 0 || w.done {
-		t.Errorf("requests were sent to nodes %v, read done = %v; want no requests and false", nodesOf(asked), w.done)
+	b.confirm(requests[0])
+	if requests := b.takeRounds(); len(requests) > 0 || w.done {
+		t.Errorf("requests were sent to nodes %v, read done = %v; want no requests and false", nodesOf(requests), w.done)
 	}
 }
 
@@ -290,7 +290,7 @@ func TestReadRound_SoleVoterNeedsNoConfirmation(t *testing.T) {
 // Reads from all groups share one round, and reads that arrive during that round share the next
 // one.
 func TestReadRound_IsSharedByAllGroupsAndReads(t *testing.T) {
-	b := leaderOf(t, voters(3))
+	b := newLeader(t, voters(3))
 	other := newHarness(t, voters(3), nil) // used only as a Machine
 	c := RaftConfig{Group: testGroup + 1, Hard: HardState{Replica: 1, Term: 1, Commit: 1}, Conf: voters(3), Machine: other, Applied: 1, AppliedTerm: 1}
 	if err := b.h.Add(c); err != nil {
@@ -305,21 +305,21 @@ func TestReadRound_IsSharedByAllGroupsAndReads(t *testing.T) {
 	b.h.Read(testGroup, &first)
 	b.h.Read(testGroup+1, &second)
 	b.work()
-	asked := b.takeRounds()
-	if len(asked) != 2 || len(asked[0].entries()) != 2 || len(asked[1].entries()) != 2 {
-		t.Fatalf("sent rounds = %+v, want two requests with two entries each", asked)
+	requests := b.takeRounds()
+	if len(requests) != 2 || len(requests[0].entries()) != 2 || len(requests[1].entries()) != 2 {
+		t.Fatalf("sent rounds = %+v, want two requests with two entries each", requests)
 	}
 	b.h.Read(testGroup, &third)
 	b.work()
 	if more := b.takeRounds(); len(more) > 0 {
 		t.Error("a new round started before the previous round received a response")
 	}
-	b.confirm(asked[0])
+	b.confirm(requests[0])
 	if !first.done || !second.done || third.done {
 		t.Errorf("the three reads are done: %v, %v, %v, want true, true, false", first.done, second.done, third.done)
 	}
 	next := b.takeRounds()
-	if len(next) != 1 || len(next[0].entries()) != 1 || next[0].m.Seq == asked[0].m.Seq {
+	if len(next) != 1 || len(next[0].entries()) != 1 || next[0].m.Seq == requests[0].m.Seq {
 		t.Fatalf("next round = %+v, want one request with one entry and a new sequence number", next)
 	}
 	if b.confirm(next[0]); !third.done {
@@ -332,70 +332,70 @@ func TestReadRound_IsSharedByAllGroupsAndReads(t *testing.T) {
 }
 
 func TestReadRound_PrefersTheFastestVotersWhileTheyRespond(t *testing.T) {
-	b := leaderOf(t, voters(3))
+	b := newLeader(t, voters(3))
 	b.read()
-	asked := b.takeRounds()
-	b.confirm(asked[1]) // node 3 is the fastest
-	b.confirm(asked[0])
+	requests := b.takeRounds()
+	b.confirm(requests[1]) // node 3 is the fastest
+	b.confirm(requests[0])
 	for range 3 {
 		w := b.read()
-		asked = b.takeRounds()
-		if !slices.Equal(nodesOf(asked), []int{3}) {
-			t.Fatalf("requests were sent to nodes %v, want [3]", nodesOf(asked))
+		requests = b.takeRounds()
+		if !slices.Equal(nodesOf(requests), []int{3}) {
+			t.Fatalf("requests were sent to nodes %v, want [3]", nodesOf(requests))
 		}
-		if b.confirm(asked[0]); !w.done {
+		if b.confirm(requests[0]); !w.done {
 			t.Fatal("the read did not complete after node 3 confirmed it")
 		}
 	}
 	w := b.read()
-	if asked = b.takeRounds(); !slices.Equal(nodesOf(asked), []int{3}) {
-		t.Fatalf("requests were sent to nodes %v, want [3]", nodesOf(asked))
+	if requests = b.takeRounds(); !slices.Equal(nodesOf(requests), []int{3}) {
+		t.Fatalf("requests were sent to nodes %v, want [3]", nodesOf(requests))
 	}
 	b.runTicks(50) // node 3 does not respond
-	if asked = b.takeRounds(); !slices.Equal(nodesOf(asked), []int{2, 3}) {
-		t.Fatalf("after a tick without a response, requests were sent to nodes %v, want [2 3]", nodesOf(asked))
+	if requests = b.takeRounds(); !slices.Equal(nodesOf(requests), []int{2, 3}) {
+		t.Fatalf("after a tick without a response, requests were sent to nodes %v, want [2 3]", nodesOf(requests))
 	}
-	if b.confirm(asked[0]); !w.done {
+	if b.confirm(requests[0]); !w.done {
 		t.Error("the read did not complete after node 2 confirmed it")
 	}
 	w = b.read()
-	if asked = b.takeRounds(); !slices.Equal(nodesOf(asked), []int{2}) {
-		t.Errorf("after node 2 responded first, requests were sent to nodes %v, want [2]", nodesOf(asked))
+	if requests = b.takeRounds(); !slices.Equal(nodesOf(requests), []int{2}) {
+		t.Errorf("after node 2 responded first, requests were sent to nodes %v, want [2]", nodesOf(requests))
 	}
-	if b.confirm(asked[0]); !w.done {
+	if b.confirm(requests[0]); !w.done {
 		t.Error("the read did not complete after node 2 confirmed it")
 	}
 	b.now += 50
 	b.h.Now(b.now)
 	b.read()
-	if asked = b.takeRounds(); !slices.Equal(nodesOf(asked), []int{2, 3}) {
-		t.Errorf("one tick later, requests were sent to nodes %v, want [2 3]", nodesOf(asked))
+	if requests = b.takeRounds(); !slices.Equal(nodesOf(requests), []int{2, 3}) {
+		t.Errorf("one tick later, requests were sent to nodes %v, want [2 3]", nodesOf(requests))
 	}
 }
 
 // Responses can be lost, so a pending read is retried in later rounds. It fails after an election
 // timeout.
 func TestReadRound_ReadIsRetriedUntilItTimesOut(t *testing.T) {
-	b := leaderOf(t, voters(3))
-	beats := func() { // keeps the leader from stepping down
-		b.beat()
+	b := newLeader(t, voters(3))
+	tick := func() { // keeps the leader from stepping down
+		b.ackHeartbeats()
 		b.runTicks(50)
 	}
 	var reads []*fakeWaiter
 	for range 10 {
 		reads = append(reads, b.read())
-		beats()
+		tick()
 	}
-	asked := b.takeRounds()
-	last := asked[len(asked)-1]
+	requests := b.takeRounds()
+	last := requests[len(requests)-1]
 	if b.confirm(last); !reads[0].done || !reads[8].done {
 		t.Errorf("after confirming the last of %d requests, reads done = %v, %v; want true, true",
-			len(asked), reads[0].done, reads[8].done)
+			len(requests), reads[0].done, reads[8].done)
 	}
 	w := b.read()
 	for range 14 { // other reads keep starting rounds
 		b.read()
-		beats()
+		tick()
 	}
 	if !b.status().Leads {
 		t.Fatal("the leader stepped down during the test")
@@ -408,7 +408,7 @@ func TestReadRound_ReadIsRetriedUntilItTimesOut(t *testing.T) {
 func TestReadRound_OverlapsOnlyOnASlowNetwork(t *testing.T) {
 	// start returns a leader whose last round took rttMs.
 	start := func(rttMs int64) *harness {
-		b := leaderOf(t, voters(3))
+		b := newLeader(t, voters(3))
 		b.read()
 		b.advanceClock(rttMs)
 		b.confirm(b.takeRounds()[0])
@@ -445,22 +445,22 @@ func TestReadRound_OverlapsOnlyOnASlowNetwork(t *testing.T) {
 	if b.confirm(first); last.done {
 		t.Error("the response to an earlier round confirmed a later read")
 	}
-	asked := b.takeRounds()
-	if b.confirm(asked[len(asked)-1]); !last.done {
+	requests := b.takeRounds()
+	if b.confirm(requests[len(requests)-1]); !last.done {
 		t.Error("the response to the last round did not confirm the last read")
 	}
 }
 
 func TestReadRound_DeposedLeaderFailsItsReads(t *testing.T) {
-	b := leaderOf(t, voters(3))
+	b := newLeader(t, voters(3))
 	w := b.read()
-	asked := b.takeRounds()
+	requests := b.takeRounds()
 	b.receive(newMessage(raftpb.MsgHeartbeat, 2, b.status().Term+1))
 	b.work()
 	if !errors.Is(w.err, ErrNotLeader) {
 		t.Errorf("the read is %+v, want ErrNotLeader", w)
 	}
-	b.confirm(asked[0])
+	b.confirm(requests[0])
 	if w.done {
 		t.Error("a late response completed a read that had already failed")
 	}
@@ -526,15 +526,15 @@ func BenchmarkRound(b *testing.B) {
 				if err := h.Work(&fx); err != nil {
 					b.Fatal(err)
 				}
-				var yes []byte
+				var confirmed []byte
 				q := fx.Out[nodeID(2)]
 				_ = DecodeMessages(q, func(m *Message) {
-					for d := decoderOf(m.Round.body); len(d.Unread) > 0; {
+					for d := newDecoder(m.Round.body); len(d.Unread) > 0; {
 						e := d.roundEntry()
 						e.to, e.from = e.from, e.to
-						yes = e.append(yes)
+						confirmed = e.append(confirmed)
 					}
-					h.receiveResponse(nodeID(2), &Round{Seq: m.Round.Seq, IsResponse: true, body: yes})
+					h.receiveResponse(nodeID(2), &Round{Seq: m.Round.Seq, IsResponse: true, body: confirmed})
 				})
 				fx.Reset()
 			}

@@ -76,13 +76,13 @@ func (r *replica) send(m *raftpb.Message, fx *Effects) {
 	r.shortenProbe(m)
 	// Sending any other message to the node first flushes the appends that were delayed for it, so
 	// that order is preserved.
-	copiesAll := !slices.ContainsFunc(m.GetEntries(), isUncopied)
-	if copiesAll && r.isForSpare(m) {
+	allSmall := !slices.ContainsFunc(m.GetEntries(), isUncopied)
+	if allSmall && r.isForSpare(m) {
 		r.host.spare.add(node, r.group, m)
 		return
 	}
 	r.host.spare.release(node, r.host.now, fx)
-	if copiesAll {
+	if allSmall {
 		fx.Out[node] = AppendMessage(fx.Out[node], r.group, m)
 	} else if !isLarge(m) || r.large.begin(node, m, r.host.now) {
 		fx.addLarge(node, r.group, m)

@@ -97,13 +97,13 @@ func (s spareAppends) release(node ring.NodeID, now int64, fx *Effects) {
 // being sent a frame anyway. It sets h.wakeAt to the time at which the next appends are due, and
 // discards the buffers of idle nodes.
 func (h *Host) releaseSpareAppends(fx *Effects) {
-	const forgetAfterMs = 10_000
+	const discardAfterMs = 10_000
 	h.wakeAt = 0
 	for node, f := range h.spare {
 		due := f.sentAt + h.o.SpareDelayMs
 		switch {
 		case len(f.messages) == 0:
-			if h.now > due+forgetAfterMs {
+			if h.now > due+discardAfterMs {
 				delete(h.spare, node)
 			}
 		case h.now >= due, len(f.messages) >= maxSpareBytes, len(fx.Out[node]) > 0:

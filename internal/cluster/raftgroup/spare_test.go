@@ -18,12 +18,12 @@ const testSpareDelayMs = 5
 // frame.
 func (b *harness) leadWithSpare() {
 	b.h.o.SpareDelayMs = testSpareDelayMs
-	b.lead()
+	b.becomeLeader()
 	b.ackFrom(2, 3)
 	b.passMs(testSpareDelayMs)
 	b.write("first")
 	b.ackFrom(2, 3)
-	b.sent(raftpb.MsgApp)
+	b.takeSent(raftpb.MsgApp)
 }
 
 func (b *harness) passMs(ms int64) {
@@ -41,7 +41,7 @@ func (b *harness) write(value string) {
 func (b *harness) expectEntries(when string, want ...int) {
 	b.t.Helper()
 	got := make([]int, 2)
-	for _, m := range b.sent(raftpb.MsgApp) {
+	for _, m := range b.takeSent(raftpb.MsgApp) {
 		got[m.GetTo()-2] += len(m.GetEntries())
 	}
 	if !slices.Equal(got, want) {
@@ -77,7 +77,7 @@ func TestSpare_TakesThePlaceOfASilentFollower(t *testing.T) {
 	b.expectEntries("after the delay", 1, 1)
 	b.ackFrom(3)
 	b.write("w")
-	if !slices.ContainsFunc(b.sent(raftpb.MsgApp), func(m *raftpb.Message) bool {
+	if !slices.ContainsFunc(b.takeSent(raftpb.MsgApp), func(m *raftpb.Message) bool {
 		return m.GetTo() == 3 && len(m.GetEntries()) == 1
 	}) {
 		t.Error("the append to the only responsive follower was delayed")
@@ -96,7 +96,7 @@ func TestSpare_FrameHasALimitInBytes(t *testing.T) {
 // An entry with Traits.Urgent disables the delay for noSpareMs. After that, the first write is
 // still sent to the spare immediately because no frame was sent recently, but the second is
 // delayed.
-func TestSpare_DoesNotWaitWhileTheCoordinatorUsesTheGroup(t *testing.T) {
+func TestSpare_IsNotDelayedAfterAnUrgentEntry(t *testing.T) {
 	g := newHarness(t, voters(3), nil)
 	g.h.o.Classify = func(entry []byte) Traits { return Traits{Urgent: strings.HasSuffix(string(entry), "fence")} }
 	g.leadWithSpare()
@@ -126,14 +126,14 @@ func TestSpare_DoesNotRetainLargeBuffers(t *testing.T) {
 // leader must send only one probe in return.
 func TestLeader_ProbesOnceForABurstOfHeartbeatResponses(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
-	term := b.lead()
+	term := b.becomeLeader()
 	b.ackFrom(2, 3)
 	b.h.Unreachable(nodeID(3))
 	for range 5 {
 		b.write("v")
 		b.ackFrom(2)
 	}
-	b.sent(raftpb.MsgApp)
+	b.takeSent(raftpb.MsgApp)
 	for range 50 {
 		b.receive(newMessage(raftpb.MsgHeartbeatResp, 3, term))
 	}

@@ -15,15 +15,15 @@ import (
 
 // countRole updates the election counters for a change of role. If the role changed several times
 // between two calls, only the net change is counted.
-func countRole(c *stats.Raft, was, is raft.StateType) {
-	if was == raft.StateFollower && is != raft.StateFollower {
+func countRole(c *stats.Raft, oldRole, newRole raft.StateType) {
+	if oldRole == raft.StateFollower && newRole != raft.StateFollower {
 		c.Elections++
 	}
 	switch {
-	case was == is:
-	case is == raft.StateLeader:
+	case oldRole == newRole:
+	case newRole == raft.StateLeader:
 		c.ElectionsWon++
-	case was == raft.StateLeader:
+	case oldRole == raft.StateLeader:
 		c.LeadsLost++
 	}
 }
@@ -58,7 +58,7 @@ func (r *replica) addStats(s *stats.Raft) {
 	s.LogMemoryBytes += r.log.bytes
 	s.QueueBytes += int64(q.queueBytes)
 	s.ProposalsPending += len(q.queue) + q.stepped.Len() + q.pending.Len()
-	s.ReadsPending += len(r.reads.unassigned) + len(r.reads.waiting) + len(r.reads.following)
+	s.ReadsPending += len(r.reads.unassigned) + len(r.reads.waiting) + len(r.reads.followerReads)
 	for _, round := range r.reads.rounds {
 		s.ReadsPending += len(round.readers)
 	}

@@ -13,13 +13,13 @@ import (
 // laggard is a follower that is not caught up.
 func TestStats_CountersShowTheOutcomeOfAFailover(t *testing.T) {
 	c := newWorld(t, 3, 0, 7)
-	l := c.mustLead()
+	l := c.waitForLeader()
 	c.run(500)
 	if s := l.host.Stats(); s.Leaders != 1 || s.Followers != 0 || s.ElectionsWon != 1 || s.Elections < 1 || s.LeaderChanges < 1 || s.Laggards != 0 {
 		t.Errorf("leader's Stats() = %+v, want one leader that won one election and no laggards", s)
 	}
-	var wrote, lost fakeWaiter
-	l.host.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "v"), Waiter: &wrote})
+	var committedWrite, lostWrite fakeWaiter
+	l.host.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "v"), Waiter: &committedWrite})
 	c.run(300)
 	l.host.Read(testGroup, &nopWaiter{})
 	c.run(300)
@@ -27,12 +27,12 @@ func TestStats_CountersShowTheOutcomeOfAFailover(t *testing.T) {
 		t.Errorf("after a write and a read, Stats() = %+v, want one applied write, one confirmed round and "+
 			"nothing pending", s)
 	}
-	if waiting := l.host.PendingBytes(); waiting != 0 {
-		t.Errorf("PendingBytes() = %d with no writes in flight, want 0", waiting)
+	if got := l.host.PendingBytes(); got != 0 {
+		t.Errorf("PendingBytes() = %d with no writes in flight, want 0", got)
 	}
 
 	c.isolate(l, true)
-	l.host.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "lost"), Waiter: &lost})
+	l.host.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "lost"), Waiter: &lostWrite})
 	l.host.Read(testGroup, &nopWaiter{})
 	c.run(100)
 	if s := l.host.Stats(); s.ProposalsPending != 1 || s.ReadsPending != 1 {
@@ -41,18 +41,18 @@ func TestStats_CountersShowTheOutcomeOfAFailover(t *testing.T) {
 	early := fakeWaiter{early: true}
 	l.host.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "lost as well"), Waiter: &early, Early: statemachine.AckEarly})
 	c.run(100)
-	if waiting, both := l.host.PendingBytes(), len(putEntry("k", "lost"))+len(putEntry("k", "lost as well")); waiting != int64(both) {
-		t.Errorf("PendingBytes() = %d, want %d, which includes the write that was acknowledged early", waiting, both)
+	if got, want := l.host.PendingBytes(), len(putEntry("k", "lost"))+len(putEntry("k", "lost as well")); got != int64(want) {
+		t.Errorf("PendingBytes() = %d, want %d, which includes the write that was acknowledged early", got, want)
 	}
 	c.run(5000)
-	if waiting := l.host.PendingBytes(); waiting != 0 {
-		t.Errorf("PendingBytes() = %d on the isolated leader, want 0", waiting)
+	if got := l.host.PendingBytes(); got != 0 {
+		t.Errorf("PendingBytes() = %d on the isolated leader, want 0", got)
 	}
 	if s := l.host.Stats(); s.LeadsLost != 1 || s.Leaderless != 1 || s.Unknown+s.Rejected != 1 || s.ReadsFailed != 1 || s.ProposalsPending+s.ReadsPending != 0 {
 		t.Errorf("isolated leader's Stats() = %+v, want one lost leadership, one failed write, one failed "+
 			"read and nothing pending", s)
 	}
-	next := c.mustLead()
+	next := c.waitForLeader()
 	if s := next.host.Stats(); next == l || s.ElectionsWon != 1 || s.Laggards != 1 {
 		t.Errorf("new leader's Stats() = %+v, want one election won and one laggard", s)
 	}
@@ -89,17 +89,17 @@ func putEntry(k, v string) []byte {
 // write waits for the quorum.
 func TestStats_EarlyWriteDoesNotWaitForAQuorum(t *testing.T) {
 	c := newWorld(t, 3, 0, 5)
-	l := c.mustLead()
+	l := c.waitForLeader()
 	c.run(500)
 	c.isolate(l, true)
-	var early, late fakeWaiter
+	var early, ordinary fakeWaiter
 	l.host.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "v"), Waiter: &early, Early: statemachine.AckEarly})
-	l.host.Propose(Proposal{Group: testGroup, Entry: putEntry("k2", "v"), Waiter: &late})
+	l.host.Propose(Proposal{Group: testGroup, Entry: putEntry("k2", "v"), Waiter: &ordinary})
 	c.run(150)
 	if !early.done || !early.early || len(early.results) != 1 || early.results[0].Version == 0 {
 		t.Errorf("early write = %+v, want it acknowledged by the leader with one result and a version", early)
 	}
-	if late.done {
+	if ordinary.done {
 		t.Error("an ordinary write was acknowledged without a quorum")
 	}
 }

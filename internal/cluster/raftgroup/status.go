@@ -157,8 +157,8 @@ func (r *replica) recordActive() {
 
 // active reports whether the leader has heard from a replica within an election timeout.
 func (r *replica) active(id uint64, pr *tracker.Progress) bool {
-	_, earlier := r.lastActive[id]
-	return pr.RecentActive || earlier
+	_, seenRecently := r.lastActive[id]
+	return pr.RecentActive || seenRecently
 }
 
 // nodeOf returns the node that hosts replica id, according to the configuration or, failing that,

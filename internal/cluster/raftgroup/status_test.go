@@ -11,7 +11,7 @@ import (
 func TestStatus_NeverReportsLeadershipInAnotherLeadersTerm(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
 	b.runTicks(1000)
-	term := b.lead()
+	term := b.becomeLeader()
 	b.ack()
 	b.receive(newMessage(raftpb.MsgHeartbeat, 2, term+1)) // replica 2 is now the leader
 	if s := b.status(); s.Leads && s.Term != term {

@@ -36,11 +36,11 @@ type followerState struct {
 
 	catchUp      *catchUp // nil unless the follower is catching up from disk
 	snapshotFrom uint64   // lower bound on the index of its last snapshot
-	explained    bool     // whether the reason for that snapshot was logged
+	reasonLogged bool     // whether the reason for that snapshot was logged
 }
 
 // stateOf returns the state of follower id, creating it if necessary.
-func (r *replica) followerOf(id uint64) *followerState {
+func (r *replica) stateOf(id uint64) *followerState {
 	p := r.followers[id]
 	if p == nil {
 		now := r.host.now
@@ -55,7 +55,7 @@ func (r *replica) followerOf(id uint64) *followerState {
 // follower on every tick.
 func (r *replica) updateFollower(id uint64, pr *tracker.Progress) {
 	now := r.host.now
-	p := r.followerOf(id)
+	p := r.stateOf(id)
 	p.probeNext = 0
 	if pr.State == tracker.StateProbe {
 		p.probeNext = pr.Next
@@ -68,7 +68,7 @@ func (r *replica) updateFollower(id uint64, pr *tracker.Progress) {
 		}
 		return
 	}
-	p.explained = p.explained && pr.State != tracker.StateReplicate
+	p.reasonLogged = p.reasonLogged && pr.State != tracker.StateReplicate
 	// A new replica that is waiting for its first snapshot has no stale data, so it does not count
 	// as lagging.
 	isNew := pr.IsLearner && pr.Match == 0 && pr.State == tracker.StateSnapshot
@@ -213,8 +213,8 @@ func (l *Loop) limitAppend(from ring.NodeID, m *Message) bool {
 	if term, err := r.log.Term(m.Raft.GetIndex()); err != nil || term != m.Raft.GetLogTerm() {
 		return true // the leader must learn that the logs differ
 	}
-	repeated := r.rejected.term == m.Raft.GetTerm() && r.rejected.index == m.Raft.GetIndex()
-	if repeated && l.host.now-r.rejected.at < rejectIntervalMs {
+	isRetransmission := r.rejected.term == m.Raft.GetTerm() && r.rejected.index == m.Raft.GetIndex()
+	if isRetransmission && l.host.now-r.rejected.at < rejectIntervalMs {
 		return false
 	}
 	r.rejected = rejectedAppend{m.Raft.GetTerm(), m.Raft.GetIndex(), l.host.now}

@@ -57,7 +57,7 @@ const (
 // run executes one command from a trace file and returns its output.
 func (tr *trace) run(d *datadriven.TestData) string {
 	tr.out.Reset()
-	clear(tr.missed)
+	clear(tr.shownLost)
 	arg := func(i int) string {
 		if i >= len(d.CmdArgs) {
 			d.Fatalf(tr.t, "%s needs more arguments", d.Cmd)
@@ -131,14 +131,14 @@ func (tr *trace) run(d *datadriven.TestData) string {
 type trace struct {
 	t        *testing.T
 	now      int64
-	nodes    []*traced
+	nodes    []*traceNode
 	inFlight []envelope // messages in flight, oldest first
 	out      strings.Builder
 	// names maps each entry's payload to the text that is displayed for it.
-	names  map[string]string
-	missed map[string]bool  // lost messages already shown for this command
-	acks   map[route]string // the last append response shown
-	turn   *traced          // the node that is currently running
+	names     map[string]string
+	shownLost map[string]bool  // lost messages already shown for this command
+	acks      map[route]string // the last append response shown
+	current   *traceNode       // the node that is currently running
 }
 
 type route struct {
@@ -147,7 +147,7 @@ type route struct {
 }
 
 func newTrace(t *testing.T) *trace {
-	tr := &trace{t: t, now: 1_000_000, names: map[string]string{}, missed: map[string]bool{}, acks: map[route]string{}}
+	tr := &trace{t: t, now: 1_000_000, names: map[string]string{}, shownLost: map[string]bool{}, acks: map[route]string{}}
 	random := rand.Reader
 	rand.Reader = tr
 	t.Cleanup(func() { rand.Reader = random })
@@ -158,7 +158,7 @@ func newTrace(t *testing.T) *trace {
 // deterministic: 600 ms for node 1, 700 ms for node 2, and so on.
 func (tr *trace) Read(b []byte) (int, error) {
 	for i := range b {
-		b[i] = byte(2 * (tr.turn.id - 1))
+		b[i] = byte(2 * (tr.current.id - 1))
 	}
 	return len(b), nil
 }
@@ -171,7 +171,7 @@ func (tr *trace) number(s string) int {
 	return n
 }
 
-func (tr *trace) node(s string) *traced {
+func (tr *trace) node(s string) *traceNode {
 	id := tr.number(s)
 	if id < 1 || id > len(tr.nodes) {
 		tr.t.Fatalf("there is no node %d", id)
@@ -180,7 +180,7 @@ func (tr *trace) node(s string) *traced {
 }
 
 // pair parses an argument of the form "1->2".
-func (tr *trace) pair(s string) (from, to *traced) {
+func (tr *trace) pair(s string) (from, to *traceNode) {
 	a, b, _ := strings.Cut(s, "->")
 	to = tr.node(b)
 	return tr.node(a), to
@@ -198,7 +198,7 @@ func (tr *trace) addNodes(count, learners int) {
 		if i >= count-learners {
 			role = Learner
 		}
-		tr.nodes = append(tr.nodes, &traced{trace: tr, id: id, parts: map[uint32]*tracedPart{}})
+		tr.nodes = append(tr.nodes, &traceNode{trace: tr, id: id, parts: map[uint32]*tracePartition{}})
 		replicas = append(replicas, Replica{uint64(id), nodeID(id), role})
 	}
 	for _, v := range replicas {
@@ -221,17 +221,17 @@ func (tr *trace) addNodes(count, learners int) {
 }
 
 // deliver delivers the messages currently in flight for which match returns true.
-func (tr *trace) deliver(fits func(*envelope) bool) {
-	var now []envelope
+func (tr *trace) deliver(match func(*envelope) bool) {
+	var batch []envelope
 	tr.inFlight = slices.DeleteFunc(tr.inFlight, func(l envelope) bool {
-		if fits(&l) {
-			now = append(now, l)
+		if match(&l) {
+			batch = append(batch, l)
 			return true
 		}
 		return false
 	})
-	for i := range now {
-		tr.arrive(&now[i])
+	for i := range batch {
+		tr.arrive(&batch[i])
 	}
 }
 
@@ -240,31 +240,31 @@ func (tr *trace) deliver(fits func(*envelope) bool) {
 func (tr *trace) arrive(l *envelope) {
 	n := tr.nodes[l.to-1]
 	sent := len(tr.inFlight)
-	effects := tr.during(func() {
+	effects := tr.capture(func() {
 		n.receive(l)
 		n.work()
-		if l.asksForVote() && len(tr.inFlight) == sent {
+		if l.isVoteRequest() && len(tr.inFlight) == sent {
 			why := "it has a leader"
 			if n.parts[l.group] == nil {
 				why = "it has no replica yet"
 			}
-			n.say("does not answer: %s", why)
+			n.printf("does not answer: %s", why)
 			n.flush()
 		}
 	})
 	text := tr.text(l)
-	way := route{l.from, l.to, l.group}
-	if effects == "" && (l.routine() || tr.acks[way] == text) {
+	link := route{l.from, l.to, l.group}
+	if effects == "" && (l.isPlainHeartbeat() || tr.acks[link] == text) {
 		return
 	}
-	if l.acknowledges() {
-		tr.acks[way] = text
+	if l.isAppendResponse() {
+		tr.acks[link] = text
 	}
 	fmt.Fprintf(&tr.out, "%d->%d  %s\n%s", l.from, l.to, text, effects)
 }
 
 // capture runs f and returns its output instead of adding it to the trace.
-func (tr *trace) during(f func()) string {
+func (tr *trace) capture(f func()) string {
 	before := tr.out.String()
 	tr.out.Reset()
 	f()
@@ -282,18 +282,18 @@ func (tr *trace) stabilize() {
 }
 
 // elect makes n the leader and prints only the resulting status.
-func (tr *trace) elect(n *traced) {
-	tr.during(func() {
+func (tr *trace) elect(n *traceNode) {
+	tr.capture(func() {
 		n.campaign()
 		tr.stabilize()
 	})
 	tr.status()
 }
 
-func (tr *trace) drop(fits func(*envelope) bool) {
+func (tr *trace) drop(match func(*envelope) bool) {
 	tr.inFlight = slices.DeleteFunc(tr.inFlight, func(l envelope) bool {
-		if fits(&l) {
-			tr.lost(&l)
+		if match(&l) {
+			tr.printLost(&l)
 			return true
 		}
 		return false
@@ -306,10 +306,10 @@ func (tr *trace) unreachable(l *envelope) bool {
 
 // printLost prints a lost message, unless it is a heartbeat or the same message was already printed
 // for this command.
-func (tr *trace) lost(l *envelope) {
+func (tr *trace) printLost(l *envelope) {
 	line := fmt.Sprintf("%d->%d  LOST: %s\n", l.from, l.to, tr.text(l))
-	if !l.routine() && !tr.missed[line] {
-		tr.missed[line] = true
+	if !l.isPlainHeartbeat() && !tr.shownLost[line] {
+		tr.shownLost[line] = true
 		tr.out.WriteString(line)
 	}
 }
@@ -318,7 +318,7 @@ func (tr *trace) lost(l *envelope) {
 func (tr *trace) wait(ms int64) {
 	for began := tr.now; tr.now < began+ms; {
 		tr.now += traceTickMs
-		events := tr.during(func() {
+		events := tr.capture(func() {
 			for _, n := range tr.nodes {
 				n.host().Now(tr.now)
 				n.host().Tick()
@@ -333,7 +333,7 @@ func (tr *trace) wait(ms int64) {
 }
 
 // propose submits a write of the form "key=value".
-func (n *traced) propose(text string) {
+func (n *traceNode) propose(text string) {
 	key, value, _ := strings.Cut(text, "=")
 	group := uint32(testGroup)
 	if ring.Slot([]byte(key)) >= splitSlot && n.parts[newGroup] != nil {
@@ -349,12 +349,12 @@ const (
 	newGroup  = testGroup + 1
 )
 
-func (n *traced) split() {
+func (n *traceNode) split() {
 	n.submit(testGroup, "split", command.AppendSplit(command.Begin(nil), command.Split{At: splitSlot, Into: newGroup - 1}))
 	n.work()
 }
 
-func (n *traced) submit(group uint32, name string, entry []byte) {
+func (n *traceNode) submit(group uint32, name string, entry []byte) {
 	n.names[string(entry[command.HeaderBytes:])] = name
 	command.SetTimestamp(entry, n.now)
 	if c := (client{n, name}); !n.host().Propose(Proposal{Group: group, Entry: entry, Waiter: c}) {

@@ -19,25 +19,25 @@ import (
 // traceNode is one node in a trace, a scripted scenario from testdata/traces (see trace_test.go).
 // It drives a Host and prints what the host does, so that the output can be compared with the trace
 // file.
-type traced struct {
+type traceNode struct {
 	*trace
 	id       int
 	isolated bool // whether it is isolated from all other nodes
 	stalled  bool // whether its disk has stopped syncing
 	h        *Host
-	parts    map[uint32]*tracedPart
+	parts    map[uint32]*tracePartition
 	fx       Effects
 	leaseEnd int64    // as last printed
-	said     []string // buffered output lines
+	lines    []string // buffered output lines
 }
 
 // tracePartition is the Machine for a node's replica of one partition.
-type tracedPart struct {
+type tracePartition struct {
 	machine // embedded for its snapshot support
-	n       *traced
+	n       *traceNode
 	fork    *statemachine.Group
 	arrived *image // a received snapshot that awaits installation
-	seen    seen
+	seen    printedState
 }
 
 // envelope is a message between two nodes. Exactly one of m, round and snapshot is set.
@@ -47,27 +47,27 @@ type envelope struct {
 	m        *raftpb.Message
 	round    *Round
 	snapshot *image
-	order    SendSnapshot // set only for a snapshot
+	request  SendSnapshot // set only for a snapshot
 }
 
 // isPlainHeartbeat reports whether the message is a heartbeat or heartbeat response that does not
 // confirm a read.
-func (l *envelope) routine() bool { return l.m != nil && IsPlainHeartbeat(l.m) }
+func (l *envelope) isPlainHeartbeat() bool { return l.m != nil && IsPlainHeartbeat(l.m) }
 
-func (l *envelope) acknowledges() bool { return l.m != nil && l.m.GetType() == raftpb.MsgAppResp }
+func (l *envelope) isAppendResponse() bool { return l.m != nil && l.m.GetType() == raftpb.MsgAppResp }
 
-func (l *envelope) asksForVote() bool {
+func (l *envelope) isVoteRequest() bool {
 	return l.m != nil && (l.m.GetType() == raftpb.MsgVote || l.m.GetType() == raftpb.MsgPreVote)
 }
 
 // host returns the node's Host and marks the node as the one that is currently running.
-func (n *traced) host() *Host {
-	n.turn = n
+func (n *traceNode) host() *Host {
+	n.current = n
 	return n.h
 }
 
-func (n *traced) add(g *statemachine.Group, t *store.Table, hard HardState, campaign bool) {
-	p := &tracedPart{machine: machine{group: g, table: t}, n: n}
+func (n *traceNode) add(g *statemachine.Group, t *store.Table, hard HardState, campaign bool) {
+	p := &tracePartition{machine: machine{group: g, table: t}, n: n}
 	n.parts[g.ID()] = p
 	s := g.State()
 	err := n.host().Add(RaftConfig{
@@ -79,18 +79,18 @@ func (n *traced) add(g *statemachine.Group, t *store.Table, hard HardState, camp
 }
 
 // work runs iterations, as package node would, until there is nothing left to do.
-func (n *traced) work() {
+func (n *traceNode) work() {
 	for again := true; again; {
 		if err := n.host().Work(&n.fx); err != nil {
 			n.t.Fatalf("node %d: %v", n.id, err)
 		}
 		// Print the results of committed entries after the commit itself.
-		results := n.said
-		n.said = nil
+		results := n.lines
+		n.lines = nil
 		n.printRecords()
 		n.printChanges()
 		n.printLease()
-		n.said = append(n.said, results...)
+		n.lines = append(n.lines, results...)
 		n.flush()
 		n.post()
 		newest, durable := n.h.Batches()
@@ -106,13 +106,13 @@ func (n *traced) work() {
 		for _, in := range installs {
 			n.install(in)
 		}
-		n.begin()
+		n.finishSplit()
 	}
 	n.flush()
 }
 
 // post sends the messages that the last Work produced.
-func (n *traced) post() {
+func (n *traceNode) post() {
 	var sent []envelope
 	for _, node := range slices.SortedFunc(maps.Keys(n.fx.Out), func(a, b ring.NodeID) int { return nodeIndex(a) - nodeIndex(b) }) {
 		err := DecodeMessages(slices.Clone(n.fx.Out[node]), func(m *Message) {
@@ -124,11 +124,11 @@ func (n *traced) post() {
 	}
 	for _, s := range n.fx.Snapshots {
 		img := n.parts[s.Group].image()
-		sent = append(sent, envelope{from: n.id, to: nodeIndex(s.Node), group: s.Group, snapshot: &img, order: s})
+		sent = append(sent, envelope{from: n.id, to: nodeIndex(s.Node), group: s.Group, snapshot: &img, request: s})
 	}
 	for i := range sent {
 		if n.unreachable(&sent[i]) {
-			n.lost(&sent[i])
+			n.printLost(&sent[i])
 			continue
 		}
 		n.inFlight = append(n.inFlight, sent[i])
@@ -137,10 +137,10 @@ func (n *traced) post() {
 
 // receive passes a message or snapshot to the host. A node without a replica first creates an empty
 // one, unless the message is a vote request.
-func (n *traced) receive(l *envelope) {
+func (n *traceNode) receive(l *envelope) {
 	if l.snapshot != nil {
 		img := l.snapshot
-		s := l.order
+		s := l.request
 		if n.host().SnapshotArrived(nodeID(l.from), l.group, s.To, s.From, s.Term, img.state.Index, img.state.Term, img.conf) {
 			n.parts[l.group].arrived = img
 		}
@@ -149,15 +149,15 @@ func (n *traced) receive(l *envelope) {
 		sender.work()
 		return
 	}
-	if l.m != nil && n.parts[l.group] == nil && !l.asksForVote() && l.group == testGroup {
+	if l.m != nil && n.parts[l.group] == nil && !l.isVoteRequest() && l.group == testGroup {
 		n.add(statemachine.NewGroup(types.Table(), l.group, statemachine.State{}), table(n.t), HardState{Replica: uint64(n.id)}, false)
-		n.say("begins a replica without data")
+		n.printf("begins a replica without data")
 		n.flush()
 	}
 	n.host().Receive(nodeID(l.from), &Message{Group: l.group, Raft: l.m, Round: l.round})
 }
 
-func (n *traced) install(in Install) {
+func (n *traceNode) install(in Install) {
 	p := n.parts[in.Group]
 	img := p.arrived
 	g, err := statemachine.RestoreGroup(types.Table(), in.Group, img.state, img.replicated)
@@ -173,12 +173,12 @@ func (n *traced) install(in Install) {
 		}
 	}
 	n.host().Installed(in.Group, in.Index, in.Term)
-	n.say("has the state at index %d: %s", in.Index, p.contents())
+	n.printf("has the state at index %d: %s", in.Index, p.contents())
 }
 
 // finishSplit starts the replica of a partition that a split has just created, and moves that
 // partition's keys to it.
-func (n *traced) begin() {
+func (n *traceNode) finishSplit() {
 	for _, p := range n.parts {
 		if p.fork == nil {
 			continue
@@ -201,22 +201,22 @@ func (n *traced) begin() {
 			s.Delete(h, img.entries[i].Key)
 			s.Unlock()
 		}
-		leads := n.h.Inside(p.group.ID()).Leads
+		leads := n.h.ReplicaState(p.group.ID()).Leads
 		s := f.State()
 		n.add(f, t, HardState{Replica: uint64(n.id), Term: s.Term, Commit: s.Index}, leads)
-		n.say("splits: partition %d keeps %s, partition %d has %s", p.group.ID(), p.contents(), f.ID(), n.parts[f.ID()].contents())
+		n.printf("splits: partition %d keeps %s, partition %d has %s", p.group.ID(), p.contents(), f.ID(), n.parts[f.ID()].contents())
 		return
 	}
 }
 
-func (n *traced) campaign() {
+func (n *traceNode) campaign() {
 	if err := n.h.Campaign(testGroup); err != nil {
 		n.t.Fatal(err)
 	}
 	n.work()
 }
 
-func (n *traced) read(lease bool) {
+func (n *traceNode) read(lease bool) {
 	c := client{n, "the read"}
 	if lease && n.h.LeaseEnd(testGroup) > n.now {
 		c.Done()
@@ -226,10 +226,10 @@ func (n *traced) read(lease bool) {
 	n.work()
 }
 
-func (n *traced) compact() { n.h.Compact(testGroup) }
+func (n *traceNode) compact() { n.h.Compact(testGroup) }
 
 // reconfigure proposes a membership change, given arguments such as add=4 promote=4 remove=1.
-func (n *traced) reconfigure(args []datadriven.CmdArg) {
+func (n *traceNode) reconfigure(args []datadriven.CmdArg) {
 	var c Change
 	for _, a := range args {
 		for _, v := range a.Vals {
@@ -247,12 +247,12 @@ func (n *traced) reconfigure(args []datadriven.CmdArg) {
 		}
 	}
 	if err := n.host().Reconfigure(testGroup, c); err != nil {
-		n.say("refuses the change: %v", err)
+		n.printf("refuses the change: %v", err)
 	}
 	n.work()
 }
 
-func (p *tracedPart) Apply(index, term uint64, e []byte, w Waiter) error {
+func (p *tracePartition) Apply(index, term uint64, e []byte, w Waiter) error {
 	sink, _ := w.(command.Sink)
 	err := p.group.Apply(p.table, index, term, e, sink)
 	if f := p.group.Fork(); f != nil {
@@ -261,26 +261,26 @@ func (p *tracedPart) Apply(index, term uint64, e []byte, w Waiter) error {
 	return err
 }
 
-func (p *tracedPart) Advance(index, term uint64, conf *Configuration) {
+func (p *tracePartition) Advance(index, term uint64, conf *Configuration) {
 	p.group.Advance(index, term, conf)
 	if conf != nil {
-		p.n.say("applies the configuration: %s", members(conf))
+		p.n.printf("applies the configuration: %s", members(conf))
 	}
 }
 
 // printLease prints any change to the node's lease.
-func (n *traced) printLease() {
+func (n *traceNode) printLease() {
 	end := n.h.LeaseEnd(testGroup)
 	switch {
 	case end > n.leaseEnd:
-		n.say("has a lease for %d ms", end-n.now)
+		n.printf("has a lease for %d ms", end-n.now)
 	case end == 0 && n.leaseEnd > n.now:
-		n.say("gives up its lease")
+		n.printf("gives up its lease")
 	}
 	n.leaseEnd = end
 }
 
-func (p *tracedPart) contents() string {
+func (p *tracePartition) contents() string {
 	all := []string{}
 	for k, v := range contents(p.table) {
 		all = append(all, k+"="+v)
@@ -294,16 +294,16 @@ func (p *tracedPart) contents() string {
 
 // client is a Waiter that prints the outcome of a request.
 type client struct {
-	n    *traced
-	what string
+	n       *traceNode
+	request string
 }
 
 func (c client) Result(int, *command.Result) {}
-func (c client) Done()                       { c.n.say("answers the client: OK, %s", c.what) }
+func (c client) Done()                       { c.n.printf("answers the client: OK, %s", c.request) }
 func (c client) Failed(err error) {
 	what := map[error]string{
 		ErrNotLeader: "was not and will not be executed", ErrUnknown: "may or may not be executed", ErrTimeout: "was not executed: there is no leader",
 		statemachine.ErrMoved: "was not executed: the key belongs to the new partition",
 	}[err]
-	c.n.say("answers the client: ERROR, %s %s", c.what, what)
+	c.n.printf("answers the client: ERROR, %s %s", c.request, what)
 }

@@ -17,7 +17,7 @@ import (
 // each node's state changes, and the table of logs. The texts appear verbatim in testdata/traces.
 
 // printedState is a replica's state as it was last printed.
-type seen struct {
+type printedState struct {
 	role       raft.StateType
 	term, lead uint64
 	last       uint64
@@ -25,19 +25,19 @@ type seen struct {
 }
 
 // printf buffers a line of output about the node, until the next call to flush.
-func (n *traced) say(format string, args ...any) {
-	n.said = append(n.said, fmt.Sprintf("      %d %s\n", n.id, fmt.Sprintf(format, args...)))
+func (n *traceNode) printf(format string, args ...any) {
+	n.lines = append(n.lines, fmt.Sprintf("      %d %s\n", n.id, fmt.Sprintf(format, args...)))
 }
 
-func (n *traced) flush() {
-	for _, line := range n.said {
+func (n *traceNode) flush() {
+	for _, line := range n.lines {
 		n.out.WriteString(line)
 	}
-	n.said = n.said[:0]
+	n.lines = n.lines[:0]
 }
 
 // printRecords prints any log entries that were overwritten.
-func (n *traced) printRecords() {
+func (n *traceNode) printRecords() {
 	first := map[uint32]uint64{}
 	for i := range n.fx.Records {
 		rec := &n.fx.Records[i]
@@ -47,7 +47,7 @@ func (n *traced) printRecords() {
 		}
 		if rec.Index <= p.seen.last && first[rec.Group] == 0 {
 			first[rec.Group] = rec.Index
-			n.say("removes %s from its log", span(rec.Index, p.seen.last))
+			n.printf("removes %s from its log", span(rec.Index, p.seen.last))
 		}
 		p.seen.last = rec.Index
 	}
@@ -61,37 +61,37 @@ func span(first, last uint64) string {
 }
 
 // printChanges prints role changes and the entries that a leader has newly committed.
-func (n *traced) printChanges() {
+func (n *traceNode) printChanges() {
 	for _, group := range slices.Sorted(maps.Keys(n.parts)) {
 		p := n.parts[group]
-		r := n.h.Inside(group)
-		now := seen{r.Role, r.Term, r.Leader, r.Last, r.Commit}
+		r := n.h.ReplicaState(group)
+		now := printedState{r.Role, r.Term, r.Leader, r.Last, r.Commit}
 		was := p.seen
 		p.seen = now
-		in := partition(group)
+		in := partitionSuffix(group)
 		switch {
 		case now.role != was.role && now.role == raft.StatePreCandidate:
-			n.say("is a pre-candidate%s: it asks whether it could win", in)
+			n.printf("is a pre-candidate%s: it asks whether it could win", in)
 		case now.role == raft.StateCandidate && (now.role != was.role || now.term != was.term):
-			n.say("is a candidate in term %d%s, and votes for itself", now.term, in)
+			n.printf("is a candidate in term %d%s, and votes for itself", now.term, in)
 		case now.role == raft.StateLeader && now.role != was.role:
-			n.say("is the LEADER in term %d%s", now.term, in)
+			n.printf("is the LEADER in term %d%s", now.term, in)
 		case now.role == raft.StateFollower && was.role == raft.StateLeader && now.lead == 0 && now.term == was.term:
-			n.say("steps down%s: it does not hear from a majority", in)
+			n.printf("steps down%s: it does not hear from a majority", in)
 		case now.role == raft.StateFollower && was.role == raft.StateLeader && now.lead == 0:
-			n.say("steps down%s: term %d has begun", in, now.term)
+			n.printf("steps down%s: term %d has begun", in, now.term)
 		case now.role == raft.StateFollower && now.lead != was.lead && now.lead != 0:
-			n.say("follows %d in term %d%s", now.lead, now.term, in)
+			n.printf("follows %d in term %d%s", now.lead, now.term, in)
 		}
 		if now.role == raft.StateLeader && now.committed > was.committed {
-			n.say("commits %s%s", span(was.committed+1, now.committed), in)
+			n.printf("commits %s%s", span(was.committed+1, now.committed), in)
 		}
 	}
 }
 
 // partitionSuffix returns the text that names group in the output, which is empty for the default
 // group.
-func partition(group uint32) string {
+func partitionSuffix(group uint32) string {
 	if group == testGroup {
 		return ""
 	}
@@ -116,19 +116,19 @@ func (tr *trace) text(l *envelope) string {
 }
 
 func (tr *trace) raftText(m *raftpb.Message) string {
-	yes := "yes"
+	verdict := "yes"
 	if m.GetReject() {
-		yes = "no"
+		verdict = "no"
 	}
 	switch m.GetType() {
 	case raftpb.MsgPreVote:
 		return fmt.Sprintf("pre-vote request for term %d, last entry %s", m.GetTerm(), position(m.GetIndex(), m.GetLogTerm()))
 	case raftpb.MsgPreVoteResp:
-		return "pre-vote: " + yes
+		return "pre-vote: " + verdict
 	case raftpb.MsgVote:
 		return fmt.Sprintf("vote request for term %d, last entry %s", m.GetTerm(), position(m.GetIndex(), m.GetLogTerm()))
 	case raftpb.MsgVoteResp:
-		return "vote: " + yes
+		return "vote: " + verdict
 	case raftpb.MsgTimeoutNow:
 		return "start an election now"
 	case raftpb.MsgApp:
@@ -191,11 +191,11 @@ func changeText(cc *raftpb.ConfChangeV2) string {
 		return "leave joint"
 	}
 	var all []string
-	for _, one := range cc.Changes {
+	for _, change := range cc.Changes {
 		kind := map[raftpb.ConfChangeType]string{
 			raftpb.ConfChangeAddNode: "voter", raftpb.ConfChangeAddLearnerNode: "learner", raftpb.ConfChangeRemoveNode: "remove",
-		}[one.GetType()]
-		all = append(all, fmt.Sprintf("%s %d", kind, one.GetNodeId()))
+		}[change.GetType()]
+		all = append(all, fmt.Sprintf("%s %d", kind, change.GetNodeId()))
 	}
 	return strings.Join(all, ", ")
 }
@@ -230,7 +230,7 @@ func (tr *trace) drawLogs(group uint32) {
 	first := uint64(math.MaxUint64)
 	last := uint64(0)
 	for _, n := range tr.nodes {
-		if r := n.h.Inside(group); r != nil {
+		if r := n.h.ReplicaState(group); r != nil {
 			first = min(first, r.Offset+1)
 			last = max(last, r.Last)
 		}
@@ -239,7 +239,7 @@ func (tr *trace) drawLogs(group uint32) {
 		rows[0] = append(rows[0], fmt.Sprint(i))
 	}
 	for _, n := range tr.nodes {
-		r := n.h.Inside(group)
+		r := n.h.ReplicaState(group)
 		if r == nil {
 			continue
 		}
@@ -263,7 +263,7 @@ func (tr *trace) drawLogs(group uint32) {
 	tr.table(rows)
 }
 
-func role(r *Inside) string {
+func role(r *ReplicaState) string {
 	switch {
 	case r.Role == raft.StateLeader:
 		return "leader"

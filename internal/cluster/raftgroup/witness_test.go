@@ -12,7 +12,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/command"
 )
 
-func asksForVote(m *Message) bool {
+func isVoteRequest(m *Message) bool {
 	return m.Raft.GetType() == raftpb.MsgVote || m.Raft.GetType() == raftpb.MsgPreVote
 }
 
@@ -35,16 +35,16 @@ type witness struct {
 	digests map[uint64]uint64
 	// known is the highest index that any client has observed, through an acknowledged write or a
 	// read.
-	known uint64
-	from  string // describes how known was observed
-	ops   []*op
+	known     uint64
+	knownFrom string // describes how known was observed
+	ops       []*op
 
 	reads, leaseReads, acknowledged, unknown int
 }
 
 type leaderID struct {
-	replica uint64
-	life    int // see node.incarnation
+	replica     uint64
+	incarnation int // see node.incarnation
 }
 
 type committed struct {
@@ -69,10 +69,10 @@ func (v *witness) check(w *world) {
 		if !ok || !s.Leads {
 			continue
 		}
-		now := leaderID{s.Replica, n.life}
+		now := leaderID{s.Replica, n.incarnation}
 		if other, led := v.leaders[s.Term]; led && other != now {
 			v.fatalf("replicas %d and %d were both leaders in term %d, in incarnations %d and %d of their nodes",
-				other.replica, s.Replica, s.Term, other.life, n.life)
+				other.replica, s.Replica, s.Term, other.incarnation, n.incarnation)
 		}
 		v.leaders[s.Term] = now
 	}
@@ -95,7 +95,7 @@ func (v *witness) applied(n *node, index, term uint64, payload []byte) {
 
 // checkState checks a node's state against the other nodes' states at the same index. It is called
 // after each entry or snapshot.
-func (v *witness) reached(m *machine) {
+func (v *witness) checkState(m *machine) {
 	index := m.group.State().Index
 	digest := m.digest()
 	if other, seen := v.digests[index]; seen && other != digest {
@@ -106,23 +106,23 @@ func (v *witness) reached(m *machine) {
 
 // op is a client request and its Waiter.
 type op struct {
-	v     *witness
-	n     *node
-	tag   string // uniquely identifies a write's entry
-	read  bool
-	floor uint64 // lowest index that a read may observe
-	since int64
-	over  bool
-	err   error
-	index uint64
-	value int64
+	v        *witness
+	n        *node
+	tag      string // uniquely identifies a write's entry
+	read     bool
+	minIndex uint64 // lowest index that a read may observe
+	since    int64
+	done     bool
+	err      error
+	index    uint64
+	value    int64
 }
 
 func (o *op) Result(_ int, r *command.Result) { o.value = r.Int }
 
 // Done is called when a write has been applied or a read may execute.
 func (o *op) Done() {
-	o.end(nil)
+	o.finish(nil)
 	if o.read && o.n.machine.installing {
 		// A real node would reject this read (see partition.Reader.EndRead).
 		return
@@ -130,31 +130,31 @@ func (o *op) Done() {
 	o.index = o.n.machine.group.State().Index
 	if o.read {
 		o.v.reads++
-		o.v.saw(o.n, o.index, o.floor, "a linearizable read")
+		o.v.checkRead(o.n, o.index, o.minIndex, "a linearizable read")
 		return
 	}
 	o.v.acknowledged++
-	o.v.know(o.index, o.n, "an acknowledged write")
+	o.v.recordObserved(o.index, o.n, "an acknowledged write")
 }
 
 // recordObserved records that a client has observed index.
-func (v *witness) know(index uint64, n *node, from string) {
+func (v *witness) recordObserved(index uint64, n *node, from string) {
 	if index > v.known {
 		v.known = index
-		v.from = fmt.Sprintf("%s on node %d at %d", from, n.index, n.w.now)
+		v.knownFrom = fmt.Sprintf("%s on node %d at %d", from, n.index, n.w.now)
 	}
 }
 
 // checkRead checks that a read observed at least minIndex.
-func (v *witness) saw(n *node, index, floor uint64, what string) {
-	if index < floor {
+func (v *witness) checkRead(n *node, index, minIndex uint64, what string) {
+	if index < minIndex {
 		v.fatalf("at time %d, %s on node %d observed index %d, want at least %d; the highest known index "+
-			"is now %d, from %s\n%s", n.w.now, what, n.index, index, floor, v.known, v.from, n.w.describe())
+			"is now %d, from %s\n%s", n.w.now, what, n.index, index, minIndex, v.known, v.knownFrom, n.w.describe())
 	}
 	// A follower may have applied entries that a leader with a slower disk has not. Only reads on
 	// the leader are recorded, because package node sends linearizable reads only to leaders.
 	if n.leads {
-		v.know(index, n, what)
+		v.recordObserved(index, n, what)
 	}
 }
 
@@ -162,21 +162,21 @@ func (o *op) Failed(err error) {
 	if errors.Is(err, ErrUnknown) || errors.Is(err, errCrashed) {
 		o.v.unknown++
 	}
-	o.end(err)
+	o.finish(err)
 }
 
-func (o *op) end(err error) {
-	if o.over {
+func (o *op) finish(err error) {
+	if o.done {
 		o.v.fatalf("%q on node %d was notified twice: first with %v, then with %v", o.tag, o.n.index, o.err, err)
 	}
-	o.over = true
+	o.done = true
 	o.err = err
 }
 
 // failPending fails the pending requests on a crashed node. Their outcome is unknown.
-func (v *witness) forget(n *node) {
+func (v *witness) failPending(n *node) {
 	for _, o := range v.ops {
-		if o.n == n && !o.over {
+		if o.n == n && !o.done {
 			o.Failed(errCrashed)
 		}
 	}
@@ -184,7 +184,7 @@ func (v *witness) forget(n *node) {
 
 func (v *witness) waiting() (count int) {
 	for _, o := range v.ops {
-		if !o.over {
+		if !o.done {
 			count++
 		}
 	}
@@ -192,24 +192,24 @@ func (v *witness) waiting() (count int) {
 }
 
 // checkOutcomes checks the outcomes reported to clients against the committed log.
-func (v *witness) verdict() {
+func (v *witness) checkOutcomes() {
 	v.t.Helper()
-	at := map[string]uint64{}
+	indexByTag := map[string]uint64{}
 	for index, e := range v.entries {
 		if tag := tagOf(e.payload); tag != "" {
-			if other, twice := at[tag]; twice {
+			if other, twice := indexByTag[tag]; twice {
 				v.fatalf("%q was committed twice, at indexes %d and %d", tag, other, index)
 			}
-			at[tag] = index
+			indexByTag[tag] = index
 		}
 	}
 	for _, o := range v.ops {
-		index, is := at[o.tag]
+		index, inLog := indexByTag[o.tag]
 		switch {
 		case o.read || o.tag == "":
 		case o.err == nil && index != o.index:
 			v.fatalf("%q was acknowledged at index %d, but committed at index %d", o.tag, o.index, index)
-		case (errors.Is(o.err, ErrNotLeader) || errors.Is(o.err, ErrTimeout)) && is:
+		case (errors.Is(o.err, ErrNotLeader) || errors.Is(o.err, ErrTimeout)) && inLog:
 			v.fatalf("%q was rejected (%v), but committed at index %d", o.tag, o.err, index)
 		}
 	}
@@ -249,7 +249,7 @@ func (v *witness) propose(o *op, e []byte) *op {
 
 // read starts a linearizable read on n.
 func (v *witness) read(n *node) *op {
-	o := &op{v: v, n: n, read: true, floor: v.known}
+	o := &op{v: v, n: n, read: true, minIndex: v.known}
 	o.since = n.w.now
 	v.ops = append(v.ops, o)
 	n.calls = append(n.calls, func() {
@@ -270,6 +270,6 @@ func (v *witness) readUnderLease(n *node) {
 	index := n.machine.group.State().Index
 	if shared.UseLease(Instant{Monotonic: n.clock()}) && index >= shared.Commit.Load() {
 		v.leaseReads++
-		v.saw(n, index, v.known, "a read under a lease")
+		v.checkRead(n, index, v.known, "a read under a lease")
 	}
 }

@@ -70,32 +70,32 @@ func nodeIndex(id ring.NodeID) int { return int(id[0]) }
 // newWorld creates a world whose first nodes are the voters of the group, followed by spare nodes
 // that have no replica.
 func newWorld(t *testing.T, voters, spare int, seed uint64) *world {
-	return newWorldOf(t, voters, spare, seed, 12, 2)
+	return newWorldWithTicks(t, voters, spare, seed, 12, 2)
 }
 
 // newWorldWithTicks is like newWorld, but sets the election timeout and the heartbeat interval.
-func newWorldOf(t *testing.T, voters, spare int, seed uint64, electionTicks, heartbeatTicks int) *world {
+func newWorldWithTicks(t *testing.T, voters, spare int, seed uint64, electionTicks, heartbeatTicks int) *world {
 	cryptotest.SetGlobalRandom(t, seed) // seeds Raft's election timeouts
 	w := &world{
 		t: t, rng: rand.New(rand.NewPCG(seed, 1)), now: 1_000_000, cut: map[[2]int]bool{}, heldUntil: map[[2]int]int64{},
 		witness: newWitness(t, seed), electionTicks: electionTicks, heartbeatTicks: heartbeatTicks,
 	}
 	conf := Voters(voters)
-	w.admin = admin{w: w, next: uint64(voters), wanted: map[uint64]int{}}
+	w.admin = admin{w: w, lastID: uint64(voters), placement: map[uint64]int{}}
 	for i := 1; i <= voters+spare; i++ {
-		n := &node{w: w, index: i, rate: 1}
+		n := &node{w: w, index: i, clockRate: 1}
 		n.machine = &machine{n: n, table: table(t)}
 		w.nodes = append(w.nodes, n)
 		if i > voters {
 			n.start()
 			continue
 		}
-		w.admin.wanted[uint64(i)] = i
+		w.admin.placement[uint64(i)] = i
 		// The group starts from the state that it had on a standalone node, which is a snapshot
 		// that covers one entry.
 		n.machine.group = statemachine.NewGroup(types.Table(), testGroup, statemachine.State{Term: 1, Index: 1, Timestamp: w.now})
 		n.machine.group.SetConfiguration(conf)
-		n.disk.files = []image{n.machine.image()}
+		n.disk.snapshots = []image{n.machine.image()}
 		n.disk.records = append(n.disk.records, StateRecord(testGroup, HardState{Replica: uint64(i), Term: 1, Commit: 1}))
 		n.disk.synced = 1
 		n.start()
@@ -126,9 +126,9 @@ func (w *world) until(what string, ok func() bool) {
 // describe returns the pending operations and the state of every node, for use in failure messages.
 func (w *world) describe() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "wanted %v, waiting %d\n", w.admin.wanted, w.witness.waiting())
+	fmt.Fprintf(&b, "wanted %v, waiting %d\n", w.admin.placement, w.witness.waiting())
 	for _, o := range w.witness.ops {
-		if !o.over {
+		if !o.done {
 			fmt.Fprintf(&b, "waiting on node %d since %d: %q, read %v\n", o.n.index, o.since, o.tag, o.read)
 		}
 	}
@@ -139,7 +139,7 @@ func (w *world) describe() string {
 			continue
 		}
 		fmt.Fprintf(&b, "node %d: replica %d %v term %d leader %d commit %d applied %d last %d installing %v conf %d voters %v learners %v outgoing %v\n",
-			n.index, s.Replica, n.host.Inside(testGroup).Role, s.Term, s.Leader, s.Commit, s.Applied, s.Last, s.Installing, s.Conf.Index, s.Conf.Voters, s.Conf.Learners, s.Conf.Outgoing)
+			n.index, s.Replica, n.host.ReplicaState(testGroup).Role, s.Term, s.Leader, s.Commit, s.Applied, s.Last, s.Installing, s.Conf.Index, s.Conf.Voters, s.Conf.Learners, s.Conf.Outgoing)
 		b.WriteString(n.host.Describe(testGroup))
 	}
 	return b.String()
@@ -160,7 +160,7 @@ func (w *world) step() {
 	}
 	for _, n := range w.nodes {
 		n.receivePackets()
-		n.turn()
+		n.iterate()
 	}
 	w.witness.check(w)
 }
@@ -173,11 +173,11 @@ func (w *world) after(ms int, f func()) {
 // later schedules f to run on node n in ms milliseconds. The call is postponed while the node is
 // paused, and is canceled if the node stops first.
 func (w *world) later(n *node, ms int64, f func()) {
-	life := n.life
+	life := n.incarnation
 	var run func()
 	run = func() {
 		switch {
-		case n.life != life:
+		case n.incarnation != life:
 		case n.paused():
 			w.after(stepMs, run)
 		default:
@@ -228,11 +228,11 @@ func (n *node) receivePackets() {
 func (w *world) at(index int) *node { return w.nodes[index-1] }
 
 // isolate disconnects n from all other nodes if isolated is true, and reconnects it otherwise.
-func (w *world) isolate(n *node, off bool) {
+func (w *world) isolate(n *node, isolated bool) {
 	for _, o := range w.nodes {
 		if o != n {
-			w.cut[[2]int{n.index, o.index}] = off
-			w.cut[[2]int{o.index, n.index}] = off
+			w.cut[[2]int{n.index, o.index}] = isolated
+			w.cut[[2]int{o.index, n.index}] = isolated
 		}
 	}
 }
@@ -250,7 +250,7 @@ func (w *world) leader() (best *node) {
 }
 
 // waitForLeader waits until the group has a leader and returns it.
-func (w *world) mustLead() *node {
+func (w *world) waitForLeader() *node {
 	w.t.Helper()
 	w.until("a leader", func() bool { return w.leader() != nil })
 	return w.leader()
@@ -258,7 +258,7 @@ func (w *world) mustLead() *node {
 
 // follower returns a node whose replica is a voter but not the leader.
 func (w *world) follower() *node {
-	l := w.mustLead()
+	l := w.waitForLeader()
 	s, _ := l.status()
 	for _, n := range w.nodes {
 		if n != l && slices.Contains(s.Conf.Voters, n.replica()) {
@@ -307,7 +307,7 @@ func (w *world) quiesce() {
 		}
 		return true
 	})
-	w.witness.verdict()
+	w.witness.checkOutcomes()
 }
 
 func table(t testing.TB) *store.Table {

@@ -13,11 +13,11 @@ import (
 // which replica 1 leads and replica i is on node i.
 
 // corrupt marks the given replicas as inactive and makes their nodes report them as corrupt.
-func (s *scene) corrupt(ids ...uint64) {
+func (s *fixture) corrupt(ids ...uint64) {
 	for _, id := range ids {
-		for i := range s.all {
-			if s.all[i].ID == id {
-				s.all[i].Active = false
+		for i := range s.followers {
+			if s.followers[i].ID == id {
+				s.followers[i].Active = false
 			}
 		}
 	}
@@ -37,83 +37,83 @@ func removeCorrupt(id, revision uint64) Action {
 	return Action{Change: &raftgroup.Change{Remove: []uint64{id}, Revision: revision}, Corrupt: id}
 }
 
-func TestDamagedReplica_IsRemovedBeforeItsReplacementIsAdded(t *testing.T) {
-	s := newScene([]int{1, 2, 3})
+func TestCorruptReplica_IsRemovedBeforeItsReplacementIsAdded(t *testing.T) {
+	s := newFixture([]int{1, 2, 3})
 	s.corrupt(3)
-	s.wants(t, "corrupt voter", removeCorrupt(3, 3))
-	s.wants(t, "removal in flight", Action{})
-	s = newScene([]int{1, 2, 3}, 4)
+	s.expect(t, "corrupt voter", removeCorrupt(3, 3))
+	s.expect(t, "removal in flight", Action{})
+	s = newFixture([]int{1, 2, 3}, 4)
 	s.corrupt(4)
-	s.wants(t, "corrupt learner", removeCorrupt(4, 3))
-	s = newScene([]int{1, 2, 3})
+	s.expect(t, "corrupt learner", removeCorrupt(4, 3))
+	s = newFixture([]int{1, 2, 3})
 	s.retarget(1, 2, 4)
 	s.corrupt(2)
-	s.wants(t, "corrupt voter while a move is pending", removeCorrupt(2, 4))
+	s.expect(t, "corrupt voter while a move is pending", removeCorrupt(2, 4))
 }
 
 // After a corrupt replica has been removed, the meta group gives it a new ID in the target. The
 // leader must add that replica on the same node.
-func TestDamagedReplica_ReplacementIsAddedUnderANewID(t *testing.T) {
-	s := newScene([]int{1, 2})
+func TestCorruptReplica_ReplacementIsAddedUnderANewID(t *testing.T) {
+	s := newFixture([]int{1, 2})
 	s.corrupt(3)
 	s.pl.Target = append(target(1, 2), meta.Replica{Node: node(3), ID: 4})
 	s.pl.Revision = 4
-	s.wants(t, "new ID on the same node", change(raftgroup.Change{Add: []raftgroup.Replica{{ID: 4, Node: node(3)}}}))
+	s.expect(t, "new ID on the same node", change(raftgroup.Change{Add: []raftgroup.Replica{{ID: 4, Node: node(3)}}}))
 }
 
-func TestDamagedReplica_IsNotRemovedWithoutAHealthyMajority(t *testing.T) {
-	for what, s := range map[string]*scene{
-		"one of two corrupt": newScene([]int{1, 2}), "two of three corrupt": newScene([]int{1, 2, 3}), "three of five corrupt": newScene([]int{1, 2, 3, 4, 5}),
+func TestCorruptReplica_IsNotRemovedWithoutAHealthyMajority(t *testing.T) {
+	for what, s := range map[string]*fixture{
+		"one of two corrupt": newFixture([]int{1, 2}), "two of three corrupt": newFixture([]int{1, 2, 3}), "three of five corrupt": newFixture([]int{1, 2, 3, 4, 5}),
 	} {
 		s.corrupt(2, 3, 4)
-		s.wants(t, what, Action{})
+		s.expect(t, what, Action{})
 	}
-	s := newScene([]int{1, 2, 3})
+	s := newFixture([]int{1, 2, 3})
 	s.corrupt(3)
 	s.progress(2).Active = false
-	s.wants(t, "one of the two intact voters is inactive", Action{})
-	s = newScene([]int{1, 2, 3})
+	s.expect(t, "one of the two intact voters is inactive", Action{})
+	s = newFixture([]int{1, 2, 3})
 	s.st.Group = 0
 	s.v.Corrupt = func(uint32, raftgroup.Replica) bool { return true }
-	s.wants(t, "meta group", Action{})
+	s.expect(t, "meta group", Action{})
 }
 
-func TestDamagedReplica_ReplacementOnASilentNodeDoesNotBlockASplit(t *testing.T) {
+func TestCorruptReplica_ReplacementOnASilentNodeDoesNotBlockASplit(t *testing.T) {
 	splitting := false
-	silent := func(s *scene) *scene {
+	silenceNode4 := func(s *fixture) *fixture {
 		s.pl.Target = target(1, 2, 4)
 		s.pl.Revision = 4
 		s.v.Heard = func(n ring.NodeID) bool { return n != node(4) }
 		s.v.HasReservedSplit = func(uint32) bool { return splitting }
 		return s
 	}
-	s := silent(newScene([]int{1, 2}, 4))
+	s := silenceNode4(newFixture([]int{1, 2}, 4))
 	s.progress(4).Active = false
 	s.progress(4).CaughtUp = false
-	s.wants(t, "silent learner without a reserved split", Action{})
+	s.expect(t, "silent learner without a reserved split", Action{})
 	splitting = true
-	s.wants(t, "silent learner with a reserved split", change(raftgroup.Change{Remove: []uint64{4}}))
+	s.expect(t, "silent learner with a reserved split", change(raftgroup.Change{Remove: []uint64{4}}))
 
-	s = silent(newScene([]int{1, 2}))
-	s.wants(t, "learner removed, node still silent", Action{})
+	s = silenceNode4(newFixture([]int{1, 2}))
+	s.expect(t, "learner removed, node still silent", Action{})
 	s.v.Heard = func(ring.NodeID) bool { return true }
-	s.wants(t, "learner removed, node responsive again",
+	s.expect(t, "learner removed, node responsive again",
 		change(raftgroup.Change{Add: []raftgroup.Replica{{ID: 4, Node: node(4)}}}))
 }
 
 func TestReplacedReplica_IsRemovedOnlyWhileAllOtherVotersAreAvailable(t *testing.T) {
-	s := newScene([]int{1, 2, 3})
+	s := newFixture([]int{1, 2, 3})
 	s.pl.Replace = 3
 	s.progress(2).Active = false
-	s.wants(t, "another voter is inactive", Action{})
+	s.expect(t, "another voter is inactive", Action{})
 	s.progress(2).Active = true
-	s.wants(t, "all other voters are active", Action{Change: &raftgroup.Change{Remove: []uint64{3}, Revision: 3}})
+	s.expect(t, "all other voters are active", Action{Change: &raftgroup.Change{Remove: []uint64{3}, Revision: 3}})
 
-	s = newScene([]int{1, 2})
+	s = newFixture([]int{1, 2})
 	s.pl.Replace = 3
-	s.wants(t, "replica already removed", Action{})
+	s.expect(t, "replica already removed", Action{})
 
-	s = newScene([]int{1, 2, 3})
+	s = newFixture([]int{1, 2, 3})
 	s.pl.Replace = 1
-	s.wants(t, "replica is the leader", Action{Transfer: 2})
+	s.expect(t, "replica is the leader", Action{Transfer: 2})
 }

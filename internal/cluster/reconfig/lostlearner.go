@@ -24,22 +24,22 @@ const defaultLearnerTimeout = 15 * time.Second
 // learner has been removed from the configuration, the meta group assigns a new ID to the replica
 // in the target (see meta.Report) and the move starts over.
 func (d *driver) lostLearner() uint64 {
-	var silent uint64
+	var inactive uint64
 	for _, r := range d.st.Conf.Replicas() {
 		inactiveLearner := r.Role == raftgroup.Learner && !d.progress[r.ID].Active
 		if d.st.Group != metaGroup && inactiveLearner && find(d.pl.Target, r.ID) != nil && d.v.Heard(r.Node) {
-			silent = r.ID
+			inactive = r.ID
 			break
 		}
 	}
-	if silent != d.silentLearner {
-		d.silentLearner = silent
-		d.silentSince = d.now
+	if inactive != d.inactiveLearner {
+		d.inactiveLearner = inactive
+		d.inactiveSince = d.now
 	}
-	if d.now.Sub(d.silentSince) < d.LearnerTimeout {
+	if d.now.Sub(d.inactiveSince) < d.LearnerTimeout {
 		return 0
 	}
-	return silent
+	return inactive
 }
 
 // find returns the replica in list that has the given ID, or nil if there is none.

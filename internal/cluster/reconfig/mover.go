@@ -40,8 +40,8 @@ type history struct {
 
 	// inactiveLearner is the learner that lostLearner is timing, or 0 if there is none.
 	// inactiveSince is when it was first seen to be inactive.
-	silentLearner uint64
-	silentSince   time.Time
+	inactiveLearner uint64
+	inactiveSince   time.Time
 }
 
 const (
@@ -277,16 +277,16 @@ func (d *driver) roleChange() (c raftgroup.Change, ready bool) {
 		return c, false // the change could not commit without a majority
 	}
 	for _, r := range d.st.Conf.Replicas() {
-		switch wanted := find(d.pl.Target, r.ID); {
-		case wanted != nil && wanted.Role == meta.Voter && r.Role == raftgroup.Learner:
+		switch target := find(d.pl.Target, r.ID); {
+		case target != nil && target.Role == meta.Voter && r.Role == raftgroup.Learner:
 			if !d.progress[r.ID].CaughtUp {
 				return c, false
 			}
 			c.Promote = append(c.Promote, r.ID)
 		case r.ID == d.st.Replica:
-		case wanted == nil:
+		case target == nil:
 			c.Remove = append(c.Remove, r.ID)
-		case wanted.Role == meta.Learner && r.Role == raftgroup.Voter:
+		case target.Role == meta.Learner && r.Role == raftgroup.Voter:
 			c.Demote = append(c.Demote, r.ID)
 		}
 	}
@@ -335,8 +335,8 @@ func (d *driver) blocksSplit(node ring.NodeID) bool {
 // isRebalancing reports whether a move can safely be postponed. That is the case if the group is a
 // partition that already has the desired number of voters, all of them active.
 func (d *driver) isRebalancing() bool {
-	wanted, _ := d.targetVoters()
-	return d.st.Group != metaGroup && len(d.st.Conf.Voters) >= wanted && d.votersAreActive(0)
+	desired, _ := d.targetVoters()
+	return d.st.Group != metaGroup && len(d.st.Conf.Voters) >= desired && d.votersAreActive(0)
 }
 
 // giveUpLeadership immediately transfers leadership to any replica that is able to lead.
@@ -406,14 +406,14 @@ func (d *driver) transferTo(id uint64) Action {
 // pl must come from a meta state that is newer than the node's startup. An older state could be
 // missing a replica that has been added since.
 func Unwanted(st *raftgroup.Status, pl *meta.Placement, self ring.NodeID) bool {
-	mine := func(r meta.Replica) bool { return r.Node == self && r.ID == st.Replica }
-	return !slices.ContainsFunc(pl.Target, mine) && !slices.ContainsFunc(pl.Actual, mine) && !st.Installing
+	isSelf := func(r meta.Replica) bool { return r.Node == self && r.ID == st.Replica }
+	return !slices.ContainsFunc(pl.Target, isSelf) && !slices.ContainsFunc(pl.Actual, isSelf) && !st.Installing
 }
 
 // ShouldCreate reports whether node self should create an empty replica with the given ID when the
 // first message from its group arrives. lastDeleted is the highest replica ID that this node has
 // deleted for the group.
-func ShouldCreate(pl *meta.Placement, self ring.NodeID, id, gone uint64) bool {
-	return id > gone &&
+func ShouldCreate(pl *meta.Placement, self ring.NodeID, id, lastDeleted uint64) bool {
+	return id > lastDeleted &&
 		slices.ContainsFunc(pl.Target, func(r meta.Replica) bool { return r.Node == self && r.ID == id })
 }

@@ -13,11 +13,11 @@ import (
 
 // fixture holds a Mover and its inputs for a group led by replica 1. A test modifies the inputs to
 // set up a situation, and then calls expect to check which step the Mover chooses.
-type scene struct {
+type fixture struct {
 	m         *Mover
 	st        raftgroup.Status
 	pl        meta.Placement
-	all       []raftgroup.Progress
+	followers []raftgroup.Progress
 	v         View
 	now       time.Time
 	declining map[ring.NodeID]bool
@@ -37,8 +37,8 @@ func target(ids ...int) (list []meta.Replica) {
 // newFixture returns a fixture for a group with the given voters and learners, all of which are
 // active and caught up. The target consists of the voters and has revision 3. The configuration has
 // index 7 and has already been reported to the meta group.
-func newScene(voters []int, learners ...int) *scene {
-	s := &scene{m: New(4), now: time.Unix(1_000_000, 0), declining: map[ring.NodeID]bool{}, silent: map[ring.NodeID]bool{}}
+func newFixture(voters []int, learners ...int) *fixture {
+	s := &fixture{m: New(4), now: time.Unix(1_000_000, 0), declining: map[ring.NodeID]bool{}, silent: map[ring.NodeID]bool{}}
 	var list []raftgroup.Replica
 	for _, id := range voters {
 		list = append(list, raftgroup.Replica{ID: uint64(id), Node: node(id)})
@@ -52,11 +52,11 @@ func newScene(voters []int, learners ...int) *scene {
 	s.st = raftgroup.Status{Group: 1, Replica: 1, Leads: true, Sealed: true, Conf: conf}
 	s.pl = meta.Placement{Target: target(voters...), Revision: 3, ActualIndex: 7}
 	for _, r := range list[1:] {
-		s.all = append(s.all, raftgroup.Progress{ID: r.ID, Active: true, CaughtUp: true, Learner: r.Role == raftgroup.Learner})
+		s.followers = append(s.followers, raftgroup.Progress{ID: r.ID, Active: true, CaughtUp: true, Learner: r.Role == raftgroup.Learner})
 	}
 	s.v = View{
 		Progress: func(_ uint32, f func(raftgroup.Progress)) {
-			for _, p := range s.all {
+			for _, p := range s.followers {
 				f(p)
 			}
 		},
@@ -66,18 +66,18 @@ func newScene(voters []int, learners ...int) *scene {
 	return s
 }
 
-func (s *scene) drive() Action { return s.m.Drive(&s.st, &s.pl, &s.v, s.now) }
+func (s *fixture) drive() Action { return s.m.Drive(&s.st, &s.pl, &s.v, s.now) }
 
-func (s *scene) progress(id uint64) *raftgroup.Progress {
-	i := slices.IndexFunc(s.all, func(p raftgroup.Progress) bool { return p.ID == id })
-	return &s.all[i]
+func (s *fixture) progress(id uint64) *raftgroup.Progress {
+	i := slices.IndexFunc(s.followers, func(p raftgroup.Progress) bool { return p.ID == id })
+	return &s.followers[i]
 }
 
 // expect calls Drive and fails the test unless it returns want. situation labels the failure.
-func (s *scene) wants(t *testing.T, what string, want Action) {
+func (s *fixture) expect(t *testing.T, situation string, want Action) {
 	t.Helper()
 	if got := s.drive(); !reflect.DeepEqual(got, want) {
-		t.Fatalf("%s: Drive() = %+v (change %+v), want %+v (change %+v)", what, got, got.Change, want, want.Change)
+		t.Fatalf("%s: Drive() = %+v (change %+v), want %+v (change %+v)", situation, got, got.Change, want, want.Change)
 	}
 }
 
@@ -88,149 +88,149 @@ func change(c raftgroup.Change) Action {
 }
 
 // retarget replaces the group's target and advances its revision.
-func (s *scene) retarget(ids ...int) { s.pl.Target, s.pl.Revision = target(ids...), 4 }
+func (s *fixture) retarget(ids ...int) { s.pl.Target, s.pl.Revision = target(ids...), 4 }
 
 func TestMover_ConfigurationIsReportedOnceBeforeAnythingElse(t *testing.T) {
-	s := newScene([]int{1, 2}, 3)
+	s := newFixture([]int{1, 2}, 3)
 	s.retarget(1, 2, 3)
 	s.pl.ActualIndex = 5
 	report := Action{Report: &meta.GroupReport{Group: 1, Index: 7, Replicas: []meta.Replica{
 		{Node: node(1), ID: 1}, {Node: node(2), ID: 2}, {Node: node(3), ID: 3, Role: meta.Learner},
 	}}}
-	s.wants(t, "meta state is behind", report)
-	s.wants(t, "already reported", Action{})
+	s.expect(t, "meta state is behind", report)
+	s.expect(t, "already reported", Action{})
 	s.m.NotReported(1)
-	s.wants(t, "report was lost", report)
+	s.expect(t, "report was lost", report)
 	s.pl.ActualIndex = 7
-	s.wants(t, "meta state has caught up", change(raftgroup.Change{Promote: []uint64{3}}))
+	s.expect(t, "meta state has caught up", change(raftgroup.Change{Promote: []uint64{3}}))
 	s.pl.ActualIndex = 9
-	s.wants(t, "meta state is ahead of the leader", Action{})
+	s.expect(t, "meta state is ahead of the leader", Action{})
 }
 
 func TestMover_NothingIsChangedAtTheWrongTime(t *testing.T) {
-	for what, spoil := range map[string]func(*scene){
-		"joint":        func(s *scene) { s.st.Conf.Outgoing = []uint64{1} },
-		"not sealed":   func(s *scene) { s.st.Sealed = false },
-		"transferring": func(s *scene) { s.st.Transferring = true },
-		"older target": func(s *scene) { s.st.Conf.Revision = 5 },
-		"resting":      func(s *scene) { s.v.Declines, s.declining[node(2)] = true, true },
+	for name, setUp := range map[string]func(*fixture){
+		"joint":        func(s *fixture) { s.st.Conf.Outgoing = []uint64{1} },
+		"not sealed":   func(s *fixture) { s.st.Sealed = false },
+		"transferring": func(s *fixture) { s.st.Transferring = true },
+		"older target": func(s *fixture) { s.st.Conf.Revision = 5 },
+		"resting":      func(s *fixture) { s.v.Declines, s.declining[node(2)] = true, true },
 	} {
-		s := newScene([]int{1, 2})
+		s := newFixture([]int{1, 2})
 		s.retarget(1, 2, 3)
-		spoil(s)
-		s.wants(t, what, Action{})
+		setUp(s)
+		s.expect(t, name, Action{})
 	}
 }
 
 func TestMover_PromotesALearnerOnlyAfterItCatchesUp(t *testing.T) {
-	s := newScene([]int{1, 2, 3})
+	s := newFixture([]int{1, 2, 3})
 	s.retarget(1, 2, 4)
-	s.wants(t, "new replica is missing", change(raftgroup.Change{Add: []raftgroup.Replica{{ID: 4, Node: node(4)}}}))
-	s.wants(t, "change in flight", Action{})
+	s.expect(t, "new replica is missing", change(raftgroup.Change{Add: []raftgroup.Replica{{ID: 4, Node: node(4)}}}))
+	s.expect(t, "change in flight", Action{})
 	s.now = s.now.Add(stepTimeout)
-	s.wants(t, "change timed out", change(raftgroup.Change{Add: []raftgroup.Replica{{ID: 4, Node: node(4)}}}))
+	s.expect(t, "change timed out", change(raftgroup.Change{Add: []raftgroup.Replica{{ID: 4, Node: node(4)}}}))
 
-	s = newScene([]int{1, 2, 3}, 4)
+	s = newFixture([]int{1, 2, 3}, 4)
 	s.retarget(1, 2, 4)
 	s.progress(4).CaughtUp = false
-	s.wants(t, "learner has not caught up", Action{})
+	s.expect(t, "learner has not caught up", Action{})
 	s.progress(4).CaughtUp = true
 	s.progress(2).Loading = true
-	s.wants(t, "a remaining voter is loading a snapshot", Action{})
+	s.expect(t, "a remaining voter is loading a snapshot", Action{})
 	s.progress(2).Loading = false
-	s.wants(t, "all replicas are ready", change(raftgroup.Change{Promote: []uint64{4}, Remove: []uint64{3}}))
+	s.expect(t, "all replicas are ready", change(raftgroup.Change{Promote: []uint64{4}, Remove: []uint64{3}}))
 }
 
 func TestMover_RequiresAMajorityOfTheTarget(t *testing.T) {
-	s := newScene([]int{1, 2, 3})
+	s := newFixture([]int{1, 2, 3})
 	s.retarget(1, 2)
 	s.progress(2).Active = false
-	s.wants(t, "one of two target voters active", Action{})
+	s.expect(t, "one of two target voters active", Action{})
 	s.progress(2).Active = true
-	s.wants(t, "both", change(raftgroup.Change{Remove: []uint64{3}}))
+	s.expect(t, "both", change(raftgroup.Change{Remove: []uint64{3}}))
 }
 
 func TestMover_LeaderNeverRemovesOrDemotesItself(t *testing.T) {
-	s := newScene([]int{1, 2, 3})
+	s := newFixture([]int{1, 2, 3})
 	s.retarget(2, 3)
-	s.wants(t, "leader is not in the target", Action{Transfer: 2})
-	s = newScene([]int{1, 2})
+	s.expect(t, "leader is not in the target", Action{Transfer: 2})
+	s = newFixture([]int{1, 2})
 	s.pl.Target = []meta.Replica{{Node: node(1), ID: 1, Role: meta.Learner}, {Node: node(2), ID: 2}}
 	s.st.Group = 0
-	s.wants(t, "leader is a learner in the target", Action{Transfer: 2})
+	s.expect(t, "leader is a learner in the target", Action{Transfer: 2})
 }
 
 func TestMover_RateLimitsRebalancingButNotRepairs(t *testing.T) {
-	s := newScene([]int{1, 2, 3})
+	s := newFixture([]int{1, 2, 3})
 	s.retarget(1, 2, 4)
 	add := change(raftgroup.Change{Add: []raftgroup.Replica{{ID: 4, Node: node(4)}}})
-	s.wants(t, "first rebalancing move", add)
+	s.expect(t, "first rebalancing move", add)
 	s.st.Group = 2
-	s.wants(t, "second rebalancing move at the same time", Action{})
+	s.expect(t, "second rebalancing move at the same time", Action{})
 	s.progress(3).Active = false
-	s.wants(t, "move that replaces an inactive voter", add)
+	s.expect(t, "move that replaces an inactive voter", add)
 	s.progress(3).Active = true
 	s.st.Group, s.now = 3, s.now.Add(maxMoveInterval)
-	s.wants(t, "rebalancing move after the interval", add)
+	s.expect(t, "rebalancing move after the interval", add)
 }
 
 func TestMover_LeadershipGoesToThePreferredReplica(t *testing.T) {
-	s := newScene([]int{1, 2, 3})
+	s := newFixture([]int{1, 2, 3})
 	s.pl.Target = target(2, 3, 1)
 	s.declining[node(2)] = true
 	s.progress(3).CaughtUp = false
-	s.wants(t, "no preferred replica can lead", Action{})
+	s.expect(t, "no preferred replica can lead", Action{})
 	s.progress(3).CaughtUp = true
 	s.m.PinLeader(1, s.now.Add(time.Minute))
-	s.wants(t, "leader is pinned", Action{})
+	s.expect(t, "leader is pinned", Action{})
 	s.m.PinLeader(1, time.Time{})
 	s.m.KeepLeaders = true
-	s.wants(t, "KeepLeaders is set", Action{})
+	s.expect(t, "KeepLeaders is set", Action{})
 	s.m.KeepLeaders = false
-	s.wants(t, "only the second choice can lead", Action{Transfer: 3})
-	s.wants(t, "transfer in flight", Action{})
+	s.expect(t, "only the second choice can lead", Action{Transfer: 3})
+	s.expect(t, "transfer in flight", Action{})
 	delete(s.declining, node(2))
 	s.now = s.now.Add(TransferInterval)
-	s.wants(t, "first choice can lead", Action{Transfer: 2})
+	s.expect(t, "first choice can lead", Action{Transfer: 2})
 	s.now = s.now.Add(TransferInterval)
 	s.st.Group = 0
-	s.wants(t, "meta group", Action{})
+	s.expect(t, "meta group", Action{})
 	s.pl.Target = target(1, 2, 3)
 	s.st.Group = 1
-	s.wants(t, "leader is already the first choice", Action{})
+	s.expect(t, "leader is already the first choice", Action{})
 	s.v.Declines = true
-	s.wants(t, "node declines leadership", Action{Transfer: 2})
+	s.expect(t, "node declines leadership", Action{Transfer: 2})
 }
 
 func TestMover_EmptyPartitionsGetTheirLeadersWithoutSpacing(t *testing.T) {
-	s := newScene([]int{1, 2, 3})
+	s := newFixture([]int{1, 2, 3})
 	s.pl.Target = target(2, 1, 3)
-	s.wants(t, "first partition", Action{Transfer: 2})
+	s.expect(t, "first partition", Action{Transfer: 2})
 	s.st.Group = 2
-	s.wants(t, "second partition, with keys", Action{})
+	s.expect(t, "second partition, with keys", Action{})
 	s.v.Empty = func(uint32) bool { return true }
-	s.wants(t, "second partition, empty", Action{Transfer: 2})
+	s.expect(t, "second partition, empty", Action{Transfer: 2})
 }
 
 func TestMover_RemovesAnInactiveLearnerOnALiveNode(t *testing.T) {
-	s := newScene([]int{1, 2}, 3)
+	s := newFixture([]int{1, 2}, 3)
 	s.retarget(1, 2, 3)
 	s.progress(3).Active = false
 	s.progress(3).CaughtUp = false
-	s.wants(t, "learner has just become inactive", Action{})
+	s.expect(t, "learner has just become inactive", Action{})
 	s.now = s.now.Add(defaultLearnerTimeout - 1)
 	s.silent[node(3)] = true
-	s.wants(t, "learner's node is silent", Action{})
+	s.expect(t, "learner's node is silent", Action{})
 	delete(s.silent, node(3))
-	s.wants(t, "learner's node is responsive again", Action{})
+	s.expect(t, "learner's node is responsive again", Action{})
 	s.now = s.now.Add(defaultLearnerTimeout)
 	want := change(raftgroup.Change{Remove: []uint64{3}})
 	want.Lost = 3
-	s.wants(t, "node was responsive for the whole timeout", want)
+	s.expect(t, "node was responsive for the whole timeout", want)
 }
 
 func TestMover_NodeKeepsAndCreatesOnlyAssignedReplicas(t *testing.T) {
-	s := newScene([]int{1, 2})
+	s := newFixture([]int{1, 2})
 	s.pl.Actual = target(1)
 	s.pl.Target = target(2)
 	for i, unwanted := range []bool{1: false, 2: false, 3: true} {

@@ -39,8 +39,8 @@ func (s *spacing) take(now time.Time) bool {
 	if now.Before(s.next) {
 		return false
 	}
-	if late := now.Add(-Every); s.next.Before(late) {
-		s.next = late
+	if earliest := now.Add(-Every); s.next.Before(earliest) {
+		s.next = earliest
 	}
 	s.next = s.next.Add(s.interval)
 	return true

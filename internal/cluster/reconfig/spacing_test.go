@@ -24,15 +24,15 @@ func TestSpacing_LimitsTheRateInEveryWindow(t *testing.T) {
 			at := startTimes(s, rand.New(rand.NewPCG(1, uint64(partitions))))
 			for _, window := range []time.Duration{Every, time.Second, 10 * time.Second} {
 				// take may make up for one polling interval, so extend the window by Every.
-				most := int((window+Every)/s.interval) + 1
+				limit := int((window+Every)/s.interval) + 1
 				end := 0
 				for i := range at {
 					for end < len(at) && at[end].Sub(at[i]) <= window {
 						end++
 					}
-					if n := end - i; n > most {
+					if n := end - i; n > limit {
 						t.Fatalf("%d partitions, interval %v: %d operations started within %v, want at most %d",
-							partitions, s.interval, n, window, most)
+							partitions, s.interval, n, window, limit)
 					}
 				}
 			}

@@ -121,9 +121,9 @@ func TestTable_DropsSilentAndRemovedNodes(t *testing.T) {
 // FuzzDecode checks that any input that decodes successfully encodes back to the same bytes. The
 // seeds are all prefixes of a valid update.
 func FuzzDecode(f *testing.F) {
-	whole := (&Update{1, 2, 3, []ring.NodeID{{4}}, []Entry{{ring.NodeID{5}, 6, []byte("state")}}}).Append(nil)
-	for length := range len(whole) + 1 {
-		f.Add(whole[:length])
+	encoded := (&Update{1, 2, 3, []ring.NodeID{{4}}, []Entry{{ring.NodeID{5}, 6, []byte("state")}}}).Append(nil)
+	for length := range len(encoded) + 1 {
+		f.Add(encoded[:length])
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if u, err := DecodeUpdate(b); err == nil && !bytes.Equal(u.Append(nil), b) {

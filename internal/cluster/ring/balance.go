@@ -30,8 +30,8 @@ func (pl *placement) balance() {
 		}
 	}
 	b := balancer{
-		acct:  func(n int) *account { return &pl.nodes[n].held },
-		lists: lists,
+		account: func(n int) *account { return &pl.nodes[n].held },
+		lists:   lists,
 		rank: func(p, from, to int) (rank, bool) {
 			if !pl.mayReplace(p, from, to) {
 				return rank{}, false
@@ -71,11 +71,11 @@ func (pl *placement) balanceLeaders() {
 	lists := make([][]int, len(pl.nodes)) // partitions for which each node is the preferred leader
 	for p, set := range pl.sets {
 		lists[set[0]] = append(lists[set[0]], p)
-		pl.nodes[set[0]].leaders.have++
+		pl.nodes[set[0]].leaders.count++
 	}
 	b := balancer{
-		acct:  func(n int) *account { return &pl.nodes[n].leaders },
-		lists: lists,
+		account: func(n int) *account { return &pl.nodes[n].leaders },
+		lists:   lists,
 		rank: func(p, _, to int) (rank, bool) {
 			at := slices.Index(pl.sets[p], to)
 			return rank{movesData: at >= pl.kept[p], hash: hashPair(pl.nodes[to].hash, p)}, at >= 0
@@ -84,8 +84,8 @@ func (pl *placement) balanceLeaders() {
 			at := slices.Index(pl.sets[p], to)
 			pl.sets[p][0] = to
 			pl.sets[p][at] = from
-			pl.nodes[from].leaders.have--
-			pl.nodes[to].leaders.have++
+			pl.nodes[from].leaders.count--
+			pl.nodes[to].leaders.count++
 		},
 	}
 	b.run()
@@ -94,8 +94,8 @@ func (pl *placement) balanceLeaders() {
 // balancer moves items (replicas or preferred leaderships) between nodes until every node's account
 // is within its bounds.
 type balancer struct {
-	lists [][]int // the partitions of the items on each node
-	acct  func(n int) *account
+	lists   [][]int // the partitions of the items on each node
+	account func(n int) *account
 	// rank rates the step that moves partition p's item between two nodes. It returns false if the
 	// step is not allowed.
 	rank func(p, from, to int) (rank, bool)
@@ -111,11 +111,11 @@ func (b *balancer) run() {
 	for {
 		source, sink := b.extremes(stuck)
 		switch {
-		case source >= 0 && b.acct(source).over():
-			movedDirectly := sink >= 0 && b.acct(sink).belowCeiling() && b.step(source, sink)
+		case source >= 0 && b.account(source).over():
+			movedDirectly := sink >= 0 && b.account(sink).belowCeiling() && b.step(source, sink)
 			stuck[source] = !movedDirectly && !b.path(source, (*account).belowCeiling, false)
-		case sink >= 0 && b.acct(sink).under():
-			movedDirectly := source >= 0 && b.acct(source).spare() && b.step(source, sink)
+		case sink >= 0 && b.account(sink).under():
+			movedDirectly := source >= 0 && b.account(source).spare() && b.step(source, sink)
 			stuck[sink] = !movedDirectly && !b.path(sink, (*account).spare, true)
 		default:
 			return
@@ -132,10 +132,10 @@ func (b *balancer) extremes(stuck []bool) (source, sink int) {
 		if stuck[n] {
 			continue
 		}
-		if source < 0 || b.acct(n).excess() > b.acct(source).excess() {
+		if source < 0 || b.account(n).excess() > b.account(source).excess() {
 			source = n
 		}
-		if sink < 0 || b.acct(n).excess() < b.acct(sink).excess() {
+		if sink < 0 || b.account(n).excess() < b.account(sink).excess() {
 			sink = n
 		}
 	}
@@ -172,7 +172,7 @@ func (b *balancer) step(from, to int) bool {
 // path uses a breadth-first search to find a shortest path from start to a node whose account
 // satisfies isGoal, and moves items along it. If backwards is set, the items move from that node
 // toward start instead. It reports whether it found a path.
-func (b *balancer) path(start int, end func(*account) bool, backwards bool) bool {
+func (b *balancer) path(start int, isGoal func(*account) bool, backwards bool) bool {
 	const unseen, root = -2, -1
 	previous := slices.Repeat([]int{unseen}, len(b.lists))
 	previous[start] = root
@@ -185,7 +185,7 @@ func (b *balancer) path(start int, end func(*account) bool, backwards bool) bool
 				continue
 			}
 			previous[next] = at
-			if end(b.acct(next)) {
+			if isGoal(b.account(next)) {
 				return b.movePath(next, previous, backwards)
 			}
 			queue = append(queue, next)

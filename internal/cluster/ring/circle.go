@@ -12,12 +12,12 @@ const virtualNodes = 64
 
 // circle is the consistent hashing ring. It lists the virtual nodes, sorted by position. Place uses
 // it to choose a node for a partition that is missing a replica.
-type circle []virtual
+type circle []virtualNode
 
 // virtualNode is one of the points that a node owns on the circle. node is an index into
 // placement.nodes.
-type virtual struct {
-	at   uint64
+type virtualNode struct {
+	pos  uint64
 	node int
 }
 
@@ -32,10 +32,10 @@ func makeCircle(nodes []node) circle {
 	for i := range nodes {
 		count := max(1, int(mulDiv(uint64(virtualNodes*len(nodes)), nodes[i].weight, total)))
 		for v := range count {
-			c = append(c, virtual{hashVirtual(nodes[i].hash, v), i})
+			c = append(c, virtualNode{hashVirtual(nodes[i].hash, v), i})
 		}
 	}
-	slices.SortFunc(c, func(a, b virtual) int { return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.node, b.node)) })
+	slices.SortFunc(c, func(a, b virtualNode) int { return cmp.Or(cmp.Compare(a.pos, b.pos), cmp.Compare(a.node, b.node)) })
 	return c
 }
 
@@ -47,8 +47,8 @@ func (pl *placement) walk(p int) iter.Seq[int] {
 	}
 	return func(yield func(int) bool) {
 		c := pl.circle
-		place := hashPartition(p)
-		start := sort.Search(len(c), func(i int) bool { return c[i].at >= place })
+		pos := hashPartition(p)
+		start := sort.Search(len(c), func(i int) bool { return c[i].pos >= pos })
 		seen := make([]bool, len(pl.nodes))
 		for i := range c {
 			n := c[(start+i)%len(c)].node

@@ -24,9 +24,9 @@ type Member struct {
 //
 // The result depends only on the arguments. The order of members does not matter, and duplicate
 // members count once.
-func Place(members []Member, partitions, replicas int, present [][]NodeID) [][]NodeID {
+func Place(members []Member, partitions, replicas int, current [][]NodeID) [][]NodeID {
 	pl := newPlacement(members, partitions, replicas)
-	pl.keep(present)
+	pl.keep(current)
 	pl.fill()
 	pl.balance()
 	pl.balanceLeaders()
@@ -56,17 +56,17 @@ type node struct {
 // down.
 type account struct {
 	share uint64 // fixed-point; see shareBits
-	have  int
+	count int
 }
 
 // floor and ceil return the bounds within which a balanced account must stay.
 func (a *account) floor() int         { return int(a.share >> shareBits) }
 func (a *account) ceil() int          { return shareCeil(a.share) }
-func (a *account) over() bool         { return a.have > a.ceil() }
-func (a *account) under() bool        { return a.have < a.floor() }
-func (a *account) belowCeiling() bool { return a.have < a.ceil() }
-func (a *account) spare() bool        { return a.have > a.floor() }
-func (a *account) excess() int64      { return int64(a.have)<<shareBits - int64(a.share) }
+func (a *account) over() bool         { return a.count > a.ceil() }
+func (a *account) under() bool        { return a.count < a.floor() }
+func (a *account) belowCeiling() bool { return a.count < a.ceil() }
+func (a *account) spare() bool        { return a.count > a.floor() }
+func (a *account) excess() int64      { return int64(a.count)<<shareBits - int64(a.share) }
 
 // placement is the working state of one call to Place. It refers to nodes by their index in nodes,
 // which is sorted by ID.
@@ -105,7 +105,7 @@ func newPlacement(members []Member, partitions, replicas int) *placement {
 // add appends a replica on node n to partition p's set.
 func (pl *placement) add(p, n int) {
 	pl.sets[p] = append(pl.sets[p], n)
-	pl.nodes[n].held.have++
+	pl.nodes[n].held.count++
 }
 
 // inZone returns the number of replicas that partition p has in the given zone.
@@ -122,13 +122,13 @@ func (pl *placement) inZone(p, zone int) int {
 // keep carries over the valid part of the current placement. It skips nodes that are not members or
 // are listed twice. If a partition or a zone is left with too many replicas, it removes them from
 // the nodes that are furthest above their share.
-func (pl *placement) keep(present [][]NodeID) {
+func (pl *placement) keep(current [][]NodeID) {
 	index := make(map[NodeID]int, len(pl.nodes))
 	for n := range pl.nodes {
 		index[pl.nodes[n].id] = n
 	}
-	for p := range min(len(present), pl.partitions) {
-		for _, id := range present[p] {
+	for p := range min(len(current), pl.partitions) {
+		for _, id := range current[p] {
 			if n, ok := index[id]; ok && !slices.Contains(pl.sets[p], n) {
 				pl.add(p, n)
 			}
@@ -136,7 +136,7 @@ func (pl *placement) keep(present [][]NodeID) {
 	}
 	for p := range pl.sets {
 		for at := pl.surplus(p); at >= 0; at = pl.surplus(p) {
-			pl.nodes[pl.sets[p][at]].held.have--
+			pl.nodes[pl.sets[p][at]].held.count--
 			pl.sets[p] = slices.Delete(pl.sets[p], at, at+1)
 		}
 		pl.kept[p] = len(pl.sets[p])
@@ -154,17 +154,17 @@ func (pl *placement) surplus(p int) int {
 	// Every zone must hold at least lo replicas, which leaves replicas − Σ lo extra replicas to
 	// distribute. Count how many of these extras the zones are using.
 	used := 0
-	places := pl.replicas
+	extras := pl.replicas
 	for z, zone := range pl.zones {
 		used += max(0, counts[z]-zone.lo)
-		places -= zone.lo
+		extras -= zone.lo
 	}
 	worst := -1
-	for at, n := range pl.sets[p] {
+	for i, n := range pl.sets[p] {
 		z := pl.nodes[n].zone
-		tooMany := counts[z] > pl.zones[z].hi || (used > places && counts[z] > pl.zones[z].lo)
+		tooMany := counts[z] > pl.zones[z].hi || (used > extras && counts[z] > pl.zones[z].lo)
 		if tooMany && (worst < 0 || pl.nodes[n].held.excess() >= pl.nodes[pl.sets[p][worst]].held.excess()) {
-			worst = at
+			worst = i
 		}
 	}
 	return worst
@@ -237,6 +237,6 @@ func (pl *placement) replace(p, a, b int) {
 		pl.kept[p]--
 	}
 	pl.sets[p] = append(slices.Delete(pl.sets[p], at, at+1), b)
-	pl.nodes[a].held.have--
-	pl.nodes[b].held.have++
+	pl.nodes[a].held.count--
+	pl.nodes[b].held.count++
 }

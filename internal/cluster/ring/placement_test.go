@@ -51,18 +51,18 @@ func drawMembers(t *rapid.T, label string) []Member {
 }
 
 // counts returns the number of replicas and the number of preferred leaderships on each node.
-func counts(placed [][]NodeID) (held, firsts map[NodeID]int) {
+func counts(placed [][]NodeID) (held, leaders map[NodeID]int) {
 	held = map[NodeID]int{}
-	firsts = map[NodeID]int{}
+	leaders = map[NodeID]int{}
 	for _, set := range placed {
 		for i, id := range set {
 			held[id]++
 			if i == 0 {
-				firsts[id]++
+				leaders[id]++
 			}
 		}
 	}
-	return held, firsts
+	return held, leaders
 }
 
 // moved returns the number of replicas that are in after but not in before.
@@ -98,7 +98,7 @@ func checkRules(t rapid.TB, members []Member, partitions, replicas int, placed [
 	zoneOf := map[NodeID]string{}
 	zoneSize := map[string]int{}
 	for _, m := range members {
-		if _, twice := zoneOf[m.ID]; !twice {
+		if _, duplicate := zoneOf[m.ID]; !duplicate {
 			zoneOf[m.ID] = m.Zone
 			zoneSize[m.Zone]++
 		}
@@ -129,19 +129,19 @@ func checkRules(t rapid.TB, members []Member, partitions, replicas int, placed [
 			}
 		}
 	}
-	held, firsts := counts(placed)
+	held, leaders := counts(placed)
 	pl := newPlacement(members, partitions, replicas)
 	for _, n := range pl.nodes {
-		if got, most := held[n.id], boundedCeil(n.held.share); got > most {
-			t.Fatalf("node %v holds %d replicas, want at most %d (share %.3f)", n.id, got, most, float(n.held.share))
+		if got, limit := held[n.id], boundedCeil(n.held.share); got > limit {
+			t.Fatalf("node %v holds %d replicas, want at most %d (share %.3f)", n.id, got, limit, float(n.held.share))
 		}
 		if got := held[n.id]; got < n.held.floor() || got > n.held.ceil() {
 			t.Fatalf("node %v holds %d replicas, want its share of %.3f, rounded up or down",
 				n.id, got, float(n.held.share))
 		}
-		if got, most := firsts[n.id], boundedCeil(n.leaders.share); got > most {
+		if got, limit := leaders[n.id], boundedCeil(n.leaders.share); got > limit {
 			t.Fatalf("node %v is the preferred leader of %d partitions, want at most %d (share %.3f)",
-				n.id, got, most, float(n.leaders.share))
+				n.id, got, limit, float(n.leaders.share))
 		}
 	}
 }
@@ -176,13 +176,13 @@ func TestPlacement_AcceptsAnyCurrentPlacement(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		partitions, replicas := drawShape(t)
 		members := drawMembers(t, "members")
-		present := make([][]NodeID, rapid.IntRange(0, partitions+2).Draw(t, "known"))
-		for p := range present {
+		current := make([][]NodeID, rapid.IntRange(0, partitions+2).Draw(t, "known"))
+		for p := range current {
 			for range rapid.IntRange(0, 6).Draw(t, "replicas here") {
-				present[p] = append(present[p], testID(rapid.IntRange(0, 40).Draw(t, "node")))
+				current[p] = append(current[p], testID(rapid.IntRange(0, 40).Draw(t, "node")))
 			}
 		}
-		placed := Place(members, partitions, replicas, present)
+		placed := Place(members, partitions, replicas, current)
 		checkRules(t, members, partitions, replicas, placed)
 		if again := Place(members, partitions, replicas, placed); !reflect.DeepEqual(again, placed) {
 			t.Fatal("a second call to Place changed the placement")
@@ -196,11 +196,11 @@ func TestPlacement_DoesNotDependOnTheOrderOfMembers(t *testing.T) {
 		before := drawMembers(t, "before")
 		members := drawMembers(t, "members")
 		shuffled := rapid.Permutation(members).Draw(t, "shuffled")
-		present := Place(before, partitions, replicas, nil)
-		if !reflect.DeepEqual(Place(members, partitions, replicas, present), Place(shuffled, partitions, replicas, present)) {
+		current := Place(before, partitions, replicas, nil)
+		if !reflect.DeepEqual(Place(members, partitions, replicas, current), Place(shuffled, partitions, replicas, current)) {
 			t.Fatal("shuffling the members changed the placement")
 		}
-		if !reflect.DeepEqual(Place(members, partitions, replicas, present), Place(append(shuffled, members[0]), partitions, replicas, present)) {
+		if !reflect.DeepEqual(Place(members, partitions, replicas, current), Place(append(shuffled, members[0]), partitions, replicas, current)) {
 			t.Fatal("listing a member twice changed the placement")
 		}
 	})
@@ -228,12 +228,12 @@ func TestPlacement_MembershipChangesMoveLittle(t *testing.T) {
 				}
 				// Now remove an arbitrary node.
 				held, _ := counts(after)
-				gone := members[n/2]
-				left := Place(slices.Delete(slices.Clone(members), n/2, n/2+1), partitions, replicas, after)
-				if got, few := moved(after, left), held[gone.ID]+held[gone.ID]/4+n/2; got > few {
+				removed := members[n/2]
+				shrunk := Place(slices.Delete(slices.Clone(members), n/2, n/2+1), partitions, replicas, after)
+				if got, limit := moved(after, shrunk), held[removed.ID]+held[removed.ID]/4+n/2; got > limit {
 					t.Errorf("%d zones, %d partitions: removing one of %d nodes, which held %d replicas, "+
 						"moved %d, want at most %d",
-						zones, partitions, n+1, held[gone.ID], got, few)
+						zones, partitions, n+1, held[removed.ID], got, limit)
 				}
 			}
 		}
@@ -320,12 +320,12 @@ func TestPlacement_IsTheSameInEveryVersion(t *testing.T) {
 // placeByHashing implements consistent hashing with bounded loads as published, as a baseline for
 // Place. It processes the partitions in order, and puts each replica on the next node clockwise
 // that is below ceil(1.15 × its share).
-func placeWithoutPresent(members []Member, partitions, replicas int) [][]NodeID {
+func placeByHashing(members []Member, partitions, replicas int) [][]NodeID {
 	pl := newPlacement(members, partitions, replicas)
 	out := make([][]NodeID, partitions)
 	for p := range pl.sets {
 		for n := range pl.walk(p) {
-			if len(pl.sets[p]) < pl.replicas && pl.mayAdd(p, n) && pl.nodes[n].held.have < boundedCeil(pl.nodes[n].held.share) {
+			if len(pl.sets[p]) < pl.replicas && pl.mayAdd(p, n) && pl.nodes[n].held.count < boundedCeil(pl.nodes[n].held.share) {
 				pl.add(p, n)
 				out[p] = append(out[p], pl.nodes[n].id)
 			}
@@ -340,36 +340,36 @@ func placeWithoutPresent(members []Member, partitions, replicas int) [][]NodeID 
 func TestPlace_IsEvenAndMovesTheMinimum(t *testing.T) {
 	const partitions, replicas, tries = 256, 3, 20
 	for _, n := range []int{3, 4, 6, 10, 20, 50} {
-		var alone, place, worstAlone, worstPlace int
-		leastAlone := partitions
-		mostAlone := 0
-		leastPlace := partitions
-		mostPlace := 0
+		var movedPlain, movedPlace, worstPlain, worstPlace int
+		minPlain := partitions
+		maxPlain := 0
+		minPlace := partitions
+		maxPlace := 0
 		for try := range tries {
 			members := equalMembers(n+1+try, 1)[try:]
-			before := placeWithoutPresent(members[:n], partitions, replicas)
-			after := placeWithoutPresent(members, partitions, replicas)
-			alone += moved(before, after)
-			worstAlone = max(worstAlone, moved(before, after))
+			before := placeByHashing(members[:n], partitions, replicas)
+			after := placeByHashing(members, partitions, replicas)
+			movedPlain += moved(before, after)
+			worstPlain = max(worstPlain, moved(before, after))
 			held, _ := counts(after)
-			leastAlone = min(leastAlone, least(held))
-			mostAlone = max(mostAlone, most(held))
+			minPlain = min(minPlain, minCount(held))
+			maxPlain = max(maxPlain, maxCount(held))
 
 			before = Place(members[:n], partitions, replicas, nil)
 			after = Place(members, partitions, replicas, before)
-			place += moved(before, after)
+			movedPlace += moved(before, after)
 			worstPlace = max(worstPlace, moved(before, after))
 			held, _ = counts(after)
-			leastPlace = min(leastPlace, least(held))
-			mostPlace = max(mostPlace, most(held))
+			minPlace = min(minPlace, minCount(held))
+			maxPlace = max(maxPlace, maxCount(held))
 		}
-		must := partitions * replicas / (n + 1)
+		share := partitions * replicas / (n + 1)
 		t.Logf("adding a node to %2d nodes (a share of 1/%d is %d replicas): plain consistent hashing "+
 			"moves %d (at worst %d) and nodes hold %d to %d; Place moves %d (at worst %d) and nodes hold %d to %d",
-			n, n+1, must, alone/tries, worstAlone, leastAlone, mostAlone, place/tries, worstPlace, leastPlace, mostPlace)
-		if worstPlace > must+1 || mostPlace-leastPlace > 1 {
+			n, n+1, share, movedPlain/tries, worstPlain, minPlain, maxPlain, movedPlace/tries, worstPlace, minPlace, maxPlace)
+		if worstPlace > share+1 || maxPlace-minPlace > 1 {
 			t.Errorf("adding a node to %d nodes: Place moved up to %d replicas for a share of %d, and "+
-				"nodes hold %d to %d; want differences of at most 1", n, worstPlace, must, leastPlace, mostPlace)
+				"nodes hold %d to %d; want differences of at most 1", n, worstPlace, share, minPlace, maxPlace)
 		}
 	}
 }
@@ -377,19 +377,19 @@ func TestPlace_IsEvenAndMovesTheMinimum(t *testing.T) {
 // The expected figures for 20 nodes are quoted in docs/decisions/0009-placement.md.
 func TestPlacement_HasTheDocumentedFigures(t *testing.T) {
 	const partitions, replicas = 256, 3
-	for _, c := range []struct{ nodes, least, most int }{
+	for _, c := range []struct{ nodes, minHeld, maxHeld int }{
 		{3, 192, 192}, {4, 153, 154}, {6, 109, 110}, {10, 69, 70}, {20, 36, 37}, {50, 15, 16},
 	} {
 		members := equalMembers(c.nodes+1, 1)
 		before := Place(members[:c.nodes], partitions, replicas, nil)
 		joined := Place(members, partitions, replicas, before)
-		if got := moved(before, joined); got != c.least {
-			t.Errorf("adding a node to %d nodes moved %d replicas, want %d", c.nodes, got, c.least)
+		if got := moved(before, joined); got != c.minHeld {
+			t.Errorf("adding a node to %d nodes moved %d replicas, want %d", c.nodes, got, c.minHeld)
 		}
 		held, _ := counts(joined)
-		if least(held) != c.least || most(held) != c.most {
+		if minCount(held) != c.minHeld || maxCount(held) != c.maxHeld {
 			t.Errorf("%d nodes hold %d to %d replicas each, want %d to %d",
-				len(members), least(held), most(held), c.least, c.most)
+				len(members), minCount(held), maxCount(held), c.minHeld, c.maxHeld)
 		}
 		left := Place(members[1:], partitions, replicas, joined)
 		if got, want := moved(joined, left), held[members[0].ID]; got != want {
@@ -398,7 +398,7 @@ func TestPlacement_HasTheDocumentedFigures(t *testing.T) {
 	}
 }
 
-func least(m map[NodeID]int) int {
+func minCount(m map[NodeID]int) int {
 	v := -1
 	for _, c := range m {
 		if v < 0 || c < v {
@@ -408,7 +408,7 @@ func least(m map[NodeID]int) int {
 	return v
 }
 
-func most(m map[NodeID]int) int {
+func maxCount(m map[NodeID]int) int {
 	v := 0
 	for _, c := range m {
 		v = max(v, c)

@@ -31,7 +31,7 @@ func mulDiv(a, b, c uint64) uint64 {
 // weight, but no less than lo and no more than hi. divide stores the result in part.
 type quota struct {
 	weight, lo, hi uint64
-	got            uint64
+	part           uint64
 }
 
 // divide distributes total among the claims in proportion to their weights, subject to their
@@ -53,11 +53,11 @@ func divide(total uint64, claims []quota) {
 			weight += c.weight
 		}
 		for _, c := range free {
-			c.got = mulDiv(total, c.weight, weight)
-			if c.got > c.hi {
-				over += c.got - c.hi
-			} else if c.got < c.lo {
-				under += c.lo - c.got
+			c.part = mulDiv(total, c.weight, weight)
+			if c.part > c.hi {
+				over += c.part - c.hi
+			} else if c.part < c.lo {
+				under += c.lo - c.part
 			}
 		}
 		if over == 0 && under == 0 {
@@ -66,12 +66,12 @@ func divide(total uint64, claims []quota) {
 		rest := free[:0]
 		for _, c := range free {
 			switch {
-			case over >= under && c.got > c.hi:
-				c.got = c.hi
-				total -= c.got
-			case over < under && c.got < c.lo:
-				c.got = c.lo
-				total -= c.got
+			case over >= under && c.part > c.hi:
+				c.part = c.hi
+				total -= c.part
+			case over < under && c.part < c.lo:
+				c.part = c.lo
+				total -= c.part
 			default:
 				rest = append(rest, c)
 			}
@@ -103,21 +103,21 @@ func makeZones(nodes []node, r int) []zone {
 		zones[at].nodes = append(zones[at].nodes, i)
 	}
 	slices.SortFunc(zones, func(a, b zone) int { return cmp.Compare(a.name, b.name) })
-	for left := r; left > 0; {
+	for remaining := r; remaining > 0; {
 		var open []*zone // zones that still have an unused node
 		for z := range zones {
 			if zones[z].hi < len(zones[z].nodes) {
 				open = append(open, &zones[z])
 			}
 		}
-		fullRound := len(open) <= left
+		fullRound := len(open) <= remaining
 		for _, z := range open {
 			z.hi++
 			if fullRound {
 				z.lo++
 			}
 		}
-		left -= len(open)
+		remaining -= len(open)
 	}
 	for z := range zones {
 		for _, n := range zones[z].nodes {
@@ -135,34 +135,34 @@ func makeZones(nodes []node, r int) []zone {
 // total capacity.
 func (pl *placement) setShares() {
 	perZone := make([]quota, len(pl.zones))
-	all := uint64(pl.partitions) << shareBits
+	onePerPartition := uint64(pl.partitions) << shareBits
 	for z, zone := range pl.zones {
-		perZone[z] = quota{lo: uint64(zone.lo) * all, hi: uint64(zone.hi) * all}
+		perZone[z] = quota{lo: uint64(zone.lo) * onePerPartition, hi: uint64(zone.hi) * onePerPartition}
 		for _, n := range zone.nodes {
 			perZone[z].weight += pl.nodes[n].weight
 		}
 	}
-	divide(uint64(pl.replicas)*all, perZone)
+	divide(uint64(pl.replicas)*onePerPartition, perZone)
 
 	for z, zone := range pl.zones {
 		perNode := make([]quota, len(zone.nodes))
 		for i, n := range zone.nodes {
-			perNode[i] = quota{weight: pl.nodes[n].weight, hi: all}
+			perNode[i] = quota{weight: pl.nodes[n].weight, hi: onePerPartition}
 		}
-		divide(perZone[z].got, perNode)
+		divide(perZone[z].part, perNode)
 		for i, n := range zone.nodes {
-			pl.nodes[n].held.share = perNode[i].got
+			pl.nodes[n].held.share = perNode[i].part
 		}
 	}
 	// A node can lead only partitions that it stores, so its replica share caps its leader share.
-	firsts := make([]quota, len(pl.nodes))
+	leaders := make([]quota, len(pl.nodes))
 	for n, node := range pl.nodes {
-		firsts[n] = quota{weight: node.weight, hi: node.held.share}
+		leaders[n] = quota{weight: node.weight, hi: node.held.share}
 	}
 	if pl.replicas > 0 {
-		divide(all, firsts)
+		divide(onePerPartition, leaders)
 	}
 	for n := range pl.nodes {
-		pl.nodes[n].leaders.share = firsts[n].got
+		pl.nodes[n].leaders.share = leaders[n].part
 	}
 }

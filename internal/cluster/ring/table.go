@@ -19,7 +19,7 @@ type Table struct {
 	// spans several partitions. Unlike bySlot, it is small enough to stay in the L1 cache of a busy
 	// server.
 	blocks [Slots / blockSlots]uint16
-	of     [Slots]uint16
+	bySlot [Slots]uint16
 	ranges []slotRange // indexed by partition; first > last if it has no slots
 }
 
@@ -40,7 +40,7 @@ const MaxPartitions = 1024
 // MaxPartitionsFor returns the maximum number of partitions for a cluster that was created with the
 // given initial number. The result is initial rounded up to a power of two, or MaxPartitions if
 // that is larger.
-func MaxPartitionsFor(founding int) int { return max(MaxPartitions, 1<<bits.Len(uint(founding-1))) }
+func MaxPartitionsFor(initial int) int { return max(MaxPartitions, 1<<bits.Len(uint(initial-1))) }
 
 // Even returns a table that divides the slots among n partitions in ascending order, with sizes
 // that differ by at most one. Every cluster starts with such a table. n must be in the range [1,
@@ -106,12 +106,12 @@ func tableOf(firsts []uint16) (*Table, error) {
 		}
 		t.ranges[p] = slotRange{firsts[p], uint16(end - 1)}
 		for slot := int(firsts[p]); slot < end; slot++ {
-			t.of[slot] = uint16(p)
+			t.bySlot[slot] = uint16(p)
 		}
 	}
 	for i := range t.blocks {
-		t.blocks[i] = t.of[i*blockSlots]
-		if t.blocks[i] != t.of[(i+1)*blockSlots-1] {
+		t.blocks[i] = t.bySlot[i*blockSlots]
+		if t.blocks[i] != t.bySlot[(i+1)*blockSlots-1] {
 			t.blocks[i] = mixed
 		}
 	}
@@ -135,7 +135,7 @@ func (t *Table) OfSlot(slot uint16) int {
 	if p := t.blocks[slot/blockSlots]; p != mixed {
 		return int(p)
 	}
-	return int(t.of[slot])
+	return int(t.bySlot[slot])
 }
 
 // Range returns the first and last slots of partition p. If the partition has no slots, first is

@@ -67,11 +67,11 @@ func BenchmarkPartitionOf(b *testing.B) {
 		keys[i] = []byte{'k', 'e', 'y', ':', byte(rand.Uint32()), byte(rand.Uint32()), byte(rand.Uint32()), byte(rand.Uint32())}
 	}
 	b.Run("table", func(b *testing.B) {
-		var place atomic.Pointer[Table]
-		place.Store(Even(12))
+		var table atomic.Pointer[Table]
+		table.Store(Even(12))
 		sum := 0
 		for i := 0; b.Loop(); i++ {
-			sum += place.Load().Of(keys[i%len(keys)])
+			sum += table.Load().Of(keys[i%len(keys)])
 		}
 	})
 	b.Run("computed", func(b *testing.B) {

@@ -239,21 +239,21 @@ func (g *Group) applyWatched(t *store.Table, index uint64, entry []byte, sink co
 	if upTo, ok := command.ForgetOf(entry); ok {
 		g.forget(upTo)
 	}
-	o, begins := command.WatchOf(entry)
-	if (!begins && g.watches == nil) || g.inShared {
+	watch, startsWatch := command.WatchOf(entry)
+	if (!startsWatch && g.watches == nil) || g.inShared {
 		return g.applier.Apply(t, index, entry, sink) // the common case
 	}
 	g.saveWatched(t, entry)
 	if err := g.applier.Apply(t, index, entry, sink); err != nil {
 		return err
 	}
-	if !begins {
+	if !startsWatch {
 		g.recordChanges(t, index, entry)
 		return nil
 	}
 	if g.watches == nil {
 		g.watches = &watches{watchIndex: newWatchIndex(nil)}
 	}
-	g.watches.add(o, index, max(command.Timestamp(entry), g.appliedTime))
+	g.watches.add(watch, index, max(command.Timestamp(entry), g.appliedTime))
 	return nil
 }

@@ -17,7 +17,7 @@ func BenchmarkApply(b *testing.B) {
 	}{{"plain", 0}, {"session/1", 1}, {"session/16", 16}, {"session/256", 256}} {
 		b.Run(c.name, func(b *testing.B) {
 			g := NewGroup(types.Table(), 1, State{})
-			tab := table(b)
+			tab := newTable(b)
 			e := command.Begin(nil)
 			session := command.Session{}
 			binary.BigEndian.PutUint64(session.ID[:], 1000)

@@ -76,7 +76,7 @@ func decodeState(b []byte) (s groupState, err error) {
 	s.sessions = d.sessions()
 	s.watches = d.watches()
 	s.movedSlots = d.movedSlots()
-	if s.watches != nil && s.watches.none() {
+	if s.watches != nil && s.watches.empty() {
 		s.watches = nil
 	}
 	if len(d.Unread) > 0 {
@@ -98,7 +98,7 @@ func (s *watches) append(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(all)))
 	for _, w := range all {
 		dst = command.AppendBytes(append(dst, flagIf(w.Prefix, 1)), []byte(w.Key))
-		dst = binary.AppendVarint(binary.AppendVarint(dst, w.began), w.Until)
+		dst = binary.AppendVarint(binary.AppendVarint(dst, w.startedAt), w.Until)
 		dst = varint.Append(dst, w.from.Index, uint64(w.from.Seen), uint64(len(w.changes.Items())))
 		for _, c := range w.changes.Items() {
 			dst = append(binary.AppendVarint(dst, c.time), c.body...)
@@ -120,7 +120,7 @@ func (d *decoder) watches() *watches {
 		w := &keyWatch{}
 		w.Prefix = d.Byte() == 1
 		w.Key = string(d.Bytes())
-		w.began = d.Signed()
+		w.startedAt = d.Signed()
 		w.Until = d.Signed()
 		w.from = wire.WatchPosition{Index: d.Number(), Seen: uint32(d.Number())}
 		for range d.Count(changeBytes) {

@@ -14,22 +14,22 @@ import (
 )
 
 // checkAllocs fails the test if fn allocates more than limit bytes.
-func within(t *testing.T, ceiling int, fn func()) {
+func checkAllocs(t *testing.T, limit int, fn func()) {
 	t.Helper()
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	fn()
 	runtime.ReadMemStats(&after)
-	if got := after.TotalAlloc - before.TotalAlloc; got > uint64(ceiling) {
-		t.Fatalf("allocated %d bytes, want at most %d", got, ceiling)
+	if got := after.TotalAlloc - before.TotalAlloc; got > uint64(limit) {
+		t.Fatalf("allocated %d bytes, want at most %d", got, limit)
 	}
 }
 
 // allocSlack is an allowance for unrelated allocations by the runtime and the fuzzer.
-const noise = 256 << 10
+const allocSlack = 256 << 10
 
 // sampleState returns an encoded state that has a configuration, sessions, watches and splits.
-func someState() []byte {
+func sampleState() []byte {
 	c := voters(4)
 	c.Index = 9
 	c.Revision = 3
@@ -48,7 +48,7 @@ func someState() []byte {
 	g := NewGroup(types.Table(), 1, State{})
 	tab := store.New(store.Options{Stripes: 1, Memory: store.NewMemory(0)})
 	defer tab.Close()
-	for i, entry := range [][]byte{begin("k", false, 9), begin("", true, 9), command.AppendPut(command.Begin(nil), []byte("k"), []byte("v"), command.PutOp{})} {
+	for i, entry := range [][]byte{watchEntry("k", false, 9), watchEntry("", true, 9), command.AppendPut(command.Begin(nil), []byte("k"), []byte("v"), command.PutOp{})} {
 		if err := g.Apply(tab, uint64(i+1), 1, entry, nil); err != nil {
 			panic(err)
 		}
@@ -61,14 +61,14 @@ func someState() []byte {
 // FuzzState checks that decoding a snapshot's group state allocates a bounded amount of memory, and
 // that any state that decodes successfully has a stable encoding.
 func FuzzState(f *testing.F) {
-	f.Add(someState())
+	f.Add(sampleState())
 	empty := groupState{conf: &raftgroup.Configuration{}, sessions: NewSessions()}
 	f.Add(empty.append(nil))
 	f.Add([]byte{stateFormat, 0, 0, 0xff, 0xff, 0xff, 0xff, 0x0f})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var s groupState
 		var err error
-		within(t, noise+256*len(b), func() { s, err = decodeState(b) })
+		checkAllocs(t, allocSlack+256*len(b), func() { s, err = decodeState(b) })
 		if err != nil {
 			if !errors.Is(err, errState) {
 				t.Fatalf("decodeState returned error %v, want errState", err)
@@ -87,7 +87,7 @@ func FuzzState(f *testing.F) {
 }
 
 func TestDecode_RejectsStateFromAnotherVersion(t *testing.T) {
-	b := someState()
+	b := sampleState()
 	for _, b[0] = range []byte{1, stateFormat + 1} {
 		if _, err := decodeState(b); !errors.Is(err, errState) || !strings.Contains(err.Error(), "another version") {
 			t.Errorf("decodeState(format %#x) returned error %v, want errState mentioning another version", b[0], err)

@@ -157,14 +157,14 @@ func (g *LockGate) openTransactions() (open []*Locks) {
 
 // release reconsiders the delayed proposals if any transaction has finished since the last call.
 func (g *LockGate) release(open []*Locks) {
-	ended := slices.ContainsFunc(g.awaited, func(id txn.ID) bool {
+	anyFinished := slices.ContainsFunc(g.awaited, func(id txn.ID) bool {
 		return !slices.ContainsFunc(open, func(l *Locks) bool { return l.ID == id })
 	})
 	g.awaited = g.awaited[:0]
 	for _, l := range open {
 		g.awaited = append(g.awaited, l.ID)
 	}
-	if ended {
+	if anyFinished {
 		for _, p := range g.takeDelayed() {
 			g.admit(p, open)
 		}
@@ -207,12 +207,12 @@ func (g *LockGate) takeDelayed() []delayedProposal {
 // expire removes and returns the proposals that have waited too long. It reconsiders the remaining
 // ones, which may have been waiting only for an expired proposal in their stream.
 func (g *LockGate) expire(open []*Locks, nowMs int64) (expired []raftgroup.Proposal) {
-	oldest := nowMs - MaxLockWaitMs
-	if len(g.delayed) == 0 || g.delayed[0].since > oldest {
+	cutoff := nowMs - MaxLockWaitMs
+	if len(g.delayed) == 0 || g.delayed[0].since > cutoff {
 		return nil
 	}
 	for _, p := range g.takeDelayed() {
-		if p.since > oldest {
+		if p.since > cutoff {
 			g.admit(p, open)
 		} else {
 			expired = append(expired, p.Proposal)

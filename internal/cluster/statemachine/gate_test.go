@@ -25,7 +25,7 @@ import (
 //	prepare 1.2 a@99 ...    the same, but vote no unless a has version 99
 //	finish 1.2 commit       commit that transaction and release its locks
 //	fence 2                 start epoch 2, and ignore messages from older epochs
-type gated struct {
+type gatedReplica struct {
 	*harness
 	group    *Group
 	table    *store.Table
@@ -36,8 +36,8 @@ type gated struct {
 	rejected int
 }
 
-func newGated(t *testing.T) *gated {
-	g := &gated{group: NewGroup(types.Table(), 1, State{Term: 1, Index: 1}), table: table(t), lines: map[string]string{}}
+func newGated(t *testing.T) *gatedReplica {
+	g := &gatedReplica{group: NewGroup(types.Table(), 1, State{Term: 1, Index: 1}), table: newTable(t), lines: map[string]string{}}
 	g.packer = NewPacker(PackerConfig{
 		LogTime: func() int64 { return g.group.Timestamp() }, TimestampAt: 8, Commands: types.Table(), ClientError: gatedMachine{g}.ClientError,
 	})
@@ -51,7 +51,7 @@ func newGated(t *testing.T) *gated {
 
 // gatedMachine implements raftgroup.Machine. It applies entries to the group and records their
 // lines in log.
-type gatedMachine struct{ *gated }
+type gatedMachine struct{ *gatedReplica }
 
 func (m gatedMachine) ClientError(reason error) error { return reason }
 
@@ -71,7 +71,7 @@ func (m gatedMachine) Apply(index, term uint64, entry []byte, w raftgroup.Waiter
 }
 
 // entry builds the log entry that line describes.
-func (g *gated) entry(line string) (entry []byte) {
+func (g *gatedReplica) entry(line string) (entry []byte) {
 	switch words := strings.Fields(line); words[0] {
 	case "prepare", "finish", "fence":
 		entry = messageEntry(parseMessage(words, traceStart))
@@ -85,26 +85,26 @@ func (g *gated) entry(line string) (entry []byte) {
 
 // streamWaiter is a fake StreamWaiter. Setting alone keeps its write out of shared entries, and
 // setting watched keeps it from sharing a key's version with another write.
-type streamed struct {
+type streamWaiter struct {
 	fakeWaiter
 	stream         any
 	alone, watched bool
 	entry          []byte
 }
 
-func (s *streamed) Stream() any                     { return s.stream }
-func (s *streamed) MayShare() (entry, version bool) { return !s.alone, !s.watched }
+func (s *streamWaiter) Stream() any                     { return s.stream }
+func (s *streamWaiter) MayShare() (entry, version bool) { return !s.alone, !s.watched }
 
 // propose proposes one entry per line and returns the last waiter. Lines that end in "!" all belong
 // to the same stream, as if they had been sent on one connection.
-func (g *gated) propose(lines ...string) (last *streamed) {
+func (g *gatedReplica) propose(lines ...string) (last *streamWaiter) {
 	for _, line := range lines {
-		last = &streamed{}
+		last = &streamWaiter{}
 		if plain, ordered := strings.CutSuffix(line, "!"); ordered {
 			line = plain
 			last.stream = g
 		}
-		g.h.Propose(raftgroup.Proposal{Group: testGroup, Entry: g.entry(line), Waiter: last})
+		g.host.Propose(raftgroup.Proposal{Group: testGroup, Entry: g.entry(line), Waiter: last})
 	}
 	g.work()
 	return last
@@ -112,7 +112,7 @@ func (g *gated) propose(lines ...string) (last *streamed) {
 
 // expect commits all proposals, and checks that exactly the wanted entries have been applied since
 // the last call and that none was rejected.
-func (g *gated) expect(want ...string) {
+func (g *gatedReplica) expect(want ...string) {
 	g.t.Helper()
 	g.ack()
 	g.ack() // commits the proposals that the first commit released
@@ -133,7 +133,7 @@ func TestGate_ConflictingWriteIsAppendedRightAfterTheFinish(t *testing.T) {
 	}
 	g.propose("finish 1.2 abort")
 	g.expect("finish 1.2 abort", "set:a:4")
-	if bytes := g.h.PendingBytes(); bytes != 0 {
+	if bytes := g.host.PendingBytes(); bytes != 0 {
 		t.Errorf("PendingBytes() = %d, want 0", bytes)
 	}
 }
@@ -185,7 +185,7 @@ func TestGate_DelayedWriteFailsOnTimeoutOrLeaderChange(t *testing.T) {
 	term := g.lead()
 	first := g.propose("prepare 1.1 set:a:1", "set:a:2")
 	g.expect("prepare 1.1 set:a:1")
-	var second *streamed
+	var second *streamWaiter
 	for ms := 0; ms <= MaxLockWaitMs; ms += 100 {
 		if ms == 1000 {
 			second = g.propose("set:a:3")
@@ -199,9 +199,9 @@ func TestGate_DelayedWriteFailsOnTimeoutOrLeaderChange(t *testing.T) {
 	}
 	g.receive(newMessage(raftpb.MsgHeartbeat, 2, term+1))
 	g.runTicks(100)
-	if !errors.Is(second.err, raftgroup.ErrNotLeader) || g.h.PendingBytes() != 0 {
+	if !errors.Is(second.err, raftgroup.ErrNotLeader) || g.host.PendingBytes() != 0 {
 		t.Errorf("after losing leadership, the delayed write returned %v with %d bytes pending; want "+
-			"ErrNotLeader and 0", second.err, g.h.PendingBytes())
+			"ErrNotLeader and 0", second.err, g.host.PendingBytes())
 	}
 }
 
@@ -210,7 +210,7 @@ func TestGate_NoEarlyAckWhileATransactionIsOpen(t *testing.T) {
 	g.lead()
 	g.propose("prepare 1.1 set:a:1")
 	var early fakeWaiter
-	g.h.Propose(raftgroup.Proposal{Group: testGroup, Entry: g.entry("set:b:1"), Waiter: &early, Early: AckEarly})
+	g.host.Propose(raftgroup.Proposal{Group: testGroup, Entry: g.entry("set:b:1"), Waiter: &early, Early: AckEarly})
 	g.work()
 	if early.done {
 		t.Error("a write was acknowledged early while a transaction may be prepared")
@@ -231,7 +231,7 @@ func TestGate_StreamStaysOrderedWhenItsFirstWriteExpires(t *testing.T) {
 	}
 	g.runTicks(50)
 	// This write is still queued during the tick in which the first write expires.
-	g.h.Propose(raftgroup.Proposal{Group: testGroup, Entry: g.entry("set:b:2"), Waiter: &streamed{stream: g}})
+	g.host.Propose(raftgroup.Proposal{Group: testGroup, Entry: g.entry("set:b:2"), Waiter: &streamWaiter{stream: g}})
 	g.runTicks(50)
 	if !errors.Is(first.err, ErrLocked) {
 		t.Fatalf("after MaxLockWaitMs, the first write returned %v, want ErrLocked", first.err)

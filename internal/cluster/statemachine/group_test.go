@@ -18,14 +18,14 @@ import (
 // and Apply, as it does on a standalone node.
 
 // clockEntry returns an entry that does nothing except advance the log time.
-func entry() []byte { return command.AppendClock(command.Begin(nil)) }
+func clockEntry() []byte { return command.AppendClock(command.Begin(nil)) }
 
 func prepare(g *Group, now int64, entry []byte) (rec wal.Record) {
 	g.Prepare(&rec, now, entry)
 	return rec
 }
 
-func table(t testing.TB) *store.Table {
+func newTable(t testing.TB) *store.Table {
 	table := store.New(store.Options{Stripes: 1, Memory: store.NewMemory(0)})
 	t.Cleanup(table.Close)
 	return table
@@ -33,9 +33,9 @@ func table(t testing.TB) *store.Table {
 
 func TestGroup_TimestampsNeverDecreaseWithSmallClockErrors(t *testing.T) {
 	g := NewGroup(types.Table(), 1, State{Term: 3, Index: 9, Timestamp: 1000})
-	tab := table(t)
+	tab := newTable(t)
 	for _, step := range []struct{ now, want int64 }{{900, 1000}, {1001, 1001}, {-5, 1001}, {5000, 5000}, {1400, 5000}} {
-		e := entry()
+		e := clockEntry()
 		rec := prepare(g, step.now, e)
 		if got := command.Timestamp(e); got != step.want {
 			t.Errorf("with the clock at %d, timestamp = %d, want %d", step.now, got, step.want)
@@ -53,8 +53,8 @@ func TestGroup_TimestampsNeverDecreaseWithSmallClockErrors(t *testing.T) {
 
 func TestGroup_RejectedRecordHasNoEffect(t *testing.T) {
 	g := NewGroup(types.Table(), 1, State{})
-	first := prepare(g, 10_000, entry())
-	e := entry()
+	first := prepare(g, 10_000, clockEntry())
+	e := clockEntry()
 	again := prepare(g, 10, e)
 	if first.Index != 1 || again.Index != 1 || command.Timestamp(e) != 10 || g.Last() != 0 {
 		t.Errorf("two calls to Prepare without Accept gave indexes %d and %d, timestamp %d and Last() = "+
@@ -70,7 +70,7 @@ func TestGroup_LogTimeStepsBackByAnEntry(t *testing.T) {
 	var states []string
 	for _, swept := range []bool{false, true} {
 		g := NewGroup(types.Table(), 1, State{})
-		tab := table(t)
+		tab := newTable(t)
 		apply := func(at int64, e []byte) (r command.Result) {
 			t.Helper()
 			rec := prepare(g, at, e)
@@ -92,7 +92,7 @@ func TestGroup_LogTimeStepsBackByAnEntry(t *testing.T) {
 		apply(now, set("day", now+24*hour))
 		apply(now, incr())
 		for at := now; at <= now+hour; at += clockJumpMs {
-			apply(at, entry())
+			apply(at, clockEntry())
 		}
 		other := session
 		other.ID[9]++
@@ -138,7 +138,7 @@ func incrementAt(t *testing.T, g *Group, tab *store.Table, created, at int64) (r
 func TestGroup_RetryIsDeduplicatedAcrossClockJumps(t *testing.T) {
 	const now, hour = int64(1_000_000_000), int64(3_600_000)
 	g := NewGroup(types.Table(), 1, State{})
-	tab := table(t)
+	tab := newTable(t)
 	for _, at := range []int64{now, now + hour, now + 2*hour, now - hour} {
 		incrementAt(t, g, tab, now, at)
 	}
@@ -151,7 +151,7 @@ func TestGroup_RetryIsDeduplicatedAcrossClockJumps(t *testing.T) {
 // like a jump, but the number of sessions must still stay bounded.
 func TestGroup_MostlyIdleGroupStillPurgesSessions(t *testing.T) {
 	g := NewGroup(types.Table(), 1, State{})
-	tab := table(t)
+	tab := newTable(t)
 	for i := range int64(3 * clockJumpSessions) {
 		at := 1_000_000_000 + i*2*clockJumpMs
 		if incrementAt(t, g, tab, at, at); g.Sessions() > clockJumpSessions+5 {

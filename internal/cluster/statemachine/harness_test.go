@@ -17,9 +17,9 @@ import (
 // other replicas.
 type harness struct {
 	t       *testing.T
-	h       *raftgroup.Host
+	host    *raftgroup.Host
 	now     int64
-	fx      raftgroup.Effects
+	effects raftgroup.Effects
 	records []wal.Record
 	out     []*raftpb.Message // messages that the replica has sent and the test has not consumed
 }
@@ -38,15 +38,15 @@ const testGroup = 1
 func nodeID(i int) ring.NodeID { return ring.NodeID{byte(i)} }
 
 // newHarness creates a replica that has applied one entry. configure may adjust its configuration.
-func newHarness(t *testing.T, conf *raftgroup.Configuration, change func(*raftgroup.RaftConfig)) *harness {
+func newHarness(t *testing.T, conf *raftgroup.Configuration, configure func(*raftgroup.RaftConfig)) *harness {
 	b := &harness{t: t, now: 10_000}
-	b.h = raftgroup.NewHost(raftgroup.Options{TickMs: 50, ElectionTicks: 12, HeartbeatTicks: 2, KeepBytes: 4 << 10, CatchUpBytes: 64 << 10, Seed: 1, Classify: Classify}, b.now)
+	b.host = raftgroup.NewHost(raftgroup.Options{TickMs: 50, ElectionTicks: 12, HeartbeatTicks: 2, KeepBytes: 4 << 10, CatchUpBytes: 64 << 10, Seed: 1, Classify: Classify}, b.now)
 	c := raftgroup.RaftConfig{
 		Group: testGroup, Hard: raftgroup.HardState{Replica: 1, Term: 1, Commit: 1}, Conf: conf,
 		Applied: 1, AppliedTerm: 1,
 	}
-	change(&c)
-	if err := b.h.Add(c); err != nil {
+	configure(&c)
+	if err := b.host.Add(c); err != nil {
 		t.Fatal(err)
 	}
 	b.work()
@@ -57,23 +57,23 @@ func newHarness(t *testing.T, conf *raftgroup.Configuration, change func(*raftgr
 func (b *harness) work() {
 	b.t.Helper()
 	for again := true; again; {
-		if err := b.h.Work(&b.fx); err != nil {
+		if err := b.host.Work(&b.effects); err != nil {
 			b.t.Fatal(err)
 		}
-		for _, rec := range b.fx.Records {
+		for _, rec := range b.effects.Records {
 			rec.Payload = slices.Clone(rec.Payload)
 			b.records = append(b.records, rec)
 		}
-		for _, frame := range b.fx.Out {
+		for _, frame := range b.effects.Out {
 			if err := raftgroup.DecodeMessages(slices.Clone(frame), func(m *raftgroup.Message) { b.out = append(b.out, m.Raft) }); err != nil {
 				b.t.Fatal(err)
 			}
 		}
-		again = b.fx.Batch != 0
+		again = b.effects.Batch != 0
 		if again {
-			b.h.Persisted(b.fx.Batch)
+			b.host.Persisted(b.effects.Batch)
 		}
-		b.fx.Reset()
+		b.effects.Reset()
 	}
 }
 
@@ -81,8 +81,8 @@ func (b *harness) work() {
 func (b *harness) runTicks(ms int) {
 	for range ms / 50 {
 		b.now += 50
-		b.h.Now(b.now)
-		b.h.Tick()
+		b.host.Now(b.now)
+		b.host.Tick()
 		b.work()
 	}
 }
@@ -92,7 +92,7 @@ func (b *harness) receive(m *raftpb.Message) {
 	b.t.Helper()
 	m.To = proto.Uint64(1)
 	frame := raftgroup.AppendMessage(nil, testGroup, m)
-	if err := raftgroup.DecodeMessages(frame, func(m *raftgroup.Message) { b.h.Receive(nodeID(int(m.Raft.GetFrom())), m) }); err != nil {
+	if err := raftgroup.DecodeMessages(frame, func(m *raftgroup.Message) { b.host.Receive(nodeID(int(m.Raft.GetFrom())), m) }); err != nil {
 		b.t.Fatal(err)
 	}
 }
@@ -156,7 +156,7 @@ func (b *harness) ackHeartbeats() {
 }
 
 func (b *harness) status() raftgroup.Status {
-	s, _ := b.h.Status(testGroup)
+	s, _ := b.host.Status(testGroup)
 	return s
 }
 

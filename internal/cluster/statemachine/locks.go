@@ -65,12 +65,12 @@ func (l *Locks) lockSessions(replies []byte) {
 }
 
 // eachSession calls f for every idempotency key in an entry.
-func eachSession(entry []byte, each func(command.Session)) {
+func eachSession(entry []byte, f func(command.Session)) {
 	if s, ok := command.EntrySession(entry); ok {
-		each(s)
+		f(s)
 	}
 	if command.HasOnce(entry) {
-		_ = command.EachOnce(entry, func(s command.Session, _ *command.Result) { each(s) }) // Apply reports the error
+		_ = command.EachOnce(entry, func(s command.Session, _ *command.Result) { f(s) }) // Apply reports the error
 	}
 }
 

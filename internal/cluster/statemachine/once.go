@@ -36,7 +36,7 @@ func (s *Sessions) lookup(id command.Session, timestamp int64) (r command.Result
 	isNew = created > s.lowWatermark
 	if ses != nil {
 		if at, known := ses.search(id.Seq); known {
-			ses.outcomes[at].replay(command.SinkFunc(func(_ int, kept *command.Result) { r = *kept }), 1)
+			ses.outcomes[at].replay(command.SinkFunc(func(_ int, stored *command.Result) { r = *stored }), 1)
 			return r, false
 		}
 		isNew = id.Seq > ses.acked
@@ -99,11 +99,11 @@ func (s *Sessions) recordAll(entry []byte, timestamp int64) {
 		id.After = 0 // already checked by allNew
 		// A session can expire while its transaction is prepared. If a wrong clock caused that, the
 		// session will become valid again, so the write has to be recorded anyway.
-		alive := timestamp
+		validAt := timestamp
 		if s.find(id.ID) != nil {
-			alive = min(timestamp, id.CreatedAt()+lifetimeMs-1)
+			validAt = min(timestamp, id.CreatedAt()+lifetimeMs-1)
 		}
-		if record, isNew := s.begin(id, alive, 1, nil); isNew {
+		if record, isNew := s.begin(id, validAt, 1, nil); isNew {
 			s.recording.at = timestamp
 			record.Result(0, r)
 			s.end()

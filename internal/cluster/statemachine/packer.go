@@ -15,7 +15,7 @@ import (
 // keeps their timestamps from decreasing, starts the leader's timeline, and combines small writes
 // into shared entries (see shared.go). It must be used only from the Raft loop.
 type EntryPacker struct {
-	c       PackerConfig
+	config  PackerConfig
 	applier *command.Applier // used to extract the keys of proposals
 	logTime int64            // of the latest entry that is in the log or about to be appended
 }
@@ -41,21 +41,21 @@ type PackerConfig struct {
 
 // NewPacker returns a packer for one group.
 func NewPacker(c PackerConfig) *EntryPacker {
-	return &EntryPacker{c: c, applier: command.NewApplier(c.Commands)}
+	return &EntryPacker{config: c, applier: command.NewApplier(c.Commands)}
 }
 
 // Restored reloads the log time after the group's state has been replaced.
-func (k *EntryPacker) Restored() { k.logTime = k.c.LogTime() }
+func (k *EntryPacker) Restored() { k.logTime = k.config.LogTime() }
 
 // Appended updates the log time from an entry's timestamp. Timestamps within monoclock.Tolerance of
 // each other can arrive in any order, because they come from concurrent requests or from the clocks
 // of two leaders, so they never move the log time back. A timestamp that is further behind means
 // that a wrong clock has been corrected, and it does move the log time back.
 func (k *EntryPacker) Appended(entry []byte) {
-	if len(entry) < k.c.TimestampAt+8 {
+	if len(entry) < k.config.TimestampAt+8 {
 		return
 	}
-	at := int64(binary.LittleEndian.Uint64(entry[k.c.TimestampAt:]))
+	at := int64(binary.LittleEndian.Uint64(entry[k.config.TimestampAt:]))
 	if at > k.logTime || k.logTime-at > monoclock.Tolerance {
 		k.logTime = at
 	}
@@ -66,7 +66,7 @@ func (k *EntryPacker) Appended(entry []byte) {
 func (k *EntryPacker) Pack(proposals []raftgroup.Proposal) []raftgroup.Proposal {
 	for _, p := range proposals {
 		k.Appended(p.Entry)
-		binary.LittleEndian.PutUint64(p.Entry[k.c.TimestampAt:], uint64(k.logTime))
+		binary.LittleEndian.PutUint64(p.Entry[k.config.TimestampAt:], uint64(k.logTime))
 	}
 	return k.share(proposals)
 }
@@ -74,10 +74,10 @@ func (k *EntryPacker) Pack(proposals []raftgroup.Proposal) []raftgroup.Proposal 
 // FirstEntry returns the entry that starts a new leader's timeline, or nil if no timeline is
 // configured.
 func (k *EntryPacker) FirstEntry() []byte {
-	if k.c.Timeline == 0 {
+	if k.config.Timeline == 0 {
 		return nil
 	}
-	entry := command.AppendTimeline(command.Begin(nil), uint32(k.c.Timeline))
+	entry := command.AppendTimeline(command.Begin(nil), uint32(k.config.Timeline))
 	command.SetTimestamp(entry, k.logTime)
 	return entry
 }

@@ -15,8 +15,8 @@ import (
 // raise the timestamps of its own proposals to that time.
 func TestPacker_NewLeaderDoesNotMoveTheLogTimeBack(t *testing.T) {
 	const ahead = 1 << 40
-	for name, learn := range map[string]func(g *gated){
-		"from an entry": func(g *gated) {
+	for name, learn := range map[string]func(g *gatedReplica){
+		"from an entry": func(g *gatedReplica) {
 			e := &raftpb.Entry{Term: proto.Uint64(2), Index: proto.Uint64(2), Data: putEntry("k", "v")}
 			command.SetTimestamp(e.Data, ahead)
 			m := newMessage(raftpb.MsgApp, 2, 2)
@@ -27,11 +27,11 @@ func TestPacker_NewLeaderDoesNotMoveTheLogTimeBack(t *testing.T) {
 			g.receive(m)
 			g.work()
 		},
-		"from a snapshot": func(g *gated) {
-			g.h.SnapshotArrived(nodeID(2), testGroup, 1, 2, 2, 50, 2, voters(3))
+		"from a snapshot": func(g *gatedReplica) {
+			g.host.SnapshotArrived(nodeID(2), testGroup, 1, 2, 2, 50, 2, voters(3))
 			g.work()
 			g.group = NewGroup(types.Table(), 1, State{Term: 2, Index: 50, Timestamp: ahead})
-			g.h.Installed(testGroup, 50, 2)
+			g.host.Installed(testGroup, 50, 2)
 			g.work()
 		},
 	} {
@@ -41,7 +41,7 @@ func TestPacker_NewLeaderDoesNotMoveTheLogTimeBack(t *testing.T) {
 		g.ack()
 		e := putEntry("k", "v")
 		command.SetTimestamp(e, ahead-5)
-		g.h.Propose(raftgroup.Proposal{Group: testGroup, Entry: e})
+		g.host.Propose(raftgroup.Proposal{Group: testGroup, Entry: e})
 		g.work()
 		if got := command.Timestamp(e); got != ahead {
 			t.Errorf("%s: timestamp = %d, want %d", name, got, int64(ahead))

@@ -157,8 +157,8 @@ func (g *Group) vote(
 		return txn.Conflict
 	}
 	for _, check := range checks {
-		holds, expires := g.applier.CheckPasses(t, check, tx.tableTime)
-		if !holds {
+		passes, expires := g.applier.CheckPasses(t, check, tx.tableTime)
+		if !passes {
 			return txn.Conflict
 		}
 		if expires {
@@ -213,9 +213,9 @@ func (g *Group) commit(t *store.Table, index, term uint64, timestamp int64, tx *
 	if s.shared == nil {
 		s.shared = map[int]txn.ID{}
 	}
-	for _, other := range tx.locks.Participants {
-		if other != int(g.id)-1 {
-			s.shared[other] = tx.locks.ID
+	for _, partition := range tx.locks.Participants {
+		if partition != int(g.id)-1 {
+			s.shared[partition] = tx.locks.ID
 		}
 	}
 	return nil

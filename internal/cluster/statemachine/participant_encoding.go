@@ -32,8 +32,8 @@ const (
 // The group's log time is therefore stored with the transaction.
 func (s *participant) append(dst []byte, logTime int64) []byte {
 	dst = binary.AppendUvarint(appendID(dst, s.high), uint64(len(s.shared)))
-	for _, other := range slices.Sorted(maps.Keys(s.shared)) {
-		dst = appendID(binary.AppendUvarint(dst, uint64(other)), s.shared[other])
+	for _, partition := range slices.Sorted(maps.Keys(s.shared)) {
+		dst = appendID(binary.AppendUvarint(dst, uint64(partition)), s.shared[partition])
 	}
 	if s.prepared == nil {
 		return append(dst, 0)
@@ -69,8 +69,8 @@ func (d *decoder) participant() (s participant, logTime int64) {
 	}
 	s.shared = map[int]txn.ID{}
 	for range d.Count(3) {
-		other := int(d.slot())
-		s.shared[other] = d.id()
+		partition := int(d.slot())
+		s.shared[partition] = d.id()
 	}
 	flags := d.Byte()
 	if flags == 0 {

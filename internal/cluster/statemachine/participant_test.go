@@ -39,7 +39,7 @@ func TestParticipant_MatchesTraces(t *testing.T) {
 		}
 		p := &participantTrace{t: t, now: traceStart}
 		for i := range p.replicas {
-			p.replicas[i] = tracedReplica{NewGroup(types.Table(), 1, State{}), table(t)}
+			p.replicas[i] = tracedReplica{NewGroup(types.Table(), 1, State{}), newTable(t)}
 		}
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			var out []string
@@ -74,16 +74,16 @@ func (p *participantTrace) run(words []string) string {
 	leader := p.replicas[0]
 	switch words[0] {
 	case "clock":
-		now := traceStart + int64(number(words[1]))
+		now := traceStart + int64(parseNumber(words[1]))
 		p.stepBack = now < p.now
 		p.now = now
 		return p.apply(command.AppendClock(command.Begin(nil)))
 	case "show":
 		return p.show(leader)
 	case "changes":
-		return p.changes(words[1], number(words[2]))
+		return p.changes(words[1], parseNumber(words[2]))
 	case "split":
-		result := p.apply(command.AppendSplit(command.Begin(nil), command.Split{At: uint16(number(words[1])), Into: 9}))
+		result := p.apply(command.AppendSplit(command.Begin(nil), command.Split{At: uint16(parseNumber(words[1])), Into: 9}))
 		if fork := leader.group.Fork(); fork != nil {
 			result += fmt.Sprintf("; the new partition has high %v and %d shared ids", fork.participant.high, len(fork.participant.shared))
 		}
@@ -96,7 +96,7 @@ func (p *participantTrace) run(words []string) string {
 	return p.apply(parseWrite(words, p.now))
 }
 
-func number(s string) uint64 {
+func parseNumber(s string) uint64 {
 	n, err := strconv.ParseUint(s, 10, 64)
 	if err != nil {
 		panic(err)
@@ -107,7 +107,7 @@ func number(s string) uint64 {
 // parseID parses a transaction ID of the form "epoch.counter".
 func parseID(s string) txn.ID {
 	epoch, counter, _ := strings.Cut(s, ".")
-	return txn.ID{Epoch: number(epoch), Counter: number(counter)}
+	return txn.ID{Epoch: parseNumber(epoch), Counter: parseNumber(counter)}
 }
 
 func messageEntry(m txn.Message) []byte {
@@ -118,9 +118,9 @@ func messageEntry(m txn.Message) []byte {
 func parseSession(s string) (id command.Session) {
 	binary.BigEndian.PutUint64(id.ID[:], traceStart)
 	seq, after, follows := strings.Cut(s, ">")
-	id.Seq = number(seq)
+	id.Seq = parseNumber(seq)
 	if follows {
-		id.After = number(after)
+		id.After = parseNumber(after)
 	}
 	return id
 }
@@ -157,12 +157,12 @@ func parseWrite(words []string, now int64) []byte {
 func parseMessage(words []string, now int64) txn.Message {
 	switch words[0] {
 	case "fence":
-		return &txn.Fence{Epoch: number(words[1])}
+		return &txn.Fence{Epoch: parseNumber(words[1])}
 	case "finish":
 		m := &txn.Finish{ID: parseID(words[1]), Commit: words[2] == "commit"}
 		m.Epoch = m.ID.Epoch
 		if len(words) > 3 {
-			m.Epoch = number(strings.TrimPrefix(words[3], "epoch="))
+			m.Epoch = parseNumber(strings.TrimPrefix(words[3], "epoch="))
 		}
 		return m
 	}
@@ -179,15 +179,15 @@ func parseMessage(words []string, now int64) txn.Message {
 			m.AllKeys = true
 			continue
 		case name == "with":
-			m.Participants[1] = int(number(value))
+			m.Participants[1] = int(parseNumber(value))
 		case name == "after":
-			m.AfterIndex = number(value)
+			m.AfterIndex = parseNumber(value)
 		case name == "lastslot":
-			m.LastSlot = uint16(number(value))
+			m.LastSlot = uint16(parseNumber(value))
 		case name == "session":
 			body.Once(parseSession(value), []byte(":42\r\n"))
 		case checks:
-			body.Check([]byte(key), number(version))
+			body.Check([]byte(key), parseNumber(version))
 		default:
 			ops = appendOp(ops, word, now)
 			count++
@@ -251,13 +251,13 @@ func (p *participantTrace) restart(r *tracedReplica) {
 	if err != nil {
 		p.t.Fatal(err)
 	}
-	loaded := table(p.t)
-	image := r.table.NewView()
-	defer image.Close()
+	loaded := newTable(p.t)
+	view := r.table.NewView()
+	defer view.Close()
 	loaded.SetTime(state.Timestamp)
-	for some := image.Next(nil); len(some) > 0; some = image.Next(some) {
+	for entries := view.Next(nil); len(entries) > 0; entries = view.Next(entries) {
 		expired := func(e store.Entry) bool { return command.Expired(e.ExpireAt, state.Timestamp) }
-		if err := loaded.LoadAll(slices.DeleteFunc(some, expired)); err != nil {
+		if err := loaded.LoadAll(slices.DeleteFunc(entries, expired)); err != nil {
 			p.t.Fatal(err)
 		}
 	}
@@ -266,16 +266,16 @@ func (p *participantTrace) restart(r *tracedReplica) {
 
 // describeReply formats an encoded txn.Reply for the trace's output.
 func describeReply(t *testing.T, encoded []byte) string {
-	a, err := txn.DecodeReply(encoded)
+	reply, err := txn.DecodeReply(encoded)
 	if err != nil {
 		t.Fatal(err)
 	}
-	text := a.Verdict.String()
-	if a.Participants != nil {
-		text += fmt.Sprintf(", pending %v in %v", a.Pending, a.Participants)
+	text := reply.Verdict.String()
+	if reply.Participants != nil {
+		text += fmt.Sprintf(", pending %v in %v", reply.Pending, reply.Participants)
 	}
-	if a.Shared != nil {
-		text += fmt.Sprint(", shared ", a.Shared)
+	if reply.Shared != nil {
+		text += fmt.Sprint(", shared ", reply.Shared)
 	}
 	return text
 }

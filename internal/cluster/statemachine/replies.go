@@ -125,7 +125,7 @@ func (o *outcome) size() int64 { return o.bytes() + resultBytes*int64(max(o.n-1,
 // dropResults discards the results of a write but keeps its outcome, so that a retry is still
 // recognized and receives UnknownOutcome.
 func (o *outcome) dropResults() {
-	o.one = result{discarded: true}
+	o.first = result{discarded: true}
 	o.n = 1
 	o.extra = nil
 }
@@ -150,24 +150,24 @@ func (s *Sessions) canStore(ses *session, id command.Session, bytes int64) bool 
 		return true
 	}
 	perSession, total := s.limits(class)
-	own := ses.stored[class]
+	sessionUsed := ses.stored[class]
 	for i := ses.head; i < len(ses.outcomes) && ses.outcomes[i].seq <= id.Acked; i++ {
 		if size := ses.outcomes[i].size(); classOf(size) == class {
-			own -= size
+			sessionUsed -= size
 		}
 	}
 	// The session's oldest outstanding write is exempt from the per-session limit. The client
 	// cannot acknowledge later writes until that one has completed, so it would wait forever.
-	if oldest := id.Seq == max(ses.acked, id.Acked)+1; own >= perSession && !oldest {
+	if oldest := id.Seq == max(ses.acked, id.Acked)+1; sessionUsed >= perSession && !oldest {
 		return false
 	}
-	used := s.stored[class] - ses.stored[class] + own
+	used := s.stored[class] - ses.stored[class] + sessionUsed
 	// At the node's limit, still admit a reply that is no larger than the replies that its write
 	// acknowledges.
 	if used >= s.nodeLimit(class) && used+bytes > s.stored[class] {
 		return false
 	}
-	return used < total || (class == largeReply && used-s.largestShare(ses, own) < total)
+	return used < total || (class == largeReply && used-s.largestShare(ses, sessionUsed) < total)
 }
 
 // largestShare returns the largest number of bytes that any one session uses for large replies,
@@ -284,7 +284,7 @@ func (s *Sessions) reclaim(entry []byte, timestamp int64) {
 		return
 	}
 	s.reclaimedAt = timestamp
-	spared := s.admitsLarge()
+	keepLarge := s.admitsLarge()
 	for _, ses := range s.byID {
 		if tooMany {
 			s.dropOldOutcomes(ses, timestamp)
@@ -292,7 +292,7 @@ func (s *Sessions) reclaim(entry []byte, timestamp int64) {
 		for i := ses.head; i < len(ses.outcomes); i++ {
 			o := &ses.outcomes[i]
 			class := classOf(o.size())
-			if full[class] && o.unprotected(timestamp) && !(class == largeReply && spared) {
+			if full[class] && o.unprotected(timestamp) && !(class == largeReply && keepLarge) {
 				s.account(ses, o, -1)
 				o.dropResults()
 			}
@@ -361,8 +361,8 @@ func (g *Group) Kept() (k Kept) {
 	const step = 4 << 10 // round down, so that most writes do not change the result
 	s := g.sessions
 	k[KeptLarge], k[KeptSmall] = s.stored[largeReply], s.stored[smallReply]
-	own := int64(len(s.byID)*sessionBytes+s.capacity*outcomeBytes) + s.extras*extraBytes + s.stored[tinyReply]
-	k[KeptSessions] = own / step * step
+	overhead := int64(len(s.byID)*sessionBytes+s.capacity*outcomeBytes) + s.extras*extraBytes + s.stored[tinyReply]
+	k[KeptSessions] = overhead / step * step
 	if g.watches != nil {
 		k[KeptChanges] = int64(g.watches.bytes + g.watches.keyBytes)
 	}

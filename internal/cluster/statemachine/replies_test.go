@@ -25,12 +25,12 @@ import (
 // second replica is restored from its own snapshot before each entry, and applies entries without a
 // sink, as a follower does.
 type replyGroup struct {
-	t      *testing.T
-	groups [2]*Group
-	tables [2]*store.Table
-	term   uint64
-	now    int64
-	buffer command.ReplyBudget
+	t          *testing.T
+	groups     [2]*Group
+	tables     [2]*store.Table
+	term       uint64
+	now        int64
+	nodeBudget command.ReplyBudget
 }
 
 const (
@@ -88,8 +88,8 @@ func (r *replyGroup) apply(entry []byte, sink command.SinkFunc) {
 	r.t.Helper()
 	command.SetValueLimit(entry, 4*mebibyte)
 	command.SetTimestamp(entry, r.now)
-	if r.buffer != (command.ReplyBudget{}) {
-		command.SetReplyBudget(entry, r.buffer)
+	if r.nodeBudget != (command.ReplyBudget{}) {
+		command.SetReplyBudget(entry, r.nodeBudget)
 	}
 	restored, err := RestoreGroup(types.Table(), 1, r.groups[1].State(), r.groups[1].AppendState(nil))
 	if err != nil {
@@ -130,7 +130,7 @@ func (r *replyGroup) stored(client byte, seq uint64) bool {
 	return !isNew && result.Status == wire.OK
 }
 
-func (r *replyGroup) want(what string, got, want wire.Status) {
+func (r *replyGroup) checkStatus(what string, got, want wire.Status) {
 	r.t.Helper()
 	if got != want {
 		r.t.Fatalf("%s: status = %v, want %v", what, got, want)
@@ -166,7 +166,7 @@ func TestSessions_StoreALargeReplyOrRejectItsWrite(t *testing.T) {
 			r.pop(1, 1, 0, mebibyte)
 			id := writeOf(1, 2, 0)
 			status, _ := r.do(&id, c[1])
-			r.want("budget exhausted", status, wire.Busy)
+			r.checkStatus("budget exhausted", status, wire.Busy)
 			id.Acked = 1
 			status, first := r.do(&id, c[1])
 			if _, again := r.do(&id, c[1]); status != wire.OK || !strings.Contains(first, job) || again != first {
@@ -179,12 +179,12 @@ func TestSessions_StoreALargeReplyOrRejectItsWrite(t *testing.T) {
 
 func TestSessions_FullSessionDoesNotStallOthers(t *testing.T) {
 	r := newReplyGroup(t)
-	r.want("first reply", r.pop(1, 2, 0, 5*mebibyte), wire.OK)
-	r.want("large reply in the full session", r.pop(1, 3, 0, 5000), wire.Busy)
-	r.want("small reply in the full session", r.pop(1, 4, 0, 4000), wire.OK)
-	r.want("oldest write of the full session", r.pop(1, 1, 0, 5000), wire.OK)
-	r.want("large reply in another session", r.pop(2, 1, 0, mebibyte), wire.OK)
-	if r.groups[0].CanStoreReply(writeOf(1, 5, 0), 5000, r.buffer) || !r.groups[0].CanStoreReply(writeOf(1, 5, 4), 5000, r.buffer) {
+	r.checkStatus("first reply", r.pop(1, 2, 0, 5*mebibyte), wire.OK)
+	r.checkStatus("large reply in the full session", r.pop(1, 3, 0, 5000), wire.Busy)
+	r.checkStatus("small reply in the full session", r.pop(1, 4, 0, 4000), wire.OK)
+	r.checkStatus("oldest write of the full session", r.pop(1, 1, 0, 5000), wire.OK)
+	r.checkStatus("large reply in another session", r.pop(2, 1, 0, mebibyte), wire.OK)
+	if r.groups[0].CanStoreReply(writeOf(1, 5, 0), 5000, r.nodeBudget) || !r.groups[0].CanStoreReply(writeOf(1, 5, 4), 5000, r.nodeBudget) {
 		t.Error("CanStoreReply must count exactly the replies that the write does not acknowledge")
 	}
 	r.now += 10 * ProtectedMs
@@ -197,21 +197,21 @@ func TestSessions_FullSessionDoesNotStallOthers(t *testing.T) {
 func TestSessions_EvictRepliesOfDeadClientsExceptAfterAnElection(t *testing.T) {
 	r := newReplyGroup(t)
 	for client := range byte(3) {
-		r.want("client that never acknowledges", r.pop(client, 1, 0, 2*mebibyte), wire.OK)
+		r.checkStatus("client that never acknowledges", r.pop(client, 1, 0, 2*mebibyte), wire.OK)
 	}
-	r.want("budget exhausted", r.pop(9, 1, 0, 5000), wire.Busy)
-	r.want("small reply", r.pop(9, 2, 0, 4000), wire.OK)
+	r.checkStatus("budget exhausted", r.pop(9, 1, 0, 5000), wire.Busy)
+	r.checkStatus("small reply", r.pop(9, 2, 0, 4000), wire.OK)
 	r.now += 10 * ProtectedMs
 	r.term = 2
-	r.want("right after an election", r.pop(9, 3, 2, 5000), wire.Busy)
+	r.checkStatus("right after an election", r.pop(9, 3, 2, 5000), wire.Busy)
 	if !r.stored(0, 1) {
 		t.Error("a reply was evicted before its client could retry with the new leader")
 	}
 	r.now += ProtectedMs
-	r.want("later", r.pop(9, 3, 2, 5000), wire.OK)
+	r.checkStatus("later", r.pop(9, 3, 2, 5000), wire.OK)
 	id := writeOf(0, 1, 0)
 	status, _ := r.do(&id, "LPOP qa")
-	r.want("retry of a write whose reply was evicted", status, wire.UnknownOutcome)
+	r.checkStatus("retry of a write whose reply was evicted", status, wire.UnknownOutcome)
 }
 
 func TestSessions_SmallRepliesHaveASeparateBudget(t *testing.T) {
@@ -243,9 +243,9 @@ func TestSessions_RejectAnEntryWhoseRepliesExceedTheLimit(t *testing.T) {
 	r.do(nil, "SET k "+strings.Repeat("j", mebibyte))
 	id := writeOf(1, 1, 0)
 	status, _ := r.do(&id, append(slices.Repeat([]string{"GETEX k PERSIST"}, 6), "GETDEL k")...)
-	r.want("7 MiB", status, wire.TooLarge)
+	r.checkStatus("7 MiB", status, wire.TooLarge)
 	status, _ = r.do(&id, "GETEX k PERSIST", "GETDEL k")
-	r.want("delayed attempt that would fit", status, wire.TooLarge)
+	r.checkStatus("delayed attempt that would fit", status, wire.TooLarge)
 	id.Seq++
 	status, values := r.do(&id, "GETEX k PERSIST", "GETDEL k")
 	if status != wire.OK || len(values) != 2*mebibyte {
@@ -282,18 +282,18 @@ func TestGroup_IdleGroupFreesLargeRepliesOfExpiredSessions(t *testing.T) {
 
 func TestSessions_RespectTheNodeBudget(t *testing.T) {
 	r := newReplyGroup(t)
-	r.buffer = command.ReplyBudget{Large: 8000}
-	r.want("reply that overshoots the node's budget", r.pop(1, 1, 0, mebibyte), wire.OK)
-	r.want("next large reply", r.pop(2, 1, 0, 5000), wire.Busy)
+	r.nodeBudget = command.ReplyBudget{Large: 8000}
+	r.checkStatus("reply that overshoots the node's budget", r.pop(1, 1, 0, mebibyte), wire.OK)
+	r.checkStatus("next large reply", r.pop(2, 1, 0, 5000), wire.Busy)
 	r.now += ProtectedMs
-	r.want("small reply", r.pop(2, 2, 0, 4000), wire.OK)
+	r.checkStatus("small reply", r.pop(2, 2, 0, 4000), wire.OK)
 	if !r.stored(1, 1) {
 		t.Error("a reply was evicted although the node still grants a budget")
 	}
-	r.buffer.Large = command.NoReplyBudget
+	r.nodeBudget.Large = command.NoReplyBudget
 	r.term = 2
-	r.want("large reply without a budget", r.pop(2, 1, 0, 5000), wire.Busy)
-	if !r.stored(1, 1) || !r.groups[0].CanStoreReply(writeOf(1, 2, 1), mebibyte, r.buffer) {
+	r.checkStatus("large reply without a budget", r.pop(2, 1, 0, 5000), wire.Busy)
+	if !r.stored(1, 1) || !r.groups[0].CanStoreReply(writeOf(1, 2, 1), mebibyte, r.nodeBudget) {
 		t.Error("right after an election, a reply must still be stored, and its session must be able to replace it")
 	}
 	r.now += ProtectedMs
@@ -301,9 +301,9 @@ func TestSessions_RespectTheNodeBudget(t *testing.T) {
 	if kept := r.groups[1].Kept(); kept[KeptLarge] != 0 || !r.stored(2, 2) {
 		t.Errorf("Kept() = %v, want the large reply evicted and the small one retained", kept)
 	}
-	r.buffer.Small = command.NoReplyBudget
-	r.want("small reply without a budget", r.pop(3, 1, 0, 4000), wire.Busy)
-	r.want("tiny reply without a budget", r.pop(3, 1, 0, 10), wire.OK)
+	r.nodeBudget.Small = command.NoReplyBudget
+	r.checkStatus("small reply without a budget", r.pop(3, 1, 0, 4000), wire.Busy)
+	r.checkStatus("tiny reply without a budget", r.pop(3, 1, 0, 10), wire.OK)
 }
 
 func TestSessions_IdleSessionsAreEvictedUnderMemoryPressure(t *testing.T) {
@@ -314,7 +314,7 @@ func TestSessions_IdleSessionsAreEvictedUnderMemoryPressure(t *testing.T) {
 	r.now += ProtectedMs
 	r.do(new(writeOf(0, 2, 0)), "INCR n")
 	before := r.groups[0].Kept()[KeptSessions]
-	r.buffer.FewerSessions = true
+	r.nodeBudget.FewerSessions = true
 	for range 10 {
 		r.do(nil, "SET a 1")
 	}
@@ -323,12 +323,12 @@ func TestSessions_IdleSessionsAreEvictedUnderMemoryPressure(t *testing.T) {
 			before, after, r.stored(0, 2))
 	}
 	status, _ := r.do(new(writeOf(1, 1, 0)), "INCR n")
-	r.want("retry in an evicted session", status, wire.SessionExpired)
+	r.checkStatus("retry in an evicted session", status, wire.SessionExpired)
 }
 
 func TestWatches_DoNotGrowUnderMemoryPressure(t *testing.T) {
 	r := newReplyGroup(t)
-	r.apply(begin("k", false, r.now+60_000), func(int, *command.Result) {})
+	r.apply(watchEntry("k", false, r.now+60_000), func(int, *command.Result) {})
 	write := func() (bytes int64, next wire.WatchPosition) {
 		for range 10 {
 			next = wire.WatchPosition{Index: r.groups[0].Last() + 1}
@@ -337,7 +337,7 @@ func TestWatches_DoNotGrowUnderMemoryPressure(t *testing.T) {
 		return r.groups[0].Kept()[KeptChanges], next
 	}
 	before, _ := write()
-	r.buffer.NoMoreChanges = true
+	r.nodeBudget.NoMoreChanges = true
 	after, last := write()
 	if c, _ := r.groups[1].Changes("k", false, last, mebibyte); before < 10_000 || after > before || len(c.Bodies) != 1 {
 		t.Errorf("watch memory went from %d to %d bytes with %d changes for the last write; want no growth "+

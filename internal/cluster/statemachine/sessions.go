@@ -64,7 +64,7 @@ type outcome struct {
 	seq uint64
 	at  int64 // log time of the write
 	// first is the result of the first op. It is stored inline, because most writes have only one.
-	one   result
+	first result
 	n     int    // number of results
 	extra *extra // nil if there is at most one result and it has no value
 }
@@ -131,9 +131,9 @@ func (s *Sessions) begin(
 	// acknowledgment, which may remove the predecessor's outcome.
 	orphan := id.After != 0 && !ses.mayFollow(id.After)
 	s.acknowledge(ses, id.Acked)
-	at, known := ses.search(id.Seq)
+	at, found := ses.search(id.Seq)
 	switch {
-	case known:
+	case found:
 		ses.outcomes[at].replay(sink, count)
 		return nil, false
 	case id.Seq <= ses.acked:
@@ -190,14 +190,14 @@ func (ses *session) count() int { return len(ses.outcomes) - ses.head }
 
 // search returns the position of seq in outcomes, or the position at which to insert it if found is
 // false.
-func (ses *session) search(seq uint64) (at int, known bool) {
+func (ses *session) search(seq uint64) (at int, found bool) {
 	n := len(ses.outcomes)
 	if ses.head == n || ses.outcomes[n-1].seq < seq {
 		return n, false // the common case, since writes usually arrive in order
 	}
-	at, known = slices.BinarySearchFunc(ses.outcomes[ses.head:], seq,
+	at, found = slices.BinarySearchFunc(ses.outcomes[ses.head:], seq,
 		func(o outcome, seq uint64) int { return cmp.Compare(o.seq, seq) })
-	return ses.head + at, known
+	return ses.head + at, found
 }
 
 // mayFollow reports whether the write seq is known to have been executed, so that a write naming it
@@ -207,12 +207,12 @@ func (ses *session) mayFollow(seq uint64) bool {
 	if ses == nil {
 		return false
 	}
-	at, known := ses.search(seq)
-	if !known {
+	at, found := ses.search(seq)
+	if !found {
 		return false
 	}
-	kept, value := ses.outcomes[at].get(0)
-	return !kept.discarded && command.MayBeFollowed(&command.Result{Status: kept.status, Bytes: value})
+	stored, value := ses.outcomes[at].get(0)
+	return !stored.discarded && command.MayBeFollowed(&command.Result{Status: stored.status, Bytes: value})
 }
 
 // insert adds an empty outcome for seq at a position returned by search.
@@ -258,7 +258,7 @@ func (s *Sessions) rejectCurrent(id command.Session, count int, status wire.Stat
 		s.last.outcomes = slices.Delete(s.last.outcomes, at, at+1)
 		s.outcomes--
 	} else {
-		s.recording.one = result{status: status, kind: command.ResultRejected}
+		s.recording.first = result{status: status, kind: command.ResultRejected}
 		s.recording.n = 1
 		s.recording.extra = nil
 	}
@@ -371,7 +371,7 @@ func (o *outcome) add(r result, value []byte) {
 		o.extra = &extra{}
 	}
 	if o.n == 0 {
-		o.one = r
+		o.first = r
 	} else {
 		o.extra.more = append(o.extra.more, r)
 	}
@@ -393,7 +393,7 @@ func (o *outcome) get(i int) (r *result, value []byte) {
 		value = o.extra.values[i]
 	}
 	if i == 0 {
-		return &o.one, value
+		return &o.first, value
 	}
 	return &o.extra.more[i-1], value
 }
@@ -413,8 +413,8 @@ func (o *outcome) replay(sink command.Sink, count int) {
 	if sink == nil {
 		return
 	}
-	if o.one.kind == command.ResultRejected {
-		replyToAll(sink, count, command.Result{Status: o.one.status, Kind: o.one.kind})
+	if o.first.kind == command.ResultRejected {
+		replyToAll(sink, count, command.Result{Status: o.first.status, Kind: o.first.kind})
 		return
 	}
 	// Either dropResults has discarded the results, or the first attempt had a different number of
@@ -424,16 +424,16 @@ func (o *outcome) replay(sink command.Sink, count int) {
 		return
 	}
 	for i := range o.n {
-		kept, value := o.get(i)
+		stored, value := o.get(i)
 		r := command.Result{
-			Status:   kept.status,
-			Kind:     kept.kind,
-			Int:      kept.int,
+			Status:   stored.status,
+			Kind:     stored.kind,
+			Int:      stored.int,
 			Bytes:    value,
-			Version:  kept.version,
-			ExpireAt: kept.expireAt,
+			Version:  stored.version,
+			ExpireAt: stored.expireAt,
 		}
-		if kept.discarded {
+		if stored.discarded {
 			r = command.Result{Status: wire.UnknownOutcome} // executed, but the value is no longer stored
 		}
 		sink.Result(i, &r)

@@ -75,28 +75,28 @@ func (k *EntryPacker) countMembers(queue []raftgroup.Proposal) int {
 		if command.HasLimits(p.Entry) {
 			slow++
 		}
-		if !sharesEntry || slow > maxSlowMembers || size > k.c.SharedBytes {
+		if !sharesEntry || slow > maxSlowMembers || size > k.config.SharedBytes {
 			return n
 		}
 		// Find the write's pipeline. A write that has no pipeline, or that must not share a
 		// version, forms a pipeline of its own.
 		pipeline := w.Stream()
-		id, numbered := command.EntrySession(p.Entry)
+		id, hasSession := command.EntrySession(p.Entry)
 		if id.After != 0 {
 			pipeline = pipelineOfWrite[sessionWrite{id.ID, id.After}]
 		}
 		if pipeline == nil || !sharesVersion {
 			pipeline = w
 		}
-		if numbered {
+		if hasSession {
 			pipelineOfWrite[sessionWrite{id.ID, id.Seq}] = pipeline
 		}
 		// Stop at a write that uses a key that another pipeline has already used.
 		usedByOther := func(key []byte) bool {
 			hash := maphash.Bytes(keySeed, key)
-			user := pipelineOfKey[hash]
+			owner := pipelineOfKey[hash]
 			pipelineOfKey[hash] = pipeline
-			return user != nil && user != pipeline
+			return owner != nil && owner != pipeline
 		}
 		if k.applier.Uses(p.Entry, usedByOther) {
 			return n
@@ -110,7 +110,7 @@ func (k *EntryPacker) combine(members []raftgroup.Proposal) raftgroup.Proposal {
 	if len(members) == 1 {
 		return members[0]
 	}
-	w := &sharedWaiter{clientError: k.c.ClientError, members: make([]memberWaiter, len(members))}
+	w := &sharedWaiter{clientError: k.config.ClientError, members: make([]memberWaiter, len(members))}
 	size := 0
 	for _, p := range members {
 		size += memberOverhead + len(p.Entry)

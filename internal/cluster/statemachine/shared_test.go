@@ -19,10 +19,10 @@ import (
 // These tests cover shared entries, in which the leader packs several writes (the members) into one
 // log entry. See shared.go for the rules, and gatedReplica for the syntax of the writes.
 
-// newSharing returns a leader that packs its writes into shared entries.
-func newSharing(t *testing.T) *gated {
+// newSharingLeader returns a leader that packs its writes into shared entries.
+func newSharingLeader(t *testing.T) *gatedReplica {
 	g := newGated(t)
-	g.packer.c.SharedBytes = 64 << 10
+	g.packer.config.SharedBytes = 64 << 10
 	g.lead()
 	g.ack()
 	return g
@@ -30,22 +30,22 @@ func newSharing(t *testing.T) *gated {
 
 // queue proposes writes without running the host, so that they are packed together. A line may end
 // with the name of a stream, as in "set:a:1 @x".
-func (g *gated) queue(lines ...string) (waiters []*streamed) {
+func (g *gatedReplica) queue(lines ...string) (waiters []*streamWaiter) {
 	for _, line := range lines {
-		w := &streamed{}
+		w := &streamWaiter{}
 		line, stream, ordered := strings.Cut(line, " @")
 		if ordered {
 			w.stream = stream
 		}
 		w.entry = g.entry(line)
-		g.h.Propose(raftgroup.Proposal{Group: testGroup, Entry: w.entry, Waiter: w})
+		g.host.Propose(raftgroup.Proposal{Group: testGroup, Entry: w.entry, Waiter: w})
 		waiters = append(waiters, w)
 	}
 	return waiters
 }
 
 // commit commits the queued writes and returns the number of members in each new entry.
-func (g *gated) commit() (members []int) {
+func (g *gatedReplica) commit() (members []int) {
 	g.records = nil
 	g.work()
 	g.ack()
@@ -54,7 +54,7 @@ func (g *gated) commit() (members []int) {
 			members = append(members, len(slices.Collect(command.Members(rec.Payload))))
 		}
 	}
-	if bytes := g.h.PendingBytes(); bytes != 0 {
+	if bytes := g.host.PendingBytes(); bytes != 0 {
 		g.t.Errorf("PendingBytes() = %d, want 0", bytes)
 	}
 	return members
@@ -77,7 +77,7 @@ func TestSharedEntry_RepeatsAKeyOnlyWithinAPipeline(t *testing.T) {
 		{[]string{"incr:a session=1", "incr:b session=2", "incr:a session=3>2"}, []int{2, 1}},
 		{[]string{"set:a:1 @x", "rename:b:a @y"}, []int{1, 1}},
 	} {
-		g := newSharing(t)
+		g := newSharingLeader(t)
 		g.queue(c.writes...)
 		if got := g.commit(); !slices.Equal(got, c.want) {
 			t.Errorf("%q: members per entry = %v, want %v", c.writes, got, c.want)
@@ -89,20 +89,20 @@ func TestSharedEntry_RepeatsAKeyOnlyWithinAPipeline(t *testing.T) {
 // limit. want lists the number of members in each resulting entry.
 func TestSharedEntry_EndsAtItsLimits(t *testing.T) {
 	for name, c := range map[string]struct {
-		change func(g *gated, third *streamed)
+		change func(g *gatedReplica, third *streamWaiter)
 		want   []int
 	}{
-		"nothing":         {func(*gated, *streamed) {}, []int{5}},
-		"alone":           {func(_ *gated, w *streamed) { w.alone = true }, []int{2, 1, 2}},
-		"watched key":     {func(_ *gated, w *streamed) { w.watched = true }, []int{2, 1, 2}},
-		"later timestamp": {func(_ *gated, w *streamed) { command.SetTimestamp(w.entry, traceStart+1) }, []int{2, 3}},
-		"clock step back": {func(_ *gated, w *streamed) { command.StepBack(w.entry, traceStart) }, []int{2, 1, 2}},
-		"size limit":      {func(g *gated, _ *streamed) { g.packer.c.SharedBytes = 100 }, []int{2, 2, 1}},
-		"member limit": {func(g *gated, _ *streamed) {
+		"nothing":         {func(*gatedReplica, *streamWaiter) {}, []int{5}},
+		"alone":           {func(_ *gatedReplica, w *streamWaiter) { w.alone = true }, []int{2, 1, 2}},
+		"watched key":     {func(_ *gatedReplica, w *streamWaiter) { w.watched = true }, []int{2, 1, 2}},
+		"later timestamp": {func(_ *gatedReplica, w *streamWaiter) { command.SetTimestamp(w.entry, traceStart+1) }, []int{2, 3}},
+		"clock step back": {func(_ *gatedReplica, w *streamWaiter) { command.StepBack(w.entry, traceStart) }, []int{2, 1, 2}},
+		"size limit":      {func(g *gatedReplica, _ *streamWaiter) { g.packer.config.SharedBytes = 100 }, []int{2, 2, 1}},
+		"member limit": {func(g *gatedReplica, _ *streamWaiter) {
 			g.queue(slices.Repeat([]string{"incr:a @x"}, maxMembers)...)
 		}, []int{maxMembers, 5}},
 	} {
-		g := newSharing(t)
+		g := newSharingLeader(t)
 		c.change(g, g.queue(slices.Repeat([]string{"incr:a @x"}, 5)...)[2])
 		if got := g.commit(); !slices.Equal(got, c.want) {
 			t.Errorf("%s: members per entry = %v, want %v", name, got, c.want)
@@ -111,10 +111,10 @@ func TestSharedEntry_EndsAtItsLimits(t *testing.T) {
 }
 
 func TestSharedEntry_LimitsSlowMembers(t *testing.T) {
-	g := newSharing(t)
+	g := newSharingLeader(t)
 	for i := range maxSlowMembers + 2 {
 		entry := command.AppendLimits(g.entry(fmt.Sprint("incr:k", i)), command.Limits{Work: 1000})
-		g.h.Propose(raftgroup.Proposal{Group: testGroup, Entry: entry, Waiter: &streamed{}})
+		g.host.Propose(raftgroup.Proposal{Group: testGroup, Entry: entry, Waiter: &streamWaiter{}})
 	}
 	if got := g.commit(); !slices.Equal(got, []int{maxSlowMembers, 2}) {
 		t.Errorf("members per entry = %v, want [%d 2]", got, maxSlowMembers)
@@ -122,7 +122,7 @@ func TestSharedEntry_LimitsSlowMembers(t *testing.T) {
 }
 
 // outcomeText describes the outcome that a waiter received.
-func outcomeText(w *streamed) string {
+func outcomeText(w *streamWaiter) string {
 	switch {
 	case w.err != nil && !w.done && len(w.results) == 0:
 		return w.err.Error()
@@ -137,11 +137,11 @@ func outcomeText(w *streamed) string {
 // The six members are, in order: a successful write, a write to a moved key, an increment of a
 // non-integer, a retry, a write whose predecessor is missing, and another successful write.
 func TestSharedEntry_EachMemberHasItsOwnOutcome(t *testing.T) {
-	g := newSharing(t)
+	g := newSharingLeader(t)
 	g.queue("set:text:x", "incr:old session=1")
 	g.commit()
 	const moved = "a" // has the highest slot of the keys in this test
-	g.h.Propose(raftgroup.Proposal{Group: testGroup, Entry: command.AppendSplit(command.Begin(nil), command.Split{At: ring.Slot([]byte(moved)), Into: 1})})
+	g.host.Propose(raftgroup.Proposal{Group: testGroup, Entry: command.AppendSplit(command.Begin(nil), command.Split{At: ring.Slot([]byte(moved)), Into: 1})})
 	waiters := g.queue("incr:b @x", "incr:"+moved+" @x", "incr:text @x", "incr:old session=1", "incr:c session=3>2", "incr:b @x")
 	if got := g.commit(); !slices.Equal(got, []int{1, len(waiters)}) {
 		t.Fatalf("members per entry = %v, want [1 %d]", got, len(waiters))
@@ -154,7 +154,7 @@ func TestSharedEntry_EachMemberHasItsOwnOutcome(t *testing.T) {
 }
 
 func TestSharedEntry_AllMembersLearnThatTheOutcomeIsUnknown(t *testing.T) {
-	g := newSharing(t)
+	g := newSharingLeader(t)
 	waiters := g.queue("incr:a", "incr:b")
 	g.work()
 	g.receive(newMessage(raftpb.MsgHeartbeat, 2, g.status().Term+1))
@@ -179,7 +179,7 @@ func sharedEntry(members ...[]byte) []byte {
 // Keys must stay locked for the whole entry. Otherwise, WATCH could read a key's version before the
 // entry's last change to that key.
 func TestSharedEntry_IsInvisibleUntilItsLastMemberIsApplied(t *testing.T) {
-	data := table(t)
+	data := newTable(t)
 	g := NewGroup(types.Table(), 1, State{})
 	results := 0
 	entry := sharedEntry(putEntry("a", "1"), putEntry("b", "1"), putEntry("c", "1"), putEntry("a", "2"))
@@ -198,7 +198,7 @@ func TestSharedEntry_IsInvisibleUntilItsLastMemberIsApplied(t *testing.T) {
 // A replica inspects the ops of all members in one pass, and then skips the per-member inspection
 // for plain members. A failed check must still abort the member that contains it, and no other.
 func TestSharedEntry_FailedCheckStopsOnlyItsTransaction(t *testing.T) {
-	data := table(t)
+	data := newTable(t)
 	g := NewGroup(types.Table(), 1, State{})
 	checked := func(key string, version uint64) []byte {
 		entry := command.AppendCheck(command.Begin(nil), []byte(key), version)
@@ -230,7 +230,7 @@ func TestSharedEntry_WithAnInvalidMemberChangesNothing(t *testing.T) {
 		"unknown op": sharedEntry(put, append(command.Begin(nil), 99, 0)),
 		"nested":     sharedEntry(put, whole),
 	} {
-		data := table(t)
+		data := newTable(t)
 		g := NewGroup(types.Table(), 1, State{})
 		if err := g.Apply(data, 1, 1, entry, nil); err == nil || IsRejected(err) || data.Len() != 0 || g.State().Index != 0 {
 			t.Errorf("%s: Apply returned %v and left %d keys, want a fatal error and no change",
@@ -240,7 +240,7 @@ func TestSharedEntry_WithAnInvalidMemberChangesNothing(t *testing.T) {
 }
 
 func TestSharedEntry_WatchGetsOneChangeForEachVersion(t *testing.T) {
-	data := table(t)
+	data := newTable(t)
 	g := NewGroup(types.Table(), 1, State{})
 	for i, entry := range [][]byte{
 		command.AppendWatch(command.Begin(nil), command.Watch{Prefix: true, Until: traceStart}),

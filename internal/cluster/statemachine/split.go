@@ -45,8 +45,8 @@ func (g *Group) Moved() func(key []byte) bool {
 func (g *Group) MaySplit(s command.Split) bool {
 	ownsSlot := s.At > 0 && s.At < cmp.Or(g.movedSlots.end, ring.Slots)
 	isNewPartition := s.Into >= 0 && s.Into < ring.Slots && !g.HasSplit(s.Into)
-	replicasChange := g.conf.Joint() || len(g.conf.Learners) > 0
-	return ownsSlot && isNewPartition && !replicasChange
+	reconfiguring := g.conf.Joint() || len(g.conf.Learners) > 0
+	return ownsSlot && isNewPartition && !reconfiguring
 }
 
 // HasSplit reports whether the given partition was split off from this group.
@@ -92,10 +92,10 @@ func (g *Group) split(s command.Split) error {
 // given splits had been applied. It is used to seed a new cluster when the only surviving replica
 // has missed a split. There must be no prepared transaction.
 func (g *Group) Narrowed(id uint32, lastSlot uint16, splits []command.Split) (*Group, error) {
-	at := g.State()
-	at.Term = max(at.Term, firstTerm)
+	pos := g.State()
+	pos.Term = max(pos.Term, firstTerm)
 	// The splits can only be stored in a snapshot, which needs a nonzero index.
-	at.Index = max(at.Index, 1)
+	pos.Index = max(pos.Index, 1)
 	state := groupState{
 		conf:       g.conf,
 		sessions:   g.sessions,
@@ -103,12 +103,12 @@ func (g *Group) Narrowed(id uint32, lastSlot uint16, splits []command.Split) (*G
 		logSummary: changelog.Page{Changed: g.Changed(), Timelines: g.Timelines()},
 	}
 	for _, s := range splits {
-		at.Index++
-		record := changelog.Record{Index: at.Index, Time: g.appliedTime, Split: changelog.Split{Into: s.Into, At: s.At}}
+		pos.Index++
+		record := changelog.Record{Index: pos.Index, Time: g.appliedTime, Split: changelog.Split{Into: s.Into, At: s.At}}
 		state.logSummary.Records = append(state.logSummary.Records, record)
-		state.logSummary.Last = at.Index
+		state.logSummary.Last = pos.Index
 	}
-	return RestoreGroup(g.applier.Commands(), id, at, state.append(nil))
+	return RestoreGroup(g.applier.Commands(), id, pos, state.append(nil))
 }
 
 // splitWatches removes the watches on keys that have moved. Each prefix watch instead receives a
@@ -124,7 +124,7 @@ func (g *Group) splitWatches(s command.Split) {
 		}
 	}
 	g.fork.watches.dropChanges(isPrefix, g.applied) // these changes remain available in this partition
-	if g.watches.none() {
+	if g.watches.empty() {
 		g.watches = nil
 	}
 }

@@ -52,11 +52,11 @@ func TestSplit_GroupRejectsMovedSlots(t *testing.T) {
 	d := newGroupWithTable(t)
 	at := max(low, high)
 	kept := "low"
-	gone := "high"
+	moved := "high"
 	if low > high {
-		kept, gone = gone, kept
+		kept, moved = moved, kept
 	}
-	for _, key := range []string{kept, gone} {
+	for _, key := range []string{kept, moved} {
 		if err := d.apply(put(key), nil); err != nil {
 			t.Fatal(err)
 		}
@@ -68,16 +68,16 @@ func TestSplit_GroupRejectsMovedSlots(t *testing.T) {
 	if fork == nil || fork.ID() != 6 || fork.State() != d.State() || d.Fork() != nil {
 		t.Fatalf("Fork() = %+v, want group 6 at its parent's position, returned only once", fork)
 	}
-	both := command.AppendPut(put(kept), []byte(gone), nil, command.PutOp{})
+	both := command.AppendPut(put(kept), []byte(moved), nil, command.PutOp{})
 	command.SetCount(both, 2)
-	sort := command.AppendCall(command.Begin(nil), [][]byte{[]byte("SORT"), []byte(kept), []byte("BY"), []byte("{" + gone + "}*"), []byte("STORE"), []byte(kept)})
+	sort := command.AppendCall(command.Begin(nil), [][]byte{[]byte("SORT"), []byte(kept), []byte("BY"), []byte("{" + moved + "}*"), []byte("STORE"), []byte(kept)})
 	for name, c := range map[string]struct {
 		entry []byte
 		want  error
 	}{
-		"retained key": {put(kept), nil}, "moved key": {put(gone), ErrMoved}, "both": {both, ErrMoved}, "a pattern": {sort, ErrMoved},
-		"a check":      {command.AppendCheck(command.Begin(nil), []byte(gone), 0), ErrMoved},
-		"prefix watch": {command.AppendWatch(command.Begin(nil), command.Watch{Key: gone, Prefix: true, Until: 1 << 50}), nil},
+		"retained key": {put(kept), nil}, "moved key": {put(moved), ErrMoved}, "both": {both, ErrMoved}, "a pattern": {sort, ErrMoved},
+		"a check":      {command.AppendCheck(command.Begin(nil), []byte(moved), 0), ErrMoved},
+		"prefix watch": {command.AppendWatch(command.Begin(nil), command.Watch{Key: moved, Prefix: true, Until: 1 << 50}), nil},
 		"all":          {command.AppendClock(command.Begin(nil)), nil},
 		"SWAPDB, which would miss the moved keys": {command.AppendSwap(command.Begin(nil), 0, 1), ErrMoved},
 	} {
@@ -88,15 +88,15 @@ func TestSplit_GroupRejectsMovedSlots(t *testing.T) {
 				name, err, gotResult, c.want)
 		}
 	}
-	if err := fork.Apply(d.table, fork.State().Index+1, 4, put(gone), nil); err != nil {
+	if err := fork.Apply(d.table, fork.State().Index+1, 4, put(moved), nil); err != nil {
 		t.Errorf("the new group rejected its own key: %v", err)
 	}
 	// The split must survive a restart.
-	again, err := RestoreGroup(types.Table(), 1, d.State(), d.AppendState(nil))
-	if err != nil || len(again.Splits()) != 1 || again.Splits()[0] != (command.Split{At: at, Into: 5}) {
-		t.Fatalf("RestoreGroup() = %v, %v, want a group with the one split at %d", again, err, at)
+	restored, err := RestoreGroup(types.Table(), 1, d.State(), d.AppendState(nil))
+	if err != nil || len(restored.Splits()) != 1 || restored.Splits()[0] != (command.Split{At: at, Into: 5}) {
+		t.Fatalf("RestoreGroup() = %v, %v, want a group with the one split at %d", restored, err, at)
 	}
-	if err := again.Apply(d.table, d.index+1, 3, put(gone), nil); err != ErrMoved {
+	if err := restored.Apply(d.table, d.index+1, 3, put(moved), nil); err != ErrMoved {
 		t.Errorf("after a restart, Apply() of a moved key = %v, want ErrMoved", err)
 	}
 }
@@ -109,11 +109,11 @@ func TestSplit_NewGroupRejectsSlotsMovedByEarlierSplits(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	gone := "low"
+	moved := "low"
 	if high == end {
-		gone = "high"
+		moved = "high"
 	}
-	if err := d.Fork().Apply(d.table, d.index+1, 4, put(gone), nil); err != ErrMoved {
+	if err := d.Fork().Apply(d.table, d.index+1, 4, put(moved), nil); err != ErrMoved {
 		t.Errorf("Apply() of a moved key in the new group = %v, want ErrMoved", err)
 	}
 }
@@ -154,9 +154,9 @@ func TestSplit_NewGroupDeduplicatesRetries(t *testing.T) {
 	}
 	fork := d.Fork()
 	result := command.Result{}
-	again := entry()
-	command.SetTimestamp(again, 1_000_100)
-	if err := fork.Apply(d.table, d.index+1, 4, again, command.SinkFunc(func(_ int, r *command.Result) { result = *r })); err != nil {
+	retry := entry()
+	command.SetTimestamp(retry, 1_000_100)
+	if err := fork.Apply(d.table, d.index+1, 4, retry, command.SinkFunc(func(_ int, r *command.Result) { result = *r })); err != nil {
 		t.Fatal(err)
 	}
 	if result.Status != wire.OK || result.Int != 1 {

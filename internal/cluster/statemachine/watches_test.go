@@ -19,12 +19,12 @@ import (
 )
 
 // watchReplica is a test replica, consisting of a group and its table.
-type watcher struct {
+type watchReplica struct {
 	g   *Group
 	tab *store.Table
 }
 
-func (w *watcher) apply(t rapid.TB, index uint64, entry []byte) {
+func (w *watchReplica) apply(t rapid.TB, index uint64, entry []byte) {
 	t.Helper()
 	if err := w.g.Apply(w.tab, index, 1, entry, nil); err != nil {
 		t.Fatal(err)
@@ -33,14 +33,14 @@ func (w *watcher) apply(t rapid.TB, index uint64, entry []byte) {
 
 // sweep removes expired keys in the same way as the node's sweeper. It returns the expired keys
 // that it skipped because they are watched.
-func (w *watcher) sweep() [][]byte {
+func (w *watchReplica) sweep() [][]byte {
 	limit := store.SweepLimit{Version: math.MaxUint64, Time: w.g.State().Timestamp, Keep: w.g.Watched()}
 	return w.tab.SweepUntil(limit, w.g.State().Timestamp, 1000).Kept
 }
 
 // changesSince returns the decoded changes that the group has recorded for a watch, starting at
 // from.
-func (w *watcher) all(t rapid.TB, key string, prefix bool, from wire.WatchPosition) (list []wire.Change, next wire.WatchPosition) {
+func (w *watchReplica) changesSince(t rapid.TB, key string, prefix bool, from wire.WatchPosition) (list []wire.Change, next wire.WatchPosition) {
 	t.Helper()
 	c, ok := w.g.Changes(key, prefix, from, 1<<30)
 	if !ok {
@@ -57,7 +57,7 @@ func (w *watcher) all(t rapid.TB, key string, prefix bool, from wire.WatchPositi
 }
 
 // watchEntry returns an entry that starts a watch, which lasts until the given log time.
-func begin(key string, prefix bool, until int64) []byte {
+func watchEntry(key string, prefix bool, until int64) []byte {
 	return command.AppendWatch(command.Begin(nil), command.Watch{Key: key, Prefix: prefix, Until: until})
 }
 
@@ -67,11 +67,11 @@ func begin(key string, prefix bool, until int64) []byte {
 // into a map must reproduce the contents of the table.
 func TestWatch_AllReplicasRecordTheSameChanges(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
-		var replicas [3]*watcher
+		var replicas [3]*watchReplica
 		for i := range replicas {
 			tab := store.New(store.Options{Stripes: 1, Memory: store.NewMemory(0)})
 			defer tab.Close()
-			replicas[i] = &watcher{NewGroup(types.Table(), 1, State{}), tab}
+			replicas[i] = &watchReplica{NewGroup(types.Table(), 1, State{}), tab}
 		}
 		index := uint64(0)
 		now := int64(1_000_000)
@@ -83,7 +83,7 @@ func TestWatch_AllReplicasRecordTheSameChanges(t *testing.T) {
 			}
 		}
 		keys := rapid.SampledFrom([]string{"a", "a1", "a2", "b", "b1"})
-		random := func(entry []byte) []byte {
+		appendRandomOp := func(entry []byte) []byte {
 			key := []byte(keys.Draw(t, "key"))
 			expires := int64(0)
 			if rapid.Bool().Draw(t, "expires") {
@@ -106,11 +106,11 @@ func TestWatch_AllReplicasRecordTheSameChanges(t *testing.T) {
 			return command.AppendPut(entry, key, []byte(fmt.Sprint(index)), command.PutOp{ExpireAt: expires})
 		}
 		for range rapid.IntRange(0, 10).Draw(t, "before") {
-			apply(random(command.Begin(nil)))
+			apply(appendRandomOp(command.Begin(nil)))
 			now += rapid.Int64Range(0, 20).Draw(t, "passes")
 			replicas[1].sweep()
 		}
-		apply(begin("a", true, now+1_000_000))
+		apply(watchEntry("a", true, now+1_000_000))
 		start := wire.WatchPosition{Index: index + 1}
 		model := map[string]string{}
 		_ = replicas[0].tab.Scan(0, 1000, func(e *store.Entry) {
@@ -146,23 +146,23 @@ func TestWatch_AllReplicasRecordTheSameChanges(t *testing.T) {
 				entry := command.Begin(nil)
 				if rapid.Bool().Draw(t, "flushes") { // a flush among other ops, as in a script
 					command.SetVersion(entry, clusterversion.V4)
-					entry = random(command.AppendTime(entry, now))
-					entry = random(command.AppendFlush(entry, rapid.IntRange(database.All, 0).Draw(t, "database")))
+					entry = appendRandomOp(command.AppendTime(entry, now))
+					entry = appendRandomOp(command.AppendFlush(entry, rapid.IntRange(database.All, 0).Draw(t, "database")))
 					command.SetCount(entry, 4)
 					apply(entry)
 					continue
 				}
 				for range n {
-					entry = random(entry)
+					entry = appendRandomOp(entry)
 				}
 				command.SetCount(entry, n)
 				apply(entry)
 			default:
-				apply(random(command.Begin(nil)))
+				apply(appendRandomOp(command.Begin(nil)))
 			}
 		}
 		for now += 100; ; { // run until every key with a TTL has been removed
-			apply(entry())
+			apply(clockEntry())
 			kept := replicas[0].sweep()
 			if len(kept) == 0 {
 				break
@@ -177,7 +177,7 @@ func TestWatch_AllReplicasRecordTheSameChanges(t *testing.T) {
 				t.Errorf("replica %d has diverged from replica 1", i+2)
 			}
 		}
-		changes, _ := replicas[2].all(t, "a", true, start)
+		changes, _ := replicas[2].changesSince(t, "a", true, start)
 		last := wire.WatchPosition{}
 		for _, c := range changes {
 			if !last.Before(c.At) {
@@ -223,8 +223,8 @@ func describe(kind uint8, value []byte) string {
 // The memory for changes is bounded, and a client that reads too slowly must receive an error
 // rather than silently miss changes.
 func TestWatches_DiscardTheOldestChanges(t *testing.T) {
-	w := &watcher{NewGroup(types.Table(), 1, State{}), table(t)}
-	w.apply(t, 1, begin("k", false, 1))
+	w := &watchReplica{NewGroup(types.Table(), 1, State{}), newTable(t)}
+	w.apply(t, 1, watchEntry("k", false, 1))
 	value := make([]byte, 100<<10)
 	n := uint64(2 * watchBytes / len(value))
 	for i := range n {
@@ -243,7 +243,7 @@ func TestWatches_DiscardTheOldestChanges(t *testing.T) {
 	}
 	long := make([]byte, maxWatchedValue+1)
 	w.apply(t, n+2, command.AppendPut(command.Begin(nil), []byte("k"), long, command.PutOp{}))
-	changes, next := w.all(t, "k", false, wire.WatchPosition{Index: n + 2})
+	changes, next := w.changesSince(t, "k", false, wire.WatchPosition{Index: n + 2})
 	if len(changes) != 1 || !changes[0].ValueCut || !changes[0].OldCut || next.Index != n+3 {
 		t.Errorf("after writing an oversized value, got %d changes and next position %v; want 1 change "+
 			"with both values omitted, and index %d",
@@ -252,25 +252,25 @@ func TestWatches_DiscardTheOldestChanges(t *testing.T) {
 }
 
 func TestWatch_Expires(t *testing.T) {
-	w := &watcher{NewGroup(types.Table(), 1, State{}), table(t)}
+	w := &watchReplica{NewGroup(types.Table(), 1, State{}), newTable(t)}
 	put := func(index uint64, at int64) {
 		e := command.AppendPut(command.Begin(nil), []byte("k"), nil, command.PutOp{})
 		command.SetTimestamp(e, at)
 		w.apply(t, index, e)
 	}
-	w.apply(t, 1, begin("k", false, 100))
-	w.apply(t, 2, begin("", true, 200))
+	w.apply(t, 1, watchEntry("k", false, 100))
+	w.apply(t, 2, watchEntry("", true, 200))
 	put(3, 99)
 	c, ok := w.g.Changes("k", false, wire.WatchPosition{Index: 4}, 1)
-	if !ok || c.News == nil || c.Until != 100 {
+	if !ok || c.Changed == nil || c.Until != 100 {
 		t.Fatalf("Changes() = %+v, %v; want a Changed channel and Until = 100", c, ok)
 	}
 	put(4, 100)
-	<-c.News
+	<-c.Changed
 	if _, ok := w.g.Changes("k", false, wire.WatchPosition{Index: 4}, 1); ok {
 		t.Error("the key watch is still active at its expiration time")
 	}
-	if changes, _ := w.all(t, "", true, wire.WatchPosition{Index: 3}); len(changes) != 2 {
+	if changes, _ := w.changesSince(t, "", true, wire.WatchPosition{Index: 3}); len(changes) != 2 {
 		t.Errorf("the prefix watch has %d changes, want 2", len(changes))
 	}
 	put(5, 200)

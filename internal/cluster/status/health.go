@@ -139,10 +139,10 @@ func EvaluateInMemory(causes map[string]string) (h Health) {
 // the report explains better.
 func (h *Health) checkWrites(st *wire.ClusterStatus) {
 	isFull := func(n wire.NodeStatus) bool { return n.RejectsWrites[wire.CauseMemory] != "" }
-	namesFullNode := slices.ContainsFunc(st.Nodes, isFull)
+	anyNodeFull := slices.ContainsFunc(st.Nodes, isFull)
 	for _, n := range st.Nodes {
 		causes := maps.Clone(n.RejectsWrites)
-		if namesFullNode {
+		if anyNodeFull {
 			delete(causes, wire.CausePeerMemory)
 		}
 		if h.Verdict != Healthy {
@@ -161,9 +161,9 @@ func (h *Health) addWriteRejections(node string, causes map[string]string) {
 
 // checkRecoveryFeatures reports problems that make undo, the archive or the standby unusable.
 func (h *Health) checkRecoveryFeatures(st *wire.ClusterStatus) {
-	add := func(net, problem string) {
+	add := func(feature, problem string) {
 		if problem != "" {
-			h.Problems = append(h.Problems, net+" cannot be used: "+problem)
+			h.Problems = append(h.Problems, feature+" cannot be used: "+problem)
 		}
 	}
 	if st.ChangeLog != nil {
@@ -181,7 +181,7 @@ func (h *Health) checkRecoveryFeatures(st *wire.ClusterStatus) {
 // checkPartitions groups the partitions by their most serious problem, and adds one reason for each
 // problem.
 func (h *Health) checkPartitions(v *View) {
-	var leaderless, minority, belowMinimum, fewer, behind []int
+	var leaderless, minority, belowMinimum, underReplicated, behind []int
 	for _, p := range v.Status.Partitions {
 		c := v.replicas(&p)
 		switch {
@@ -191,8 +191,8 @@ func (h *Health) checkPartitions(v *View) {
 			leaderless = append(leaderless, p.Number)
 		case c.voters < v.Status.MinReplicas && v.Status.Forming == 0:
 			belowMinimum = append(belowMinimum, p.Number)
-		case c.live < c.wanted, len(p.Voters) > 0 && v.hasTooFewVoters(p.Voters, v.Status.Replicas):
-			fewer = append(fewer, p.Number)
+		case c.live < c.desired, len(p.Voters) > 0 && v.hasTooFewVoters(p.Voters, v.Status.Replicas):
+			underReplicated = append(underReplicated, p.Number)
 		case c.current < c.live:
 			behind = append(behind, p.Number)
 		}
@@ -203,7 +203,7 @@ func (h *Health) checkPartitions(v *View) {
 	}
 	h.addPartitionReason(leaderless, Unavailable, "without a leader")
 	h.addPartitionReason(belowMinimum, Unavailable, "with fewer voters than min-replicas")
-	h.addPartitionReason(fewer, Degraded, "with fewer live replicas than wanted")
+	h.addPartitionReason(underReplicated, Degraded, "with fewer live replicas than wanted")
 	h.addPartitionReason(behind, Degraded, "with a replica that is catching up")
 }
 
@@ -224,8 +224,8 @@ func (h *Health) checkLinks(v *View) {
 	var links []string
 	for _, n := range v.Status.Nodes {
 		for _, id := range n.Unreachable {
-			other := v.Name(id)
-			links = append(links, min(n.Name, other)+" and "+max(n.Name, other))
+			peer := v.Name(id)
+			links = append(links, min(n.Name, peer)+" and "+max(n.Name, peer))
 		}
 	}
 	slices.Sort(links)

@@ -11,9 +11,9 @@ import (
 // leader's. These reasons are listed first because the usual remedy for other problems, deleting a
 // data directory, could lose acknowledged writes here.
 func (h *Health) checkHistories(v *View) {
-	var setBack []string
+	var rolledBack []string
 	for _, n := range v.Status.Nodes {
-		setBack = append(setBack, n.RolledBack...)
+		rolledBack = append(rolledBack, n.RolledBack...)
 		if len(n.Halted) == 0 {
 			continue
 		}
@@ -30,8 +30,8 @@ func (h *Health) checkHistories(v *View) {
 			"docs/recovery.md#a-replica-has-halted",
 			n.Name, groups)
 	}
-	slices.Sort(setBack)
-	for _, id := range slices.Compact(setBack) {
+	slices.Sort(rolledBack)
+	for _, id := range slices.Compact(rolledBack) {
 		h.addReason(Degraded, "node %s was set back to an old copy of its data directory, so the cluster "+
 			"rejects it: follow docs/recovery.md#a-node-was-rolled-back before you stop a "+
 			"node or delete data", v.Name(id))

@@ -9,7 +9,7 @@ import (
 // A replica that is recovering from a power failure makes the cluster degraded and its node not
 // ready. If the recovery has to wait for a node that is down, the cluster is unavailable, but the
 // recovering node reports ready so that it can serve other partitions.
-func TestPowerCut_RecoveringReplicaDelaysHealthAndReadiness(t *testing.T) {
+func TestPowerLoss_RecoveringReplicaDelaysHealthAndReadiness(t *testing.T) {
 	ids := []string{"a", "b", "c"}
 	st := &wire.ClusterStatus{Node: "a", Replicas: 3, Partitions: []wire.PartitionStatus{{Leader: "c", Voters: ids}}}
 	st.Meta.Leader = "b"

@@ -32,26 +32,26 @@ func (v *View) WhyNotReady(joined bool) string {
 	var behind []int
 	// candidates collects the voters of the groups in which this node does not vote. This node may
 	// be replacing one of them.
-	var others []string
+	var candidates []string
 	if !slices.Contains(st.Meta.Voters, self.ID) {
-		others = slices.Clone(st.Meta.Voters)
+		candidates = slices.Clone(st.Meta.Voters)
 	}
 	for _, p := range st.Partitions {
-		isMissed := func(voter string) bool { return v.Down(voter) && v.needsLogOf(&p, voter) }
-		if c := v.replicas(&p); c.live < c.majority || slices.ContainsFunc(p.Voters, isMissed) {
+		isAwaited := func(voter string) bool { return v.Down(voter) && v.needsLogOf(&p, voter) }
+		if c := v.replicas(&p); c.live < c.majority || slices.ContainsFunc(p.Voters, isAwaited) {
 			continue
 		}
 		if v.isBehind(&p, self.ID, isNew) {
 			behind = append(behind, p.Number)
 		}
 		if !slices.Contains(p.Voters, self.ID) {
-			others = append(others, p.Voters...)
+			candidates = append(candidates, p.Voters...)
 		}
 	}
 	if len(behind) > 0 {
 		return "this node is catching up with " + partitionList(behind)
 	}
-	if n := v.predecessor(self, others, isNew); n != nil {
+	if n := v.predecessor(self, candidates, isNew); n != nil {
 		return fmt.Sprintf("this node has not taken over from node %s, which is down: "+
 			"see vega-client cluster status", n.Name)
 	}
@@ -116,9 +116,9 @@ func (v *View) AwaitedIndex(n *wire.NodeStatus, mayBeUnknown bool) (index string
 			continue
 		}
 		for name, state := range other.Indexes {
-			own, isKnown := n.Indexes[name]
-			isComing := own == wire.IndexBuilding || (mayBeUnknown && !isKnown)
-			if isComing && state == wire.IndexComplete {
+			ownState, isKnown := n.Indexes[name]
+			isPending := ownState == wire.IndexBuilding || (mayBeUnknown && !isKnown)
+			if isPending && state == wire.IndexComplete {
 				index = max(index, name) // choose deterministically, despite map order
 			}
 		}

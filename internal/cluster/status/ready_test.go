@@ -9,7 +9,7 @@ import (
 
 // healthyStatus returns the status of a healthy cluster with three nodes (a, b and c) and two
 // partitions, as reported by node c. Each test case modifies it to create one problem.
-func trio() *wire.ClusterStatus {
+func healthyStatus() *wire.ClusterStatus {
 	ids := func() []string { return []string{"a", "b", "c"} }
 	st := &wire.ClusterStatus{Node: "c", Replicas: 3, MinReplicas: 2, Meta: wire.MetaStatus{Leader: "a", Voters: ids()}}
 	for _, id := range ids() {
@@ -64,7 +64,7 @@ func TestJudge_HealthyMeansTheClusterSurvivesLosingANode(t *testing.T) {
 			st.Nodes[1].Unreachable = []string{"a"}
 		}, "degraded: the link between a and b is broken"},
 	} {
-		st := trio()
+		st := healthyStatus()
 		c.change(st)
 		h := Evaluate(st)
 		if got := h.Line(); !strings.HasPrefix(got, c.want) || (c.want == "healthy" && got != c.want) ||
@@ -76,7 +76,7 @@ func TestJudge_HealthyMeansTheClusterSurvivesLosingANode(t *testing.T) {
 
 func TestWhyNotReady_ReportsWhatTheNodeIsWaitingFor(t *testing.T) {
 	// markDown marks a node as down and as never seen by the reporting node.
-	lose := func(st *wire.ClusterStatus, node int) {
+	markDown := func(st *wire.ClusterStatus, node int) {
 		st.Nodes[node].State = wire.NodeDown
 		st.Nodes[node].LastSeenMsAgo = -1
 	}
@@ -86,7 +86,7 @@ func TestWhyNotReady_ReportsWhatTheNodeIsWaitingFor(t *testing.T) {
 		want   string // substring of the reason, or empty if the node is ready
 	}{
 		{"caught up", func(*wire.ClusterStatus) {}, ""},
-		{"another node is down", func(st *wire.ClusterStatus) { lose(st, 1) }, ""},
+		{"another node is down", func(st *wire.ClusterStatus) { markDown(st, 1) }, ""},
 		{"restarted during a long move", func(st *wire.ClusterStatus) { st.MovesWaiting = 5 }, ""},
 		{"the cluster is forming", func(st *wire.ClusterStatus) { st.Forming = 3 }, "does not accept writes"},
 		{"needs a snapshot", func(st *wire.ClusterStatus) { st.Partitions[1].Replicas[2].State = "snapshot" },
@@ -109,7 +109,7 @@ func TestWhyNotReady_ReportsWhatTheNodeIsWaitingFor(t *testing.T) {
 			addEmptyNode(st, "c:1")
 		}, "has not taken over from node c"},
 		{"empty node that joined after a member died", func(st *wire.ClusterStatus) {
-			lose(st, 2)
+			markDown(st, 2)
 			addEmptyNode(st, "d:1")
 		}, "has not taken over from node c"},
 		{"new node with pending moves", func(st *wire.ClusterStatus) {
@@ -118,7 +118,7 @@ func TestWhyNotReady_ReportsWhatTheNodeIsWaitingFor(t *testing.T) {
 		}, "its share"},
 		{"new node that is assigned no replicas", func(st *wire.ClusterStatus) { addEmptyNode(st, "d:1") }, ""},
 	} {
-		st := trio()
+		st := healthyStatus()
 		c.change(st)
 		got := New(st).WhyNotReady(false)
 		if !strings.Contains(got, c.want) || (c.want == "") != (got == "") {

@@ -89,8 +89,8 @@ func (v *View) Transactions() (lines []string) {
 
 // Percent formats part as a percentage of total, such as "12 %". A nonzero share is never rounded
 // down to zero.
-func Percent(part, of uint64) string {
-	share := 100 * mean(part, of)
+func Percent(part, total uint64) string {
+	share := 100 * mean(part, total)
 	if part > 0 && share < 1 {
 		return "< 1 %"
 	}

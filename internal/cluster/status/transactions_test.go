@@ -18,13 +18,13 @@ func TestJudge_ReportsThePartitionThatBlocksATransaction(t *testing.T) {
 			Number: i, Leader: node, Replicas: []wire.ReplicaStatus{{Node: node, Role: wire.ReplicaVoter}},
 		})
 	}
-	without := len(Evaluate(st).Reasons)
+	baseline := len(Evaluate(st).Reasons)
 	st.Transactions = &wire.TransactionStatus{Pending: []wire.PendingStatus{
 		{ID: "2.7", AgeMs: 12_300, Participants: []int{1, 2}, Locked: []int{1}},
 		{ID: "3.1", AgeMs: 4999, Participants: []int{0, 3}, Locked: []int{0}},
 	}}
 	want := Reason{Degraded, "a transaction has locked keys for 12 s in partition 1: it is waiting for partition 2"}
-	if reasons := Evaluate(st).Reasons; len(reasons) != without+1 || !slices.Contains(reasons, want) {
-		t.Errorf("Reasons = %v, want %d reasons including %v", reasons, without+1, want)
+	if reasons := Evaluate(st).Reasons; len(reasons) != baseline+1 || !slices.Contains(reasons, want) {
+		t.Errorf("Reasons = %v, want %d reasons including %v", reasons, baseline+1, want)
 	}
 }

@@ -78,7 +78,7 @@ func (v *View) Now(local time.Time) time.Time {
 
 // replicaCounts summarizes the voting replicas of a partition.
 type replicaCounts struct {
-	wanted   int
+	desired  int
 	voters   int
 	majority int
 	live     int // intact and on a node that is up
@@ -90,7 +90,7 @@ type replicaCounts struct {
 func (v *View) replicas(p *wire.PartitionStatus) replicaCounts {
 	// A target changes by one replica at a time, so also take the final number of replicas into
 	// account.
-	c := replicaCounts{wanted: max(len(p.Target), min(v.Status.Replicas, v.Members()))}
+	c := replicaCounts{desired: max(len(p.Target), min(v.Status.Replicas, v.Members()))}
 	for _, r := range p.Replicas {
 		if r.Role == wire.ReplicaLearner {
 			continue
@@ -109,8 +109,8 @@ func (v *View) replicas(p *wire.PartitionStatus) replicaCounts {
 		}
 	}
 	c.majority = c.voters/2 + 1
-	if c.wanted == 0 {
-		c.wanted = c.voters
+	if c.desired == 0 {
+		c.desired = c.voters
 	}
 	return c
 }
@@ -142,8 +142,8 @@ func (v *View) isCurrent(p *wire.PartitionStatus, r *wire.ReplicaStatus) bool {
 
 // hasTooFewVoters reports whether a group has fewer voters than it should, or has a voter that is
 // down.
-func (v *View) hasTooFewVoters(voters []string, wanted int) bool {
-	return len(voters) < min(wanted, v.Members()) || slices.ContainsFunc(voters, v.Down)
+func (v *View) hasTooFewVoters(voters []string, desired int) bool {
+	return len(voters) < min(desired, v.Members()) || slices.ContainsFunc(voters, v.Down)
 }
 
 // PartitionState returns a short description of a partition's state, along with the corresponding
@@ -180,9 +180,9 @@ func (v *View) PartitionState(p *wire.PartitionStatus) (string, Verdict) {
 	}
 	switch {
 	case c.corrupt > 0:
-		return fmt.Sprintf("%d of %d replicas, %d corrupt", c.live, c.wanted, c.corrupt), Degraded
-	case c.live < c.wanted:
-		return fmt.Sprintf("%d of %d replicas", c.live, c.wanted), Degraded
+		return fmt.Sprintf("%d of %d replicas, %d corrupt", c.live, c.desired, c.corrupt), Degraded
+	case c.live < c.desired:
+		return fmt.Sprintf("%d of %d replicas", c.live, c.desired), Degraded
 	case c.current < c.live:
 		return "catching up", Degraded
 	case p.Splitting > 0:
@@ -196,7 +196,7 @@ func (v *View) PartitionState(p *wire.PartitionStatus) (string, Verdict) {
 // replicaVerdict returns the verdict for an available partition, based only on its number of live
 // replicas.
 func (v *View) replicaVerdict(c replicaCounts) Verdict {
-	if c.live < c.wanted {
+	if c.live < c.desired {
 		return Degraded
 	}
 	return Healthy

@@ -11,25 +11,25 @@ import (
 // executed, one sentence per warning.
 func (v *View) Warnings(r *wire.AdminRequest) (warnings []string) {
 	warn := func(format string, args ...any) { warnings = append(warnings, fmt.Sprintf(format, args...)) }
-	leaves := r.Op == wire.AdminDrain || r.Op == wire.AdminRemove
+	nodeLeaves := r.Op == wire.AdminDrain || r.Op == wire.AdminRemove
 	if r.Force {
 		if lost := v.lostWith(r.Node); len(lost) > 0 {
 			warn("%s without a majority when %s is gone: %s",
 				CountOf(len(lost), "partition"), v.Name(r.Node), Ranges(lost))
 		}
 	}
-	if n := v.Node(r.Node); leaves && n != nil {
-		left := v.Members()
+	if n := v.Node(r.Node); nodeLeaves && n != nil {
+		remaining := v.Members()
 		if MayHold(n) {
-			left--
+			remaining--
 		}
-		if left < v.Status.Replicas && left > 0 {
+		if remaining < v.Status.Replicas && remaining > 0 {
 			warn("without it the cluster has %s: each partition will have %s instead of %d",
-				CountOf(left, "node"), CountOf(left, "replica"), v.Status.Replicas)
+				CountOf(remaining, "node"), CountOf(remaining, "replica"), v.Status.Replicas)
 		}
 	}
 	// Pausing placement does not delay a forced removal.
-	movesReplicas := leaves || r.Op == wire.AdminRebalance
+	movesReplicas := nodeLeaves || r.Op == wire.AdminRebalance
 	if v.Status.Paused && movesReplicas && !r.Force {
 		warn("placement is paused: nothing will move until you run vega-client cluster resume")
 	}

@@ -14,10 +14,10 @@ import (
 // in.
 func TestRanges_ExpandToTheOriginalNumbers(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
-		present := rapid.SliceOfNDistinct(rapid.IntRange(0, 30), 0, 31, rapid.ID).Draw(t, "numbers")
+		numbers := rapid.SliceOfNDistinct(rapid.IntRange(0, 30), 0, 31, rapid.ID).Draw(t, "numbers")
 		sorted := []int{}
 		for i := range 31 {
-			for _, p := range present {
+			for _, p := range numbers {
 				if p == i {
 					sorted = append(sorted, i)
 				}
@@ -27,7 +27,7 @@ func TestRanges_ExpandToTheOriginalNumbers(t *testing.T) {
 		if strings.HasSuffix(text, "…") {
 			return
 		}
-		back := 0
+		matched := 0
 		for part := range strings.SplitSeq(text, ", ") {
 			from, to, isRange := strings.Cut(part, "–")
 			if from == "" {
@@ -36,18 +36,18 @@ func TestRanges_ExpandToTheOriginalNumbers(t *testing.T) {
 			if !isRange {
 				to = from
 			}
-			var f, l int
-			if json.Unmarshal([]byte(from), &f) != nil || json.Unmarshal([]byte(to), &l) != nil {
+			var first, last int
+			if json.Unmarshal([]byte(from), &first) != nil || json.Unmarshal([]byte(to), &last) != nil {
 				t.Fatalf("Ranges(%v) = %q, which cannot be parsed", sorted, text)
 			}
-			for n := f; n <= l; n++ {
-				if back == len(sorted) || sorted[back] != n {
+			for n := first; n <= last; n++ {
+				if matched == len(sorted) || sorted[matched] != n {
 					t.Fatalf("Ranges(%v) = %s, which expands to different numbers", sorted, text)
 				}
-				back++
+				matched++
 			}
 		}
-		if back != len(sorted) {
+		if matched != len(sorted) {
 			t.Fatalf("Ranges(%v) = %s, which omits some numbers", sorted, text)
 		}
 	})

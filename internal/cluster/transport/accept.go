@@ -55,18 +55,18 @@ func (t *Transport) accept() {
 func (t *Transport) addHandshake(c *conn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if len(t.waiting) >= t.limits.Handshakes {
-		t.waiting[0].abort()
-		t.waiting = slices.Delete(t.waiting, 0, 1)
+	if len(t.handshakes) >= t.limits.Handshakes {
+		t.handshakes[0].abort()
+		t.handshakes = slices.Delete(t.handshakes, 0, 1)
 	}
-	t.waiting = append(t.waiting, c)
+	t.handshakes = append(t.handshakes, c)
 }
 
 // removeHandshake unregisters a connection that was added by addHandshake.
 func (t *Transport) removeHandshake(c *conn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.waiting = slices.DeleteFunc(t.waiting, func(other *conn) bool { return other == c })
+	t.handshakes = slices.DeleteFunc(t.handshakes, func(other *conn) bool { return other == c })
 }
 
 // serve performs the handshake on an incoming connection, and then serves the connection until it
@@ -153,8 +153,8 @@ func host(c *conn) string {
 // acceptHello performs the first half of the handshake on the accepting side. It first sleeps for
 // delay, which throttles hosts with recent failures. It then sets up TLS and exchanges nonces if
 // they are configured, and reads and authenticates the hello.
-func (c *conn) acceptHello(pause time.Duration) (hello, error) {
-	if !timeutil.Sleep(c.t.ctx, pause) {
+func (c *conn) acceptHello(delay time.Duration) (hello, error) {
+	if !timeutil.Sleep(c.t.ctx, delay) {
 		return hello{}, ErrClosed
 	}
 	ctx, cancel := context.WithTimeout(c.t.ctx, c.t.limits.Handshake)
@@ -183,7 +183,7 @@ func (c *conn) acceptHello(pause time.Duration) (hello, error) {
 // sendHelloReply accepts the hello and completes the handshake on the accepting side. When it
 // returns without an error, the connection is ready for use.
 func (c *conn) sendHelloReply(h hello) error {
-	a := helloReply{
+	reply := helloReply{
 		version: min(c.t.newest(), h.highest),
 		node:    c.t.options.Node,
 		cluster: c.t.options.Cluster,
@@ -192,7 +192,7 @@ func (c *conn) sendHelloReply(h hello) error {
 	if err := c.SetDeadline(time.Now().Add(c.t.limits.Handshake)); err != nil {
 		return err
 	}
-	b := a.append(nil)
+	b := reply.append(nil)
 	if err := c.send(append(b, c.proof.tag(b)...)); err != nil {
 		return err
 	}

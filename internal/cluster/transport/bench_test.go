@@ -13,7 +13,7 @@ import (
 func BenchmarkSend(b *testing.B) {
 	for _, size := range []int{128, 4 << 10, 64 << 10} {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
-			addrs := newBook()
+			addrs := newAddrBook()
 			a := startNode(b, addrs, 1)
 			z := startNode(b, addrs, 2)
 			var received atomic.Int64
@@ -37,7 +37,7 @@ func BenchmarkSend(b *testing.B) {
 }
 
 func TestSend_DoesNotAllocateInSteadyState(t *testing.T) {
-	b := newBook()
+	b := newAddrBook()
 	a := startNode(t, b, 1)
 	z := startNode(t, b, 2)
 	received := make(chan struct{}, 1)

@@ -45,8 +45,8 @@ func (t *Transport) call(ctx context.Context, addr string, to ring.NodeID, kind 
 	defer context.AfterFunc(ctx, c.abort)()
 	var header [callHeader]byte
 	header[0] = kind
-	if end, ok := ctx.Deadline(); ok {
-		le.PutUint32(header[1:], uint32(min(max(time.Until(end).Milliseconds(), 1), 1<<31)))
+	if deadline, ok := ctx.Deadline(); ok {
+		le.PutUint32(header[1:], uint32(min(max(time.Until(deadline).Milliseconds(), 1), 1<<31)))
 	}
 	if err := c.send(appendFrame(nil, header[:], body, c.proof.tag(header[:], body))); err != nil {
 		return nil, t.cause(ctx, err)
@@ -62,13 +62,13 @@ func (t *Transport) call(ctx context.Context, addr string, to ring.NodeID, kind 
 // keepalives while the Handler runs, so that the caller can tell a slow call from a dead node.
 func (t *Transport) receiveCall(c *conn, h hello) error {
 	from := h.from
-	largest := t.limits.CallBytes
+	maxBytes := t.limits.CallBytes
 	// A caller that has not joined the cluster is anonymous, and may send only small requests.
 	if h.cluster.IsZero() {
 		from = ring.NodeID{}
-		largest = t.limits.NonMemberCallBytes
+		maxBytes = t.limits.NonMemberCallBytes
 	}
-	frames := c.frames(largest+callHeader+tagBytes, t.limits.Handshake)
+	frames := c.frames(maxBytes+callHeader+tagBytes, t.limits.Handshake)
 	frames.frameTimeout = t.limits.Handshake
 	request, err := frames.next()
 	if err != nil {
@@ -80,11 +80,11 @@ func (t *Transport) receiveCall(c *conn, h hello) error {
 	if len(request) < callHeader {
 		return fmt.Errorf("call request of %d bytes is too short to contain a header", len(request))
 	}
-	limit := t.limits.Call
+	timeout := t.limits.Call
 	if ms := le.Uint32(request[1:]); ms > 0 {
-		limit = min(limit, time.Duration(ms)*time.Millisecond)
+		timeout = min(timeout, time.Duration(ms)*time.Millisecond)
 	}
-	ctx, cancel := context.WithTimeout(t.ctx, limit)
+	ctx, cancel := context.WithTimeout(t.ctx, timeout)
 	defer cancel()
 	var reply []byte
 	c.withKeepalives(ctx, func(ctx context.Context) {

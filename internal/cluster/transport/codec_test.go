@@ -85,7 +85,7 @@ func TestCodec_FramesSurviveArbitraryReadBoundaries(t *testing.T) {
 		case 2:
 			src = iotest.DataErrReader(src)
 		case 3:
-			src = &stutter{src, rapid.IntRange(1, 5000).Draw(t, "piece")}
+			src = &shortReader{src, rapid.IntRange(1, 5000).Draw(t, "piece")}
 		}
 		frames := frameReader{src: src, max: 3 * readBuffer}
 		for i, size := range sizes {
@@ -102,12 +102,12 @@ func TestCodec_FramesSurviveArbitraryReadBoundaries(t *testing.T) {
 }
 
 // shortReader is a reader that returns at most n bytes per call.
-type stutter struct {
+type shortReader struct {
 	src io.Reader
 	n   int
 }
 
-func (s *stutter) Read(b []byte) (int, error) { return s.src.Read(b[:min(len(b), s.n)]) }
+func (s *shortReader) Read(b []byte) (int, error) { return s.src.Read(b[:min(len(b), s.n)]) }
 
 func TestCodec_SnapshotBodyRequiresAValidEndFrame(t *testing.T) {
 	piece := func(text string) []byte { return appendFrame(nil, []byte{bodyTag}, []byte(text)) }
@@ -156,23 +156,23 @@ func TestCodec_ReaderReleasesItsBufferAfterALargeFrame(t *testing.T) {
 // checkAllocs fails the test if fn allocates more than limit bytes. Allocations are counted for the
 // whole process, so other goroutines add a little noise. Other fuzz workers do not, because they
 // run in separate processes.
-func within(t *testing.T, ceiling uint64, fn func()) {
+func checkAllocs(t *testing.T, limit uint64, fn func()) {
 	t.Helper()
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	fn()
 	runtime.ReadMemStats(&after)
-	if got := after.TotalAlloc - before.TotalAlloc; got > ceiling {
-		t.Fatalf("allocated %d bytes, want at most %d", got, ceiling)
+	if got := after.TotalAlloc - before.TotalAlloc; got > limit {
+		t.Fatalf("allocated %d bytes, want at most %d", got, limit)
 	}
 }
 
 // allocSlack is the allowance for unrelated allocations by the runtime and the fuzzer.
-const noise = 256 << 10
+const allocSlack = 256 << 10
 
 func TestCodec_AnnouncedLengthAllocatesNothing(t *testing.T) {
 	header := []byte{0xff, 0xff, 0xff, 0x03, 0, 0, 0, 0} // 64 MiB
-	within(t, noise, func() {
+	checkAllocs(t, allocSlack, func() {
 		frames := frameReader{src: bytes.NewReader(header), max: 65 << 20}
 		if _, err := frames.next(); err != io.ErrUnexpectedEOF {
 			t.Fatal(err)
@@ -187,7 +187,7 @@ func FuzzHello(f *testing.F) {
 	f.Add(a.append(nil))
 	f.Add([]byte("GET / HTTP/1.1\r\n"))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		within(t, noise, func() {
+		checkAllocs(t, allocSlack, func() {
 			if h, err := readHello(bytes.NewReader(data)); err == nil && !bytes.HasPrefix(data, h.append(nil)) {
 				t.Fatal("readHello() accepted a hello that re-encodes to different bytes")
 			}
@@ -203,8 +203,8 @@ func FuzzFrames(f *testing.F) {
 	f.Add([]byte{0xff, 0xff, 0x0f, 0, 0, 0, 0, 0}, uint16(0))
 	f.Fuzz(func(t *testing.T, data []byte, piece uint16) {
 		const limit = 1 << 20
-		within(t, noise+4*uint64(len(data))+readBuffer, func() {
-			frames := frameReader{src: &stutter{bytes.NewReader(data), int(piece) + 1}, max: limit}
+		checkAllocs(t, allocSlack+4*uint64(len(data))+readBuffer, func() {
+			frames := frameReader{src: &shortReader{bytes.NewReader(data), int(piece) + 1}, max: limit}
 			seen := 0
 			for {
 				frame, err := frames.next()
@@ -227,7 +227,7 @@ func FuzzSnapshotBody(f *testing.F) {
 	f.Add(appendFrame(appendFrame(nil, []byte{bodyTag}, []byte("abc")), end), int64(3))
 	f.Add(appendFrame(appendFrame(nil), end), int64(-1))
 	f.Fuzz(func(t *testing.T, data []byte, size int64) {
-		within(t, noise+4*uint64(len(data))+readBuffer, func() {
+		checkAllocs(t, allocSlack+4*uint64(len(data))+readBuffer, func() {
 			body := &bodyReader{frames: &frameReader{src: bytes.NewReader(data), max: 1 + bodyPiece}, size: max(size, -1)}
 			n, err := io.Copy(io.Discard, body)
 			if err == nil && size >= 0 && n != size {

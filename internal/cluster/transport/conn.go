@@ -26,7 +26,7 @@ type conn struct {
 	// It is set during the handshake, and afterward used only by the goroutine that sends or reads
 	// a reply.
 	proof   *proof
-	writing sync.Mutex
+	writeMu sync.Mutex
 
 	// member is the ID of the remote node once the connection has passed Options.Introduce, and
 	// zero until then. It is guarded by t.mu.
@@ -63,8 +63,8 @@ func (c *conn) abort() { c.raw.Close() }
 // send writes b in pieces, each with its own deadline, so that a large message does not time out as
 // long as it is making progress.
 func (c *conn) send(b []byte) error {
-	c.writing.Lock()
-	defer c.writing.Unlock()
+	c.writeMu.Lock()
+	defer c.writeMu.Unlock()
 	for piece := range slices.Chunk(b, writePiece) {
 		if err := c.SetWriteDeadline(time.Now().Add(c.t.limits.Write)); err != nil {
 			return err
@@ -78,8 +78,8 @@ func (c *conn) send(b []byte) error {
 
 // frames returns a reader for the connection's frames. The reader fails if a payload exceeds
 // maxBytes or if no data arrives within idleTimeout.
-func (c *conn) frames(largest int, idle time.Duration) *frameReader {
-	return &frameReader{src: c, max: largest, deadline: c.SetReadDeadline, idle: idle, frameTimeout: c.t.limits.Frame}
+func (c *conn) frames(maxBytes int, idleTimeout time.Duration) *frameReader {
+	return &frameReader{src: c, max: maxBytes, deadline: c.SetReadDeadline, idle: idleTimeout, frameTimeout: c.t.limits.Frame}
 }
 
 // keepalive is the encoding of a frame with an empty payload.
@@ -89,8 +89,8 @@ var keepalive [frameHeader]byte
 // remote side is gone, so withKeepalives cancels f's context and closes the connection.
 func (c *conn) withKeepalives(ctx context.Context, f func(ctx context.Context)) {
 	ctx, cancel := context.WithCancel(ctx)
-	var beat sync.WaitGroup
-	beat.Go(func() {
+	var wg sync.WaitGroup
+	wg.Go(func() {
 		for timeutil.Sleep(ctx, c.t.keepaliveEvery()) {
 			if err := c.send(keepalive[:]); err != nil {
 				cancel()
@@ -101,7 +101,7 @@ func (c *conn) withKeepalives(ctx context.Context, f func(ctx context.Context)) 
 	})
 	f(ctx)
 	cancel()
-	beat.Wait()
+	wg.Wait()
 }
 
 // drain shuts down the write side and discards input until the remote side closes the connection.

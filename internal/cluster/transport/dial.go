@@ -21,11 +21,11 @@ import (
 
 // open dials addr, performs the handshake, and returns the connection and the remote node's reply.
 // The to argument is the ID that the remote node must have, or zero to accept any node.
-func (t *Transport) open(ctx context.Context, addr string, to ring.NodeID, what purpose) (*conn, helloReply, error) {
-	dialing, cancel := context.WithTimeout(ctx, t.limits.Dial)
+func (t *Transport) open(ctx context.Context, addr string, to ring.NodeID, kind purpose) (*conn, helloReply, error) {
+	dialCtx, cancel := context.WithTimeout(ctx, t.limits.Dial)
 	defer cancel()
 	defer context.AfterFunc(t.ctx, cancel)()
-	raw, err := t.options.Network.Dial(dialing, addr, t.keepAlive())
+	raw, err := t.options.Network.Dial(dialCtx, addr, t.keepAlive())
 	if err != nil {
 		return nil, helloReply{}, t.cause(ctx, err)
 	}
@@ -34,7 +34,7 @@ func (t *Transport) open(ctx context.Context, addr string, to ring.NodeID, what 
 		return nil, helloReply{}, ErrClosed
 	}
 	stop := context.AfterFunc(ctx, c.abort)
-	a, err := c.sendHello(ctx, addr, to, what)
+	reply, err := c.sendHello(ctx, addr, to, kind)
 	if !stop() && err == nil {
 		err = ctx.Err()
 	}
@@ -42,7 +42,7 @@ func (t *Transport) open(ctx context.Context, addr string, to ring.NodeID, what 
 		c.release()
 		return nil, helloReply{}, t.cause(ctx, err)
 	}
-	return c, a, nil
+	return c, reply, nil
 }
 
 // addressOf returns a node's current address, or an error that wraps ErrUnknownNode.
@@ -67,7 +67,7 @@ func (t *Transport) cause(ctx context.Context, err error) error {
 
 // sendHello performs the handshake on the dialing side, and verifies that the expected node
 // replied.
-func (c *conn) sendHello(ctx context.Context, addr string, to ring.NodeID, what purpose) (helloReply, error) {
+func (c *conn) sendHello(ctx context.Context, addr string, to ring.NodeID, kind purpose) (helloReply, error) {
 	t := c.t
 	if err := c.SetDeadline(time.Now().Add(t.limits.Handshake)); err != nil {
 		return helloReply{}, err
@@ -79,7 +79,7 @@ func (c *conn) sendHello(ctx context.Context, addr string, to ring.NodeID, what 
 		return helloReply{}, c.handshakeError(addr, err)
 	}
 	h := hello{
-		lowest: t.oldest(), highest: t.newest(), purpose: what,
+		lowest: t.oldest(), highest: t.newest(), purpose: kind,
 		cluster: t.options.Cluster, from: t.options.Node, to: to, boot: t.options.Boot,
 	}
 	b := h.append(nil)
@@ -87,8 +87,8 @@ func (c *conn) sendHello(ctx context.Context, addr string, to ring.NodeID, what 
 		return helloReply{}, fmt.Errorf("%s: sending the hello: %w", addr, err)
 	}
 	var received bytes.Buffer
-	a, err := readHelloReply(io.TeeReader(c, &received))
-	if err == nil && a.code != WrongSecret {
+	reply, err := readHelloReply(io.TeeReader(c, &received))
+	if err == nil && reply.code != WrongSecret {
 		// Every reply is tagged except a WrongSecret rejection, for which the two sides have no
 		// shared key.
 		err = c.proof.readTag(c, received.Bytes())
@@ -97,22 +97,22 @@ func (c *conn) sendHello(ctx context.Context, addr string, to ring.NodeID, what 
 		return helloReply{}, c.handshakeError(addr, err)
 	}
 	switch {
-	case a.code != 0:
-		rejected := &RejectedError{Addr: addr, Code: a.code, Text: a.text}
+	case reply.code != 0:
+		rejected := &RejectedError{Addr: addr, Code: reply.code, Text: reply.text}
 		if t.options.Rejected != nil {
 			t.options.Rejected(rejected)
 		}
 		return helloReply{}, rejected
-	case a.version < h.lowest || a.version > h.highest:
+	case reply.version < h.lowest || reply.version > h.highest:
 		return helloReply{}, fmt.Errorf("%s: remote node chose peer protocol version %d, but only versions %d "+
 			"to %d were offered",
-			addr, a.version, h.lowest, h.highest)
-	case !to.IsZero() && a.node != to:
-		return helloReply{}, fmt.Errorf("%s: the reply came from node %s, not node %s", addr, a.node, to)
-	case !h.cluster.IsZero() && a.cluster != h.cluster:
+			addr, reply.version, h.lowest, h.highest)
+	case !to.IsZero() && reply.node != to:
+		return helloReply{}, fmt.Errorf("%s: the reply came from node %s, not node %s", addr, reply.node, to)
+	case !h.cluster.IsZero() && reply.cluster != h.cluster:
 		return helloReply{}, fmt.Errorf("%s: the reply came from a node in another cluster", addr)
 	}
-	return a, c.introduce(h, a.node)
+	return reply, c.introduce(h, reply.node)
 }
 
 // handshakeError converts a failure to get a valid handshake reply into an error that helps the
@@ -126,8 +126,8 @@ func (c *conn) handshakeError(addr string, err error) error {
 	if errors.Is(err, os.ErrDeadlineExceeded) && !overTLS {
 		err = c.probeProtocol(err)
 	}
-	if other, ok := errors.AsType[*badReplyError](err); ok {
-		return &NotAPeerError{Addr: addr, Text: other.describe(overTLS)}
+	if badReply, ok := errors.AsType[*badReplyError](err); ok {
+		return &NotAPeerError{Addr: addr, Text: badReply.describe(overTLS)}
 	}
 	hint := ""
 	if !overTLS && !errors.Is(err, os.ErrDeadlineExceeded) && !errors.Is(err, errWrongSecret) {
@@ -142,8 +142,8 @@ func (c *conn) handshakeError(addr string, err error) error {
 // response. It returns a *badReplyError holding those bytes, or err if the probe was inconclusive.
 // The connection is unusable afterward.
 func (c *conn) probeProtocol(err error) error {
-	const lineEnd, within = "\r\n\r\n", 300 * time.Millisecond
-	if c.SetDeadline(time.Now().Add(within)) != nil {
+	const lineEnd, timeout = "\r\n\r\n", 300 * time.Millisecond
+	if c.SetDeadline(time.Now().Add(timeout)) != nil {
 		return err
 	}
 	if _, writeErr := io.WriteString(c, lineEnd); writeErr != nil {

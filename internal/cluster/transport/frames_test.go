@@ -24,19 +24,19 @@ import (
 // by the test. See harness_test.go.
 
 func TestFrames_ArriveIntactAndInOrder(t *testing.T) {
-	b := newBook()
+	b := newAddrBook()
 	a := startNode(t, b, 1)
 	z := startNode(t, b, 2)
 	const frames = 20000
 	var mu sync.Mutex
 	var next uint64
-	var wrong string
+	var mismatch string
 	z.frames(func(from ring.NodeID, frame []byte) {
 		mu.Lock()
 		defer mu.Unlock()
 		n := binary.LittleEndian.Uint64(frame)
 		if from != a.id || n != next || len(frame) != 8+int(n%1000) || bytes.ContainsFunc(frame[8:], func(r rune) bool { return r != 'x' }) {
-			wrong = fmt.Sprintf("received frame %d with %d bytes, want frame %d with its original contents",
+			mismatch = fmt.Sprintf("received frame %d with %d bytes, want frame %d with its original contents",
 				n, len(frame), next)
 		}
 		next = n + 1
@@ -46,9 +46,9 @@ func TestFrames_ArriveIntactAndInOrder(t *testing.T) {
 		header := binary.LittleEndian.AppendUint64(nil, i)
 		suite.Eventually(t, "space in the queue", func() bool { return a.SendParts(z.id, header, filler[:i%1000]) })
 	}
-	suite.Eventually(t, "the last frame", func() bool { mu.Lock(); defer mu.Unlock(); return next == frames || wrong != "" })
-	if wrong != "" {
-		t.Fatal(wrong)
+	suite.Eventually(t, "the last frame", func() bool { mu.Lock(); defer mu.Unlock(); return next == frames || mismatch != "" })
+	if mismatch != "" {
+		t.Fatal(mismatch)
 	}
 	suite.Eventually(t, "the statistics", func() bool { return a.peerStats(z.id).SentFrames == frames })
 	s := a.peerStats(z.id)
@@ -60,10 +60,10 @@ func TestFrames_ArriveIntactAndInOrder(t *testing.T) {
 }
 
 func TestFrames_LargeFrameArrivesBetweenOthersAndIsNotCopied(t *testing.T) {
-	b := newBook()
+	b := newAddrBook()
 	a := startNode(t, b, 1)
 	z := startNode(t, b, 2)
-	sendUntilHeard(t, a, z, "first")
+	sendUntilReceived(t, a, z, "first")
 	data := bytes.Repeat([]byte("x"), 3<<20)
 	a.Send(z.id, []byte("before"))
 	if !a.SendLarge(z.id, []byte("head "), data) {
@@ -84,7 +84,7 @@ func TestFrames_LargeFrameArrivesBetweenOthersAndIsNotCopied(t *testing.T) {
 }
 
 func TestFrames_SizeLimitIsInclusive(t *testing.T) {
-	b := newBook()
+	b := newAddrBook()
 	small := withLimits(func(l *Limits) { l.FrameBytes, l.QueueBytes, l.OfflineBytes = 3<<20, 1<<20, 1<<10 })
 	a := startNode(t, b, 1, small)
 	z := startNode(t, b, 2, small)
@@ -106,7 +106,7 @@ func TestFrames_SizeLimitIsInclusive(t *testing.T) {
 }
 
 func TestSend_NeverBlocksAndDropsWhenTheQueueIsFull(t *testing.T) {
-	b := newBook()
+	b := newAddrBook()
 	// The queue may fill up before the connection is established, so set both limits.
 	a := startNode(t, b, 1, withLimits(func(l *Limits) { l.QueueBytes, l.OfflineBytes = 1<<20, 1<<20 }))
 	z := startNode(t, b, 2)
@@ -127,7 +127,7 @@ func TestSend_NeverBlocksAndDropsWhenTheQueueIsFull(t *testing.T) {
 }
 
 func TestFrames_SendingFailsForNodesWithoutAnAddress(t *testing.T) {
-	a := startNode(t, newBook(), 1)
+	a := startNode(t, newAddrBook(), 1)
 	if a.Send(nodeID(9), []byte("x")) || a.Send(a.id, []byte("x")) {
 		t.Error("Send() to an unknown node or to the local node = true, want false")
 	}
@@ -140,30 +140,30 @@ func TestFrames_SendingFailsForNodesWithoutAnAddress(t *testing.T) {
 }
 
 func TestFrames_FlowAgainAfterAPeerRestartsAtAnotherAddress(t *testing.T) {
-	b := newBook()
+	b := newAddrBook()
 	a := startNode(t, b, 1)
 	z := startNode(t, b, 2)
-	sendUntilHeard(t, a, z, "before")
+	sendUntilReceived(t, a, z, "before")
 	z.Close()
 	suite.Eventually(t, "the disconnect to be detected", func() bool { return !a.peerStats(z.id).Connected })
-	again := startNode(t, b, 2, withBoot(2)) // listens on a different port
-	sendUntilHeard(t, a, again, "after")
-	sendUntilHeard(t, again, a, "back")
+	restarted := startNode(t, b, 2, withBoot(2)) // listens on a different port
+	sendUntilReceived(t, a, restarted, "after")
+	sendUntilReceived(t, restarted, a, "back")
 	a.waitFor(t, "2 up 2", 1)
 }
 
 // A node that is backing off after a failed dial, here for an hour, redials as soon as the peer
 // connects to it.
 func TestFrames_PeerThatConnectsIsDialedImmediately(t *testing.T) {
-	b := newBook()
+	b := newAddrBook()
 	slow := withLimits(func(l *Limits) { l.PauseMin, l.PauseMax = time.Hour, time.Hour })
 	a := startNode(t, b, 1, slow)
 	b.set(nodeID(2), unusedAddr(t))
 	a.Send(nodeID(2), []byte("lost"))
 	suite.Eventually(t, "a failed dial", func() bool { return a.peerStats(nodeID(2)).LastError != "" })
 	z := startNode(t, b, 2)
-	sendUntilHeard(t, z, a, "I am here")
-	sendUntilHeard(t, a, z, "then I need not wait an hour")
+	sendUntilReceived(t, z, a, "I am here")
+	sendUntilReceived(t, a, z, "then I need not wait an hour")
 }
 
 // unusedAddr returns a loopback address that nothing is listening on.
@@ -177,37 +177,37 @@ func unusedAddr(t *testing.T) string {
 }
 
 func TestFrames_UpAndDownAlternate(t *testing.T) {
-	b := newBook()
+	b := newAddrBook()
 	z := startNode(t, b, 2)
 	for boot := range uint64(5) {
 		a := startNode(t, b, 1, withBoot(boot+1))
-		sendUntilHeard(t, a, z, fmt.Sprint("boot ", boot))
+		sendUntilReceived(t, a, z, fmt.Sprint("boot ", boot))
 		a.Close()
 	}
 	z.waitFor(t, "1 down", 5)
 	up := false
 	for line := range strings.Lines(z.all()) {
-		switch is := strings.Contains(line, "up"); {
+		switch isUp := strings.Contains(line, "up"); {
 		case strings.Contains(line, ":"):
 			if !up {
 				t.Fatalf("a frame was delivered while the peer was down; events:\n%s", z.all())
 			}
-		case is == up:
+		case isUp == up:
 			t.Fatalf("PeerUp and PeerDown did not alternate; events:\n%s", z.all())
 		default:
-			up = is
+			up = isUp
 		}
 	}
 }
 
 func TestFrames_SilentPeerIsNoticedByBothSides(t *testing.T) {
-	b := newBook()
+	b := newAddrBook()
 	quick := withLimits(func(l *Limits) { l.Keepalive, l.Idle = 10*time.Millisecond, 100*time.Millisecond })
 
 	// Accepting side: the peer completes the handshake and then goes silent.
 	z := startNode(t, b, 2, quick)
 	c := dialRaw(t, z.Addr())
-	if a := shake(t, c, validHello(z, purposeFrames)); a.code != 0 {
+	if a := handshake(t, c, validHello(z, purposeFrames)); a.code != 0 {
 		t.Fatalf("the hello was rejected: %s", a.text)
 	}
 	z.waitFor(t, "ee down", 1)
@@ -216,14 +216,14 @@ func TestFrames_SilentPeerIsNoticedByBothSides(t *testing.T) {
 	}
 
 	// Dialing side: the peer accepts the hello and then goes silent.
-	mute, err := net.Listen("tcp", "127.0.0.1:0")
+	silentPeer, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	var conns sync.WaitGroup
 	conns.Go(func() {
 		for {
-			c, err := mute.Accept()
+			c, err := silentPeer.Accept()
 			if err != nil {
 				return
 			}
@@ -237,20 +237,20 @@ func TestFrames_SilentPeerIsNoticedByBothSides(t *testing.T) {
 			})
 		}
 	})
-	b.set(nodeID(3), mute.Addr().String())
+	b.set(nodeID(3), silentPeer.Addr().String())
 	z.Send(nodeID(3), []byte("anybody there?"))
 	suite.Eventually(t, "the idle timeout", func() bool { return strings.Contains(z.peerStats(nodeID(3)).LastError, "timeout") })
 	z.Close()
-	mute.Close()
+	silentPeer.Close()
 	conns.Wait()
 }
 
 func TestFrames_ConnectionWithoutTrafficStaysUp(t *testing.T) {
-	b := newBook()
+	b := newAddrBook()
 	quick := withLimits(func(l *Limits) { l.Keepalive, l.Idle = 5*time.Millisecond, 2*time.Second })
 	a := startNode(t, b, 1, quick)
 	z := startNode(t, b, 2, quick)
-	sendUntilHeard(t, a, z, "once")
+	sendUntilReceived(t, a, z, "once")
 	before := z.peerStats(a.id).ReceivedBytes
 	suite.Eventually(t, "keepalives", func() bool { return z.peerStats(a.id).ReceivedBytes > before+20*frameHeader })
 	if z.count("1 down") != 0 || !a.peerStats(z.id).Connected {
@@ -259,11 +259,11 @@ func TestFrames_ConnectionWithoutTrafficStaysUp(t *testing.T) {
 }
 
 func TestFrames_SendingStopsAndResumesWithThePeerAddress(t *testing.T) {
-	b := newBook()
+	b := newAddrBook()
 	a := startNode(t, b, 1)
 	z := startNode(t, b, 2)
-	sendUntilHeard(t, a, z, "hello")
-	sendUntilHeard(t, z, a, "hello")
+	sendUntilReceived(t, a, z, "hello")
+	sendUntilReceived(t, z, a, "hello")
 	b.set(z.id, "")
 	a.Transport.mu.Lock()
 	for c := range a.conns {
@@ -274,11 +274,11 @@ func TestFrames_SendingStopsAndResumesWithThePeerAddress(t *testing.T) {
 	z.waitFor(t, "1 down", 1)
 	suite.Eventually(t, "Send to return false", func() bool { return !a.Send(z.id, []byte("x")) })
 	b.set(z.id, z.Addr())
-	sendUntilHeard(t, a, z, "back")
+	sendUntilReceived(t, a, z, "back")
 }
 
 func TestFrames_LostFramesAreReported(t *testing.T) {
-	b := newBook()
+	b := newAddrBook()
 	lost := make(chan ring.NodeID, 100)
 	a := startNode(t, b, 1, func(o *Options) {
 		o.Lost = func(node ring.NodeID) {
@@ -296,10 +296,10 @@ func TestFrames_LostFramesAreReported(t *testing.T) {
 }
 
 func TestClose_FailsPendingAndLaterOperations(t *testing.T) {
-	b := newBook()
+	b := newAddrBook()
 	a := startNode(t, b, 1)
 	z := startNode(t, b, 2)
-	sendUntilHeard(t, a, z, "hello")
+	sendUntilReceived(t, a, z, "hello")
 	started := make(chan struct{})
 	z.calls(func(ctx context.Context, _ ring.NodeID, _ uint8, _ []byte) ([]byte, error) {
 		close(started)
@@ -331,7 +331,7 @@ func TestClose_FailsPendingAndLaterOperations(t *testing.T) {
 // A frame is queued, and its epoch ends while the handshake is still in progress. The frame must be
 // discarded rather than sent over the new connection.
 func TestFrames_FromAnEndedEpochAreDiscarded(t *testing.T) {
-	b := newBook()
+	b := newAddrBook()
 	epoch, endEpoch := context.WithCancel(t.Context())
 	defer endEpoch()
 	queued := make(chan struct{})
@@ -346,7 +346,7 @@ func TestFrames_FromAnEndedEpochAreDiscarded(t *testing.T) {
 	z := startNode(t, b, 2)
 	a.Send(z.id, []byte("old"))
 	close(queued)
-	sendUntilHeard(t, a, z, "new")
+	sendUntilReceived(t, a, z, "new")
 	if z.count("1: old") > 0 {
 		t.Error("a frame from the ended epoch was delivered, want it discarded")
 	}

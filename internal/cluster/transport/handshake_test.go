@@ -23,7 +23,7 @@ import (
 // Each kind of invalid hello is rejected with its own code and explanation. The connection is
 // closed, the rejection is logged, and the Handler is never called.
 func TestHandshake_EveryRejectionIncludesItsReason(t *testing.T) {
-	b := newBook()
+	b := newAddrBook()
 	z := startNode(t, b, 2, withBoot(7), func(o *Options) {
 		o.Admit = func(node ring.NodeID, boot uint64) error {
 			if node == nodeID(0xbb) {
@@ -56,7 +56,7 @@ func TestHandshake_EveryRejectionIncludesItsReason(t *testing.T) {
 			h := validHello(z, purposeFrames)
 			test.change(&h)
 			c := dialRaw(t, z.Addr())
-			if a := shake(t, c, h); a.code != test.code || !strings.Contains(a.text, test.text) || !a.node.IsZero() {
+			if a := handshake(t, c, h); a.code != test.code || !strings.Contains(a.text, test.text) || !a.node.IsZero() {
 				t.Errorf("reply = %v, %q from node %v; want %v, a text containing %q and no node ID",
 					a.code, a.text, a.node, test.code, test.text)
 			}
@@ -72,7 +72,7 @@ func TestHandshake_EveryRejectionIncludesItsReason(t *testing.T) {
 }
 
 func TestHandshake_NodeAtAReusedAddressReceivesNoFrames(t *testing.T) {
-	b := newBook()
+	b := newAddrBook()
 	rejected := make(chan *RejectedError, 100)
 	a := startNode(t, b, 1, func(o *Options) {
 		o.Rejected = func(err *RejectedError) {
@@ -90,7 +90,7 @@ func TestHandshake_NodeAtAReusedAddressReceivesNoFrames(t *testing.T) {
 	}
 	suite.Eventually(t, "the error in the statistics", func() bool { return strings.Contains(a.peerStats(nodeID(2)).LastError, "this address belongs to node") })
 	z := startNode(t, b, 2) // also corrects node 2's entry in the address book
-	sendUntilHeard(t, a, z, "found")
+	sendUntilReceived(t, a, z, "found")
 	if s := a.peerStats(z.id); s.LastError != "" || !s.Connected {
 		t.Errorf("peer stats = %+v, want a connection and no error", s)
 	}
@@ -100,19 +100,19 @@ func TestHandshake_NodeAtAReusedAddressReceivesNoFrames(t *testing.T) {
 }
 
 func TestHandshake_NodeWithoutAClusterRejectsMembers(t *testing.T) {
-	b := newBook()
+	b := newAddrBook()
 	z := startNode(t, b, 2, func(o *Options) { o.Cluster = ring.NodeID{} })
-	if a := shake(t, dialRaw(t, z.Addr()), validHello(z, purposeFrames)); a.code != WrongCluster || !strings.Contains(a.text, "does not belong to a cluster yet") {
+	if a := handshake(t, dialRaw(t, z.Addr()), validHello(z, purposeFrames)); a.code != WrongCluster || !strings.Contains(a.text, "does not belong to a cluster yet") {
 		t.Errorf("reply = %v (%q), want WrongCluster because the node has no cluster yet", a.code, a.text)
 	}
 }
 
 func TestHandshake_DialerVerifiesTheReply(t *testing.T) {
-	b := newBook()
+	b := newAddrBook()
 	a := startNode(t, b, 1)
 	for name, test := range map[string]struct {
-		answer helloReply
-		want   string
+		reply helloReply
+		want  string
 	}{
 		"another node": {helloReply{version: clusterversion.Oldest, node: nodeID(8), cluster: testCluster},
 			"not node " + nodeID(3).String()},
@@ -133,7 +133,7 @@ func TestHandshake_DialerVerifiesTheReply(t *testing.T) {
 			}
 			defer c.Close()
 			readHello(c)
-			c.Write(test.answer.append(nil))
+			c.Write(test.reply.append(nil))
 		}()
 		b.set(nodeID(3), l.Addr().String())
 		if _, err := a.CallNode(t.Context(), nodeID(3), 1, nil); err == nil || !strings.Contains(err.Error(), test.want) {
@@ -145,12 +145,12 @@ func TestHandshake_DialerVerifiesTheReply(t *testing.T) {
 }
 
 func TestHandshake_SameProcessReplacesItsOwnConnection(t *testing.T) {
-	b := newBook()
+	b := newAddrBook()
 	z := startNode(t, b, 2)
 	first := dialRaw(t, z.Addr())
 	second := dialRaw(t, z.Addr())
 	for _, c := range []net.Conn{first, second} {
-		if a := shake(t, c, validHello(z, purposeFrames)); a.code != 0 {
+		if a := handshake(t, c, validHello(z, purposeFrames)); a.code != 0 {
 			t.Fatalf("the hello was rejected: %s", a.text)
 		}
 	}
@@ -162,7 +162,7 @@ func TestHandshake_SameProcessReplacesItsOwnConnection(t *testing.T) {
 	if got, want := z.all(), "ee up 9\nee down\nee up 9\nee: hello"; got != want {
 		t.Errorf("Handler events:\n%s\nwant:\n%s", got, want)
 	}
-	if a := shake(t, dialRaw(t, z.Addr()), validHello(z, purposeCall)); a.code != 0 {
+	if a := handshake(t, dialRaw(t, z.Addr()), validHello(z, purposeCall)); a.code != 0 {
 		t.Errorf("a call from the same process was rejected: %s", a.text)
 	}
 }
@@ -170,7 +170,7 @@ func TestHandshake_SameProcessReplacesItsOwnConnection(t *testing.T) {
 // A peer reconnects while the Handler is still processing a frame from its old connection. The new
 // handshake must not complete, and PeerUp must not be called, until the Handler has returned.
 func TestHandshake_NewConnectionWaitsForTheOldHandlerCall(t *testing.T) {
-	b := newBook()
+	b := newAddrBook()
 	z := startNode(t, b, 2)
 	busy := make(chan struct{})
 	release := make(chan struct{})
@@ -179,7 +179,7 @@ func TestHandshake_NewConnectionWaitsForTheOldHandlerCall(t *testing.T) {
 		<-release
 	})
 	first := dialRaw(t, z.Addr())
-	shake(t, first, validHello(z, purposeFrames))
+	handshake(t, first, validHello(z, purposeFrames))
 	first.Write(appendFrame(nil, []byte("slow")))
 	<-busy
 	second := dialRaw(t, z.Addr())
@@ -205,18 +205,18 @@ func TestHandshake_NewConnectionWaitsForTheOldHandlerCall(t *testing.T) {
 // Two processes connect with the same node ID. Once the newer one has sent a frame, the older one
 // is disconnected, and all of its later connections are rejected and logged as errors.
 func TestHandshake_NewerProcessReplacesOlderWithSameNodeID(t *testing.T) {
-	b := newBook()
+	b := newAddrBook()
 	z := startNode(t, b, 2)
-	join := func(boot uint64, proof string) net.Conn {
+	join := func(boot uint64, firstFrame string) net.Conn {
 		c := dialRaw(t, z.Addr())
 		h := validHello(z, purposeFrames)
 		h.boot = boot
-		if a := shake(t, c, h); a.code != 0 {
+		if a := handshake(t, c, h); a.code != 0 {
 			t.Fatalf("the hello was rejected: %s", a.text)
 		}
-		if proof != "" {
-			c.Write(appendFrame(nil, []byte(proof)))
-			z.waitFor(t, "ee: "+proof, 1)
+		if firstFrame != "" {
+			c.Write(appendFrame(nil, []byte(firstFrame)))
+			z.waitFor(t, "ee: "+firstFrame, 1)
 		}
 		return c
 	}
@@ -231,7 +231,7 @@ func TestHandshake_NewerProcessReplacesOlderWithSameNodeID(t *testing.T) {
 	for _, what := range []purpose{purposeFrames, purposeSnapshot, purposeCall} {
 		h := validHello(z, what)
 		h.boot = 1
-		if a := shake(t, dialRaw(t, z.Addr()), h); a.code != DuplicateID || !strings.Contains(a.text, "copy of the data directory") {
+		if a := handshake(t, dialRaw(t, z.Addr()), h); a.code != DuplicateID || !strings.Contains(a.text, "copy of the data directory") {
 			t.Errorf("reconnect by the older process for %v: reply = %v %q, want DuplicateID", what, a.code, a.text)
 		}
 	}
@@ -245,20 +245,20 @@ func TestHandshake_NewerProcessReplacesOlderWithSameNodeID(t *testing.T) {
 // A hello can wait in the kernel buffers of a slow node while its sender restarts. When it is
 // finally read, it must not cause the restarted process to be treated as stale.
 func TestHandshake_DelayedHelloDoesNotLockOutTheRestartedProcess(t *testing.T) {
-	b := newBook()
+	b := newAddrBook()
 	z := startNode(t, b, 2)
 	hello := func(boot uint64) hello { h := validHello(z, purposeFrames); h.boot = boot; return h }
 
-	living := dialRaw(t, z.Addr())
-	shake(t, living, hello(2))
-	living.Write(appendFrame(nil, []byte("I live")))
+	live := dialRaw(t, z.Addr())
+	handshake(t, live, hello(2))
+	live.Write(appendFrame(nil, []byte("I live")))
 	z.waitFor(t, "ee: I live", 1)
 	dead := dialRaw(t, z.Addr())
-	shake(t, dead, hello(1)) // the old process never sends a frame
+	handshake(t, dead, hello(1)) // the old process never sends a frame
 	dead.Close()
 	z.waitFor(t, "ee down", 2)
 	again := dialRaw(t, z.Addr())
-	if a := shake(t, again, hello(2)); a.code != 0 {
+	if a := handshake(t, again, hello(2)); a.code != 0 {
 		t.Fatalf("the live process was rejected: %s", a.text)
 	}
 }
@@ -267,10 +267,10 @@ func TestHandshake_DelayedHelloDoesNotLockOutTheRestartedProcess(t *testing.T) {
 // process's first frame arrives. The older process must then be disconnected without displacing the
 // newer one.
 func TestHandshake_ProcessThatIsReplacedAfterItsHelloDoesNotLockTheNewerOut(t *testing.T) {
-	z := startNode(t, newBook(), 2)
+	z := startNode(t, newAddrBook(), 2)
 	hello := func(boot uint64) hello { h := validHello(z, purposeFrames); h.boot = boot; return h }
 	older := dialRaw(t, z.Addr())
-	shake(t, older, hello(1))
+	handshake(t, older, hello(1))
 	p := z.knownPeer(hello(1).from)
 	p.confirmBoot(1) // as if it had sent a frame on an earlier connection
 	p.confirmBoot(2)
@@ -280,21 +280,21 @@ func TestHandshake_ProcessThatIsReplacedAfterItsHelloDoesNotLockTheNewerOut(t *t
 	if z.count("ee: older") != 0 {
 		t.Error("a frame from the replaced process was delivered")
 	}
-	if a := shake(t, dialRaw(t, z.Addr()), hello(2)); a.code != 0 {
+	if a := handshake(t, dialRaw(t, z.Addr()), hello(2)); a.code != 0 {
 		t.Errorf("the newer process was rejected: %s", a.text)
 	}
-	if a := shake(t, dialRaw(t, z.Addr()), hello(1)); a.code != DuplicateID {
+	if a := handshake(t, dialRaw(t, z.Addr()), hello(1)); a.code != DuplicateID {
 		t.Errorf("reconnect by the older process: reply = %v %q, want DuplicateID", a.code, a.text)
 	}
 }
 
 func TestHandshake_NodesWithTheSameIDAreNotified(t *testing.T) {
-	b := newBook()
+	b := newAddrBook()
 	z := startNode(t, b, 2)
 	original := startNode(t, b, 1, withBoot(1))
-	sendUntilHeard(t, original, z, "original")
+	sendUntilReceived(t, original, z, "original")
 	copied := startNode(t, b, 1, withBoot(2))
-	sendUntilHeard(t, copied, z, "copy")
+	sendUntilReceived(t, copied, z, "copy")
 	suite.Eventually(t, "the original node to be rejected", func() bool {
 		original.Send(z.id, []byte("x"))
 		return strings.Contains(original.peerStats(z.id).LastError, "copy of the data directory")
@@ -307,7 +307,7 @@ func TestHandshake_NodesWithTheSameIDAreNotified(t *testing.T) {
 }
 
 func TestHandshake_SlowHandshakesBlockNoOtherNode(t *testing.T) {
-	b := newBook()
+	b := newAddrBook()
 	z := startNode(t, b, 2, withLimits(func(l *Limits) { l.Handshakes = 4 }))
 	var slow []net.Conn
 	for range 20 {
@@ -317,7 +317,7 @@ func TestHandshake_SlowHandshakesBlockNoOtherNode(t *testing.T) {
 	}
 	suite.Eventually(t, "the handshakes to settle at the limit", func() bool { return z.handshaking() == 4 })
 	a := startNode(t, b, 1)
-	sendUntilHeard(t, a, z, "hello")
+	sendUntilReceived(t, a, z, "hello")
 	for _, c := range slow[:16] { // the oldest connections must have been closed
 		if _, err := io.Copy(io.Discard, c); err != nil && !strings.Contains(err.Error(), "reset") {
 			t.Errorf("reading from a slow connection returned %v, want it to be closed", err)
@@ -326,41 +326,41 @@ func TestHandshake_SlowHandshakesBlockNoOtherNode(t *testing.T) {
 }
 
 func TestHandshake_TimesOut(t *testing.T) {
-	b := newBook()
+	b := newAddrBook()
 	z := startNode(t, b, 2, withLimits(func(l *Limits) { l.Handshake = 50 * time.Millisecond }))
 	h := validHello(z, purposeCall)
-	for name, said := range map[string][]byte{"nothing": nil, "half a hello": h.append(nil)[:20]} {
+	for name, sent := range map[string][]byte{"nothing": nil, "half a hello": h.append(nil)[:20]} {
 		c := dialRaw(t, z.Addr())
-		c.Write(said)
+		c.Write(sent)
 		if _, err := io.Copy(io.Discard, c); err != nil && !strings.Contains(err.Error(), "reset") {
 			t.Errorf("%s: reading returned %v, want the node to close the connection", name, err)
 		}
 	}
 	c := dialRaw(t, z.Addr()) // completes the handshake for a call, but never sends the request
-	shake(t, c, h)
+	handshake(t, c, h)
 	if _, err := io.Copy(io.Discard, c); err != nil {
 		t.Errorf("call without a request: reading returned %v, want the node to close the connection", err)
 	}
 }
 
 func TestHandshake_ConnectionsBeyondTheLimitAreRejected(t *testing.T) {
-	b := newBook()
+	b := newAddrBook()
 	z := startNode(t, b, 2, withLimits(func(l *Limits) { l.Connections, l.Snapshots, l.NonMemberCalls, l.Peers = 3, 1, 1, 1 }))
 	h := validHello(z, purposeSnapshot)
-	outsider := validHello(z, purposeCall)
-	outsider.cluster = ring.NodeID{}
+	nonMember := validHello(z, purposeCall)
+	nonMember.cluster = ring.NodeID{}
 	call := validHello(z, purposeCall)
 	for i, step := range []struct {
 		h    hello
 		want RejectionCode
-	}{{h, 0}, {h, Busy}, {outsider, 0}, {outsider, Busy}, {call, 0}, {call, Busy}} {
-		if a := shake(t, dialRaw(t, z.Addr()), step.h); a.code != step.want ||
+	}{{h, 0}, {h, Busy}, {nonMember, 0}, {nonMember, Busy}, {call, 0}, {call, Busy}} {
+		if a := handshake(t, dialRaw(t, z.Addr()), step.h); a.code != step.want ||
 			(a.code == Busy && !strings.Contains(a.text, "limit")) {
 			t.Errorf("step %d: reply = %v %q, want %v", i, a.code, a.text, step.want)
 		}
 	}
 	call.from = nodeID(0x77)
-	if a := shake(t, dialRaw(t, z.Addr()), call); a.code != Busy || !strings.Contains(a.text, "knows 1 nodes") {
+	if a := handshake(t, dialRaw(t, z.Addr()), call); a.code != Busy || !strings.Contains(a.text, "knows 1 nodes") {
 		t.Errorf("hello beyond Limits.Peers: reply = %v %q, want Busy", a.code, a.text)
 	}
 }
@@ -368,17 +368,17 @@ func TestHandshake_ConnectionsBeyondTheLimitAreRejected(t *testing.T) {
 func TestHandshake_ForeignProtocolIsDisconnectedAndLogged(t *testing.T) {
 	corrupt := validHello(&testNode{id: nodeID(2)}, purposeFrames).bytes()
 	corrupt[30] ^= 1
-	for said, want := range map[string]string{
+	for sent, want := range map[string]string{
 		"GET / HTTP/1.1\r\n\r\n":       "HTTP request",
 		"\x16\x03\x01\x02\x00\x01\x00": "speaks TLS",
 		"*1\r\n$4\r\nPING\r\n":         "not a node's hello",
 		string(corrupt):                "checksum",
 	} {
-		z := startNode(t, newBook(), 2)
+		z := startNode(t, newAddrBook(), 2)
 		c := dialRaw(t, z.Addr())
-		c.Write([]byte(said))
+		c.Write([]byte(sent))
 		if n, err := io.Copy(io.Discard, c); n != 0 || (err != nil && !strings.Contains(err.Error(), "reset")) {
-			t.Errorf("after sending %q: read %d bytes, %v; want the connection closed without a reply", said, n, err)
+			t.Errorf("after sending %q: read %d bytes, %v; want the connection closed without a reply", sent, n, err)
 		}
 		suite.Eventually(t, want, func() bool { return strings.Contains(z.logs.String(), want) })
 	}
@@ -401,9 +401,9 @@ func TestHandshake_BadFrameClosesTheConnectionAndIsLogged(t *testing.T) {
 		"partial header": {le.AppendUint32(nil, 65<<20+1), ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			z := startNode(t, newBook(), 2)
+			z := startNode(t, newAddrBook(), 2)
 			c := dialRaw(t, z.Addr())
-			shake(t, c, validHello(z, purposeFrames))
+			handshake(t, c, validHello(z, purposeFrames))
 			c.Write(appendFrame(nil, []byte("good")))
 			z.waitFor(t, "ee: good", 1)
 			c.Write(test.bytes)
@@ -419,9 +419,9 @@ func TestHandshake_BadFrameClosesTheConnectionAndIsLogged(t *testing.T) {
 
 func TestHandshake_TrickledFrameTimesOut(t *testing.T) {
 	t.Parallel()
-	z := startNode(t, newBook(), 2, withLimits(func(l *Limits) { l.Frame = 100 * time.Millisecond }))
+	z := startNode(t, newAddrBook(), 2, withLimits(func(l *Limits) { l.Frame = 100 * time.Millisecond }))
 	c := dialRaw(t, z.Addr())
-	shake(t, c, validHello(z, purposeFrames))
+	handshake(t, c, validHello(z, purposeFrames))
 	drip := appendFrame(nil, make([]byte, 1<<20))
 	suite.Eventually(t, "the connection to be closed", func() bool {
 		c.Write(drip[:1])
@@ -431,11 +431,11 @@ func TestHandshake_TrickledFrameTimesOut(t *testing.T) {
 }
 
 func TestHandshake_NegotiatesTheHighestCommonVersion(t *testing.T) {
-	b := newBook()
+	b := newAddrBook()
 	older := startNode(t, b, 1, func(o *Options) { o.NewestVersion = clusterversion.Oldest })
 	newer := startNode(t, b, 2, func(o *Options) { o.NewestVersion = clusterversion.Newest + 1 })
-	sendUntilHeard(t, older, newer, "hello")
-	sendUntilHeard(t, newer, older, "hello")
+	sendUntilReceived(t, older, newer, "hello")
+	sendUntilReceived(t, newer, older, "hello")
 	if a, z := older.Version(newer.id), newer.Version(older.id); a != clusterversion.Oldest ||
 		z != clusterversion.Oldest {
 		t.Errorf("Version() = %d and %d, want %d on both nodes", a, z, clusterversion.Oldest)
@@ -446,7 +446,7 @@ func TestHandshake_NegotiatesTheHighestCommonVersion(t *testing.T) {
 }
 
 func TestHandshake_NodeBelowTheAgreedVersionIsAskedToUpgrade(t *testing.T) {
-	b := newBook()
+	b := newAddrBook()
 	rejected := make(chan *RejectedError, 100)
 	older := startNode(t, b, 1, func(o *Options) {
 		o.NewestVersion = clusterversion.Oldest

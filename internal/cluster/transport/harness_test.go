@@ -26,25 +26,25 @@ var testCluster = ring.NodeID{0xc1}
 func nodeID(n byte) ring.NodeID { return ring.NodeID{n} }
 
 // addrBook maps node IDs to addresses. All nodes in a test share one.
-type book struct {
+type addrBook struct {
 	mu    sync.Mutex
 	addrs map[ring.NodeID]string
 }
 
-func (b *book) set(node ring.NodeID, addr string) {
+func (b *addrBook) set(node ring.NodeID, addr string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.addrs[node] = addr
 }
 
-func (b *book) resolve(node ring.NodeID) (string, bool) {
+func (b *addrBook) resolve(node ring.NodeID) (string, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	addr, ok := b.addrs[node]
 	return addr, ok && addr != ""
 }
 
-func newBook() *book { return &book{addrs: map[ring.NodeID]string{}} }
+func newAddrBook() *addrBook { return &addrBook{addrs: map[ring.NodeID]string{}} }
 
 type (
 	frameFunc    func(from ring.NodeID, frame []byte)
@@ -161,7 +161,7 @@ type testNode struct {
 }
 
 // startNode starts node n of the test cluster and adds its address to b.
-func startNode(t testing.TB, b *book, n byte, change ...func(*Options)) *testNode {
+func startNode(t testing.TB, b *addrBook, n byte, opts ...func(*Options)) *testNode {
 	t.Helper()
 	node := &testNode{recorder: &recorder{}, id: nodeID(n), logs: &logs{}}
 	options := Options{
@@ -169,7 +169,7 @@ func startNode(t testing.TB, b *book, n byte, change ...func(*Options)) *testNod
 		Resolve: b.resolve, Handler: handler{node.recorder}, Logger: node.logs.logger(),
 		Limits: Limits{PauseMin: time.Millisecond, PauseMax: 20 * time.Millisecond},
 	}
-	for _, f := range change {
+	for _, f := range opts {
 		f(&options)
 	}
 	var err error
@@ -197,7 +197,7 @@ func (n *testNode) peerStats(id ring.NodeID) stats.Peer {
 
 // sendUntilReceived resends a frame until the receiver has recorded it, because Send does not
 // guarantee delivery.
-func sendUntilHeard(t *testing.T, from, to *testNode, text string) {
+func sendUntilReceived(t *testing.T, from, to *testNode, text string) {
 	t.Helper()
 	event := fmt.Sprintf("%x: %s", from.id[0], text)
 	suite.Eventually(t, event, func() bool {
@@ -230,7 +230,7 @@ func validHello(to *testNode, what purpose) hello {
 }
 
 // handshake sends a hello over c and returns the reply.
-func shake(t *testing.T, c net.Conn, h hello) helloReply {
+func handshake(t *testing.T, c net.Conn, h hello) helloReply {
 	t.Helper()
 	if _, err := c.Write(h.append(nil)); err != nil {
 		t.Fatal(err)
@@ -246,7 +246,7 @@ func shake(t *testing.T, c net.Conn, h hello) helloReply {
 func (t *Transport) handshaking() int {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	return len(t.waiting)
+	return len(t.handshakes)
 }
 
 // accepted returns the number of established incoming connections.

@@ -142,27 +142,27 @@ func (a *helloReply) append(b []byte) []byte {
 
 // readHelloReply reads and decodes the reply to a hello.
 func readHelloReply(src io.Reader) (helloReply, error) {
-	var a helloReply
+	var reply helloReply
 	var b [helloReplySize + maxText]byte
 	if _, err := io.ReadFull(src, b[:len(magic)]); err != nil {
-		return a, err
+		return reply, err
 	}
 	if string(b[:len(magic)]) != magic {
-		return a, &badReplyError{first: [len(magic)]byte(b[:])}
+		return reply, &badReplyError{first: [len(magic)]byte(b[:])}
 	}
 	if _, err := io.ReadFull(src, b[len(magic):helloReplySize]); err != nil {
-		return a, err
+		return reply, err
 	}
 	size := int(le.Uint16(b[48:]))
 	if size > maxText {
-		return a, fmt.Errorf("handshake reply text of %d bytes exceeds the limit of %d", size, maxText)
+		return reply, fmt.Errorf("handshake reply text of %d bytes exceeds the limit of %d", size, maxText)
 	}
 	text := b[helloReplySize : helloReplySize+size]
 	if _, err := io.ReadFull(src, text); err != nil {
-		return a, err
+		return reply, err
 	}
 	if crc32.Update(crc32.Checksum(b[:helloReplySize-4], castagnoli), castagnoli, text) != le.Uint32(b[helloReplySize-4:]) {
-		return a, errors.New("the handshake reply has a checksum mismatch")
+		return reply, errors.New("the handshake reply has a checksum mismatch")
 	}
 	return helloReply{
 		version: b[5], code: RejectionCode(le.Uint16(b[6:])),

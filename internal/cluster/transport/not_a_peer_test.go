@@ -12,7 +12,7 @@ import (
 
 // startFakeServer starts a server that calls respond for each connection, and returns its address.
 // The server stops when the test ends.
-func outsider(t *testing.T, respond func(c net.Conn)) (addr string) {
+func startFakeServer(t *testing.T, respond func(c net.Conn)) (addr string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -37,7 +37,7 @@ func outsider(t *testing.T, respond func(c net.Conn)) (addr string) {
 
 // readUntilBlankLine reads up to the first blank line, as a line-based server does before it
 // responds.
-func untilLineEnd(c net.Conn) {
+func readUntilBlankLine(c net.Conn) {
 	var seen []byte
 	b := make([]byte, 1)
 	for !bytes.HasSuffix(seen, []byte("\r\n\r\n")) {
@@ -53,32 +53,35 @@ func untilLineEnd(c net.Conn) {
 // produce that error.
 func TestDial_RecognizesServersThatAreNotPeerPorts(t *testing.T) {
 	t.Parallel()
-	a := startNode(t, newBook(), 1, func(o *Options) { o.Limits.Handshake = 300 * time.Millisecond })
+	a := startNode(t, newAddrBook(), 1, func(o *Options) { o.Limits.Handshake = 300 * time.Millisecond })
 	for name, test := range map[string]struct {
-		answer func(c net.Conn)
-		want   string
+		respond func(c net.Conn)
+		want    string
 	}{
-		"a RESP server that replies immediately": {func(c net.Conn) { io.WriteString(c, "-ERR Protocol error: no\r\n"); untilLineEnd(c) }, "it is the client port"},
-		"a RESP server that waits for a line":    {func(c net.Conn) { untilLineEnd(c); io.WriteString(c, "-NOAUTH Authentication required\r\n") }, "it is the client port"},
-		"an HTTP server":                         {func(c net.Conn) { untilLineEnd(c); io.WriteString(c, "HTTP/1.1 400 Bad Request\r\n") }, "it is an HTTP server"},
+		"a RESP server that replies immediately": {func(c net.Conn) { io.WriteString(c, "-ERR Protocol error: no\r\n"); readUntilBlankLine(c) }, "it is the client port"},
+		"a RESP server that waits for a line":    {func(c net.Conn) { readUntilBlankLine(c); io.WriteString(c, "-NOAUTH Authentication required\r\n") }, "it is the client port"},
+		"an HTTP server":                         {func(c net.Conn) { readUntilBlankLine(c); io.WriteString(c, "HTTP/1.1 400 Bad Request\r\n") }, "it is an HTTP server"},
 		"a TLS server":                           {func(c net.Conn) { c.Write([]byte{0x15, 3, 3, 0, 2, 2, 10}) }, "use the same peer TLS settings"},
 		"another server":                         {func(c net.Conn) { io.WriteString(c, "SSH-2.0-x\r\n") }, `"SSH-2"`},
 	} {
 		t.Run(name, func(t *testing.T) {
-			addr := outsider(t, test.answer)
+			addr := startFakeServer(t, test.respond)
 			_, err := a.Call(t.Context(), addr, 1, nil)
 			if !errors.As(err, new(*NotAPeerError)) || !strings.Contains(err.Error(), test.want) || !strings.HasPrefix(err.Error(), addr) {
 				t.Error(err)
 			}
 		})
 	}
-	for name, answer := range map[string]func(c net.Conn){
+	for name, respond := range map[string]func(c net.Conn){
 		"silence":                   func(c net.Conn) { io.Copy(io.Discard, c) },
 		"an immediate close":        func(c net.Conn) {},
-		"a slow node with a secret": func(c net.Conn) { untilLineEnd(c); io.WriteString(c, proofMagic) },
-		"a slow node":               func(c net.Conn) { untilLineEnd(c); c.Write((&helloReply{version: 1, node: nodeID(3)}).append(nil)) },
+		"a slow node with a secret": func(c net.Conn) { readUntilBlankLine(c); io.WriteString(c, proofMagic) },
+		"a slow node": func(c net.Conn) {
+			readUntilBlankLine(c)
+			c.Write((&helloReply{version: 1, node: nodeID(3)}).append(nil))
+		},
 	} {
-		if _, err := a.Call(t.Context(), outsider(t, answer), 1, nil); err == nil || errors.As(err, new(*NotAPeerError)) {
+		if _, err := a.Call(t.Context(), startFakeServer(t, respond), 1, nil); err == nil || errors.As(err, new(*NotAPeerError)) {
 			t.Errorf("%s: Call() = %v, want an error other than NotAPeerError", name, err)
 		}
 	}

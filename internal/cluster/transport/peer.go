@@ -27,7 +27,7 @@ type peer struct {
 	urgent  queue
 	dialNow chan struct{} // capacity 1; tells run to skip its backoff because the peer is alive
 
-	ended chan struct{} // guarded by t.mu; closed when the most recent run goroutine exits
+	exited chan struct{} // guarded by t.mu; closed when the most recent run goroutine exits
 
 	usage usage           // used only by run
 	epoch context.Context // used only by run; the oldest Options.Epoch that a queued frame can belong to
@@ -107,13 +107,13 @@ func (p *peer) run(ctx context.Context) {
 // connectAndSend opens the main connection and sends frames over it until it is closed. It returns
 // how long the connection lasted, and the error that ended it or prevented it from being opened.
 func (p *peer) connectAndSend(ctx context.Context, addr string) (lasted time.Duration, err error) {
-	began := time.Now()
-	c, a, err := p.t.open(ctx, addr, p.node, purposeFrames)
+	start := time.Now()
+	c, reply, err := p.t.open(ctx, addr, p.node, purposeFrames)
 	if err != nil {
 		return 0, err
 	}
 	defer c.release()
-	p.version.Store(uint32(a.version))
+	p.version.Store(uint32(reply.version))
 	p.discardEndedEpoch()
 	p.up(addr)
 	if p.t.options.Connected != nil {
@@ -126,7 +126,7 @@ func (p *peer) connectAndSend(ctx context.Context, addr string) (lasted time.Dur
 	err = p.stream(ctx, c, &p.queue)
 	stopUrgent()
 	urgent.Wait()
-	return time.Since(began), err
+	return time.Since(start), err
 }
 
 // discard empties q and reports whether it held any frames. Raft resends the messages that still
@@ -169,8 +169,8 @@ func (p *peer) failed(addr string, err error) (wasConnected bool) {
 	text := err.Error()
 	p.mu.Lock()
 	wasConnected = p.connected
-	isNews := wasConnected || (text != p.logged && p.t.logLimiter.allow("dial "+p.node.String()))
-	if isNews {
+	shouldLog := wasConnected || (text != p.logged && p.t.logLimiter.allow("dial "+p.node.String()))
+	if shouldLog {
 		p.logged = text
 	}
 	p.connected = false
@@ -178,7 +178,7 @@ func (p *peer) failed(addr string, err error) (wasConnected bool) {
 	p.lastErr = text
 	p.mu.Unlock()
 
-	if isNews && err != ErrClosed {
+	if shouldLog && err != ErrClosed {
 		message := "cannot connect to a peer; will keep trying"
 		if wasConnected {
 			message = "lost the connection to a peer"
@@ -193,18 +193,18 @@ func (p *peer) stream(ctx context.Context, c *conn, q *queue) error {
 	defer context.AfterFunc(ctx, c.abort)()
 	// The remote side sends only keepalives. Read them in order to detect a dead connection.
 	var readErr error
-	readEnded := make(chan struct{})
+	readDone := make(chan struct{})
 	p.t.tasks.Go(func() {
 		frames := c.frames(0, p.t.limits.Idle)
 		for readErr == nil {
 			_, readErr = frames.next()
 		}
-		close(readEnded)
+		close(readDone)
 		c.abort() // interrupt any write in progress
 	})
-	writeErr := p.write(c, q, readEnded)
+	writeErr := p.write(c, q, readDone)
 	c.abort()
-	<-readEnded
+	<-readDone
 	return cmp.Or(writeErr, readErr)
 }
 
@@ -248,14 +248,14 @@ func (p *peer) write(c *conn, q *queue, stop <-chan struct{}) error {
 			if isMain := q == &p.queue; isMain && p.unused() {
 				return errUnused
 			}
-			every := p.t.keepaliveEvery()
-			if time.Since(lastWrite) >= every {
+			interval := p.t.keepaliveEvery()
+			if time.Since(lastWrite) >= interval {
 				if err := c.send(keepalive[:]); err != nil {
 					return err
 				}
 				lastWrite = time.Now()
 			}
-			timer.Reset(every - time.Since(lastWrite))
+			timer.Reset(interval - time.Since(lastWrite))
 		}
 	}
 }

@@ -119,26 +119,26 @@ func (c *conn) beginProof(dialed bool) error {
 	if secret == nil {
 		return nil
 	}
-	mine := append([]byte(proofMagic), make([]byte, nonceBytes)...)
-	rand.Read(mine[len(proofMagic):]) // never fails
+	localNonce := append([]byte(proofMagic), make([]byte, nonceBytes)...)
+	rand.Read(localNonce[len(proofMagic):]) // never fails
 	if dialed {
-		if _, err := c.Write(mine); err != nil {
+		if _, err := c.Write(localNonce); err != nil {
 			return err
 		}
 	}
-	theirs, err := c.readNonce(dialed)
+	remoteNonce, err := c.readNonce(dialed)
 	if err != nil {
 		return err
 	}
 	p := &proof{key: secret, out: fromDialer, in: toDialer}
 	if !dialed {
-		if _, err := c.Write(mine); err != nil {
+		if _, err := c.Write(localNonce); err != nil {
 			return err
 		}
 		p.out, p.in = p.in, p.out
-		mine, theirs = theirs, mine // both sides hash the dialer's nonce first
+		localNonce, remoteNonce = remoteNonce, localNonce // both sides hash the dialer's nonce first
 	}
-	p.key = p.sum(nextKey, mine, theirs)
+	p.key = p.sum(nextKey, localNonce, remoteNonce)
 	c.proof = p
 	return nil
 }
@@ -156,9 +156,9 @@ func (c *conn) readNonce(dialed bool) ([]byte, error) {
 		return b, err
 	case string(first) == magic && dialed:
 		// The remote side has no secret, and has sent a handshake reply instead of a nonce.
-		a, err := readHelloReply(io.MultiReader(bytes.NewReader(first), c))
-		if err == nil && a.code != 0 {
-			err = &RejectedError{Addr: c.RemoteAddr().String(), Code: a.code, Text: a.text}
+		reply, err := readHelloReply(io.MultiReader(bytes.NewReader(first), c))
+		if err == nil && reply.code != 0 {
+			err = &RejectedError{Addr: c.RemoteAddr().String(), Code: reply.code, Text: reply.text}
 		}
 		return nil, cmp.Or(err, errWrongSecret)
 	case string(first) == magic:

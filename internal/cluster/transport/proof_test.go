@@ -32,10 +32,10 @@ func withSecret(fill byte) func(*Options) {
 func echo(_ context.Context, _ ring.NodeID, _ uint8, body []byte) ([]byte, error) { return body, nil }
 
 func TestSecret_NodesWithTheSameSecretCanCommunicate(t *testing.T) {
-	b := newBook()
+	b := newAddrBook()
 	a := startNode(t, b, 1, withSecret(7))
 	z := startNode(t, b, 2, withSecret(7))
-	sendUntilHeard(t, a, z, "hello")
+	sendUntilReceived(t, a, z, "hello")
 	z.calls(echo)
 	if reply, err := a.CallNode(t.Context(), z.id, 1, []byte("question")); err != nil || string(reply) != "question" {
 		t.Errorf("CallNode() = %q, %v, want the request echoed back", reply, err)
@@ -58,7 +58,7 @@ func TestSecret_MismatchRejectsEveryKindOfConnection(t *testing.T) {
 		"different secrets": {8, 7}, "only the listener has a secret": {0, 7}, "only the dialer has a secret": {7, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := newBook()
+			b := newAddrBook()
 			z := startNode(t, b, 2, withSecret(test.listens))
 			a := startNode(t, b, 1, withSecret(test.dials), func(o *Options) {
 				o.Rejected = func(err *RejectedError) {
@@ -87,7 +87,7 @@ func TestSecret_MismatchRejectsEveryKindOfConnection(t *testing.T) {
 
 // Replaying the recorded bytes of an authenticated call on a new connection must fail.
 func TestSecret_HandshakeCannotBeReplayed(t *testing.T) {
-	b := newBook()
+	b := newAddrBook()
 	z := startNode(t, b, 2, withSecret(7))
 	a := startNode(t, b, 1, withSecret(7))
 	tap := newTap(t, z.Addr(), nil)
@@ -104,7 +104,7 @@ func TestSecret_HandshakeCannotBeReplayed(t *testing.T) {
 // An attacker between two nodes can disrupt a call, but cannot change its request, even with a
 // correct frame checksum.
 func TestSecret_CallCannotBeAlteredInTransit(t *testing.T) {
-	b := newBook()
+	b := newAddrBook()
 	z := startNode(t, b, 2, withSecret(7))
 	a := startNode(t, b, 1, withSecret(7))
 	z.calls(func(_ context.Context, _ ring.NodeID, _ uint8, body []byte) ([]byte, error) {
@@ -128,49 +128,49 @@ func TestSecret_CallCannotBeAlteredInTransit(t *testing.T) {
 // tap is a man-in-the-middle proxy for one connection. It records the bytes sent to the node and
 // can modify them.
 type tap struct {
-	addr string
-	to   chan []byte
+	addr     string
+	recorded chan []byte
 }
 
 // sent waits for the connection to close, and returns all bytes that the dialer sent.
-func (t *tap) sent() []byte { return <-t.to }
+func (t *tap) sent() []byte { return <-t.recorded }
 
 // newTap starts a proxy to the given address. If tamper is not nil, it may rewrite each piece of
 // data on its way to the node.
-func newTap(t *testing.T, to string, change func([]byte) []byte) *tap {
+func newTap(t *testing.T, to string, tamper func([]byte) []byte) *tap {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { listener.Close() })
-	result := &tap{addr: listener.Addr().String(), to: make(chan []byte, 1)}
+	result := &tap{addr: listener.Addr().String(), recorded: make(chan []byte, 1)}
 	go func() {
-		near, err := listener.Accept()
+		client, err := listener.Accept()
 		if err != nil {
 			return
 		}
-		defer near.Close()
-		far, err := net.Dial("tcp", to)
+		defer client.Close()
+		server, err := net.Dial("tcp", to)
 		if err != nil {
 			return
 		}
 		go func() {
-			io.Copy(near, far)
-			near.Close()
+			io.Copy(client, server)
+			client.Close()
 		}()
 		var sent []byte
 		buf := make([]byte, 64<<10)
 		for {
-			n, err := near.Read(buf)
+			n, err := client.Read(buf)
 			sent = append(sent, buf[:n]...)
 			piece := buf[:n]
-			if change != nil {
-				piece = change(piece)
+			if tamper != nil {
+				piece = tamper(piece)
 			}
-			far.Write(piece)
+			server.Write(piece)
 			if err != nil {
-				far.Close()
-				result.to <- sent
+				server.Close()
+				result.recorded <- sent
 				return
 			}
 		}

@@ -32,12 +32,12 @@ func TestQueue_PreservesFramesAndEnforcesItsLimit(t *testing.T) {
 				size := rapid.OneOf(rapid.IntRange(1, 100), rapid.IntRange(1, limit)).Draw(t, "size")
 				part := bytes.Repeat([]byte{byte(size)}, size)
 				cut := rapid.IntRange(0, size).Draw(t, "cut")
-				inside := len(want) + taken - large - largeTaken
+				queued := len(want) + taken - large - largeTaken
 				result := q.add(size, [][]byte{part[:cut], nil, part[cut:]})
-				fits := inside <= limit/2 || inside+size+frameHeader <= limit
+				fits := queued <= limit/2 || queued+size+frameHeader <= limit
 				if (result == added) != fits {
 					t.Fatalf("add() of %d bytes with %d bytes queued = %v, want accepted = %v",
-						size, inside, result, fits)
+						size, queued, result, fits)
 				}
 				if result == added {
 					want = appendFrame(want, part)

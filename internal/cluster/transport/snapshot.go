@@ -53,16 +53,16 @@ func (t *Transport) SendSnapshot(
 		_, replyErr = c.awaitReply(peer)
 		c.abort()
 	})
-	var local bool
-	c.withKeepalives(ctx, func(context.Context) { local, err = c.sendBody(header, size, body, pace) })
-	if local {
+	var bodyFailed bool
+	c.withKeepalives(ctx, func(context.Context) { bodyFailed, err = c.sendBody(header, size, body, pace) })
+	if bodyFailed {
 		c.abort()
 	}
 	reader.Wait()
 	switch {
 	case errors.As(replyErr, new(*RemoteError)):
 		return replyErr
-	case local:
+	case bodyFailed:
 		return t.cause(ctx, err)
 	case err != nil:
 		return t.cause(ctx, fmt.Errorf("sending a snapshot to node %s: %w", to, err))
@@ -74,7 +74,7 @@ func (t *Transport) SendSnapshot(
 
 // sendBody sends all of a snapshot's frames. If it fails, bodyFailed reports whether the error came
 // from body rather than from the connection.
-func (c *conn) sendBody(header []byte, size int64, body io.Reader, pace func(int)) (local bool, err error) {
+func (c *conn) sendBody(header []byte, size int64, body io.Reader, pace func(int)) (bodyFailed bool, err error) {
 	if err := c.send(appendFrame(nil, le.AppendUint64(nil, uint64(size)), header)); err != nil {
 		return false, err
 	}
@@ -142,12 +142,12 @@ func (t *Transport) receiveSnapshot(c *conn, h hello) error {
 // bodyReader is an io.Reader for the body of an incoming snapshot. It returns io.EOF only after a
 // valid end frame, so a truncated snapshot cannot be mistaken for a complete one.
 type bodyReader struct {
-	frames *frameReader
-	size   int64 // announced size, or -1 if unknown
-	got    int64
-	rest   []byte // unread part of the current frame
-	err    error  // sticky; io.EOF once the body is complete
-	broken bool   // whether reading from the connection failed
+	frames   *frameReader
+	size     int64 // announced size, or -1 if unknown
+	received int64
+	rest     []byte // unread part of the current frame
+	err      error  // sticky; io.EOF once the body is complete
+	broken   bool   // whether reading from the connection failed
 }
 
 func (b *bodyReader) Read(p []byte) (int, error) {
@@ -158,7 +158,7 @@ func (b *bodyReader) Read(p []byte) (int, error) {
 		if b.err != nil {
 			return 0, b.err
 		}
-		b.err = b.more()
+		b.err = b.readFrame()
 	}
 	n := copy(p, b.rest)
 	b.rest = b.rest[n:]
@@ -167,7 +167,7 @@ func (b *bodyReader) Read(p []byte) (int, error) {
 
 // readFrame reads and validates the next frame, and stores any body data in b.rest. It returns
 // io.EOF after the end frame.
-func (b *bodyReader) more() error {
+func (b *bodyReader) readFrame() error {
 	frame, err := b.frames.next()
 	if err == io.EOF {
 		err = io.ErrUnexpectedEOF
@@ -179,18 +179,18 @@ func (b *bodyReader) more() error {
 	case len(frame) == 0: // keepalive
 		return nil
 	case frame[0] == bodyTag:
-		b.got += int64(len(frame) - 1)
-		if b.size >= 0 && b.got > b.size {
+		b.received += int64(len(frame) - 1)
+		if b.size >= 0 && b.received > b.size {
 			return fmt.Errorf("the snapshot is larger than the announced %d bytes", b.size)
 		}
 		b.rest = frame[1:]
 		return nil
 	case frame[0] == endTag && len(frame) == 1+8:
-		if sent := le.Uint64(frame[1:]); sent != uint64(b.got) {
-			return fmt.Errorf("a snapshot of %d bytes ended after %d bytes", sent, b.got)
+		if sent := le.Uint64(frame[1:]); sent != uint64(b.received) {
+			return fmt.Errorf("a snapshot of %d bytes ended after %d bytes", sent, b.received)
 		}
-		if b.size >= 0 && b.got != b.size {
-			return fmt.Errorf("the snapshot's announced size is %d bytes, but it has %d", b.size, b.got)
+		if b.size >= 0 && b.received != b.size {
+			return fmt.Errorf("the snapshot's announced size is %d bytes, but it has %d", b.size, b.received)
 		}
 		return io.EOF
 	}

@@ -21,7 +21,7 @@ import (
 // receives.
 
 func TestCall_ReturnsTheRemoteHandlersReplyOrError(t *testing.T) {
-	b := newBook()
+	b := newAddrBook()
 	a := startNode(t, b, 1)
 	z := startNode(t, b, 2)
 	z.calls(func(_ context.Context, from ring.NodeID, kind uint8, body []byte) ([]byte, error) {
@@ -46,7 +46,7 @@ func TestCall_ReturnsTheRemoteHandlersReplyOrError(t *testing.T) {
 }
 
 func TestCall_NonMemberMayOnlyMakeSmallCalls(t *testing.T) {
-	b := newBook()
+	b := newAddrBook()
 	z := startNode(t, b, 2)
 	z.calls(func(_ context.Context, from ring.NodeID, _ uint8, body []byte) ([]byte, error) {
 		return fmt.Appendf(nil, "stranger: %v", from.IsZero()), nil
@@ -65,16 +65,16 @@ func TestCall_NonMemberMayOnlyMakeSmallCalls(t *testing.T) {
 }
 
 func TestCall_CancellationReachesBothSides(t *testing.T) {
-	b := newBook()
+	b := newAddrBook()
 	quick := withLimits(func(l *Limits) { l.Keepalive = 5 * time.Millisecond })
 	a := startNode(t, b, 1, quick)
 	z := startNode(t, b, 2, quick)
 	started := make(chan struct{})
-	ended := make(chan error)
+	handlerDone := make(chan error)
 	z.calls(func(ctx context.Context, _ ring.NodeID, _ uint8, _ []byte) ([]byte, error) {
 		started <- struct{}{}
 		<-ctx.Done()
-		ended <- ctx.Err()
+		handlerDone <- ctx.Err()
 		return nil, ctx.Err()
 	})
 	for name, test := range map[string]struct {
@@ -97,7 +97,7 @@ func TestCall_CancellationReachesBothSides(t *testing.T) {
 		if err := <-result; !errors.Is(err, test.want) {
 			t.Errorf("%s: CallNode() = %v, want %v", name, err, test.want)
 		}
-		<-ended
+		<-handlerDone
 		cancel()
 	}
 }
@@ -115,7 +115,7 @@ func (p *pattern) Read(b []byte) (int, error) {
 }
 
 func TestSnapshot_ArrivesIntact(t *testing.T) {
-	b := newBook()
+	b := newAddrBook()
 	a := startNode(t, b, 1)
 	z := startNode(t, b, 2)
 	var got []byte
@@ -144,7 +144,7 @@ func TestSnapshot_ArrivesIntact(t *testing.T) {
 }
 
 func TestSnapshot_ReceiverErrorAbortsTheTransfer(t *testing.T) {
-	b := newBook()
+	b := newAddrBook()
 	a := startNode(t, b, 1)
 	z := startNode(t, b, 2)
 	z.snapshots(func(_ context.Context, _ ring.NodeID, _ []byte, _ int64, body io.Reader) error {
@@ -159,7 +159,7 @@ func TestSnapshot_ReceiverErrorAbortsTheTransfer(t *testing.T) {
 }
 
 func TestSnapshot_InterruptedTransferFailsOnBothSides(t *testing.T) {
-	b := newBook()
+	b := newAddrBook()
 	a := startNode(t, b, 1)
 	z := startNode(t, b, 2)
 	received := make(chan error, 1)
@@ -199,7 +199,7 @@ type cancelReader struct{ cancel func() }
 func (c cancelReader) Read([]byte) (int, error) { c.cancel(); return 0, io.EOF }
 
 func TestSnapshot_StalledTransferDoesNotBlockFrames(t *testing.T) {
-	b := newBook()
+	b := newAddrBook()
 	a := startNode(t, b, 1)
 	z := startNode(t, b, 2)
 	var frames, read atomic.Int64

@@ -87,7 +87,7 @@ func (a *authority) issue(t *testing.T, dir string, usages ...x509.ExtKeyUsage) 
 
 var bothUsages = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
 
-func load(t *testing.T, files certs.Files) *certs.Certificates {
+func loadCerts(t *testing.T, files certs.Files) *certs.Certificates {
 	t.Helper()
 	c, err := certs.Load(files)
 	if err != nil {
@@ -107,12 +107,12 @@ func withTLS(c *certs.Certificates) func(*Options) {
 
 func TestTLS_EverythingWorksOverTLS(t *testing.T) {
 	ca := newAuthority(t)
-	b := newBook()
-	a := startNode(t, b, 1, withTLS(load(t, ca.issue(t, t.TempDir(), bothUsages...))))
+	b := newAddrBook()
+	a := startNode(t, b, 1, withTLS(loadCerts(t, ca.issue(t, t.TempDir(), bothUsages...))))
 	// A certificate without extended key usages is valid for both clients and servers.
-	z := startNode(t, b, 2, withTLS(load(t, ca.issue(t, t.TempDir()))))
-	sendUntilHeard(t, a, z, "hello")
-	sendUntilHeard(t, z, a, "hello")
+	z := startNode(t, b, 2, withTLS(loadCerts(t, ca.issue(t, t.TempDir()))))
+	sendUntilReceived(t, a, z, "hello")
+	sendUntilReceived(t, z, a, "hello")
 	z.calls(func(_ context.Context, _ ring.NodeID, _ uint8, body []byte) ([]byte, error) { return body, nil })
 	if reply, err := a.CallNode(t.Context(), z.id, 1, []byte("echo")); err != nil || string(reply) != "echo" {
 		t.Errorf("CallNode() = %q, %v, want the request echoed back", reply, err)
@@ -134,16 +134,16 @@ func TestTLS_EverythingWorksOverTLS(t *testing.T) {
 
 func TestTLS_UntrustedNodesAreRejectedInBothDirections(t *testing.T) {
 	ca := newAuthority(t)
-	b := newBook()
-	z := startNode(t, b, 2, withTLS(load(t, ca.issue(t, t.TempDir(), bothUsages...))))
+	b := newAddrBook()
+	z := startNode(t, b, 2, withTLS(loadCerts(t, ca.issue(t, t.TempDir(), bothUsages...))))
 	foreign := newAuthority(t).issue(t, t.TempDir(), bothUsages...)
 	halfForeign := foreign
 	halfForeign.ClientCA = ca.issue(t, t.TempDir()).ClientCA // trusts z, but z does not trust it
 	for name, change := range map[string]func(*Options){
-		"foreign":                    withTLS(load(t, foreign)),
-		"foreign, but trusts our CA": withTLS(load(t, halfForeign)),
-		"client-only certificate":    withTLS(load(t, ca.issue(t, t.TempDir(), x509.ExtKeyUsageClientAuth))),
-		"server-only certificate":    withTLS(load(t, ca.issue(t, t.TempDir(), x509.ExtKeyUsageServerAuth))),
+		"foreign":                    withTLS(loadCerts(t, foreign)),
+		"foreign, but trusts our CA": withTLS(loadCerts(t, halfForeign)),
+		"client-only certificate":    withTLS(loadCerts(t, ca.issue(t, t.TempDir(), x509.ExtKeyUsageClientAuth))),
+		"server-only certificate":    withTLS(loadCerts(t, ca.issue(t, t.TempDir(), x509.ExtKeyUsageServerAuth))),
 		"plain":                      func(*Options) {},
 		"no certificate": func(o *Options) {
 			o.TLS = &tls.Config{InsecureSkipVerify: true, ClientAuth: tls.RequireAndVerifyClientCert}
@@ -171,14 +171,14 @@ func TestTLS_UntrustedNodesAreRejectedInBothDirections(t *testing.T) {
 func TestTLS_CertificatesAndCAReloadWithoutARestart(t *testing.T) {
 	old := newAuthority(t)
 	next := newAuthority(t)
-	b := newBook()
+	b := newAddrBook()
 	dirA := t.TempDir()
 	dirZ := t.TempDir()
-	certsA := load(t, old.issue(t, dirA, bothUsages...))
-	certsZ := load(t, old.issue(t, dirZ, bothUsages...))
+	certsA := loadCerts(t, old.issue(t, dirA, bothUsages...))
+	certsZ := loadCerts(t, old.issue(t, dirZ, bothUsages...))
 	a := startNode(t, b, 1, withTLS(certsA))
 	z := startNode(t, b, 2, withTLS(certsZ))
-	sendUntilHeard(t, a, z, "before")
+	sendUntilReceived(t, a, z, "before")
 
 	next.issue(t, dirZ, bothUsages...)
 	if err := certsZ.Reload(); err != nil {
@@ -187,7 +187,7 @@ func TestTLS_CertificatesAndCAReloadWithoutARestart(t *testing.T) {
 	if _, err := a.CallNode(t.Context(), z.id, 1, nil); err == nil {
 		t.Error("CallNode() succeeded although only one node has switched to the new CA, want an error")
 	}
-	sendUntilHeard(t, a, z, "the open connection stays")
+	sendUntilReceived(t, a, z, "the open connection stays")
 	next.issue(t, dirA, bothUsages...)
 	if err := certsA.Reload(); err != nil {
 		t.Fatal(err)
@@ -211,11 +211,11 @@ func TestTLS_CertificatesAndCAReloadWithoutARestart(t *testing.T) {
 func TestTLS_ConfigurationMustBeMutual(t *testing.T) {
 	files := newAuthority(t).issue(t, t.TempDir())
 	files.ClientCA = ""
-	own := load(t, files)
+	own := loadCerts(t, files)
 	if _, err := own.Mutual(); err == nil || !strings.Contains(err.Error(), "CA") {
 		t.Errorf("Mutual() without a CA = %v, want an error that mentions the CA", err)
 	}
-	_, err := New(Options{Node: nodeID(1), Boot: 1, Listen: "127.0.0.1:0", Handler: handler{&recorder{}}, Resolve: newBook().resolve, TLS: own.Config()})
+	_, err := New(Options{Node: nodeID(1), Boot: 1, Listen: "127.0.0.1:0", Handler: handler{&recorder{}}, Resolve: newAddrBook().resolve, TLS: own.Config()})
 	if err == nil || !strings.Contains(err.Error(), "both sides") {
 		t.Errorf("New() with a server-only TLS configuration = %v, want an error that requires mutual TLS", err)
 	}
@@ -223,7 +223,7 @@ func TestTLS_ConfigurationMustBeMutual(t *testing.T) {
 
 func TestTLS_SlowHandshakeTimesOut(t *testing.T) {
 	ca := newAuthority(t)
-	z := startNode(t, newBook(), 2, withTLS(load(t, ca.issue(t, t.TempDir()))), withLimits(func(l *Limits) { l.Handshake = 50 * time.Millisecond }))
+	z := startNode(t, newAddrBook(), 2, withTLS(loadCerts(t, ca.issue(t, t.TempDir()))), withLimits(func(l *Limits) { l.Handshake = 50 * time.Millisecond }))
 	c := dialRaw(t, z.Addr())
 	c.Write([]byte{0x16, 3, 1})
 	if _, err := io.Copy(io.Discard, c); err != nil && !strings.Contains(err.Error(), "reset") {
@@ -234,11 +234,11 @@ func TestTLS_SlowHandshakeTimesOut(t *testing.T) {
 // Health checks and port scanners connect and disconnect without sending anything. That must not be
 // logged as a failed handshake.
 func TestTLS_ProbeIsNotLogged(t *testing.T) {
-	node := startNode(t, newBook(), 1, withTLS(load(t, newAuthority(t).issue(t, t.TempDir(), bothUsages...))))
+	node := startNode(t, newAddrBook(), 1, withTLS(loadCerts(t, newAuthority(t).issue(t, t.TempDir(), bothUsages...))))
 	handshakes := func() int {
 		node.Transport.mu.Lock()
 		defer node.Transport.mu.Unlock()
-		return len(node.waiting)
+		return len(node.handshakes)
 	}
 	for _, linger := range []int{-1, 0} { // a linger of 0 closes the connection with a reset
 		probe, err := net.Dial("tcp", node.Addr())

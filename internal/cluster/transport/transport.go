@@ -149,7 +149,7 @@ type Transport struct {
 
 	// handshakes holds the incoming connections whose handshake is in progress, oldest first. It is
 	// guarded by mu.
-	waiting []*conn
+	handshakes []*conn
 
 	established    int // guarded by mu; number of admitted incoming connections
 	receiving      int // guarded by mu; number of snapshots being received
@@ -277,13 +277,13 @@ func (t *Transport) start(node ring.NodeID) *peer {
 	}
 	if p.queue.start(t.limits.OfflineBytes) {
 		// The previous sender may still be exiting. Wait for it, since a queue allows only one.
-		before := p.ended
-		ended := make(chan struct{})
-		p.ended = ended
+		prev := p.exited
+		exited := make(chan struct{})
+		p.exited = exited
 		t.tasks.Go(func() {
-			defer close(ended)
-			if before != nil {
-				<-before
+			defer close(exited)
+			if prev != nil {
+				<-prev
 			}
 			p.run(t.ctx)
 		})

@@ -11,14 +11,14 @@ import (
 )
 
 // shortUnusedTimeout makes a node close its connections to a peer after 5 ms without a frame.
-func soonUnused(l *Limits) { l.Keepalive, l.Unused = time.Millisecond, 5*time.Millisecond }
+func shortUnusedTimeout(l *Limits) { l.Keepalive, l.Unused = time.Millisecond, 5*time.Millisecond }
 
 // A node closes its main and urgent connections to a peer that it is not using, and reconnects for
 // the next frame. This must not count as an error or lose a frame.
 func TestUnused_ConnectionsCloseAndTheNextFrameArrives(t *testing.T) {
-	b := newBook()
+	b := newAddrBook()
 	var lost atomic.Int32
-	a := startNode(t, b, 1, withLimits(soonUnused), func(o *Options) { o.Lost = func(ring.NodeID) { lost.Add(1) } })
+	a := startNode(t, b, 1, withLimits(shortUnusedTimeout), func(o *Options) { o.Lost = func(ring.NodeID) { lost.Add(1) } })
 	z := startNode(t, b, 2)
 	for round := 1; round <= 3; round++ {
 		a.Send(z.id, fmt.Append(nil, round))
@@ -34,9 +34,9 @@ func TestUnused_ConnectionsCloseAndTheNextFrameArrives(t *testing.T) {
 // A node stops redialing a dead peer once it has no frames for it, and starts again when the next
 // frame is sent.
 func TestUnused_DeadPeerIsDialedOnlyWhenAFrameIsQueued(t *testing.T) {
-	b := newBook()
+	b := newAddrBook()
 	var lastAttempt atomic.Pointer[time.Time]
-	a := startNode(t, b, 1, withLimits(soonUnused), func(o *Options) {
+	a := startNode(t, b, 1, withLimits(shortUnusedTimeout), func(o *Options) {
 		o.Resolve = func(node ring.NodeID) (string, bool) {
 			lastAttempt.Store(new(time.Now()))
 			return b.resolve(node)

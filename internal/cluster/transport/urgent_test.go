@@ -12,14 +12,14 @@ import (
 // Urgent frames, such as Raft heartbeats, use a separate connection. They must arrive even while
 // the main connection is blocked.
 func TestUrgentFrames_DoNotWaitBehindOthers(t *testing.T) {
-	b := newBook()
+	b := newAddrBook()
 	a := startNode(t, b, 1)
 	z := startNode(t, b, 2)
-	sendUntilHeard(t, a, z, "first")
+	sendUntilReceived(t, a, z, "first")
 	suite.Eventually(t, "a connection for urgent frames", func() bool { return a.knownPeer(z.id).urgent.isOpen() })
-	hold := make(chan struct{})
+	unblock := make(chan struct{})
 	stuck := make(chan struct{}, 1)
-	release := sync.OnceFunc(func() { close(hold) })
+	release := sync.OnceFunc(func() { close(unblock) })
 	defer release() // also on failure, because Close waits for the Handler
 	z.frames(func(_ ring.NodeID, frame []byte) {
 		if len(frame) < 1<<20 {
@@ -30,7 +30,7 @@ func TestUrgentFrames_DoNotWaitBehindOthers(t *testing.T) {
 		case stuck <- struct{}{}:
 		default:
 		}
-		<-hold
+		<-unblock
 	})
 	// The Handler blocks on the first large frame, so nothing more is read from the main
 	// connection, and the frames that follow fill the socket buffers. The urgent frame must still

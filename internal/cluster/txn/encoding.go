@@ -25,13 +25,13 @@ var ErrMalformed = errors.New("malformed cross-partition transaction message")
 func (p *Prepare) Append(dst []byte) []byte {
 	dst = varint.Append(append(dst, kindPrepare), p.ID.Epoch, p.ID.Counter)
 	dst = appendPartitions(dst, p.Participants)
-	dst = varint.Append(dst, uint64(p.LastSlot), bit(p.AllKeys), p.AfterIndex)
+	dst = varint.Append(dst, uint64(p.LastSlot), boolToUint(p.AllKeys), p.AfterIndex)
 	return append(dst, p.Body...)
 }
 
 // Append implements Message.
 func (f *Finish) Append(dst []byte) []byte {
-	return varint.Append(append(dst, kindFinish), f.Epoch, f.ID.Epoch, f.ID.Counter, bit(f.Commit))
+	return varint.Append(append(dst, kindFinish), f.Epoch, f.ID.Epoch, f.ID.Counter, boolToUint(f.Commit))
 }
 
 // Append implements Message.
@@ -68,12 +68,12 @@ func Decode(b []byte) (m Message, err error) {
 }
 
 // Append appends the encoded reply to dst and returns the extended slice.
-func (a *Reply) Append(dst []byte) []byte {
-	dst = varint.Append(dst, uint64(a.Verdict), a.Index, a.Before.Epoch, a.Before.Counter)
-	dst = varint.Append(dst, a.Pending.Epoch, a.Pending.Counter)
-	dst = appendPartitions(dst, a.Participants)
-	dst = varint.Append(dst, uint64(len(a.Shared)))
-	for _, id := range a.Shared {
+func (r *Reply) Append(dst []byte) []byte {
+	dst = varint.Append(dst, uint64(r.Verdict), r.Index, r.Before.Epoch, r.Before.Counter)
+	dst = varint.Append(dst, r.Pending.Epoch, r.Pending.Counter)
+	dst = appendPartitions(dst, r.Participants)
+	dst = varint.Append(dst, uint64(len(r.Shared)))
+	for _, id := range r.Shared {
 		dst = varint.Append(dst, id.Epoch, id.Counter)
 	}
 	return dst
@@ -82,20 +82,20 @@ func (a *Reply) Append(dst []byte) []byte {
 // DecodeReply decodes a reply that was encoded by Reply.Append.
 func DecodeReply(b []byte) (Reply, error) {
 	r := exchange.NewReader(b)
-	a := Reply{
-		Verdict:      Verdict(r.AtMost(uint64(verdicts - 1))),
+	reply := Reply{
+		Verdict:      Verdict(r.AtMost(uint64(numVerdicts - 1))),
 		Index:        r.Number(),
 		Before:       readID(r),
 		Pending:      readID(r),
 		Participants: readPartitions(r),
 	}
 	for range r.Count() {
-		a.Shared = append(a.Shared, readID(r))
+		reply.Shared = append(reply.Shared, readID(r))
 	}
 	if r.Err() != nil || r.More() {
 		return Reply{}, ErrMalformed
 	}
-	return a, nil
+	return reply, nil
 }
 
 // appendPartitions appends a count followed by the partition numbers. readPartitions decodes the
@@ -108,7 +108,7 @@ func appendPartitions(dst []byte, partitions []int) []byte {
 	return dst
 }
 
-func bit(b bool) uint64 {
+func boolToUint(b bool) uint64 {
 	if b {
 		return 1
 	}

@@ -89,12 +89,12 @@ const (
 	Conflict                    // one of the checks failed, or AfterIndex does not match
 	Repeated                    // a client's write is a duplicate, or a write that must precede it is missing
 	// verdicts is one more than the highest valid Verdict.
-	verdicts
+	numVerdicts
 )
 
 // String returns the verdict's name in lower case.
 func (v Verdict) String() string {
-	return [verdicts]string{"none", "yes", "stale", "old", "occupied", "moved", "conflict", "repeated"}[v]
+	return [numVerdicts]string{"none", "yes", "stale", "old", "occupied", "moved", "conflict", "repeated"}[v]
 }
 
 // Reply holds a partition's verdict on a message, along with the partition's transaction state.

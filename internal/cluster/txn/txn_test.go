@@ -31,16 +31,16 @@ func TestDecode_RejectsTruncatedInput(t *testing.T) {
 	// Skip the first message. Its body has no length prefix, so a truncated body cannot be
 	// detected.
 	for _, m := range messages[1:] {
-		whole := m.Append(nil)
-		for n := range whole {
-			if got, err := Decode(whole[:n]); err == nil {
+		encoded := m.Append(nil)
+		for n := range encoded {
+			if got, err := Decode(encoded[:n]); err == nil {
 				t.Errorf("Decode() of the first %d bytes of %+v = %+v, want an error", n, m, got)
 			}
 		}
 	}
-	whole := sampleReply.Append(nil)
-	for n := range whole {
-		if got, err := DecodeReply(whole[:n]); err == nil {
+	encoded := sampleReply.Append(nil)
+	for n := range encoded {
+		if got, err := DecodeReply(encoded[:n]); err == nil {
 			t.Errorf("DecodeReply() of the first %d bytes = %+v, want an error", n, got)
 		}
 	}
@@ -55,13 +55,13 @@ func FuzzDecode(f *testing.F) {
 	f.Add(sampleReply.Append(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if m, err := Decode(b); err == nil {
-			if again, err := Decode(m.Append(nil)); err != nil || !reflect.DeepEqual(again, m) {
-				t.Errorf("round trip of %+v = %+v, %v, want the original message", m, again, err)
+			if got, err := Decode(m.Append(nil)); err != nil || !reflect.DeepEqual(got, m) {
+				t.Errorf("round trip of %+v = %+v, %v, want the original message", m, got, err)
 			}
 		}
-		if a, err := DecodeReply(b); err == nil {
-			if again, err := DecodeReply(a.Append(nil)); err != nil || !reflect.DeepEqual(again, a) {
-				t.Errorf("round trip of %+v = %+v, %v, want the original reply", a, again, err)
+		if reply, err := DecodeReply(b); err == nil {
+			if got, err := DecodeReply(reply.Append(nil)); err != nil || !reflect.DeepEqual(got, reply) {
+				t.Errorf("round trip of %+v = %+v, %v, want the original reply", reply, got, err)
 			}
 		}
 	})

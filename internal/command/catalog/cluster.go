@@ -55,13 +55,13 @@ func clusterSubcommands() []*command.Spec {
 			Summary: "Returns the hash slot of a key.",
 		},
 		{
-			Name: "info", Flags: command.FlagNoScript, Complexity: "O(1)", Tips: tipsAnyOutput,
+			Name: "info", Flags: command.FlagNoScript, Complexity: "O(1)", Tips: tipsNondeterministic,
 			Access: command.AccessRead, Traits: command.TextReply,
 			Summary: "Describes the state of the cluster.",
 		},
 		{
 			Name: "slots", Flags: command.FlagNoScript,
-			Complexity: "O(N), where N is the number of nodes", Tips: tipsAnyOutput,
+			Complexity: "O(N), where N is the number of nodes", Tips: tipsNondeterministic,
 			Access:  command.AccessRead,
 			Summary: "Returns the slot ranges and the nodes that serve them.",
 		},
@@ -82,7 +82,7 @@ func clusterSubcommands() []*command.Spec {
 		},
 		{
 			Name: "myshardid", Flags: command.FlagNoScript, Since: "7.2.0", Complexity: "O(1)",
-			Tips:  tipsAnyOutput,
+			Tips:  tipsNondeterministic,
 			Scope: command.ScopeNode, Access: command.AccessRead,
 			Summary: "Returns the node's shard ID, which is the same as its node ID.",
 		},
@@ -93,7 +93,7 @@ func clusterSubcommands() []*command.Spec {
 		},
 		{
 			Name: "replicas", Flags: forAdmins, Since: "5.0.0",
-			Complexity: "O(N), where N is the number of nodes", Tips: tipsAnyOutput,
+			Complexity: "O(N), where N is the number of nodes", Tips: tipsNondeterministic,
 			Syntax:  "node-id:string",
 			Access:  command.AccessInspect,
 			Summary: "Describes the nodes that replicate the partitions led by the given node.",
@@ -113,7 +113,7 @@ func clusterSubcommands() []*command.Spec {
 		{
 			Name: "getkeysinslot", Flags: command.FlagNoScript,
 			Complexity: "O(N), where N is the number of keys in the partition",
-			Syntax:     "slot:integer count", Tips: tipsAnyOutput,
+			Syntax:     "slot:integer count", Tips: tipsNondeterministic,
 			Role: command.RoleRejected, Access: command.AccessRead, Tag: command.TagGetKeysInSlot,
 			Summary: "Returns the names of keys in a slot on this node.",
 		},

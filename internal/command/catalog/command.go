@@ -83,7 +83,7 @@ func writeDocsOfAll(w *resp.Writer, specs []*command.Spec) {
 
 // writeKeysOf executes COMMAND GETKEYS, or COMMAND GETKEYSANDFLAGS if withFlags is true. request is
 // the command whose keys are to be returned.
-func writeKeysOf(t *command.Table, w *resp.Writer, request [][]byte, flags bool) {
+func writeKeysOf(t *command.Table, w *resp.Writer, request [][]byte, withFlags bool) {
 	s := t.Lookup(request[0])
 	if s != nil && len(s.Subs) > 0 && len(request) > 1 {
 		s = s.Sub(request[1])
@@ -101,11 +101,11 @@ func writeKeysOf(t *command.Table, w *resp.Writer, request [][]byte, flags bool)
 		keys := s.KeysOf(request)
 		w.Array(keys.Len())
 		for i := range keys.Len() {
-			if flags {
+			if withFlags {
 				w.Array(2)
 			}
 			w.Bulk(keys.At(i))
-			if flags {
+			if withFlags {
 				writeWords(w, "", strings.Fields(strings.TrimSuffix(s.FlagsOfKey(request, i), " incomplete")))
 			}
 		}
@@ -131,20 +131,20 @@ func numKeysMatches(s *command.Spec, request [][]byte) bool {
 // writeList executes COMMAND LIST. filter is either empty or has the form "FILTERBY kind value". A
 // MODULE filter matches nothing, because all commands are built in.
 func writeList(t *command.Table, w *resp.Writer, filter [][]byte) {
-	keep := func(*command.Spec) bool { return true }
+	matches := func(*command.Spec) bool { return true }
 	if len(filter) > 0 {
 		if len(filter) != 3 || !resp.EqualFold(filter[0], "filterby") {
 			w.Error(command.ErrSyntax)
 			return
 		}
-		what := strings.ToLower(string(filter[2]))
+		value := strings.ToLower(string(filter[2]))
 		switch {
 		case resp.EqualFold(filter[1], "module"):
-			keep = func(*command.Spec) bool { return false }
+			matches = func(*command.Spec) bool { return false }
 		case resp.EqualFold(filter[1], "aclcat"):
-			keep = func(s *command.Spec) bool { return s.InCategory(what) }
+			matches = func(s *command.Spec) bool { return s.InCategory(value) }
 		case resp.EqualFold(filter[1], "pattern"):
-			keep = func(s *command.Spec) bool { return glob.Match([]byte(what), []byte(s.FullName())) }
+			matches = func(s *command.Spec) bool { return glob.Match([]byte(value), []byte(s.FullName())) }
 		default:
 			w.Error(command.ErrSyntax)
 			return
@@ -153,7 +153,7 @@ func writeList(t *command.Table, w *resp.Writer, filter [][]byte) {
 	var names []string
 	for id := range t.MaxID() + 1 {
 		s := t.ByID(uint16(id))
-		if keep(s) {
+		if matches(s) {
 			names = append(names, s.FullName())
 		}
 	}

@@ -72,7 +72,7 @@ func connectionCommands() []*command.Spec {
 			Categories: "connection", Since: "2.8.13", Complexity: "O(N), where N is the number of commands",
 			Scope: command.ScopeConnection, Role: command.RoleFrontEnd, Tag: command.TagCommand,
 			Summary: "Describes all commands.",
-			Tips:    tipsAnyOrder,
+			Tips:    tipsUnordered,
 			Subs:    commandSubcommands(),
 		},
 	}
@@ -82,13 +82,13 @@ func connectionCommands() []*command.Spec {
 // clientFilters returns the syntax of the filters that CLIENT LIST and CLIENT KILL accept. Most
 // filters also have a negated form, with the prefix "NOT-".
 func clientFilters() (syntax string) {
-	for _, not := range []string{"", "NOT-"} {
+	for _, prefix := range []string{"", "NOT-"} {
 		for _, filter := range []string{
 			"TYPE client-type:(NORMAL | MASTER | PRIMARY | SLAVE | REPLICA | PUBSUB)", "ID client-id:integer...",
 			"USER username", "ADDR ip-and-port", "LADDR ip-and-port", "IP ip", "NAME name", "LIB-NAME libname",
 			"LIB-VER libver", "DB index:integer", "FLAGS letters", "CAPA letters",
 		} {
-			syntax += "[" + not + filter + "] "
+			syntax += "[" + prefix + filter + "] "
 		}
 	}
 	return syntax + "[SKIPME skipme:(YES | NO)] [MAXAGE seconds:integer] [IDLE seconds:integer]"
@@ -105,7 +105,7 @@ func clientSubcommands() []*command.Spec {
 			Name: "info", Since: "6.2.0", Complexity: "O(1)",
 			Access: command.AccessRead, Traits: command.TextReply,
 			Summary: "Describes the connection.",
-			Tips:    tipsAnyOutput,
+			Tips:    tipsNondeterministic,
 		},
 		{
 			Name: "list", Flags: command.FlagAdmin,
@@ -113,7 +113,7 @@ func clientSubcommands() []*command.Spec {
 			Syntax:     clientFilters(),
 			Scope:      command.ScopeCluster, Access: command.AccessInspect, Traits: command.TextReply,
 			Summary: "Describes all connections, or those that match all of the given filters.",
-			Tips:    tipsAnyOutput,
+			Tips:    tipsNondeterministic,
 		},
 		{
 			Name: "getname", Since: "2.6.9", Complexity: "O(1)",
@@ -230,7 +230,7 @@ func commandSubcommands() []*command.Spec {
 			Syntax:  "[command-name...]",
 			Access:  command.AccessRead,
 			Summary: "Returns the summary and arguments of each given command.",
-			Tips:    tipsAnyOrder,
+			Tips:    tipsUnordered,
 		},
 		{
 			Name:       "getkeys",
@@ -249,14 +249,14 @@ func commandSubcommands() []*command.Spec {
 			Syntax:  "[command-name...]",
 			Access:  command.AccessRead,
 			Summary: "Returns the arity, flags and key positions of each given command.",
-			Tips:    tipsAnyOrder,
+			Tips:    tipsUnordered,
 		},
 		{
 			Name: "list", Since: "7.0.0", Complexity: "O(N), where N is the number of commands",
 			Syntax:  "filterby:[FILTERBY (MODULE module-name | ACLCAT category | PATTERN pattern)]",
 			Access:  command.AccessRead,
 			Summary: "Lists the names of commands.",
-			Tips:    tipsAnyOrder,
+			Tips:    tipsUnordered,
 		},
 		command.HelpSubcommand("5.0.0"),
 	}

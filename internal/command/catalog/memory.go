@@ -45,14 +45,14 @@ func memoryCommands() []*command.Spec {
 }
 
 const (
-	entryOverhead = 24 // approximate overhead per key, in bytes
-	memorySamples = 5  // default for SAMPLES, as in Redis
+	entryOverhead  = 24 // approximate overhead per key, in bytes
+	defaultSamples = 5  // default for SAMPLES, as in Redis
 )
 
 // doMemoryUsage executes MEMORY USAGE. For a collection, it estimates the size from a sample of the
 // elements, and scales the estimate by the value's compression ratio.
 func doMemoryUsage(c *command.Call) {
-	samples := int64(memorySamples)
+	samples := int64(defaultSamples)
 	if len(c.Args) > 3 {
 		n, ok := resp.ParseInt(c.Args[len(c.Args)-1])
 		wellFormed := len(c.Args) == 5 && resp.EqualFold(c.Args[3], "samples")
@@ -80,22 +80,22 @@ func doMemoryUsage(c *command.Call) {
 		return
 	}
 	// storedRatio is the ratio of stored to uncompressed size, which is 1 without compression.
-	storedShare := float64(max(e.StoredBytes(), 1)) / float64(max(e.Bytes(), 1))
-	all := c.Open(key, typ.Kind)
-	elements := sampledBytes(c, all, typ, large, samples)
+	storedRatio := float64(max(e.StoredBytes(), 1)) / float64(max(e.Bytes(), 1))
+	collection := c.Open(key, typ.Kind)
+	elementBytes := sampledBytes(c, collection, typ, large, samples)
 	// A stream stores its consumer groups and pending entries in a side collection.
-	if side := all.Side(); side != nil {
-		elements += sampledBytes(c, side, typ, large, samples)
+	if side := collection.Side(); side != nil {
+		elementBytes += sampledBytes(c, side, typ, large, samples)
 	}
-	c.W.Int(size + int64(float64(elements)*storedShare))
+	c.W.Int(size + int64(float64(elementBytes)*storedRatio))
 }
 
 // sampledBytes estimates the total size of a collection's elements by extrapolating from the first
 // samples elements. If samples is 0, it measures all of them.
-func sampledBytes(c *command.Call, all *store.Collection, typ *command.Type, large bool, samples int64) int64 {
+func sampledBytes(c *command.Call, collection *store.Collection, typ *command.Type, large bool, samples int64) int64 {
 	seen := int64(0)
 	bytes := int64(0)
-	for _, e := range all.From(0) {
+	for _, e := range collection.From(0) {
 		bytes += int64(typ.ElementBytes(&e, large))
 		c.AddWork(1)
 		seen++
@@ -103,5 +103,5 @@ func sampledBytes(c *command.Call, all *store.Collection, typ *command.Type, lar
 			break
 		}
 	}
-	return bytes * int64(all.Len()) / max(seen, 1)
+	return bytes * int64(collection.Len()) / max(seen, 1)
 }

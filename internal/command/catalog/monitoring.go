@@ -7,8 +7,8 @@ import "github.com/prakashpandey/vegadb/internal/command"
 const (
 	tipsAllNodesSucceed  = "request_policy:all_nodes response_policy:all_succeeded"
 	tipsAllShardsSucceed = "request_policy:all_shards response_policy:all_succeeded"
-	tipsAnyOutput        = "nondeterministic_output"
-	tipsAnyOrder         = "nondeterministic_output_order"
+	tipsNondeterministic = "nondeterministic_output"
+	tipsUnordered        = "nondeterministic_output_order"
 )
 
 // monitoringCommands returns the commands that administrators and monitoring tools use to observe

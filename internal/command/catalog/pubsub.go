@@ -6,7 +6,7 @@ import "github.com/prakashpandey/vegadb/internal/command"
 // locate their channel arguments with Spec.FindChannels.
 func pubsubCommands() []*command.Spec {
 	const flags = command.FlagPubSub | notInScripts
-	const publishes = command.FlagPubSub | immediate
+	const publishFlags = command.FlagPubSub | immediate
 	help := command.HelpSubcommand("6.2.0")
 	help.Categories = "-pubsub"
 	specs := []*command.Spec{
@@ -51,7 +51,7 @@ func pubsubCommands() []*command.Spec {
 			Summary:  "Unsubscribes from the given sharded channels, or from all of them if none are given.",
 		},
 		{
-			Name: "publish", Flags: publishes, Since: "2.0.0", Syntax: "channel message",
+			Name: "publish", Flags: publishFlags, Since: "2.0.0", Syntax: "channel message",
 			Complexity: "O(N+M), where N is the number of subscribers to the channel and M is the number " +
 				"of subscribed patterns",
 			Scope: command.ScopeCluster, Role: command.RoleOnData, Access: command.AccessWrite,
@@ -59,7 +59,7 @@ func pubsubCommands() []*command.Spec {
 			Summary: "Sends a message to a channel's subscribers on all nodes.",
 		},
 		{
-			Name: "spublish", Flags: publishes, Since: "7.0.0", Syntax: "shardchannel message",
+			Name: "spublish", Flags: publishFlags, Since: "7.0.0", Syntax: "shardchannel message",
 			KeySpecs:   []command.KeySpec{command.KeyAt(1, "not_key")},
 			Complexity: "O(N), where N is the number of subscribers to the channel",
 			Scope:      command.ScopeCluster, Role: command.RoleOnData, Access: command.AccessWrite,

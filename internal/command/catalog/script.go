@@ -148,7 +148,7 @@ func functionSubcommands() []*command.Spec {
 		{
 			Name: "list", Kind: command.KindEngine,
 			Complexity: "O(N), where N is the number of functions",
-			Tips:       tipsAnyOrder,
+			Tips:       tipsUnordered,
 			Syntax:     "[LIBRARYNAME library-name-pattern] [WITHCODE]",
 			Access:     command.AccessRead,
 			Summary:    "Lists the libraries and their functions.",
@@ -183,12 +183,12 @@ func functionSubcommands() []*command.Spec {
 // of keys, which may be 0. The keys follow that argument, step positions apart. For example, with a
 // step of 1, the keys of "EVAL script 2 a b x" are a and b.
 func keysAfterCount(step int) func(args [][]byte) []int {
-	const at = 2
+	const countIndex = 2
 	return func(args [][]byte) []int {
-		n, ok := resp.ParseInt(args[at])
-		if !ok || n < 0 || n > int64((len(args)-at-1)/step) {
+		n, ok := resp.ParseInt(args[countIndex])
+		if !ok || n < 0 || n > int64((len(args)-countIndex-1)/step) {
 			return nil
 		}
-		return command.KeyPositions(at+1, int(n), step)
+		return command.KeyPositions(countIndex+1, int(n), step)
 	}
 }

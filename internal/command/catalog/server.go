@@ -84,7 +84,7 @@ func serverCommands() []*command.Spec {
 					Complexity: "O(1)",
 					Access:     command.AccessInspect,
 					Summary:    `Lists the modules "bf", "ReJSON" and "search", whose commands are built in.`,
-					Tips:       tipsAnyOrder,
+					Tips:       tipsUnordered,
 				},
 				command.HelpSubcommand("5.0.0"),
 			},
@@ -95,7 +95,7 @@ func serverCommands() []*command.Spec {
 			Scope: command.ScopeNode, Role: command.RoleAnywhere, Access: command.AccessInspect,
 			Traits:  command.NeedsNode,
 			Summary: "Returns the Unix time of the most recent snapshot, in seconds.",
-			Tips:    tipsAnyOutput,
+			Tips:    tipsNondeterministic,
 		},
 		{
 			Name: "info", Flags: command.AlwaysServed,
@@ -118,7 +118,7 @@ func serverCommands() []*command.Spec {
 			Scope: command.ScopeNode, Role: command.RoleAnywhere, Access: command.AccessRead,
 			Tag:     command.TagTime,
 			Summary: "Returns the server's time.",
-			Tips:    tipsAnyOutput,
+			Tips:    tipsNondeterministic,
 		},
 		{
 			Name: "shutdown", Flags: forAdmins |

@@ -32,11 +32,11 @@ func doStage(c *command.Call) {
 func doInstall(c *command.Call) {
 	key := c.Args[2]
 	replace := resp.EqualFold(c.Args[5], "replace")
-	sum, isSum := resp.ParseInt(c.Args[3])
-	expireAt, isTime := resp.ParseInt(c.Args[4])
+	sum, sumOK := resp.ParseInt(c.Args[3])
+	expireAt, expiryOK := resp.ParseInt(c.Args[4])
 	hasCondition := replace || resp.EqualFold(c.Args[5], "nx")
 	switch {
-	case !isSum, !isTime, expireAt < 0, !hasCondition:
+	case !sumOK, !expiryOK, expireAt < 0, !hasCondition:
 		c.W.Error(command.ErrSyntax)
 	case sum == 0 || (!replace && c.Peek(key) != nil):
 		command.Install(c, key, 0, 0) // discards the staged value

@@ -49,16 +49,16 @@ func Conformance(t *testing.T, table *command.Table) {
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			switch d.Cmd {
 			case "advance":
-				by, err := time.ParseDuration(d.CmdArgs[0].Key)
+				elapsed, err := time.ParseDuration(d.CmdArgs[0].Key)
 				if err != nil {
 					d.Fatalf(t, "%v", err)
 				}
-				long.plain.Advance(by)
-				long.compressing.Advance(by)
-				conns[0].Advance(by)
+				long.plain.Advance(elapsed)
+				long.compressing.Advance(elapsed)
+				conns[0].Advance(elapsed)
 				// Advancing a real server means sleeping, which must happen only once.
-				if _, real := conns[1].(*redisConn); !real {
-					conns[1].Advance(by)
+				if _, isRedis := conns[1].(*redisConn); !isRedis {
+					conns[1].Advance(elapsed)
 				}
 				return ""
 			case "run":
@@ -66,11 +66,11 @@ func Conformance(t *testing.T, table *command.Table) {
 				for line := range strings.Lines(d.Input) {
 					line = strings.TrimSuffix(line, "\n")
 					long.compare(t, line)
-					two := conns[0].Line(line)
-					three := conns[1].Line(line)
-					out.WriteString(strconv.Quote(two))
-					if two != three {
-						out.WriteString(" | " + strconv.Quote(three))
+					resp2 := conns[0].Line(line)
+					resp3 := conns[1].Line(line)
+					out.WriteString(strconv.Quote(resp2))
+					if resp2 != resp3 {
+						out.WriteString(" | " + strconv.Quote(resp3))
 					}
 					out.WriteByte('\n')
 				}
@@ -114,9 +114,9 @@ type redisConn struct {
 // database. The RESP2 and RESP3 connections get separate databases, or separate servers if two are
 // given.
 func dialRedis(t testing.TB, proto int) *redisConn {
-	addr, other, two := strings.Cut(*redisAddr, ",")
-	if two && proto == 3 {
-		addr = other
+	addr, secondAddr, twoServers := strings.Cut(*redisAddr, ",")
+	if twoServers && proto == 3 {
+		addr = secondAddr
 	}
 	c, err := net.Dial("tcp", addr)
 	if err != nil {
@@ -125,7 +125,7 @@ func dialRedis(t testing.TB, proto int) *redisConn {
 	t.Cleanup(func() { c.Close() })
 	rc := &redisConn{t: t, c: c, r: bufio.NewReader(c)}
 	rc.Line(fmt.Sprintf("HELLO %d", proto))
-	if !two {
+	if !twoServers {
 		rc.Line(fmt.Sprintf("SELECT %d", proto-2))
 	}
 	rc.Line("FLUSHDB")
@@ -147,11 +147,11 @@ func (rc *redisConn) Line(line string) string {
 		rc.t.Fatal(err)
 	}
 	for reply := ""; ; {
-		more, err := rc.r.ReadString('\n') // every reply ends with a line break
+		part, err := rc.r.ReadString('\n') // every reply ends with a line break
 		if err != nil {
 			rc.t.Fatal(err)
 		}
-		reply += more
+		reply += part
 		if _, _, complete := resp.CutValue([]byte(reply)); complete {
 			return reply
 		}
@@ -162,11 +162,11 @@ func (rc *redisConn) Line(line string) string {
 // directory of package types.
 func WalkConformance(t *testing.T, dir string, run func(t *testing.T, path string)) {
 	common, _ := filepath.Glob(filepath.Join(dir, "testdata", "conformance", "*.txt"))
-	ofTypes, _ := filepath.Glob(filepath.Join(dir, "*", "testdata", "conformance", "*.txt"))
-	if len(common) == 0 || len(ofTypes) == 0 {
+	perType, _ := filepath.Glob(filepath.Join(dir, "*", "testdata", "conformance", "*.txt"))
+	if len(common) == 0 || len(perType) == 0 {
 		t.Fatalf("found no conformance files in %s", dir)
 	}
-	for _, path := range append(common, ofTypes...) {
+	for _, path := range append(common, perType...) {
 		t.Run(filepath.Base(path), func(t *testing.T) { run(t, path) })
 	}
 }

@@ -66,26 +66,26 @@ func Parse(syntax string) ([]Arg, error) {
 // Count returns the minimum number of words that a request needs in order to match args. variadic
 // reports whether the request may have more. For a choice, the minimum is taken from the first
 // alternative, and variadic is true if it is true for any alternative.
-func Count(args []Arg) (least int, more bool) {
+func Count(args []Arg) (minWords int, variadic bool) {
 	for _, a := range args {
 		words := 1
-		open := false
+		nestedVariadic := false
 		switch a.Type {
 		case Block:
-			words, open = Count(a.Args)
+			words, nestedVariadic = Count(a.Args)
 		case OneOf:
 			words, _ = Count(a.Args[:1])
-			_, open = Count(a.Args)
+			_, nestedVariadic = Count(a.Args)
 		}
 		if a.Token != "" && a.Type != Token {
 			words++
 		}
 		if !a.Optional {
-			least += words
+			minWords += words
 		}
-		more = more || open || a.Optional || a.Multiple
+		variadic = variadic || nestedVariadic || a.Optional || a.Multiple
 	}
-	return least, more
+	return minWords, variadic
 }
 
 // syntaxParser is a recursive descent parser. rest is the input that has not been consumed yet.
@@ -94,7 +94,7 @@ type syntaxParser struct{ rest string }
 func (p *syntaxParser) skipSpace() { p.rest = strings.TrimLeft(p.rest, " ") }
 
 // consume consumes s if the input starts with it, and reports whether it did.
-func (p *syntaxParser) take(s string) bool {
+func (p *syntaxParser) consume(s string) bool {
 	rest, ok := strings.CutPrefix(p.rest, s)
 	p.rest = rest
 	return ok
@@ -130,7 +130,7 @@ func (p *syntaxParser) item() (arg Arg, err error) {
 	}
 	switch {
 	case name == "" || strings.HasPrefix(p.rest, ":[") || strings.HasPrefix(p.rest, ":("):
-		p.take(":")
+		p.consume(":")
 		if arg, err = p.group(); err != nil {
 			return arg, err
 		}
@@ -144,11 +144,11 @@ func (p *syntaxParser) item() (arg Arg, err error) {
 		if t, ok := typeOfName[name]; ok {
 			arg.Type = t
 		}
-		if p.take(":") {
+		if p.consume(":") {
 			arg.Type = Type(p.word())
 		}
 	}
-	if !p.take("...") {
+	if !p.consume("...") {
 		return arg, nil
 	}
 	// Multiple repeats only the arguments that follow the token. To repeat the token as well, wrap
@@ -166,11 +166,11 @@ func (p *syntaxParser) item() (arg Arg, err error) {
 func (p *syntaxParser) group() (Arg, error) {
 	closing := ")"
 	optional := false
-	if p.take("[") {
+	if p.consume("[") {
 		closing = "]"
 		optional = true
 	} else {
-		p.take("(")
+		p.consume("(")
 	}
 	var choices []Arg
 	for {
@@ -182,11 +182,11 @@ func (p *syntaxParser) group() (Arg, error) {
 			return Arg{}, fmt.Errorf("expected an argument before %q", p.rest)
 		}
 		choices = append(choices, join(items))
-		if !p.take("|") {
+		if !p.consume("|") {
 			break
 		}
 	}
-	if !p.take(closing) {
+	if !p.consume(closing) {
 		return Arg{}, fmt.Errorf("missing %s before %q", closing, p.rest)
 	}
 	arg := choices[0]
@@ -220,13 +220,13 @@ func join(items []Arg) Arg {
 func Print(args []Arg) string {
 	words := make([]string, len(args))
 	for i := range args {
-		words[i] = args[i].plain()
+		words[i] = args[i].format()
 	}
 	return strings.Join(words, " ")
 }
 
 // format formats one argument for Print.
-func (a *Arg) plain() string {
+func (a *Arg) format() string {
 	var text string
 	switch a.Type {
 	case Token:
@@ -236,7 +236,7 @@ func (a *Arg) plain() string {
 	case OneOf:
 		choices := make([]string, len(a.Args))
 		for i := range a.Args {
-			choices[i] = a.Args[i].plain()
+			choices[i] = a.Args[i].format()
 		}
 		text = strings.Join(choices, " | ")
 	default:

@@ -75,10 +75,10 @@ func (s *scanner) read(a *Arg, following []Arg) {
 	count := s.count
 	s.count = -1
 	for n := 1; a.Type != Token && len(s.words) > 0; n++ {
-		left := len(s.words)
+		remaining := len(s.words)
 		s.readValue(a)
 		ends := n == count || (count < 0 && s.find(following) != nil)
-		if !a.Multiple || ends || len(s.words) == left {
+		if !a.Multiple || ends || len(s.words) == remaining {
 			return
 		}
 	}
@@ -93,8 +93,8 @@ func (s *scanner) readValue(a *Arg) {
 	case OneOf:
 		if choice := s.find(a.Args); choice != nil {
 			s.read(choice, nil)
-		} else if at := slices.IndexFunc(a.Args, func(a Arg) bool { return !a.isOption() }); at >= 0 {
-			s.read(&a.Args[at], nil)
+		} else if i := slices.IndexFunc(a.Args, func(a Arg) bool { return !a.isOption() }); i >= 0 {
+			s.read(&a.Args[i], nil)
 		}
 	default:
 		if count, err := strconv.Atoi(string(s.words[0])); err == nil && strings.HasPrefix(a.Name, "num") {

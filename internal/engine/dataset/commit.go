@@ -48,14 +48,14 @@ func SortParts(parts []partition.Part) {
 // means that the log's queue is full or that a partition is reserved. If ChecksFirst is set, the
 // error may also be partition.ErrCheckFailed.
 func (d *Dataset) Commit(s *Submission) (position uint64, err error) {
-	const tries = 8 // other connections may refill the queue
+	const maxRetries = 8 // other connections may refill the queue
 	for try := 0; ; try++ {
 		if part := &s.Parts[0]; len(s.Parts) == 1 && !s.ChecksFirst && part.WriteLock == nil {
 			position, err = d.Submitter.Submit(part.Partition, s.Now, part.Entry, part.Sink)
 		} else {
 			position, err = d.Submitter.SubmitAtomic(d.Ctx, s.Parts, s.Sideloads)
 		}
-		if err == nil || try == tries || !errors.Is(err, wal.ErrBusy) || d.Clustered {
+		if err == nil || try == maxRetries || !errors.Is(err, wal.ErrBusy) || d.Clustered {
 			return position, err
 		}
 		// Unless every write is synced, the log drains its queue only on request. The error can be

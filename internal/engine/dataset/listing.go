@@ -18,8 +18,8 @@ import (
 type Listing struct {
 	// Redirects selects the behavior of CLUSTERSCAN: Walk stays within the cursor's partition, and
 	// fails with a redirect if the listing does not include that partition.
-	Redirects bool
-	moved     error
+	Redirects   bool
+	redirectErr error
 
 	data         *Dataset
 	fromReplicas bool // include every partition that has a replica here
@@ -60,19 +60,19 @@ func (l *Listing) HasGap() bool { return l.gap }
 
 // Walk implements request.KeySource. It visits about limit entries, starting at cursor, and returns
 // the next cursor. The caller must check Failure afterward.
-func (l *Listing) Walk(only *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) (next uint64) {
+func (l *Listing) Walk(filter *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) (next uint64) {
 	if !l.Redirects {
-		return l.data.Scan(only, cursor, limit, l.Includes, visit)
+		return l.data.Scan(filter, cursor, limit, l.Includes, visit)
 	}
 	p := l.data.Partitions[request.CursorPartition(cursor)]
 	included := l.Includes(p)
 	if included {
-		next = l.data.ScanPartition(only, cursor, limit, visit)
+		next = l.data.ScanPartition(filter, cursor, limit, visit)
 	}
 	// Check again after the scan, because a replica that was removed during the scan may have lost
 	// keys.
 	if !included || !l.Includes(p) {
-		l.moved = cmp.Or(l.data.Leadership.Leader(p), partition.NoLeaderError(p.Number))
+		l.redirectErr = cmp.Or(l.data.Leadership.Leader(p), partition.NoLeaderError(p.Number))
 	}
 	return next
 }
@@ -80,8 +80,8 @@ func (l *Listing) Walk(only *store.Filter, cursor uint64, limit int, visit func(
 // Failure implements request.KeySource.
 func (l *Listing) Failure() error {
 	switch {
-	case l.moved != nil:
-		return l.moved
+	case l.redirectErr != nil:
+		return l.redirectErr
 	case l.gap:
 		return errGap
 	case l.data.Ctx.Err() != nil:

@@ -79,8 +79,8 @@ type partitionLock struct {
 }
 
 // Add adds a key's stripe to the set. It does not lock the stripe.
-func (l *StripeLocks) Add(at KeyLocation) {
-	p := at.Partition
+func (l *StripeLocks) Add(loc KeyLocation) {
+	p := loc.Partition
 	i := 0
 	for i < len(l.partitions) && l.partitions[i].partition.Number < p.Number {
 		i++
@@ -92,7 +92,7 @@ func (l *StripeLocks) Add(at KeyLocation) {
 		}
 		l.partitions[i] = partitionLock{partition: p}
 	}
-	l.partitions[i].stripes |= 1 << p.Table.StripeIndex(at.Hash)
+	l.partitions[i].stripes |= 1 << p.Table.StripeIndex(loc.Hash)
 }
 
 // Only returns the partition that contains all stripes in the set, or nil if they span several
@@ -142,8 +142,8 @@ func (l *StripeLocks) resets() (n uint64) {
 
 // LiveVersion looks up key, stores its entry in e, and returns its version. It returns 0 if the key
 // does not exist or has expired at now. The caller must hold the lock of the key's stripe.
-func LiveVersion(at KeyLocation, key []byte, e *store.Entry, now int64) uint64 {
-	if !at.Stripe().Find(at.Hash, key, e) || command.Expired(e.ExpireAt, now) {
+func LiveVersion(loc KeyLocation, key []byte, e *store.Entry, now int64) uint64 {
+	if !loc.Stripe().Find(loc.Hash, key, e) || command.Expired(e.ExpireAt, now) {
 		return 0
 	}
 	return e.Version

@@ -17,8 +17,8 @@ func CheckPatterns(slots *ring.Table, cmd *request.Command) error {
 	}
 	for _, pattern := range cmd.Spec.PatternsOf(cmd.Args) {
 		keys := cmd.KeyList()
-		before, _, _ := bytes.Cut(pattern, []byte("*"))
-		if !ring.HasTag(before) || slots.Of(before) != slots.Of(keys.At(0)) {
+		prefix, _, _ := bytes.Cut(pattern, []byte("*"))
+		if !ring.HasTag(prefix) || slots.Of(prefix) != slots.Of(keys.At(0)) {
 			return request.ErrOnePartition
 		}
 	}

@@ -20,10 +20,10 @@ type polls struct {
 	data *Dataset
 	seed maphash.Seed
 
-	mu           sync.Mutex // guards the following fields
-	newer, older map[uint64]int64
-	newerSince   int64 // when the newer generation was started
-	since        int64 // every poll after this time is still recorded
+	mu            sync.Mutex // guards the following fields
+	newer, older  map[uint64]int64
+	newerSince    int64 // when the newer generation was started
+	completeSince int64 // every poll after this time is still recorded
 }
 
 func (p *polls) hash(key, group, consumer []byte) uint64 {
@@ -46,7 +46,7 @@ func (p *polls) Record(key, group, consumer []byte, now int64) bool {
 	defer p.mu.Unlock()
 	if p.newer == nil || len(p.newer) == maxPolls {
 		if p.older != nil {
-			p.since = p.newerSince
+			p.completeSince = p.newerSince
 		}
 		p.older = p.newer
 		p.newer = map[uint64]int64{}
@@ -76,5 +76,5 @@ func (p *polls) CompleteSince(key []byte, now int64) (since int64) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return max(since, p.since)
+	return max(since, p.completeSince)
 }

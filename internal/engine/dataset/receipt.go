@@ -15,7 +15,7 @@ type Receipt struct {
 	Partition  *partition.Partition // nil if the request used several
 	Level      wire.Consistency
 	LeaderOnly bool          // only the leader acknowledged the write
-	Began      time.Time     // when execution began
+	Start      time.Time     // when execution began
 	Waited     time.Duration // time spent waiting for a read barrier, the disk or a quorum
 }
 
@@ -46,8 +46,8 @@ func (d *Dataset) AddReceipt(o *request.Options, out *request.Reply, r Receipt) 
 	if o.WantsTiming {
 		head.Flags |= wire.ReplyTiming
 		head.SyncNs = uint64(r.Waited)
-		if !r.Began.IsZero() {
-			head.ApplyNs = uint64(time.Since(r.Began))
+		if !r.Start.IsZero() {
+			head.ApplyNs = uint64(time.Since(r.Start))
 		}
 	}
 	if o.WantsReceipt {

@@ -20,8 +20,8 @@ type Sample struct {
 
 // Begin starts a request and reports whether it was chosen for the sample. A request is never
 // chosen if eligible is false.
-func (s *Sample) Begin(counts bool) bool {
-	s.chosen = counts && s.sampler.Due()
+func (s *Sample) Begin(eligible bool) bool {
+	s.chosen = eligible && s.sampler.Due()
 	return s.chosen
 }
 

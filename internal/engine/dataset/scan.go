@@ -37,10 +37,10 @@ func tagOf(t *store.Table) uint64 { return t.Hash(nil)>>(64-tagBits) | 1 }
 // cursor. When it reaches the end of the partition, it returns the cursor for the start of the next
 // partition, or 0 if there is none. It calls visit with the entry's stripe locked, and does not
 // skip expired entries.
-func (d *Dataset) ScanPartition(only *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) uint64 {
+func (d *Dataset) ScanPartition(filter *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) uint64 {
 	number := request.CursorPartition(cursor)
 	table := d.Partitions[number].Table
-	own := func(entry *store.Entry) {
+	visitOwned := func(entry *store.Entry) {
 		if d.belongs(entry, number) {
 			visit(entry)
 		}
@@ -49,17 +49,17 @@ func (d *Dataset) ScanPartition(only *store.Filter, cursor uint64, limit int, vi
 	if cursor&innerMask>>offsetBits == tagOf(table) {
 		from = cursor & offsetMask
 	}
-	at := table.ScanOnly(only, from<<tagBits, max(limit, 1), own)
+	next := table.ScanOnly(filter, from<<tagBits, max(limit, 1), visitOwned)
 	// Continue to a position whose low bits are 0, because the cursor has no space for them.
 	unit := uint64(1) << tagBits
-	if !only.Precise {
+	if !filter.Precise {
 		unit <<= request.CursorSpare(number)
 	}
-	at = table.ScanToMultiple(only, at, unit, own)
-	if at == 0 {
+	next = table.ScanToMultiple(filter, next, unit, visitOwned)
+	if next == 0 {
 		return d.cursorAfter(number)
 	}
-	return uint64(number)<<request.CursorBits | tagOf(table)<<offsetBits | at>>tagBits
+	return uint64(number)<<request.CursorBits | tagOf(table)<<offsetBits | next>>tagBits
 }
 
 // cursorAfter returns the cursor for the start of the next partition, or 0 after the last one.
@@ -72,25 +72,25 @@ func (d *Dataset) cursorAfter(partition int) uint64 {
 
 // Scan is like ScanPartition, but continues through all partitions for which includes returns true.
 // An entry that exists for the entire duration of the scan is visited at least once.
-func (d *Dataset) Scan(only *store.Filter, cursor uint64, limit int, includes func(*partition.Partition) bool,
+func (d *Dataset) Scan(filter *store.Filter, cursor uint64, limit int, includes func(*partition.Partition) bool,
 	visit func(*store.Entry),
 ) uint64 {
-	return d.ScanEach(only, cursor, limit, visit, func(cursor uint64, limit int, visit func(*store.Entry)) uint64 {
+	return d.ScanEach(filter, cursor, limit, visit, func(cursor uint64, limit int, visit func(*store.Entry)) uint64 {
 		number := request.CursorPartition(cursor)
 		if !includes(d.Partitions[number]) {
 			return d.cursorAfter(number)
 		}
-		return d.ScanPartition(only, cursor, limit, visit)
+		return d.ScanPartition(filter, cursor, limit, visit)
 	})
 }
 
 // ScanEach is like Scan, but delegates the scan of each partition to scanPartition. Package remote
 // uses it to scan partitions on other nodes.
-func (d *Dataset) ScanEach(only *store.Filter, cursor uint64, limit int, visit func(*store.Entry),
+func (d *Dataset) ScanEach(filter *store.Filter, cursor uint64, limit int, visit func(*store.Entry),
 	scanPartition func(cursor uint64, limit int, visit func(*store.Entry)) uint64,
 ) uint64 {
 	const maxPartitions = 256 // bounds the number of empty partitions per call
-	maxSkipped := only.Skipped + store.MaxSkipped
+	maxSkipped := filter.Skipped + store.MaxSkipped
 	var visited, keyBytes int
 	counted := func(entry *store.Entry) {
 		visited++
@@ -102,8 +102,8 @@ func (d *Dataset) ScanEach(only *store.Filter, cursor uint64, limit int, visit f
 			return 0
 		}
 		cursor = scanPartition(cursor, limit-visited, counted)
-		enough := visited >= limit || keyBytes >= store.MaxScannedKeyBytes || only.Skipped >= maxSkipped
-		if cursor == 0 || cursor&innerMask != 0 || enough {
+		pageFull := visited >= limit || keyBytes >= store.MaxScannedKeyBytes || filter.Skipped >= maxSkipped
+		if cursor == 0 || cursor&innerMask != 0 || pageFull {
 			break
 		}
 	}

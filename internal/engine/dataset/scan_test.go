@@ -41,7 +41,7 @@ func TestScan_MissesNoKeysWhenSwitchingReplicas(t *testing.T) {
 		a, b = twinTables(t, n)
 	}
 	for _, limit := range []int{1, 7, 64} {
-		for _, changeAt := range []int{0, 3, 20} {
+		for _, switchAt := range []int{0, 3, 20} {
 			seen := map[string]int{}
 			visit := func(e *store.Entry) { seen[string(e.Key)]++ }
 			table := a
@@ -50,7 +50,7 @@ func TestScan_MissesNoKeysWhenSwitchingReplicas(t *testing.T) {
 				if pages > 2*n {
 					t.Fatalf("limit %d: the scan did not terminate", limit)
 				}
-				if pages == changeAt {
+				if pages == switchAt {
 					table = b
 				}
 				next := datasetWith(table).ScanPartition(&store.Filter{Database: database.All}, cursor, limit, visit)
@@ -62,17 +62,17 @@ func TestScan_MissesNoKeysWhenSwitchingReplicas(t *testing.T) {
 					break
 				}
 			}
-			twice := 0
+			duplicates := 0
 			for i := range n {
 				if times := seen[fmt.Sprintf("key-%d", i)]; times == 0 {
-					t.Fatalf("limit %d, replica switch at page %d: the scan missed key %d", limit, changeAt, i)
+					t.Fatalf("limit %d, replica switch at page %d: the scan missed key %d", limit, switchAt, i)
 				} else if times > 1 {
-					twice++
+					duplicates++
 				}
 			}
-			if most := (changeAt + 1) * (limit + 64); twice > most { // keys already seen in table a
+			if maxDuplicates := (switchAt + 1) * (limit + 64); duplicates > maxDuplicates { // keys already seen in table a
 				t.Errorf("limit %d, replica switch at page %d: %d keys were returned twice, want at most %d",
-					limit, changeAt, twice, most)
+					limit, switchAt, duplicates, maxDuplicates)
 			}
 		}
 	}

@@ -8,7 +8,7 @@ import (
 
 // A visit tracks which keys are modified while a call to VisitKeys has released its locks.
 type visit struct {
-	numbers map[string]int // index of each distinct key; read-only
+	indexOf map[string]int // index of each distinct key; read-only
 
 	mu      sync.Mutex   // acquired after the stripe locks
 	changed map[int]bool // keys modified since the last takeChanged; guarded by mu
@@ -30,9 +30,9 @@ func (d *Dataset) VisitKeys(locks *StripeLocks, n int, keyAt func(i int) []byte,
 		}
 		return
 	}
-	v := &visit{numbers: map[string]int{}, changed: map[int]bool{}}
+	v := &visit{indexOf: map[string]int{}, changed: map[int]bool{}}
 	for i := range n {
-		v.numbers[string(keyAt(i))] = i
+		v.indexOf[string(keyAt(i))] = i
 	}
 	d.visits.Store(v, nil)
 	defer d.visits.Delete(v)
@@ -42,7 +42,7 @@ func (d *Dataset) VisitKeys(locks *StripeLocks, n int, keyAt func(i int) []byte,
 	locks.Lock()
 	resets := locks.resets()
 	visited := 0
-	for _, i := range v.numbers {
+	for _, i := range v.indexOf {
 		visitKey(i, false)
 		visited++
 		if visited%command.KeysPerLock != 0 {
@@ -56,7 +56,7 @@ func (d *Dataset) VisitKeys(locks *StripeLocks, n int, keyAt func(i int) []byte,
 	// A flush does not report the keys that it removes, so all keys must be visited again. This
 	// pass does not pause, because repeated flushes could otherwise keep it from ever finishing.
 	if locks.resets() != resets {
-		for _, i := range v.numbers {
+		for _, i := range v.indexOf {
 			visitKey(i, true)
 		}
 	}
@@ -74,9 +74,9 @@ func (v *visit) takeChanged() map[int]bool {
 // RecordChange informs any running VisitKeys calls that key was modified. It must be called after
 // every change to a key, while the key's stripe is still locked; see store.Observer.
 func (d *Dataset) RecordChange(key []byte) {
-	d.visits.Range(func(each, _ any) bool {
-		v := each.(*visit)
-		if i, ok := v.numbers[string(key)]; ok {
+	d.visits.Range(func(value, _ any) bool {
+		v := value.(*visit)
+		if i, ok := v.indexOf[string(key)]; ok {
 			v.mu.Lock()
 			v.changed[i] = true
 			v.mu.Unlock()

@@ -31,16 +31,16 @@ func (w Writes) Of(p *partition.Partition) *PartitionWrites {
 // differs from the time of the previous op, AddAt first inserts an op that sets the time. If every
 // call passes 0, the ops execute at the time of their commit.
 func (w *Writes) AddAt(p *partition.Partition, op []byte, now int64) {
-	to := w.Of(p)
-	if to == nil {
+	dst := w.Of(p)
+	if dst == nil {
 		*w = append(*w, PartitionWrites{Partition: p})
-		to = &(*w)[len(*w)-1]
+		dst = &(*w)[len(*w)-1]
 	}
-	if to.now != now {
-		to.Ops = command.AppendTime(to.Ops, now)
-		to.now = now
-		to.Count++
+	if dst.now != now {
+		dst.Ops = command.AppendTime(dst.Ops, now)
+		dst.now = now
+		dst.Count++
 	}
-	to.Ops = append(to.Ops, op...)
-	to.Count++
+	dst.Ops = append(dst.Ops, op...)
+	dst.Count++
 }

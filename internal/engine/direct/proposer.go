@@ -22,9 +22,9 @@ func NewProposer(
 
 // Write executes a request, following the contract of request.Backend.Execute. Only a WRITEBATCH
 // may have keys in more than one partition.
-func (s *Proposer) Write(r *request.Request, at *dataset.Route, out *request.Reply) (pending bool) {
-	w := writes.Get().(*write)
-	w.begin(&s.sender, r, at, out)
+func (s *Proposer) Write(r *request.Request, route *dataset.Route, out *request.Reply) (pending bool) {
+	w := writePool.Get().(*write)
+	w.begin(&s.sender, r, route, out)
 	err := w.encode(r)
 	if err == nil && len(w.parts) > 0 {
 		err = w.propose(r.Now)

@@ -17,7 +17,7 @@ import (
 func (w *write) recordOpResult(it *item, r *command.Result) {
 	it.status = r.Status
 	it.version = r.Version
-	if restores(it.code, it.flag) {
+	if restores(it.code, it.flags) {
 		it.status = restoreStatus(r)
 	}
 	if w.form != request.MultiOp {
@@ -59,7 +59,7 @@ func (it *item) appendBody(dst []byte, r *command.Result) []byte {
 		return append(dst, it.status.Description()...)
 	case it.code == wire.OpIncrement:
 		return wire.AppendInt(dst, r.Int)
-	case (it.code == wire.OpPut || it.code == wire.OpDelete) && it.flag&wire.WriteReturnOld != 0:
+	case (it.code == wire.OpPut || it.code == wire.OpDelete) && it.flags&wire.WriteReturnOld != 0:
 		if r.Kind != command.ResultBytes {
 			return wire.AppendOld(dst, false, nil)
 		}
@@ -72,9 +72,9 @@ func (it *item) appendBody(dst []byte, r *command.Result) []byte {
 // that the client requested do not fit in one frame, the reply is an error instead, even though the
 // writes have been applied.
 func (w *write) writeBatch() {
-	const perItem = 16
+	const itemOverhead = 16
 	out := w.out
-	if w.tooLarge || len(w.replies.Buf)+perItem*len(w.items) > int(w.data.Limits.MaxFrame) {
+	if w.tooLarge || len(w.replies.Buf)+itemOverhead*len(w.items) > int(w.data.Limits.MaxFrame) {
 		out.Err = request.ErrOldValues
 		return
 	}

@@ -25,7 +25,7 @@ type shortcut struct {
 
 // WriteOneKey is like Write, but handles only a RESP command with a single key, from a client that
 // does not use client-side caching. It never defers the reply.
-func (writer *Writer) WriteOneKey(r *request.Request, at *dataset.Route, out *request.Reply) {
+func (writer *Writer) WriteOneKey(r *request.Request, route *dataset.Route, out *request.Reply) {
 	cmd := &r.Commands[0]
 	data := writer.data
 	s := &writer.shortcut
@@ -53,12 +53,12 @@ func (writer *Writer) WriteOneKey(r *request.Request, at *dataset.Route, out *re
 		}
 	}
 	// Commit applies the entry before it returns, and the sink writes the reply directly to out.
-	s.sink.only = spec
+	s.sink.oneKeySpec = spec
 	s.sink.out = out.W
 
 	number := int(cmd.Hint.Partition)
 	if !cmd.Hint.Valid {
-		number = at.Slots.Of(cmd.Args[1])
+		number = route.Slots.Of(cmd.Args[1])
 	}
 	part.Partition = data.Partitions[number]
 	part.Entry = entry

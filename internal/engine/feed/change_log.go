@@ -100,29 +100,29 @@ func (h *changeLogReader) piece() (piece wire.HistoryPiece, err error) {
 	if h.flags&wire.HistoryBase != 0 {
 		return h.basePiece()
 	}
-	large := &h.large
+	cache := &h.cache
 	key := h.pageKey()
-	var all *encodedPage
+	var page *encodedPage
 	if h.Offset > 0 {
-		all = large.find(key)
+		page = cache.find(key)
 	}
-	if all == nil {
-		if all, err = h.content(changeLogPieceBytes); err != nil {
+	if page == nil {
+		if page, err = h.content(changeLogPieceBytes); err != nil {
 			return piece, err
 		}
 	}
-	piece.Size = all.size()
-	piece.Data, err = h.pieceOf(all)
+	piece.Size = page.size()
+	piece.Data, err = h.pieceOf(page)
 	if err != nil {
 		if err != errSegmentBusy {
-			large.remove(key)
+			cache.remove(key)
 		}
 		return piece, err
 	}
 	if h.Offset+uint64(len(piece.Data)) < piece.Size {
-		large.add(key, all)
+		cache.add(key, page)
 	} else if h.Offset > 0 {
-		large.remove(key)
+		cache.remove(key)
 	}
 	return piece, nil
 }
@@ -156,14 +156,14 @@ func (h *changeLogReader) gap() error {
 func (h *changeLogReader) content(maxBytes uint64) (*encodedPage, error) {
 	if h.flags&wire.HistoryInventory != 0 {
 		inventory, err := h.inventory()
-		return &encodedPage{start: inventory}, err
+		return &encodedPage{head: inventory}, err
 	}
 	if h.flags&wire.HistoryEnd != 0 {
 		if _, err := h.confirm(); err != nil {
 			return nil, err
 		}
 		_, end, err := h.partition.ChangeLog()
-		return &encodedPage{start: end.Append(nil)}, err
+		return &encodedPage{head: end.Append(nil)}, err
 	}
 	page, err := h.page()
 	first := slices.IndexFunc(page.Records, func(r changelog.Record) bool { return len(r.Ops) > 0 || r.Unread != nil })
@@ -197,7 +197,7 @@ func (h *changeLogReader) content(maxBytes uint64) (*encodedPage, error) {
 			break
 		}
 	}
-	return &encodedPage{start: encoded}, nil
+	return &encodedPage{head: encoded}, nil
 }
 
 // largePage encodes a page whose only record is so large that its ops were left on disk
@@ -205,14 +205,14 @@ func (h *changeLogReader) content(maxBytes uint64) (*encodedPage, error) {
 func (h *changeLogReader) largePage(page changelog.Page) (encoded *encodedPage, err error) {
 	r := page.Records[0]
 	page.Records = nil
-	encoded = &encodedPage{rest: r.Unread}
+	encoded = &encodedPage{tail: r.Unread}
 	if h.flags&wire.HistoryCommands != 0 {
 		encoded.segments, err = h.segmentsOf(&r)
 		if err != nil {
 			return nil, err
 		}
 	}
-	encoded.start = r.AppendHead(page.Append(nil), int(encoded.size()))
+	encoded.head = r.AppendHead(page.Append(nil), int(encoded.size()))
 	return encoded, nil
 }
 
@@ -266,14 +266,14 @@ func (h *changeLogReader) page() (changelog.Page, error) {
 
 // await blocks until changed signals a new record. It also returns nil when the request's wait time
 // has elapsed or this node stops leading the partition.
-func (h *changeLogReader) await(news <-chan struct{}) error {
-	end := time.After(min(time.Duration(h.WaitMs)*time.Millisecond, feedMaxWait))
+func (h *changeLogReader) await(changed <-chan struct{}) error {
+	timeout := time.After(min(time.Duration(h.WaitMs)*time.Millisecond, feedMaxWait))
 	leaderCheck := time.Tick(feedLeaderCheck)
 	for h.data.Leadership.Leads(h.partition) {
 		select {
-		case <-news:
+		case <-changed:
 			return nil
-		case <-end:
+		case <-timeout:
 			return nil
 		case <-h.draining.Done():
 			// Return an error, because an empty reply would make the client retry immediately.

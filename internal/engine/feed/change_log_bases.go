@@ -55,11 +55,11 @@ func (h *changeLogReader) basePiece() (wire.HistoryPiece, error) {
 // continueSearch reads the pages that follow the first page of a search, and appends their matching
 // records to page.
 func (h *changeLogReader) continueSearch(page *changelog.Page) {
-	for left := maxSearchPages; ; left-- {
+	for remaining := maxSearchPages; ; remaining-- {
 		if h.flags&wire.HistoryEvents != 0 {
 			page.KeepEvents()
 		}
-		if left == 0 || isFull(page) {
+		if remaining == 0 || isFull(page) {
 			return
 		}
 		next, _, err := h.partition.ReadChangeLog(page.Last, h.search)

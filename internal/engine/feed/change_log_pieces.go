@@ -25,8 +25,8 @@ const (
 // An encodedPage is the complete content of a response to HISTORY. It consists of head, which is in
 // memory, followed by an optional tail, which is on disk.
 type encodedPage struct {
-	start    []byte
-	rest     *io.SectionReader // ops of a large record, still on disk; may be nil
+	head     []byte
+	tail     *io.SectionReader // ops of a large record, still on disk; may be nil
 	segments []segment         // segments of tail, if it is sent as commands
 	release  func()            // frees the memory charge for head on eviction; may be nil
 }
@@ -34,32 +34,32 @@ type encodedPage struct {
 // size returns the total number of bytes that the client will receive.
 func (p *encodedPage) size() uint64 {
 	if n := len(p.segments); n > 0 {
-		return uint64(len(p.start)) + p.segments[n-1].end
+		return uint64(len(p.head)) + p.segments[n-1].end
 	}
-	if p.rest == nil {
-		return uint64(len(p.start))
+	if p.tail == nil {
+		return uint64(len(p.head))
 	}
-	return uint64(len(p.start)) + uint64(p.rest.Size())
+	return uint64(len(p.head)) + uint64(p.tail.Size())
 }
 
 // pieceAt returns the piece that starts at offset. If the piece must be read from a file, pieceAt
 // calls buffer to obtain memory for it.
 func (p *encodedPage) pieceAt(offset uint64, buffer func() []byte) ([]byte, error) {
 	from := int64(min(offset, p.size()))
-	start := p.start[min(from, int64(len(p.start))):]
-	left := int64(p.size()) - from
-	if p.rest == nil || left == 0 {
-		return start[:min(len(start), changeLogPieceBytes)], nil
+	head := p.head[min(from, int64(len(p.head))):]
+	remaining := int64(p.size()) - from
+	if p.tail == nil || remaining == 0 {
+		return head[:min(len(head), changeLogPieceBytes)], nil
 	}
-	piece := buffer()[:min(left, filePieceBytes)]
-	copied := copy(piece, start)
-	_, err := p.rest.ReadAt(piece[copied:], max(from-int64(len(p.start)), 0))
+	piece := buffer()[:min(remaining, filePieceBytes)]
+	copied := copy(piece, head)
+	_, err := p.tail.ReadAt(piece[copied:], max(from-int64(len(p.head)), 0))
 	return piece, err
 }
 
 // A pageCache holds the encoded pages that clients are reading piece by piece, so that each page is
 // built only once. It is safe for concurrent use.
-type largePages struct {
+type pageCache struct {
 	mu    sync.Mutex
 	pages map[pageKey]*cachedPage // guarded by mu
 	bytes int                     // guarded by mu
@@ -81,7 +81,7 @@ type cachedPage struct {
 
 // find returns the cached page for key and restarts its expiry timer. It returns nil if the page is
 // not cached.
-func (l *largePages) find(key pageKey) *encodedPage {
+func (l *pageCache) find(key pageKey) *encodedPage {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	page := l.pages[key]
@@ -94,23 +94,23 @@ func (l *largePages) find(key pageKey) *encodedPage {
 
 // add caches a page and reports whether it did so. It does nothing if the key is already cached or
 // the page would exceed pageCacheBytes.
-func (l *largePages) add(key pageKey, encoded *encodedPage) (kept bool) {
+func (l *pageCache) add(key pageKey, encoded *encodedPage) (kept bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.pages[key] != nil || (l.bytes > 0 && l.bytes+len(encoded.start) > pageCacheBytes) {
+	if l.pages[key] != nil || (l.bytes > 0 && l.bytes+len(encoded.head) > pageCacheBytes) {
 		return false
 	}
 	if l.pages == nil {
 		l.pages = map[pageKey]*cachedPage{}
 	}
 	l.pages[key] = &cachedPage{encoded, time.AfterFunc(pageCacheTTL, func() { l.remove(key) })}
-	l.bytes += len(encoded.start)
+	l.bytes += len(encoded.head)
 	return true
 }
 
 // hasCharges reports whether any cached page holds memory that will soon be returned to the buffer
 // budget.
-func (l *largePages) hasCharges() bool {
+func (l *pageCache) hasCharges() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, page := range l.pages {
@@ -122,12 +122,12 @@ func (l *largePages) hasCharges() bool {
 }
 
 // remove evicts the page for key, if any, and releases its memory charge.
-func (l *largePages) remove(key pageKey) {
+func (l *pageCache) remove(key pageKey) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if page := l.pages[key]; page != nil {
 		page.expiry.Stop()
-		l.bytes -= len(page.encoded.start)
+		l.bytes -= len(page.encoded.head)
 		delete(l.pages, key)
 		if release := page.encoded.release; release != nil {
 			release()

@@ -68,10 +68,10 @@ func (h *changeLogReader) segmentsOf(r *changelog.Record) (all []segment, err er
 // commandsAt is the equivalent of pieceAt for a page that has segments. A piece never spans two
 // segments.
 func (h *changeLogReader) commandsAt(page *encodedPage, offset uint64) ([]byte, error) {
-	if offset < uint64(len(page.start)) {
-		return page.start[offset:], nil
+	if offset < uint64(len(page.head)) {
+		return page.head[offset:], nil
 	}
-	offset -= uint64(len(page.start))
+	offset -= uint64(len(page.head))
 	i := sort.Search(len(page.segments), func(i int) bool { return page.segments[i].end > offset })
 	if i == len(page.segments) {
 		return nil, nil
@@ -83,31 +83,31 @@ func (h *changeLogReader) commandsAt(page *encodedPage, offset uint64) ([]byte, 
 
 	h.convertSem <- struct{}{}
 	defer func() { <-h.convertSem }()
-	converted := h.large.find(key)
+	converted := h.cache.find(key)
 	if converted == nil {
-		commands, _, err := h.convert(page.rest, s.from)
+		commands, _, err := h.convert(page.tail, s.from)
 		if err != nil {
 			return nil, err
 		}
 		if uint64(len(commands)) != s.end-s.start {
 			return nil, changelog.ErrCorrupt
 		}
-		converted = &encodedPage{start: commands}
+		converted = &encodedPage{head: commands}
 		if !isLastPiece {
 			h.cacheSegment(key, converted)
 		}
 	}
 	if isLastPiece {
-		h.large.remove(key)
+		h.cache.remove(key)
 	}
 	return converted.pieceAt(offset-s.start, h.fileBuffer)
 }
 
 // cacheSegment caches a segment's commands for the pieces that follow, if there is enough memory.
 func (h *changeLogReader) cacheSegment(key pageKey, converted *encodedPage) {
-	memory := &charge{reader: h}
+	memory := &memoryCharge{reader: h}
 	converted.release = memory.release
-	if memory.growTo(len(converted.start)) == nil && !h.large.add(key, converted) {
+	if memory.growTo(len(converted.head)) == nil && !h.cache.add(key, converted) {
 		memory.release()
 	}
 }
@@ -115,7 +115,7 @@ func (h *changeLogReader) cacheSegment(key pageKey, converted *encodedPage) {
 // convert returns the commands of the segment that starts at the given cursor, and the start of the
 // next segment. The caller must hold h.convertSem.
 func (h *changeLogReader) convert(ops *io.SectionReader, at opsCursor) (commands []byte, next opsCursor, err error) {
-	memory := charge{reader: h}
+	memory := memoryCharge{reader: h}
 	defer memory.release()
 	window, err := h.readWindow(ops, at.offset, &memory)
 	if err != nil {
@@ -152,7 +152,7 @@ func (h *changeLogReader) convert(ops *io.SectionReader, at opsCursor) (commands
 
 // readWindow reads bytes starting at offset, and makes sure that they contain at least one complete
 // op. Ops have no length prefix, so it doubles the window until the first op can be decoded.
-func (h *changeLogReader) readWindow(ops *io.SectionReader, offset int64, memory *charge) ([]byte, error) {
+func (h *changeLogReader) readWindow(ops *io.SectionReader, offset int64, memory *memoryCharge) ([]byte, error) {
 	left := ops.Size() - offset
 	var e command.Effect
 	for size := min(segmentBytes, left); ; size = min(2*size, left) {
@@ -170,25 +170,25 @@ func (h *changeLogReader) readWindow(ops *io.SectionReader, offset int64, memory
 }
 
 // A memoryCharge is an amount of memory that has been charged to the account of a reader's client.
-type charge struct {
+type memoryCharge struct {
 	reader *changeLogReader
 	bytes  int
 }
 
 // growTo increases the charge to a total of bytes. If the memory is not available, it returns
 // errSegmentBusy when a retry is likely to succeed, and errSegmentMemory otherwise.
-func (c *charge) growTo(bytes int) error {
+func (c *memoryCharge) growTo(bytes int) error {
 	h := c.reader
 	if h.client.Take(bytes - c.bytes) {
 		c.bytes = bytes
 		return nil
 	}
 	fitsOnFullNode := int64(bytes) <= h.data.Buffers.MinCapacity()/2
-	if fitsOnFullNode || h.large.hasCharges() {
+	if fitsOnFullNode || h.cache.hasCharges() {
 		return errSegmentBusy
 	}
 	// With errSegmentBusy, the client would retry silently, possibly forever.
 	return errSegmentMemory
 }
 
-func (c *charge) release() { c.reader.client.Give(c.bytes) }
+func (c *memoryCharge) release() { c.reader.client.Give(c.bytes) }

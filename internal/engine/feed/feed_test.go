@@ -47,14 +47,14 @@ func inBothModes(t *testing.T, test func(*testing.T, fixture)) {
 }
 
 // watchQuery returns a WATCH request for key that waits for up to five seconds.
-func watchOf(key string) *request.Query {
+func watchQuery(key string) *request.Query {
 	return &request.Query{Code: wire.OpWatch, Watch: wire.WatchBody{Key: []byte(key), WaitMs: 5000}}
 }
 
 // begin starts watching key and returns the query for the first change.
 func (f fixture) begin(t *testing.T, key string) *request.Query {
 	t.Helper()
-	q := watchOf(key)
+	q := watchQuery(key)
 	op, p, err := Begin(f.data, q, f.data.Node.Now())
 	if err == nil {
 		part := partition.Part{Partition: p, Entry: command.AppendWatch(command.Begin(nil), op)}
@@ -139,7 +139,7 @@ func TestWatch_RejectsCompactedPosition(t *testing.T) {
 // a split that this node has not seen yet.
 func TestWatch_DistinguishesAnUnknownPartitionFromARecentSplit(t *testing.T) {
 	inBothModes(t, func(t *testing.T, f fixture) {
-		q := watchOf("")
+		q := watchQuery("")
 		q.Flags = wire.WatchPrefix
 		q.Watch.Partition = uint32(len(f.data.Present()))
 		want := error(request.ErrNoPartition)

@@ -23,7 +23,7 @@ import (
 
 // A functionCommand executes one subcommand of FUNCTION. The first element of args is FUNCTION
 // itself.
-type functionCommand func(ctx context.Context, f access, w *resp.Writer, args [][]byte) error
+type functionCommand func(ctx context.Context, f libraryRequest, w *resp.Writer, args [][]byte) error
 
 var functionCommands = map[string]functionCommand{
 	"delete":  functionDelete,
@@ -51,17 +51,17 @@ type Call struct {
 
 // Execute executes c. It either writes the reply to w or returns an error.
 func (f *Libraries) Execute(ctx context.Context, w *resp.Writer, c Call) error {
-	return functionCommands[c.Name](ctx, access{Libraries: f, Call: c}, w, c.Args)
+	return functionCommands[c.Name](ctx, libraryRequest{Libraries: f, Call: c}, w, c.Args)
 }
 
 // Restore compiles and adds the libraries of an import, replacing any existing libraries with the
 // same names.
 func (f *Libraries) Restore(ctx context.Context, sources [][]byte) error {
-	return access{Libraries: f, imports: true}.restore(ctx, sources, "replace")
+	return libraryRequest{Libraries: f, isImport: true}.restore(ctx, sources, "replace")
 }
 
 // functionLoad executes FUNCTION LOAD [REPLACE] code.
-func functionLoad(ctx context.Context, f access, w *resp.Writer, args [][]byte) error {
+func functionLoad(ctx context.Context, f libraryRequest, w *resp.Writer, args [][]byte) error {
 	replace := false
 	for _, option := range args[2 : len(args)-1] {
 		if replace = resp.EqualFold(option, "replace"); !replace {
@@ -69,7 +69,7 @@ func functionLoad(ctx context.Context, f access, w *resp.Writer, args [][]byte) 
 		}
 	}
 	code := args[len(args)-1]
-	loaded, err := f.o.Scripts.LoadLibrary(string(code))
+	loaded, err := f.opts.Scripts.LoadLibrary(string(code))
 	if err != nil {
 		return request.ScriptError(err)
 	}
@@ -95,18 +95,18 @@ func (l library) sameName(other library) bool { return l.Name == other.Name }
 
 // isDuplicate reports whether the client has probably already added this library through another
 // node.
-func (f access) isDuplicate(present, added library) bool {
+func (f libraryRequest) isDuplicate(present, added library) bool {
 	return f.ToEachNode && bytes.Equal(present.source.Code, added.source.Code)
 }
 
 // functionDelete executes FUNCTION DELETE library-name.
-func functionDelete(ctx context.Context, f access, w *resp.Writer, args [][]byte) error {
+func functionDelete(ctx context.Context, f libraryRequest, w *resp.Writer, args [][]byte) error {
 	err := f.change(ctx, func(all []library) ([]library, error) {
-		left := slices.DeleteFunc(all, func(l library) bool { return l.Name == string(args[2]) })
-		if len(left) == len(all) && !f.ToEachNode {
+		remaining := slices.DeleteFunc(all, func(l library) bool { return l.Name == string(args[2]) })
+		if len(remaining) == len(all) && !f.ToEachNode {
 			return nil, resp.Err("Library not found")
 		}
-		return left, nil
+		return remaining, nil
 	})
 	if err == nil {
 		w.OK()
@@ -115,7 +115,7 @@ func functionDelete(ctx context.Context, f access, w *resp.Writer, args [][]byte
 }
 
 // functionFlush executes FUNCTION FLUSH [ASYNC | SYNC]. The option has no effect.
-func functionFlush(ctx context.Context, f access, w *resp.Writer, args [][]byte) error {
+func functionFlush(ctx context.Context, f libraryRequest, w *resp.Writer, args [][]byte) error {
 	switch {
 	case len(args) > 3:
 		return wrongArgumentsError(args)
@@ -134,7 +134,7 @@ func wrongArgumentsError(args [][]byte) error {
 }
 
 // functionDump executes FUNCTION DUMP.
-func functionDump(ctx context.Context, f access, w *resp.Writer, _ [][]byte) error {
+func functionDump(ctx context.Context, f libraryRequest, w *resp.Writer, _ [][]byte) error {
 	set, err := f.load(ctx)
 	if err != nil {
 		return err
@@ -148,7 +148,7 @@ func functionDump(ctx context.Context, f access, w *resp.Writer, _ [][]byte) err
 }
 
 // functionRestore executes FUNCTION RESTORE payload [policy].
-func functionRestore(ctx context.Context, f access, w *resp.Writer, args [][]byte) error {
+func functionRestore(ctx context.Context, f libraryRequest, w *resp.Writer, args [][]byte) error {
 	policy := "append"
 	if len(args) > 3 {
 		policy = strings.ToLower(string(args[3]))
@@ -157,7 +157,7 @@ func functionRestore(ctx context.Context, f access, w *resp.Writer, args [][]byt
 	// request.Request.Check.
 	if policy == "replay" {
 		policy = "flush"
-		f.replays = true
+		f.isReplay = true
 	}
 	switch {
 	case len(args) > 4:
@@ -177,10 +177,10 @@ func functionRestore(ctx context.Context, f access, w *resp.Writer, args [][]byt
 
 // restore compiles and adds libraries from their source code. The policy is one of the FUNCTION
 // RESTORE policies: "append", "flush" or "replace".
-func (f access) restore(ctx context.Context, sources [][]byte, policy string) error {
+func (f libraryRequest) restore(ctx context.Context, sources [][]byte, policy string) error {
 	var restored []library
 	for _, code := range sources {
-		loaded, err := f.o.Scripts.LoadLibrary(string(code))
+		loaded, err := f.opts.Scripts.LoadLibrary(string(code))
 		if err != nil {
 			return request.ScriptError(err)
 		}
@@ -208,7 +208,7 @@ func (f access) restore(ctx context.Context, sources [][]byte, policy string) er
 }
 
 // functionList executes FUNCTION LIST [LIBRARYNAME pattern] [WITHCODE].
-func functionList(ctx context.Context, f access, w *resp.Writer, args [][]byte) error {
+func functionList(ctx context.Context, f libraryRequest, w *resp.Writer, args [][]byte) error {
 	withCode := false
 	var pattern *glob.Pattern
 	for i := 2; i < len(args); i++ {
@@ -233,11 +233,11 @@ func functionList(ctx context.Context, f access, w *resp.Writer, args [][]byte) 
 	if err != nil {
 		return err
 	}
-	shown := slices.DeleteFunc(slices.Clone(set.all), func(l library) bool {
+	matching := slices.DeleteFunc(slices.Clone(set.all), func(l library) bool {
 		return pattern != nil && !pattern.Match([]byte(strings.ToLower(l.Name)))
 	})
-	w.Array(len(shown))
-	for _, l := range shown {
+	w.Array(len(matching))
+	for _, l := range matching {
 		l.describe(w, withCode)
 	}
 	return nil
@@ -272,13 +272,13 @@ func describeFunction(w *resp.Writer, f *script.Function) {
 }
 
 // functionStats executes FUNCTION STATS.
-func functionStats(ctx context.Context, f access, w *resp.Writer, _ [][]byte) error {
+func functionStats(ctx context.Context, f libraryRequest, w *resp.Writer, _ [][]byte) error {
 	set, err := f.load(ctx)
 	if err != nil {
 		return err
 	}
 	var running any
-	if run := f.o.Running(); run != nil {
+	if run := f.opts.Running(); run != nil {
 		var words []string
 		for _, arg := range run.Command {
 			_, shown := database.Split(arg)

@@ -37,14 +37,14 @@ type Run struct {
 
 // Libraries caches the compiled form of the libraries in a Store. It is safe for concurrent use.
 type Libraries struct {
-	o       Options
+	opts    Options
 	mu      sync.Mutex
 	current *librarySet // guarded by mu
 	charged int         // bytes charged for current; guarded by mu
 }
 
 // New returns a Libraries that recompiles the Store's libraries whenever they have changed.
-func New(o Options) *Libraries { return &Libraries{o: o} }
+func New(o Options) *Libraries { return &Libraries{opts: o} }
 
 // A librarySet is an immutable snapshot of the node's libraries in compiled form.
 type librarySet struct {
@@ -62,7 +62,7 @@ type library struct {
 // load returns the node's current libraries, compiling any that have changed since the previous
 // call.
 func (f *Libraries) load(ctx context.Context) (*librarySet, error) {
-	source, err := f.o.Store.Get(ctx)
+	source, err := f.opts.Store.Get(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -76,8 +76,8 @@ func (f *Libraries) load(ctx context.Context) (*librarySet, error) {
 		compiled := f.current.find(l)
 		if compiled == nil {
 			var err error
-			if compiled, err = f.o.Scripts.ReloadLibrary(string(l.Code)); err != nil {
-				f.o.Logger.Error("a function library cannot be used by this version of VegaDB",
+			if compiled, err = f.opts.Scripts.ReloadLibrary(string(l.Code)); err != nil {
+				f.opts.Logger.Error("a function library cannot be used by this version of VegaDB",
 					"library", l.Name, "error", err)
 				// Keep the library in the list, without its functions, so that the next
 				// modification does not delete its source code.
@@ -86,10 +86,10 @@ func (f *Libraries) load(ctx context.Context) (*librarySet, error) {
 		}
 		set.add(library{compiled, l})
 	}
-	f.o.Buffers.Add(compiledBytes(set.all) - f.charged)
+	f.opts.Buffers.Add(compiledBytes(set.all) - f.charged)
 	f.charged = compiledBytes(set.all)
 	f.current = set
-	f.o.Scripts.LibrariesChanged()
+	f.opts.Scripts.LibrariesChanged()
 	return set, nil
 }
 
@@ -105,9 +105,9 @@ func compiledBytes(all []library) (n int) {
 // modification that does not increase memory use compared to before is always allowed, so that
 // clients can still delete libraries after buffer-limit has been lowered.
 func (f *Libraries) checkSize(all, before []library) error {
-	if most := script.CodeBytes(f.o.Buffers.Base()); compiledBytes(all) > max(most, compiledBytes(before)) {
+	if limit := script.CodeBytes(f.opts.Buffers.Base()); compiledBytes(all) > max(limit, compiledBytes(before)) {
 		return resp.Errf("the compiled libraries would need more than %d bytes; delete a library or "+
-			"raise buffer-limit", most)
+			"raise buffer-limit", limit)
 	}
 	return nil
 }
@@ -149,30 +149,30 @@ func (f *Libraries) Find(ctx context.Context, name []byte) (*script.Script, erro
 
 // A libraryRequest combines the libraries with the state of one request that reads or modifies
 // them.
-type access struct {
+type libraryRequest struct {
 	*Libraries
 	Call
-	replays bool // a standby is copying its source cluster's libraries
-	imports bool // --import is loading libraries before the cluster has formed
+	isReplay bool // a standby is copying its source cluster's libraries
+	isImport bool // --import is loading libraries before the cluster has formed
 }
 
 // change replaces the libraries with the result of edit, which is free to modify the slice that it
 // receives. If another client changes the libraries first, change calls edit again.
-func (f access) change(ctx context.Context, edit func(all []library) ([]library, error)) error {
+func (f libraryRequest) change(ctx context.Context, edit func(all []library) ([]library, error)) error {
 	for {
-		now, err := f.load(ctx)
+		current, err := f.load(ctx)
 		if err != nil {
 			return err
 		}
-		if err := f.o.Store.CheckFormed(); err != nil && !f.imports {
+		if err := f.opts.Store.CheckFormed(); err != nil && !f.isImport {
 			return err
 		}
-		if f.Session != nil && f.o.Store.SetBy(ctx, f.Session) {
+		if f.Session != nil && f.opts.Store.SetBy(ctx, f.Session) {
 			return nil // an earlier attempt succeeded, but its reply was lost
 		}
-		all, err := edit(slices.Clone(now.all))
+		all, err := edit(slices.Clone(current.all))
 		if err == nil {
-			err = cmp.Or(checkFunctionNames(all), f.checkSize(all, now.all))
+			err = cmp.Or(checkFunctionNames(all), f.checkSize(all, current.all))
 		}
 		if err != nil {
 			return err
@@ -182,7 +182,7 @@ func (f access) change(ctx context.Context, edit func(all []library) ([]library,
 		for i, l := range all {
 			sources[i] = l.source
 		}
-		err = f.o.Store.Set(ctx, f.Session, now.source, sources, f.replays)
+		err = f.opts.Store.Set(ctx, f.Session, current.source, sources, f.isReplay)
 		if !errors.Is(err, catalog.ErrLibrariesChanged) {
 			return err
 		}

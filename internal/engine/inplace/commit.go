@@ -15,7 +15,7 @@ import (
 // the tables from the undo log instead.
 
 // maxRetainedBytes is the maximum capacity of a buffer that is retained for the next request.
-const keepBytes = 8 << 10
+const maxRetainedBytes = 8 << 10
 
 // Log appends the single op in entry to the log entry for key's partition. The op must describe an
 // effect, such as the removal of specific members, rather than a command; see command.Effects.
@@ -35,7 +35,7 @@ func (t *Transaction) logEffect(p *lockedPartition) {
 		p.entry = append(p.entry, t.effects.Ops...)
 		p.ops += 1 + t.effects.ExtraOps
 	}
-	if cap(t.effects.Ops) > keepBytes {
+	if cap(t.effects.Ops) > maxRetainedBytes {
 		t.effects.Ops = nil
 	}
 }
@@ -59,11 +59,11 @@ func (t *Transaction) beginEntry(p *lockedPartition) {
 // the reply exceeds the partition's budget for stored replies. The next call must be Commit or
 // Rollback.
 func (t *Transaction) StoreReply(sessionPartition *partition.Partition, id command.Session, reply []byte) error {
-	in, ok := t.tryPartition(sessionPartition)
+	i, ok := t.tryPartition(sessionPartition)
 	if !ok || !sessionPartition.MayStoreReply(id, len(reply), t.request.Now) {
 		return ErrBusy
 	}
-	p := &t.locked[in]
+	p := &t.locked[i]
 	t.beginEntry(p)
 	p.entry = slices.Insert(p.entry, command.HeaderBytes, command.AppendOnce(nil, id, reply)...)
 	command.SetOnce(p.entry)
@@ -99,7 +99,7 @@ func (t *Transaction) Commit(committed func(position uint64)) (position uint64, 
 		return 0, err
 	}
 	t.undo.Keep()
-	t.events.release()
+	t.events.deliver()
 	position = max(position, t.position)
 	committed(position)
 	t.unlock()
@@ -118,12 +118,12 @@ func (t *Transaction) unlock() {
 		p := &t.locked[i]
 		p.partition.Table.UnlockMask(p.stripes)
 		p.partition.UnlockStandalone()
-		if cap(p.entry) > keepBytes {
+		if cap(p.entry) > maxRetainedBytes {
 			p.entry = nil
 		}
 	}
 	t.request = nil
-	t.key = nil
+	t.lastKey = nil
 }
 
 // bufferedEvents collects a transaction's key changes, so that the tables' observer sees them only
@@ -137,20 +137,20 @@ type bufferedEvents struct {
 // KeyChanged buffers a copy of c, setting its version to the one that the key's own partition will
 // assign.
 func (h *bufferedEvents) KeyChanged(c *store.Change) {
-	held := *c
-	held.Version = h.transaction.VersionOf(c.Key)
+	change := *c
+	change.Version = h.transaction.VersionOf(c.Key)
 	start := len(h.keys)
 	h.keys = append(h.keys, c.Key...)
-	held.Key = h.keys[start:len(h.keys):len(h.keys)]
+	change.Key = h.keys[start:len(h.keys):len(h.keys)]
 	start = len(h.keys)
 	h.keys = append(h.keys, c.Fields...)
-	held.Fields = h.keys[start:len(h.keys):len(h.keys)]
-	h.changes = append(h.changes, held)
+	change.Fields = h.keys[start:len(h.keys):len(h.keys)]
+	h.changes = append(h.changes, change)
 }
 
 // deliver passes the buffered changes to the observer. The stripes are still locked, as
 // store.Observer requires.
-func (h *bufferedEvents) release() {
+func (h *bufferedEvents) deliver() {
 	if len(h.changes) == 0 {
 		return
 	}
@@ -166,7 +166,7 @@ func (h *bufferedEvents) release() {
 func (h *bufferedEvents) reset() {
 	h.changes = h.changes[:0]
 	h.keys = h.keys[:0]
-	if cap(h.keys) > keepBytes {
+	if cap(h.keys) > maxRetainedBytes {
 		h.changes = nil
 		h.keys = nil
 	}

@@ -34,7 +34,7 @@ type Step func(run func(Keys) error) error
 // being removed.
 type Migration struct {
 	step     Step
-	keys     []migrant
+	keys     []migratingKey
 	target   target
 	copy     bool
 	replace  bool
@@ -42,7 +42,7 @@ type Migration struct {
 }
 
 // A migratingKey is a key that is being moved.
-type migrant struct {
+type migratingKey struct {
 	key      []byte // the key in its stored form
 	version  uint64
 	value    []byte // result of DUMP; nil if the key does not exist
@@ -52,8 +52,8 @@ type migrant struct {
 }
 
 const (
-	migrateBytes = 16 << 20 // limit on a batch's values; a batch has at least one key
-	migrateTries = 16       // how often to retry keys that were modified concurrently
+	maxBatchBytes = 16 << 20 // limit on a batch's values; a batch has at least one key
+	maxRetries    = 16       // how often to retry keys that were modified concurrently
 )
 
 var errMigrateChanged = resp.NewError("TRYAGAIN",
@@ -67,7 +67,7 @@ func New(c request.Command, n network.Network, step Step) (*Migration, error) {
 		return nil, err
 	}
 	for key := range c.Keys {
-		m.keys = append(m.keys, migrant{key: key})
+		m.keys = append(m.keys, migratingKey{key: key})
 	}
 	return m, nil
 }
@@ -92,15 +92,15 @@ func (m *Migration) Run(ctx context.Context, w *resp.Writer) error {
 func (m *Migration) parse(args [][]byte) error {
 	t := &m.target
 	for i := 6; i < len(args); i++ {
-		switch left := len(args) - i - 1; {
+		switch remaining := len(args) - i - 1; {
 		case resp.EqualFold(args[i], "copy"):
 			m.copy = true
 		case resp.EqualFold(args[i], "replace"):
 			m.replace = true
-		case resp.EqualFold(args[i], "auth") && left >= 1:
+		case resp.EqualFold(args[i], "auth") && remaining >= 1:
 			t.login = args[i+1 : i+2]
 			i++
-		case resp.EqualFold(args[i], "auth2") && left >= 2:
+		case resp.EqualFold(args[i], "auth2") && remaining >= 2:
 			t.login = args[i+1 : i+3]
 			i += 2
 		case resp.EqualFold(args[i], "keys"):
@@ -114,8 +114,8 @@ func (m *Migration) parse(args [][]byte) error {
 		}
 	}
 	timeout, ok := resp.ParseInt(args[5])
-	db, number := resp.ParseInt(args[4])
-	if !ok || !number {
+	db, dbOK := resp.ParseInt(args[4])
+	if !ok || !dbOK {
 		return request.ErrNotInteger
 	}
 	if timeout <= 0 {
@@ -133,7 +133,7 @@ func (m *Migration) parse(args [][]byte) error {
 const maxMigrateMs = 10 * 60_000
 
 // move transfers the keys to the target in batches, and reports whether any of them existed.
-func (m *Migration) move(ctx context.Context, keys []migrant) (found bool, err error) {
+func (m *Migration) move(ctx context.Context, keys []migratingKey) (found bool, err error) {
 	for tries := 0; len(keys) > 0; {
 		n, err := m.fetch(keys)
 		if err != nil {
@@ -143,14 +143,14 @@ func (m *Migration) move(ctx context.Context, keys []migrant) (found bool, err e
 		for i := range batch {
 			found = found || batch[i].value != nil
 		}
-		failed := m.target.restore(ctx, batch, m)
+		restoreErr := m.target.restore(ctx, batch, m)
 		changed, err := m.remove(batch)
-		if err = cmp.Or(failed, err); err != nil {
+		if err = cmp.Or(restoreErr, err); err != nil {
 			return found, err
 		}
 		if keys = keys[n:]; len(changed) > 0 {
 			tries++
-			if tries > migrateTries {
+			if tries > maxRetries {
 				return found, errMigrateChanged
 			}
 			keys = append(changed, keys...)
@@ -166,10 +166,10 @@ func ErrorOf(reply []byte) error {
 }
 
 // fetch reads the next batch from the front of keys, and returns the number of keys in the batch.
-func (m *Migration) fetch(keys []migrant) (n int, err error) {
+func (m *Migration) fetch(keys []migratingKey) (n int, err error) {
 	err = m.step(func(data Keys) error {
 		size := 0
-		for n = 0; n < len(keys) && size < migrateBytes; n++ {
+		for n = 0; n < len(keys) && size < maxBatchBytes; n++ {
 			k := &keys[n]
 			if err := k.fetch(data); err != nil {
 				return err
@@ -182,7 +182,7 @@ func (m *Migration) fetch(keys []migrant) (n int, err error) {
 }
 
 // fetch reads the key's version, value and TTL.
-func (k *migrant) fetch(data Keys) error {
+func (k *migratingKey) fetch(data Keys) error {
 	var err error
 	k.version, err = data.Version(k.key)
 	if err != nil {
@@ -208,7 +208,7 @@ func (k *migrant) fetch(data Keys) error {
 
 // remove deletes the keys that the target has confirmed. Keys that were modified since they were
 // fetched are not deleted, and are returned in changed.
-func (m *Migration) remove(keys []migrant) (changed []migrant, err error) {
+func (m *Migration) remove(keys []migratingKey) (changed []migratingKey, err error) {
 	if m.copy {
 		return nil, nil
 	}
@@ -236,7 +236,7 @@ func (m *Migration) remove(keys []migrant) (changed []migrant, err error) {
 
 // appendCommand appends the command that brings the target's copy of the key up to date. It returns
 // false if no command is needed.
-func (k *migrant) appendCommand(w *resp.Writer, replace bool) bool {
+func (k *migratingKey) appendCommand(w *resp.Writer, replace bool) bool {
 	_, key := database.Split(k.key)
 	switch {
 	case k.value == nil && !k.copied:

@@ -15,14 +15,14 @@ import (
 
 // A target is the connection to the destination server of a MIGRATE.
 type target struct {
-	network  network.Network
-	address  string
-	database int64
-	login    [][]byte      // arguments for AUTH, or nil
-	timeout  time.Duration // applies to connecting and to each read or write
-	conn     net.Conn      // nil until the first key is sent
-	in       *resp.ReplyReader
-	unhook   func() bool
+	network      network.Network
+	address      string
+	database     int64
+	login        [][]byte      // arguments for AUTH, or nil
+	timeout      time.Duration // applies to connecting and to each read or write
+	conn         net.Conn      // nil until the first key is sent
+	in           *resp.ReplyReader
+	stopWatching func() bool
 }
 
 // These errors use the same texts as Redis.
@@ -43,8 +43,8 @@ func (t *target) Read(p []byte) (int, error) {
 
 // write sends p in chunks, each of which has its own timeout.
 func (t *target) write(p []byte) error {
-	const piece = 64 << 10
-	for part := range slices.Chunk(p, piece) {
+	const chunkBytes = 64 << 10
+	for part := range slices.Chunk(p, chunkBytes) {
 		if err := t.conn.SetWriteDeadline(time.Now().Add(t.timeout)); err != nil {
 			return err
 		}
@@ -61,20 +61,20 @@ func (t *target) connect(ctx context.Context) (rejected, err error) {
 	if t.conn != nil {
 		return nil, nil
 	}
-	dialing, cancel := context.WithTimeout(ctx, t.timeout)
+	dialCtx, cancel := context.WithTimeout(ctx, t.timeout)
 	defer cancel()
-	t.conn, err = t.network.Dial(dialing, t.address, net.KeepAliveConfig{})
+	t.conn, err = t.network.Dial(dialCtx, t.address, net.KeepAliveConfig{})
 	if err != nil {
 		t.conn = nil
-		var unknown *net.DNSError
-		var slow net.Error
-		if errors.As(err, &unknown) || (errors.As(err, &slow) && slow.Timeout()) {
+		var dnsErr *net.DNSError
+		var netErr net.Error
+		if errors.As(err, &dnsErr) || (errors.As(err, &netErr) && netErr.Timeout()) {
 			return nil, errMigrateConnect
 		}
 		return nil, errMigrateWrite
 	}
 	// Interrupt any blocked read or write if ctx is canceled.
-	t.unhook = context.AfterFunc(ctx, func() { t.conn.Close() })
+	t.stopWatching = context.AfterFunc(ctx, func() { t.conn.Close() })
 	t.in = resp.NewReplyReader(t)
 	var w resp.Writer
 	requests := 1
@@ -112,9 +112,9 @@ func (t *target) readReply() (replyErr, err error) {
 // restore sends keys to the target in one pipeline and sets the restored field of each key that the
 // target confirms. If the target rejects a key, restore continues with the others and records the
 // first such error in m.replyErr.
-func (t *target) restore(ctx context.Context, keys []migrant, m *Migration) error {
+func (t *target) restore(ctx context.Context, keys []migratingKey, m *Migration) error {
 	var w resp.Writer
-	var sent []*migrant
+	var sent []*migratingKey
 	for i := range keys {
 		if keys[i].appendCommand(&w, m.replace) {
 			sent = append(sent, &keys[i])
@@ -143,7 +143,7 @@ func (t *target) restore(ctx context.Context, keys []migrant, m *Migration) erro
 
 func (t *target) close() {
 	if t.conn != nil {
-		t.unhook()
+		t.stopWatching()
 		t.conn.Close()
 	}
 }

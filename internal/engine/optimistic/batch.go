@@ -106,11 +106,11 @@ type batchState struct {
 	isBulk   bool // a bulk job (batch_bulk.go), counted in Runner.bulkJobs
 
 	running  int       // index in taken of the running job
-	jobBegan time.Time // when the running job started
+	jobStart time.Time // when the running job started
 	// waitedBefore is the value of remote.View.Waited when the running job started. Only a
 	// clusterSource ever waits for other nodes.
 	waitedBefore time.Duration
-	jobEnded     time.Time // when the previous job finished running
+	jobEnd       time.Time // when the previous job finished running
 
 	jobs     []*job          // jobs of the last attempt, which commit together
 	outcomes []commitOutcome // one per log entry of that commit
@@ -159,11 +159,11 @@ func newJobBatch(e *Runner) *jobBatch {
 	b.cluster.jobBatch = b
 	b.cluster.View = e.remote.NewView(&b.cluster)
 
-	in := &ws.scriptInput
-	in.ExternalBytes = ws.memory.outsideLua
-	in.Log = e.Running.log
-	in.Stopped = func() error { return b.checkStopSince(b.scriptRun.Since) }
-	in.Elapsed = func() time.Duration {
+	input := &ws.scriptInput
+	input.ExternalBytes = ws.memory.outsideLua
+	input.Log = e.Running.log
+	input.Stopped = func() error { return b.checkStopSince(b.scriptRun.Since) }
+	input.Elapsed = func() time.Duration {
 		ws.recordVaryingInput()
 		return e.Running.elapsed()
 	}
@@ -176,7 +176,7 @@ func newJobBatch(e *Runner) *jobBatch {
 // finish.
 //
 // This is the only place where a job's source and committer are chosen.
-func (b *jobBatch) execute() (ended int) {
+func (b *jobBatch) execute() (finished int) {
 	// Set the defaults, which clusterCommitter overrides.
 	b.reservations = b.runner.reservations
 	b.timeLimit = batchTime
@@ -203,9 +203,9 @@ func (b *jobBatch) hasFixedPartition(j *job) bool {
 
 // runAttempts runs the leading jobs of b.taken until they commit, fail or are postponed. Like
 // execute, it returns the number of jobs whose replies are ready.
-func (b *jobBatch) runAttempts(from copySource, c committer) (ended int) {
-	b.source = from
-	b.ws.source = from
+func (b *jobBatch) runAttempts(source copySource, c committer) (finished int) {
+	b.source = source
+	b.ws.source = source
 	b.committer = c
 	b.adoptReservation()
 	b.maxJobs = batchJobs
@@ -322,7 +322,7 @@ func (b *jobBatch) attempt() (n int, again bool) {
 	}
 	for ; n < min(b.maxJobs, len(b.taken)); n++ {
 		j := b.taken[n]
-		if n > 0 && (b.jobEnded.Sub(began) > limit || !b.mayShareCommit(n)) {
+		if n > 0 && (b.jobEnd.Sub(began) > limit || !b.mayShareCommit(n)) {
 			break
 		}
 		if j.outcome != outcomeOpen {
@@ -399,7 +399,7 @@ func (b *jobBatch) runJob(j *job) error {
 	ws.memory.received = 0
 	ws.memory.readOnlyUser = !ws.userMayWrite()
 	ws.applier.SetCheckpoint(b)
-	b.jobBegan = time.Now()
+	b.jobStart = time.Now()
 	b.waitedBefore = b.cluster.Waited
 	if b.runner.replyFromFirstPartition(j) {
 		return errReplyWritten
@@ -411,8 +411,8 @@ func (b *jobBatch) runJob(j *job) error {
 	writes := ws.writes
 	messages := len(ws.messages)
 	err := j.run(b)
-	ran := time.Since(b.jobBegan)
-	b.jobEnded = b.jobBegan.Add(ran)
+	ran := time.Since(b.jobStart)
+	b.jobEnd = b.jobStart.Add(ran)
 	j.runs.Count++
 	j.runs.Time += ran - (b.cluster.Waited - b.waitedBefore)
 	b.sample.End(b.runner.Dataset, &j.request.Request)

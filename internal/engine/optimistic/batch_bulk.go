@@ -60,15 +60,15 @@ func (b *jobBatch) extraTime() time.Duration {
 		// Measure the work by the memory that the job uses, but cap it at a multiple of its input.
 		input := b.copied + int64(j.request.Size())
 		work := min(int64(m.bytes)+min(int64(m.received), input), luaExpansion*input)
-		j.earned = max(j.earned, time.Duration(work)*timePerByte)
+		j.timeAllowance = max(j.timeAllowance, time.Duration(work)*timePerByte)
 	}
-	if running := b.runner.bulkJobs.Load(); !b.isBulk && j.earned >= minBulkTime && running < maxBulkJobs {
+	if running := b.runner.bulkJobs.Load(); !b.isBulk && j.timeAllowance >= minBulkTime && running < maxBulkJobs {
 		b.isBulk = b.runner.bulkJobs.CompareAndSwap(running, running+1)
 	}
 	if !b.isBulk {
 		return 0
 	}
-	extra := min(j.earned, b.runner.Live.Current().BulkTimeout)
+	extra := min(j.timeAllowance, b.runner.Live.Current().BulkTimeout)
 	b.cluster.Extend(extra)
 	return extra
 }
@@ -199,7 +199,7 @@ func (b *jobBatch) finalEntries(
 func (b *jobBatch) chargeCommit(size int) error {
 	b.dropCopies(false)
 	b.shrinkTable()
-	b.usedAt = map[string]int{}
+	b.usedIndex = map[string]int{}
 	ops := 0
 	for _, writes := range b.logs {
 		ops += len(writes.Ops)
@@ -218,12 +218,12 @@ func (b *jobBatch) chargeCommit(size int) error {
 func (e *Runner) memoryOfEntries(size int) int {
 	// Ordinary sizes need no reservation, because a script must be able to write and return the
 	// largest allowed value even with the lowest buffer-limit.
-	free := e.ordinaryBytes()
+	exemptBytes := e.ordinaryBytes()
 	if e.Buffers.Capacity() == e.Buffers.Limit() { // the process has spare memory beyond buffer-limit
-		free *= 2
+		exemptBytes *= 2
 	}
 	switch {
-	case size <= free:
+	case size <= exemptBytes:
 		return 0
 	case e.Clustered:
 		return replicaCopies * size

@@ -99,14 +99,14 @@ func (b *jobBatch) releaseKeys() {
 // reservePartitions blocks all other writes to partition p. On a standalone node p is nil, which
 // means all partitions.
 func (b *jobBatch) reservePartitions(p *partition.Partition) (err error) {
-	if own := b.partitions; own != nil && own.Partition == p && own.Valid() {
+	if held := b.partitions; held != nil && held.Partition == p && held.Valid() {
 		return nil
 	}
 	b.releasePartitions()
 	ctx := b.runner.Ctx
-	soon, cancel := context.WithTimeout(ctx, slowAfter)
+	shortWait, cancel := context.WithTimeout(ctx, slowAfter)
 	defer cancel()
-	b.partitions, err = b.reservations.AddPartitions(ctx, soon.Done(), p)
+	b.partitions, err = b.reservations.AddPartitions(ctx, shortWait.Done(), p)
 	if !errors.Is(err, reserve.ErrReserved) {
 		return err
 	}
@@ -139,11 +139,11 @@ func (b *jobBatch) checkReservation(key []byte, write bool) error {
 	if !write || j.slow || b.partitions != nil {
 		return nil
 	}
-	other := b.reservations.OwnerOf(key, b.keys)
-	if other == nil {
+	owner := b.reservations.OwnerOf(key, b.keys)
+	if owner == nil {
 		return nil
 	}
-	j.waitsFor = other
+	j.waitsFor = owner
 	return b.abort(errPostponed)
 }
 

@@ -36,8 +36,8 @@ func (b *jobBatch) MayContinue(steps int) bool {
 // runsLong reports whether the running job has been running for longer than slowAfter. A short wait
 // for another node does not count, because any other job would be delayed by it too.
 func (b *jobBatch) runsLong() bool {
-	excused := min(b.cluster.Waited-b.waitedBefore, longBatchTime)
-	return time.Since(b.jobBegan)-excused > slowAfter
+	remoteWait := min(b.cluster.Waited-b.waitedBefore, longBatchTime)
+	return time.Since(b.jobStart)-remoteWait > slowAfter
 }
 
 // handleSlowJob is called when the running job has become slow, and tries to move it out of its
@@ -90,7 +90,7 @@ func (b *jobBatch) checkStop() error {
 	if !b.runsLong() {
 		return nil
 	}
-	err := b.checkStopSince(b.jobBegan)
+	err := b.checkStopSince(b.jobStart)
 	if err == nil || endsAttempt(err) {
 		return err
 	}
@@ -100,7 +100,7 @@ func (b *jobBatch) checkStop() error {
 // checkStopSince returns an error if the running job must stop. The began argument is the start
 // time of its transaction or script.
 func (b *jobBatch) checkStopSince(began time.Time) error {
-	if b.ws.job.request.IsBundle() && time.Since(b.jobBegan) > request.MaxBundleTime {
+	if b.ws.job.request.IsBundle() && time.Since(b.jobStart) > request.MaxBundleTime {
 		return command.ErrWorkLimit
 	}
 	return b.runner.Running.checkStop(b, began)
@@ -151,7 +151,7 @@ func (b *jobBatch) runLua(w *resp.Writer, s *script.Script, in script.Input, cal
 	e.Running.begin(run)
 	b.ws.scriptBegan = e.Clock()
 	m.control = control
-	m.before = m.bytes
+	m.bytesAtStart = m.bytes
 	m.largest = 0
 	m.received = b.ws.job.request.Size()
 	defer func() { m.control = nil }()

@@ -130,7 +130,7 @@ func (s *localSource) confirmWithoutEntry(confirmCopies func() error) error {
 		if err := s.runner.awaitSession(j.sessionPartition, *j.session); err != nil {
 			return err
 		}
-		if _, isNew := s.runner.Set.Writer.Outcome(j.sessionPartition, j.sessionBehind(s.jobs[:i])); !isNew {
+		if _, isNew := s.runner.Set.Writer.Outcome(j.sessionPartition, j.sessionAfter(s.jobs[:i])); !isNew {
 			return errConflict
 		}
 	}

@@ -23,7 +23,7 @@ type partitionCommitter struct{ partitionSource }
 
 // execute implements jobBatch.execute for single-partition jobs. It first waits for the in-flight
 // batches, unless the new batch can be pipelined behind them.
-func (c *partitionCommitter) execute() (ended int) {
+func (c *partitionCommitter) execute() (finished int) {
 	first := c.taken[0]
 	contended := c.contendedKeys()
 	mayFollowInFlight := first.partition == c.pipeline.partition && !first.runsAlone() && len(contended) == 0

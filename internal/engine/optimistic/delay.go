@@ -92,7 +92,7 @@ func (b *jobBatch) moveToFront(n int, chosen func(*job) bool) (count int) {
 
 // failStalledJobs clears the delays of all jobs, and fails the jobs whose partition did not respond
 // during their delay. It moves the failed jobs to the front of c.taken and returns their number.
-func (c *clusterCommitter) failUnreachable() (ended int) {
+func (c *clusterCommitter) failStalledJobs() (failed int) {
 	return c.moveToFront(len(c.taken), func(j *job) bool {
 		delay := j.delay
 		j.delay = nil
@@ -102,8 +102,8 @@ func (c *clusterCommitter) failUnreachable() (ended int) {
 		responded := delay.Ended() && !delay.Failed()
 		// Keep retrying a bulk job (see batch_bulk.go), because a retry by its client would have to
 		// discover all of its keys again.
-		costly := j.earned >= minBulkTime
-		if (responded || costly) && j.timeouts <= maxTimeouts {
+		isBulk := j.timeAllowance >= minBulkTime
+		if (responded || isBulk) && j.timeouts <= maxTimeouts {
 			return false
 		}
 		c.runner.endJobs([]*job{j}, nil, 0, delay.Failure)
@@ -117,11 +117,11 @@ func (c *clusterCommitter) failUnreachable() (ended int) {
 // delayBlockedJobs removes the jobs that cannot run now from the next attempt, and gives each of
 // them a delay. It also removes the jobs that must run after one of them. The rejected argument
 // lists the keys and partitions that could not be reserved.
-func (c *clusterCommitter) deferBlockedJobs(rejected *remote.Rejection) {
+func (c *clusterCommitter) delayBlockedJobs(rejected *remote.Rejection) {
 	if c.Slots == nil || (!c.HasStalls() && rejected.Empty()) {
 		return
 	}
-	var deferred jobSet
+	var delayed jobSet
 	var retry *remote.Delay
 	c.maxJobs = c.moveToFront(c.maxJobs, func(j *job) bool {
 		switch {
@@ -135,10 +135,10 @@ func (c *clusterCommitter) deferBlockedJobs(rejected *remote.Rejection) {
 			j.delay = retry
 			j.rejections++
 			j.slow = j.slow || j.rejections >= maxRejections
-		case !deferred.precedes(j):
+		case !delayed.precedes(j):
 			return true
 		}
-		deferred.add(j, false)
+		delayed.add(j, false)
 		return false
 	})
 }
@@ -160,7 +160,7 @@ func (j *job) expectedKeys(yield func(key []byte) bool) {
 
 // stallDelay returns the delay of a stalled partition that j is likely to need, or nil if there is
 // no such partition.
-func (j *job) stall(view *remote.View) *remote.Delay {
+func (j *job) stallDelay(view *remote.View) *remote.Delay {
 	if !view.HasStalls() {
 		return nil
 	}
@@ -190,7 +190,7 @@ func (j *job) stall(view *remote.View) *remote.Delay {
 // delayIfStalled reports whether j needs a stalled partition. If so, it assigns that partition's
 // delay to j and counts a timeout.
 func (j *job) delayIfStalled(view *remote.View) bool {
-	delay := j.stall(view)
+	delay := j.stallDelay(view)
 	if delay == nil {
 		return false
 	}

@@ -37,7 +37,7 @@ func (f *finder) IdleSeconds(key []byte) (seconds int64, disabled *resp.Error) {
 // has already accessed the key, and records the result for commitAndTouch.
 func (c *copySet) idleSeconds(key []byte) (int64, error) {
 	j := c.ws.job
-	k := &c.used[c.usedAt[string(key)]]
+	k := &c.used[c.usedIndex[string(key)]]
 	if k.touched || j.idleConflicts >= maxIdleConflicts {
 		return 0, nil
 	}
@@ -109,7 +109,7 @@ func (b *jobBatch) commitAndTouch(again bool) error {
 // countIdleConflict reports whether b.accesses shows that a key's idle time was reset after a job
 // observed it. If so, it increments the jobs' idleConflicts.
 func (b *jobBatch) countIdleConflict() bool {
-	wasUsed := func(a remote.KeyAccess) bool { return !a.Touch && a.Seconds < b.used[b.usedAt[a.Key]].idle }
+	wasUsed := func(a remote.KeyAccess) bool { return !a.Touch && a.Seconds < b.used[b.usedIndex[a.Key]].idle }
 	if !slices.ContainsFunc(b.accesses, wasUsed) {
 		return false
 	}

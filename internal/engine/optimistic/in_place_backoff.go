@@ -57,9 +57,9 @@ func (b *backoff) failed(id uint64) {
 		b.failures.Store(0)
 		b.skips.Store(0)
 	}
-	before := b.failures.Load()
-	b.failures.Store(min(before+1, maxDoublings))
-	if before > 0 {
-		b.skips.Store(1 << before)
+	previous := b.failures.Load()
+	b.failures.Store(min(previous+1, maxDoublings))
+	if previous > 0 {
+		b.skips.Store(1 << previous)
 	}
 }

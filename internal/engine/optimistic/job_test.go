@@ -15,28 +15,28 @@ import (
 // definitive.
 func TestOutcome_ReportsWhetherTheReplyIsDefinitive(t *testing.T) {
 	// These are the possible events. commit ends the job's commit with the given outcome, and fail
-	// aborts the job. failToStore aborts it with an error that should be stored for retries. retry
+	// aborts the job. failWithStorableError aborts it with an error that should be stored for retries. retry
 	// completes it with the stored reply of an earlier attempt.
 	commit := func(result outcome) func(*job) { return func(j *job) { setOutcomes([]*job{j}, result) } }
 	fail := func(err error) func(*job) { return func(j *job) { j.fail(err) } }
-	failToStore := func(j *job) {
+	failWithStorableError := func(j *job) {
 		j.fail(resp.Err("the script has failed"))
 		j.outcome = outcomeErrorToStore
 	}
 	retry := func(j *job) { j.replyWith(&command.Result{Status: wire.OK, Bytes: []byte(":1\r\n")}) }
 	type steps []func(*job)
 	for name, c := range map[string]struct {
-		steps   steps
-		want    outcome
-		decided bool
+		steps      steps
+		want       outcome
+		definitive bool
 	}{
 		"committed":                  {steps{commit(outcomeStored)}, outcomeStored, true},
 		"no log entry needed":        {steps{commit(outcomeOpen)}, outcomeOpen, true},
 		"log rejects the reply":      {steps{commit(outcomeNotStored)}, outcomeNotStored, false},
 		"error in a committed batch": {steps{fail(resp.Err("no")), commit(outcomeStored)}, outcomeFailed, false},
 		"killed":                     {steps{fail(errReplyWritten)}, outcomeFailed, false},
-		"stored error":               {steps{failToStore, commit(outcomeStored)}, outcomeStored, true},
-		"log rejects the error":      {steps{failToStore, commit(outcomeNotStored)}, outcomeErrorToStore, false},
+		"stored error":               {steps{failWithStorableError, commit(outcomeStored)}, outcomeStored, true},
+		"log rejects the error":      {steps{failWithStorableError, commit(outcomeNotStored)}, outcomeErrorToStore, false},
 		"needs the coordinator":      {steps{fail(request.ErrNeedsCoordinator)}, outcomeRejected, false},
 		"shutdown":                   {steps{fail(request.ErrShutdown)}, outcomeRejected, false},
 		"retry":                      {steps{retry, commit(outcomeNotStored)}, outcomeStored, true},
@@ -46,10 +46,10 @@ func TestOutcome_ReportsWhetherTheReplyIsDefinitive(t *testing.T) {
 		for _, step := range c.steps {
 			step(j)
 		}
-		if j.outcome != c.want || j.isDefinitive() != c.decided || (j.err != nil) != (c.want == outcomeRejected) {
+		if j.outcome != c.want || j.isDefinitive() != c.definitive || (j.err != nil) != (c.want == outcomeRejected) {
 			t.Errorf("%s: outcome = %d, isDefinitive() = %v, err = %v; want outcome %d, isDefinitive() %v, "+
 				"and an error only if rejected",
-				name, j.outcome, j.isDefinitive(), j.err, c.want, c.decided)
+				name, j.outcome, j.isDefinitive(), j.err, c.want, c.definitive)
 		}
 	}
 }

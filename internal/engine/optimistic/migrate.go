@@ -15,10 +15,10 @@ import (
 
 // Migrate validates the arguments of MIGRATE and returns a function that executes it. The function
 // blocks, because it runs each step of the migration as a job and waits for it.
-func (c *Conn) Migrate(r *request.Request, at Target) (run func(*request.Reply) error, err error) {
+func (c *Conn) Migrate(r *request.Request, target Target) (run func(*request.Reply) error, err error) {
 	e := c.runner
-	template := c.newJob(r, at)
-	repeatable := template.session != nil
+	template := c.newJob(r, target)
+	retryable := template.session != nil
 	// The user has been authorized for the keys, but may not have permission to run DUMP and DEL.
 	template.request.User = nil
 	var position uint64
@@ -37,7 +37,7 @@ func (c *Conn) Migrate(r *request.Request, at Target) (run func(*request.Reply) 
 		}
 		out.Position = position
 		// The reply is not stored for retries, and the client must be told so.
-		if repeatable {
+		if retryable {
 			out.MarkUnrecorded()
 		}
 		// A failure is reported in the reply, because earlier steps may already have taken effect.
@@ -63,29 +63,29 @@ func (e *Runner) await(j *job) {
 
 // runStep runs one step of MIGRATE as a job and waits for it to commit.
 func (e *Runner) runStep(j *job, step func(migrate.Keys) error) error {
-	var failure error
+	var stepErr error
 	j.w = &resp.Writer{Proto: 2}
 	j.run = func(b *jobBatch) error {
-		failure = step(migratingKeys{&b.copySet})
-		return failure
+		stepErr = step(stepKeys{&b.copySet})
+		return stepErr
 	}
 	e.await(j)
 	if j.outcome == outcomeOpen {
 		return nil
 	}
-	return cmp.Or(failure, j.err, migrate.ErrorOf(j.w.Buf))
+	return cmp.Or(stepErr, j.err, migrate.ErrorOf(j.w.Buf))
 }
 
 // stepKeys implements migrate.Keys on the copies of the job that runs a step.
-type migratingKeys struct{ *copySet }
+type stepKeys struct{ *copySet }
 
-func (k migratingKeys) Version(key []byte) (uint64, error) { return k.versionOf(key) }
+func (k stepKeys) Version(key []byte) (uint64, error) { return k.versionOf(key) }
 
-func (k migratingKeys) Unchanged(key []byte, version uint64) (bool, error) {
+func (k stepKeys) Unchanged(key []byte, version uint64) (bool, error) {
 	return k.unchanged(request.Check{Key: key, Version: version})
 }
 
-func (k migratingKeys) Execute(name string, key []byte) (reply []byte) {
+func (k stepKeys) Execute(name string, key []byte) (reply []byte) {
 	w := resp.Writer{Proto: 2}
 	k.ws.execute(&w, request.Command{Spec: k.runner.Commands.Find(name), Args: [][]byte{[]byte(name), key}})
 	return w.Buf

@@ -72,12 +72,12 @@ func isRecent(event, now int64) bool { return max(now-event, event-now) < recent
 
 // history returns the table entry for a key hash. Keys share entries, so the entry may describe
 // another key; compare its hash field to find out.
-func (all *piggybackTracker) history(hash uint64) *keyHistory {
-	return &all.keys[hash%uint64(len(all.keys))]
+func (t *piggybackTracker) history(hash uint64) *keyHistory {
+	return &t.keys[hash%uint64(len(t.keys))]
 }
 
-func (all *piggybackTracker) recordScriptUse(hash uint64, at int64) {
-	h := all.history(hash)
+func (t *piggybackTracker) recordScriptUse(hash uint64, at int64) {
+	h := t.history(hash)
 	h.hash.Store(hash)
 	h.scripted.Store(at)
 }
@@ -87,7 +87,7 @@ func (s *partitionSource) use(key []byte, write bool) error {
 	j := s.ws.job
 	if j.hasScript && j.partition != nil && !s.ws.readOnly && s.ws.userMayWrite() {
 		s.runner.piggybacks.recordScriptUse(j.partition.Table.Hash(key), s.ws.now)
-		s.runner.lanes.of(j).scripted.Store(s.ws.now)
+		s.runner.lanes.of(j).lastScriptMs.Store(s.ws.now)
 	}
 	return s.localSource.use(key, write)
 }
@@ -100,37 +100,37 @@ func (e *Runner) RunsScripts(p *partition.Partition, now int64) bool {
 		return false
 	}
 	l := &e.lanes.all[p.Number%laneCount]
-	return isRecent(l.scripted.Load(), now) || l.piggybacked.Load() > 0
+	return isRecent(l.lastScriptMs.Load(), now) || l.piggybacked.Load() > 0
 }
 
 // TryInLane starts a direct write as a piggybacked job, if that avoids conflicts with scripts, and
 // defers its reply. If it returns false and a nil error, the caller must execute the write itself.
 func (c *Conn) TryInLane(r *request.Request, at Target, queues *keyqueue.Queues) (started bool, err error) {
 	e := c.runner
-	all := &e.piggybacks
-	g := newPiggyback(r, at.Partition)
+	tracker := &e.piggybacks
+	pb := newPiggyback(r, at.Partition)
 	// The jobs of a batch share a version, which is not allowed while the partition has watches.
 	// Jobs are also subject to stricter rules than direct writes when the node is full.
-	suitsLane := g != nil && !at.Partition.HasWatches() && !e.Set.Writer.OverMemoryLimitIn(at.Partition)
-	if suitsLane && all.admit(g, r.Now) {
+	eligible := pb != nil && !at.Partition.HasWatches() && !e.Set.Writer.OverMemoryLimitIn(at.Partition)
+	if eligible && tracker.admit(pb, r.Now) {
 		j, _ := c.deferJob(r, at)
-		j.piggyback = g
+		j.piggyback = pb
 		j.run = (*jobBatch).runPiggybacked
 		j.countPiggyback(1)
 		e.lanes.add(j)
-		g.queues = queues
+		pb.queues = queues
 		// Wake the next waiter only now, so that it is queued behind this job in the lane.
-		g.waiter = dataset.RecordAttempt(queues, r)
+		pb.waiter = dataset.RecordAttempt(queues, r)
 		return true, nil
 	}
-	if g != nil && all.wouldOvertake(g) {
+	if pb != nil && tracker.wouldOvertake(pb) {
 		return false, errRetryDirect
 	}
 	// Later piggybacked commands would conflict with this direct write, so stop piggybacking on its
 	// keys until a script uses them again.
 	for key := range r.Keys() {
 		hash := at.Partition.Table.Hash(key)
-		if h := all.history(hash); h.hash.Load() == hash {
+		if h := tracker.history(hash); h.hash.Load() == hash {
 			h.scripted.Store(0)
 		}
 	}
@@ -159,36 +159,36 @@ func newPiggyback(r *request.Request, p *partition.Partition) *piggyback {
 	if !blocks && !r.Retryable {
 		return nil
 	}
-	g := &piggyback{blocks: blocks}
+	pb := &piggyback{blocks: blocks}
 	for key := range cmd.Keys {
-		g.hashes = append(g.hashes, p.Table.Hash(key))
+		pb.hashes = append(pb.hashes, p.Table.Hash(key))
 	}
-	return g
+	return pb
 }
 
 // admit reports whether a command should run in the lane. A blocking command should if a script has
 // recently used one of its keys. Other commands also require a recent piggybacked pop on that key.
 // If admit accepts a blocking command, it records the pop in the history of the command's keys.
-func (all *piggybackTracker) admit(g *piggyback, now int64) bool {
+func (t *piggybackTracker) admit(pb *piggyback, now int64) bool {
 	var scripted int64
-	for _, hash := range g.hashes {
-		h := all.history(hash)
+	for _, hash := range pb.hashes {
+		h := t.history(hash)
 		if isRecent(h.rejected.Load(), now) {
 			return false
 		}
-		if h.hash.Load() == hash && (g.blocks || isRecent(h.popped.Load(), now)) {
+		if h.hash.Load() == hash && (pb.blocks || isRecent(h.popped.Load(), now)) {
 			scripted = max(scripted, h.scripted.Load())
 		}
 	}
 	if !isRecent(scripted, now) {
 		return false
 	}
-	if g.blocks {
+	if pb.blocks {
 		// Mark all keys, because from now on a direct write to the destination of a BLMOVE would
 		// conflict too.
-		for _, hash := range g.hashes {
-			all.recordScriptUse(hash, scripted)
-			all.history(hash).popped.Store(now)
+		for _, hash := range pb.hashes {
+			t.recordScriptUse(hash, scripted)
+			t.history(hash).popped.Store(now)
 		}
 	}
 	return true
@@ -196,32 +196,32 @@ func (all *piggybackTracker) admit(g *piggyback, now int64) bool {
 
 // countPiggyback updates the counts of piggybacked commands. It is called with 1 when such a
 // command enters its lane, and with -1 when its reply is ready.
-func (j *job) countPiggyback(change int) {
-	g := j.piggyback
-	all := &j.conn.runner.piggybacks
-	j.conn.runner.lanes.of(j).piggybacked.Add(int32(change))
-	if !g.blocks {
+func (j *job) countPiggyback(delta int) {
+	pb := j.piggyback
+	tracker := &j.conn.runner.piggybacks
+	j.conn.runner.lanes.of(j).piggybacked.Add(int32(delta))
+	if !pb.blocks {
 		return
 	}
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	for _, hash := range g.hashes {
-		all.pops[hash] += change
-		if all.pops[hash] == 0 {
-			delete(all.pops, hash)
+	tracker.mu.Lock()
+	defer tracker.mu.Unlock()
+	for _, hash := range pb.hashes {
+		tracker.pops[hash] += delta
+		if tracker.pops[hash] == 0 {
+			delete(tracker.pops, hash)
 		}
 	}
 }
 
 // wouldOvertake reports whether executing a blocking command as a direct write could steal the
 // element of an earlier blocking command that is still in a lane.
-func (all *piggybackTracker) wouldOvertake(g *piggyback) bool {
-	if !g.blocks {
+func (t *piggybackTracker) wouldOvertake(pb *piggyback) bool {
+	if !pb.blocks {
 		return false
 	}
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	return slices.ContainsFunc(g.hashes, func(hash uint64) bool { return all.pops[hash] > 0 })
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.ContainsFunc(pb.hashes, func(hash uint64) bool { return t.pops[hash] > 0 })
 }
 
 // runPiggybacked is the job.run function of a piggybacked command. A job has tighter limits than a

@@ -70,9 +70,9 @@ type commitPipeline struct {
 
 	// Batches are numbered consecutively from 0. Those in the range [finished, proposed) are in
 	// flight, and are stored in the ring buffer inFlight.
-	ended, proposed uint64
-	inFlight        [maxInFlight]inFlightBatch
-	bytes           int // memory used by the in-flight batches
+	finished, proposed uint64
+	inFlight           [maxInFlight]inFlightBatch
+	bytes              int // memory used by the in-flight batches
 	// dependOn is one more than the number of the newest batch on which later batches depend, or 0
 	// if there is no such batch.
 	dependOn uint64
@@ -86,8 +86,8 @@ type commitPipeline struct {
 
 	// failed is set when a batch fails, and is cleared by takeFailedJobs. failedJobs holds the jobs
 	// that must run again.
-	failed   bool
-	returned []*job
+	failed     bool
+	failedJobs []*job
 
 	// signal wakes the lane's goroutine when a batch finishes or a new job arrives. While
 	// wantsIndex is set, it also wakes the goroutine when Raft assigns an index to a batch.
@@ -127,7 +127,7 @@ func (p *commitPipeline) batchAt(number uint64) *inFlightBatch {
 	return &p.inFlight[number%maxInFlight]
 }
 
-func (p *commitPipeline) empty() bool { return p.ended == p.proposed }
+func (p *commitPipeline) empty() bool { return p.finished == p.proposed }
 
 // newest returns the most recently proposed batch. The pipeline must not be empty.
 func (p *commitPipeline) newest() *inFlightBatch { return p.batchAt(p.proposed - 1) }
@@ -135,7 +135,7 @@ func (p *commitPipeline) newest() *inFlightBatch { return p.batchAt(p.proposed -
 // dependency returns the in-flight batch that must succeed for the next batch to take effect, or
 // nil if there is none.
 func (p *commitPipeline) dependency() *inFlightBatch {
-	if p.dependOn <= p.ended {
+	if p.dependOn <= p.finished {
 		return nil
 	}
 	return p.batchAt(p.dependOn - 1)
@@ -144,15 +144,15 @@ func (p *commitPipeline) dependency() *inFlightBatch {
 // changesKey reports whether an in-flight batch has modified key.
 func (p *commitPipeline) changesKey(key string) bool {
 	number, ok := p.changed[key]
-	return ok && number >= p.ended
+	return ok && number >= p.finished
 }
 
 // acceptsBatch reports whether another batch may start as soon as the newest batch has been
 // assigned its index.
 func (p *commitPipeline) acceptsBatch() bool {
-	before := p.dependency()
-	guarded := before == nil || before.guardKey.Partition != nil
-	return guarded && p.proposed-p.ended < maxInFlight && p.bytes+p.grown < maxInFlightBytes
+	dep := p.dependency()
+	guarded := dep == nil || dep.guardKey.Partition != nil
+	return guarded && p.proposed-p.finished < maxInFlight && p.bytes+p.grown < maxInFlightBytes
 }
 
 // awaitJobs waits until the lane has runnable jobs that can be pipelined behind the in-flight
@@ -163,7 +163,7 @@ func (p *commitPipeline) awaitJobs(l *lane) bool {
 	for p.collect(); !p.empty(); p.collect() {
 		// Stop accepting jobs if other lanes are waiting for an idle jobBatch, so that this lane
 		// releases its own soon.
-		if !p.failed && p.acceptsBatch() && p.runner.lanes.starved.Load() == 0 && l.hasRunnableOrWakes(p) {
+		if !p.failed && p.acceptsBatch() && p.runner.lanes.starved.Load() == 0 && l.hasRunnableOrListen(p) {
 			p.wantsIndex.Store(true)
 			if p.newest().index.Load() != 0 {
 				return true
@@ -186,8 +186,8 @@ func (p *commitPipeline) drain() bool {
 // takeFailedJobs returns the jobs of the failed batches in their original order, and clears the
 // failure. If a batch has failed, the pipeline must have been drained first.
 func (p *commitPipeline) takeFailedJobs() []*job {
-	jobs := p.returned
-	p.returned = nil
+	jobs := p.failedJobs
+	p.failedJobs = nil
 	p.failed = false
 	return jobs
 }
@@ -195,29 +195,29 @@ func (p *commitPipeline) takeFailedJobs() []*job {
 // collect completes the finished batches in order, stopping at the first batch that is still in
 // flight.
 func (p *commitPipeline) collect() {
-	for !p.empty() && p.batchAt(p.ended).complete.Load() {
-		f := p.batchAt(p.ended)
-		p.end(f)
+	for !p.empty() && p.batchAt(p.finished).complete.Load() {
+		f := p.batchAt(p.finished)
+		p.finish(f)
 		p.bytes -= f.bytes
-		p.ended++
+		p.finished++
 		clear(f.jobs)
 	}
 }
 
 // finish delivers the replies of a batch whose outcome has arrived. If the batch definitely did not
 // take effect, finish saves its jobs for another attempt instead.
-func (p *commitPipeline) end(f *inFlightBatch) {
+func (p *commitPipeline) finish(f *inFlightBatch) {
 	e := p.runner
-	first := !p.failed
+	isFirstFailure := !p.failed
 	p.failed = p.failed || f.err != nil
 	switch {
 	case f.err == nil:
 		setOutcomes(f.jobs, outcomeStored)
 	case !errors.Is(f.err, partition.ErrUnknownOutcome) && !errors.Is(f.err, wal.ErrClosed):
-		if first { // later batches fail only because the first one did
+		if isFirstFailure { // later batches fail only because the first one did
 			e.prepareRerun(f.jobs, f.err)
 		}
-		p.returned = append(p.returned, f.jobs...)
+		p.failedJobs = append(p.failedJobs, f.jobs...)
 		return
 	}
 	e.endJobs(f.jobs, f.outcome[:], f.position, f.err)
@@ -251,8 +251,8 @@ func (p *commitPipeline) propose(c *partitionCommitter) bool {
 	} else {
 		f.onlyTerm = p.newest().term
 	}
-	if before := p.dependency(); before != nil {
-		b.checkGuardKey(before.guardKey, before.index.Load())
+	if dep := p.dependency(); dep != nil {
+		b.checkGuardKey(dep.guardKey, dep.index.Load())
 	}
 	s := dataset.Submission{Now: p.runner.Node.Now(), Parts: c.entries([]*partition.Partition{c.partition}, true)}
 	s.Parts[0].Sink = f
@@ -327,7 +327,7 @@ func (c *copySet) checkGuardKey(guardKey usedKey, index uint64) {
 // reports whether there were any. It also returns the guard key, for which it chooses the modified
 // key that expires last.
 func (c *copySet) recordChanges(changed map[string]uint64, number uint64) (guardKey usedKey, changes bool) {
-	var until uint64
+	var latestExpiry uint64
 	for i := range c.used {
 		k := &c.used[i]
 		e := &c.ws.entry
@@ -344,9 +344,9 @@ func (c *copySet) recordChanges(changed map[string]uint64, number uint64) (guard
 		changes = true
 		// An ExpireAt of 0 means that the key never expires. Subtracting 1 wraps it around to the
 		// largest value.
-		if expiry := uint64(e.ExpireAt - 1); found && expiry >= until {
+		if expiry := uint64(e.ExpireAt - 1); found && expiry >= latestExpiry {
 			guardKey = usedKey{key: k.key, KeyLocation: k.KeyLocation}
-			until = expiry
+			latestExpiry = expiry
 		}
 	}
 	return guardKey, changes

@@ -29,7 +29,7 @@ func (e *Runner) replyToRetries(jobs []*job) (found bool) {
 // request. It also rejects j if its predecessor has not been executed and is not in earlier, the
 // jobs that precede j in its batch. It reports whether it completed or rejected j.
 func (e *Runner) replyFrom(p *partition.Partition, j *job, earlier []*job) (found bool) {
-	r, isNew := e.Set.Writer.Outcome(p, j.sessionBehind(earlier))
+	r, isNew := e.Set.Writer.Outcome(p, j.sessionAfter(earlier))
 	if isNew {
 		return false
 	}

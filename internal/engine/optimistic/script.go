@@ -42,17 +42,17 @@ func (ws *workspace) runScript(w *resp.Writer, cmd request.Command) error {
 	}
 	e := ws.runner
 	args := cmd.Args
-	db, keys, invalid := countScriptKeys(args)
+	db, numKeys, numKeysErr := countScriptKeys(args)
 	var s *script.Script
 	var err error
 	switch {
 	case cmd.Spec.Has(command.CallsFunction):
 		// As in Redis, a missing function takes precedence over an invalid number of keys.
 		s, err = e.Functions.Find(e.Ctx, args[1])
-		if errors.Is(invalid, request.ErrNotInteger) {
-			invalid = errBadKeyNumber
+		if errors.Is(numKeysErr, request.ErrNotInteger) {
+			numKeysErr = errBadKeyNumber
 		}
-	case invalid != nil:
+	case numKeysErr != nil:
 	case cmd.Spec.Has(command.ScriptByDigest):
 		// Look up the script only now, because an EVAL earlier in the client's pipeline may have
 		// loaded it.
@@ -71,7 +71,7 @@ func (ws *workspace) runScript(w *resp.Writer, cmd request.Command) error {
 	default:
 		s, err = ws.compile(args[1])
 	}
-	if err := cmp.Or(err, invalid); err != nil {
+	if err := cmp.Or(err, numKeysErr); err != nil {
 		return err
 	}
 	readOnly := cmd.Spec.Flags&command.FlagReadOnly != 0
@@ -80,15 +80,15 @@ func (ws *workspace) runScript(w *resp.Writer, cmd request.Command) error {
 	}
 
 	in := ws.scriptInput
-	ws.scriptKeys = slices.Grow(ws.scriptKeys[:0], keys)[:keys]
+	ws.scriptKeys = slices.Grow(ws.scriptKeys[:0], numKeys)[:numKeys]
 	defer clear(ws.scriptKeys)
 	in.Keys = ws.scriptKeys
-	in.Args = args[3+keys:]
+	in.Args = args[3+numKeys:]
 	for i := range in.Keys {
 		db, in.Keys[i] = database.Split(args[3+i])
 	}
 	if ws.caller.RedisCluster {
-		ws.keepsSlot = s.Flags().Declared && !s.Flags().AllowCrossSlot
+		ws.slotPerScript = s.Flags().Declared && !s.Flags().AllowCrossSlot
 		ws.slot = request.OneSlot{}
 		if err := ws.slot.Add(cmd); err != nil {
 			return err
@@ -101,7 +101,7 @@ func (ws *workspace) runScript(w *resp.Writer, cmd request.Command) error {
 	ws.Database = db
 	ws.inScript = true
 	ws.time = time.Time{}
-	if keys > 0 {
+	if numKeys > 0 {
 		ws.firstScriptKey = args[3]
 	}
 	ws.readOnly = readOnly || s.Flags().NoWrites

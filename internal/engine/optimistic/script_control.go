@@ -32,7 +32,7 @@ const (
 	// replyMargin is how long before its sender's deadline a script is aborted, so that the sender
 	// learns in time that nothing was written. If the deadline passed first, the sender would have
 	// to report an unknown outcome.
-	timeForReply = 200 * time.Millisecond
+	replyMargin = 200 * time.Millisecond
 )
 
 var (

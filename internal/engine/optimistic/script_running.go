@@ -63,12 +63,12 @@ func (s *Scripts) Len() int {
 // for every script. Other goroutines may access it only while they hold Scripts.mu and it is in
 // Scripts.running.
 type scriptRun struct {
-	Control  script.Control
-	number   uint64 // changes with each run, so that a late Kill cannot hit the next
-	Since    time.Time
-	Function string          // function name, or "" for a script
-	Account  *budget.Account // charged for the script's memory
-	Command  [][]byte        // the command that invoked the script
+	Control    script.Control
+	generation uint64 // changes with each run, so that a late Kill cannot hit the next
+	Since      time.Time
+	Function   string          // function name, or "" for a script
+	Account    *budget.Account // charged for the script's memory
+	Command    [][]byte        // the command that invoked the script
 
 	alarm *time.Timer // fires at busy-reply-threshold; nil until first needed
 	armed bool
@@ -90,7 +90,7 @@ func (s *Scripts) begin(run *scriptRun) {
 	case run.armed:
 		run.alarm.Reset(busyAfter)
 	}
-	run.number++
+	run.generation++
 	s.running = append(s.running, run)
 	if s.stopped {
 		run.Control.Stop(request.ErrShutdown)
@@ -106,9 +106,9 @@ func (s *Scripts) end(run *scriptRun) {
 	if run.armed && !run.alarm.Stop() {
 		s.countOverdue(-1)
 	}
-	at := slices.Index(s.running, run)
-	s.running = slices.Delete(s.running, at, at+1)
-	run.number++
+	i := slices.Index(s.running, run)
+	s.running = slices.Delete(s.running, i, i+1)
+	run.generation++
 	run.Command = nil
 }
 
@@ -153,12 +153,12 @@ func (s *Scripts) Kill(function bool) error {
 	run := s.oldest(function)
 	// Give the script until killAfter to finish. If it does, it was not the one to kill.
 	if run != nil && s.runner.Clustered {
-		number := run.number
+		generation := run.generation
 		wait := killAfter - time.Since(run.Since)
 		s.mu.Unlock()
 		time.Sleep(wait)
 		s.mu.Lock()
-		if run.number != number {
+		if run.generation != generation {
 			run = nil
 		}
 	}
@@ -189,8 +189,8 @@ func (s *Scripts) Largest() (evict func(), largest, aborting int64) {
 		case run.Control.Cause() != nil:
 			aborting += held
 		case held > largest:
-			number := run.number
-			evict = func() { s.evict(run, number) }
+			generation := run.generation
+			evict = func() { s.evict(run, generation) }
 			largest = held
 		}
 	}
@@ -198,10 +198,10 @@ func (s *Scripts) Largest() (evict func(), largest, aborting int64) {
 }
 
 // evict aborts the given generation of run, unless it has already finished.
-func (s *Scripts) evict(run *scriptRun, number uint64) {
+func (s *Scripts) evict(run *scriptRun, generation uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if run.number == number {
+	if run.generation == generation {
 		run.Control.Stop(request.ErrEvicted)
 	}
 }

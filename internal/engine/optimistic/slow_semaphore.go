@@ -32,16 +32,16 @@ const (
 
 // tryAcquire tries to acquire the semaphore for j, and reports whether j now holds it. If not, j is
 // queued, and a later call to release grants it the semaphore.
-func (t *slowSemaphore) tryAcquire(j *job) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+func (s *slowSemaphore) tryAcquire(j *job) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	switch {
 	case j.semaphoreState.Load() != semaphoreUnused:
-	case t.free > 0:
-		t.free--
+	case s.free > 0:
+		s.free--
 		j.semaphoreState.Store(semaphoreHeld)
 	default:
-		t.waiting = append(t.waiting, j)
+		s.waiting = append(s.waiting, j)
 		j.semaphoreState.Store(semaphoreAwaited)
 	}
 	return j.semaphoreState.Load() == semaphoreHeld
@@ -49,30 +49,30 @@ func (t *slowSemaphore) tryAcquire(j *job) bool {
 
 // release releases j's hold on the semaphore, or removes j from the queue if it is still waiting.
 // It returns the job that was granted the semaphore as a result, or nil.
-func (t *slowSemaphore) release(j *job) (next *job) {
+func (s *slowSemaphore) release(j *job) (next *job) {
 	if j.semaphoreState.Load() == semaphoreUnused {
 		return nil
 	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	switch {
 	case j.semaphoreState.Swap(semaphoreUnused) == semaphoreAwaited:
-		t.waiting = slices.DeleteFunc(t.waiting, func(other *job) bool { return other == j })
-	case len(t.waiting) == 0:
-		t.free++
+		s.waiting = slices.DeleteFunc(s.waiting, func(other *job) bool { return other == j })
+	case len(s.waiting) == 0:
+		s.free++
 	default:
-		next = t.waiting[0]
-		t.waiting = slices.Delete(t.waiting, 0, 1)
+		next = s.waiting[0]
+		s.waiting = slices.Delete(s.waiting, 0, 1)
 		next.semaphoreState.Store(semaphoreHeld)
 	}
 	return next
 }
 
 // hasWaiters reports whether any job is waiting for the semaphore.
-func (t *slowSemaphore) hasWaiters() bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return len(t.waiting) > 0
+func (s *slowSemaphore) hasWaiters() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.waiting) > 0
 }
 
 // semaphoreOf returns the semaphore that limits j. Scripts have their own, because a script may run

@@ -51,14 +51,14 @@ func (s *partitionSource) overMemoryLimit(keys command.KeyList) bool {
 	if over {
 		// The rejected key counts as the job's first key, so that every attempt uses the same
 		// partition.
-		s.choose(p)
+		s.setPartition(p)
 	}
 	return over
 }
 
 // setPartition makes p the attempt's partition, and therefore the partition that stores the running
 // job's reply.
-func (s *partitionSource) choose(p *partition.Partition) {
+func (s *partitionSource) setPartition(p *partition.Partition) {
 	s.partition = p
 	s.ws.job.sessionPartition = p
 }
@@ -77,7 +77,7 @@ func (s *partitionSource) pinPartition(p *partition.Partition, slot uint16) erro
 		s.ws.abortErr = dataset.ClientError(err, slot)
 		return err
 	}
-	s.choose(p)
+	s.setPartition(p)
 	return nil
 }
 
@@ -125,15 +125,15 @@ func (s *partitionSource) awaitUnlocked(p *partition.Partition, key []byte) erro
 	}
 	s.recordLocked(p, key)
 	pending := p.Prepared()
-	left := slowAfter - time.Since(pending.Since)
+	timeLeft := slowAfter - time.Since(pending.Since)
 	// A key that the transaction only reads can be copied safely. However, its lock would delay the
 	// job's commit and with it the whole lane, so a job that may write waits here if the lock has
 	// already been held for a long time.
-	toleratesLock := left > 0 || s.ws.job.readOnly
+	toleratesLock := timeLeft > 0 || s.ws.job.readOnly
 	if pending.Locks == nil || (!pending.Writes(key) && toleratesLock) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(s.runner.Ctx, left)
+	ctx, cancel := context.WithTimeout(s.runner.Ctx, timeLeft)
 	defer cancel()
 	if pending.Wait(ctx) == nil {
 		return nil

@@ -27,19 +27,19 @@ func (s *standaloneSource) fetch(k *usedKey, key []byte) error { return s.copyVa
 // (SUNIONSTORE) than for a copy (RENAME), because the client that computed a result must wait until
 // the file has been written.
 const (
-	copyElements, copyBytes     = 2048, 256 << 10
-	resultElements, resultBytes = 32 << 10, 1 << 20
+	maxCopyElements, maxCopyBytes     = 2048, 256 << 10
+	maxResultElements, maxResultBytes = 32 << 10, 1 << 20
 )
 
 // newValueEntry implements copySource. It returns a log entry that sets key to e. A large
 // collection is sideloaded: it is stored in a separate file, and the log entry contains only the
 // file's number. See package sideload.
 func (s *standaloneSource) newValueEntry(key []byte, e *store.Entry) ([]byte, error) {
-	if !e.Exceeds(copyElements, copyBytes) {
+	if !e.Exceeds(maxCopyElements, maxCopyBytes) {
 		return s.copySet.newValueEntry(key, e)
 	}
 	original := s.originalOf(e)
-	if original == nil && !e.Exceeds(resultElements, resultBytes) {
+	if original == nil && !e.Exceeds(maxResultElements, maxResultBytes) {
 		return s.copySet.newValueEntry(key, e)
 	}
 	load := s.runner.Set.Writer.NewSideload(s.runner.Partition(key), e)

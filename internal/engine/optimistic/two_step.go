@@ -47,7 +47,7 @@ func (e *Runner) levelOf(r *request.Request) wire.Consistency {
 // confirmEach performs the second step for a batch of TwoStep jobs. The jobs are independent of
 // each other, so only those whose keys have changed must run again. confirmEach moves the finished
 // jobs to the front of c.taken and returns their number.
-func (c *clusterCommitter) confirmEach() (ended int) {
+func (c *clusterCommitter) confirmEach() (finished int) {
 	c.dropCopies(true)
 	level := wire.Local
 	for _, j := range c.jobs {

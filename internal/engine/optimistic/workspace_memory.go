@@ -52,10 +52,10 @@ type jobMemory struct {
 	readOnlyUser  bool // the running job's user has read-only access
 
 	// The following fields describe the running script.
-	control  *script.Control // nil if no script is running
-	before   int             // value of bytes when the script started
-	largest  int             // size of the largest argument, copy or reply
-	received int             // total size of its arguments and its commands' replies
+	control      *script.Control // nil if no script is running
+	bytesAtStart int             // value of bytes when the script started
+	largest      int             // size of the largest argument, copy or reply
+	received     int             // total size of its arguments and its commands' replies
 }
 
 // A bufferBudget is the script.Budget of a jobBatch. It charges memory to buffer-limit.
@@ -132,7 +132,7 @@ func (m *jobMemory) allowForValue(n int) {
 // stops only scripts that generate large amounts of data themselves.
 func (m *jobMemory) outsideLua() int {
 	if m.readOnlyUser {
-		return m.bytes - m.before - valueCopies*m.largest
+		return m.bytes - m.bytesAtStart - valueCopies*m.largest
 	}
 	return -luaExpansion * min(m.received, math.MaxInt/2/luaExpansion)
 }
@@ -146,11 +146,11 @@ func (m *jobMemory) add(n int) error {
 	case m.bytes+n > maxReaderBytes:
 		return errWorkspaceFull
 	}
-	if missing := (m.inFlight+m.bytes+n)/chargeStep*chargeStep - m.charged; missing > 0 {
-		if err := m.Take(missing); err != nil {
+	if uncharged := (m.inFlight+m.bytes+n)/chargeStep*chargeStep - m.charged; uncharged > 0 {
+		if err := m.Take(uncharged); err != nil {
 			return err
 		}
-		m.charged += missing
+		m.charged += uncharged
 	}
 	m.bytes += n
 	return nil

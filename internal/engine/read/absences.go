@@ -48,7 +48,7 @@ type Absences struct {
 type absenceShard struct {
 	mu        sync.Mutex
 	valid     map[uint64]uint64 // maps the hash of a key to its token
-	forgotten uint64
+	discarded uint64
 	last      uint64
 }
 
@@ -59,7 +59,7 @@ func (a *Absences) init(o *store.Observation) {
 	a.seed = maphash.MakeSeed()
 	for i := range a.shards {
 		a.shards[i].last = request.FirstAbsenceToken + rand.Uint64N(request.FirstAbsenceToken/2)
-		a.shards[i].forget()
+		a.shards[i].discardAll()
 	}
 }
 
@@ -72,9 +72,9 @@ func (a *Absences) lock(key []byte) (s *absenceShard, hash uint64) {
 }
 
 // discardAll discards the shard's tokens, which become unknown rather than revoked.
-func (s *absenceShard) forget() {
+func (s *absenceShard) discardAll() {
 	s.valid = nil
-	s.forgotten = s.last
+	s.discarded = s.last
 }
 
 // issue returns the token for an absent key, creating one if necessary. The caller must hold the
@@ -95,7 +95,7 @@ func (a *Absences) issue(key []byte) (token uint64) {
 		return token
 	}
 	if len(s.valid) == absencesPerShard {
-		s.forget()
+		s.discardAll()
 	}
 	if s.valid == nil {
 		s.valid = map[uint64]uint64{}
@@ -125,7 +125,7 @@ func (a *Absences) Resolve(checks []request.Check) {
 			continue
 		}
 		s, hash := a.lock(checks[i].Key)
-		known := s.forgotten < token && token <= s.last
+		known := s.discarded < token && token <= s.last
 		if !known || s.valid[hash] == token {
 			checks[i].Version = 0
 		}
@@ -144,7 +144,7 @@ func (a *Absences) Stop() {
 	for i := range a.shards {
 		s := &a.shards[i]
 		s.mu.Lock()
-		s.forget()
+		s.discardAll()
 		s.mu.Unlock()
 	}
 	a.expiry.Stop()

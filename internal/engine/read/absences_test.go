@@ -17,12 +17,12 @@ func TestAbsences_RevokeOnlyTokensIssuedBeforeAChange(t *testing.T) {
 	a.init(&store.Observation{})
 	defer a.Stop()
 	key := []byte("k")
-	expect := func(what string, ticket uint64, passes bool) {
+	expect := func(what string, token uint64, wantZero bool) {
 		t.Helper()
-		checks := []request.Check{{Key: key, Version: ticket}}
+		checks := []request.Check{{Key: key, Version: token}}
 		a.Resolve(checks)
-		if (checks[0].Version == 0) != passes {
-			t.Errorf("%s: version after Resolve = %d; want resolved to 0: %t", what, checks[0].Version, passes)
+		if (checks[0].Version == 0) != wantZero {
+			t.Errorf("%s: version after Resolve = %d; want resolved to 0: %t", what, checks[0].Version, wantZero)
 		}
 	}
 	early := a.issue(key)

@@ -35,7 +35,7 @@ type readBarrier struct {
 	barrierState
 	// done is set once the barrier has succeeded or failed. From then on, the connection's
 	// goroutine owns err and waiters and may access them without holding mu.
-	arrived atomic.Bool
+	done    atomic.Bool
 	mu      sync.Mutex
 	err     error          // nil unless the barrier failed; guarded by mu
 	waiters []*barrierWait // guarded by mu
@@ -65,52 +65,52 @@ type barrierKey struct {
 
 // Done implements partition.ReadWaiter. It is called when the barrier has succeeded and the
 // partition may be read.
-func (p *readBarrier) Done() { p.Failed(nil) }
+func (b *readBarrier) Done() { b.Failed(nil) }
 
 // Failed implements partition.ReadWaiter. It records the barrier's result and notifies the waiters.
 // A non-nil err means that the partition must not be read.
-func (p *readBarrier) Failed(err error) {
-	p.mu.Lock()
-	p.err = err
-	waiters := p.waiters
-	p.arrived.Store(true)
-	p.mu.Unlock()
+func (b *readBarrier) Failed(err error) {
+	b.mu.Lock()
+	b.err = err
+	waiters := b.waiters
+	b.done.Store(true)
+	b.mu.Unlock()
 	for _, w := range waiters {
-		w.arrived()
+		w.countDown()
 	}
 }
 
 // barrierWait completes a deferred reply once every barrier in a set has succeeded or failed.
 type barrierWait struct {
-	later *request.Reply
+	reply *request.Reply
 	// remaining is the number of barriers that are still outstanding, plus one while await is
 	// running.
-	missing atomic.Int32
+	remaining atomic.Int32
 }
 
 // await arranges for the deferred reply to be completed when all the barriers have a result. It
 // does not block, and it ignores nil elements.
-func (w *barrierWait) await(barriers []*readBarrier, later *request.Reply) {
-	w.later = later
-	w.missing.Store(1)
-	for _, p := range barriers {
-		if p == nil || p.arrived.Load() {
+func (w *barrierWait) await(barriers []*readBarrier, reply *request.Reply) {
+	w.reply = reply
+	w.remaining.Store(1)
+	for _, b := range barriers {
+		if b == nil || b.done.Load() {
 			continue
 		}
-		p.mu.Lock()
-		if !p.arrived.Load() {
-			w.missing.Add(1)
-			p.waiters = append(p.waiters, w)
+		b.mu.Lock()
+		if !b.done.Load() {
+			w.remaining.Add(1)
+			b.waiters = append(b.waiters, w)
 		}
-		p.mu.Unlock()
+		b.mu.Unlock()
 	}
-	w.arrived()
+	w.countDown()
 }
 
 // countDown records that one barrier has a result, and completes the reply after the last one.
-func (w *barrierWait) arrived() {
-	if w.missing.Add(-1) == 0 {
-		w.later.Done()
+func (w *barrierWait) countDown() {
+	if w.remaining.Add(-1) == 0 {
+		w.reply.Done()
 	}
 }
 
@@ -118,27 +118,27 @@ func (w *barrierWait) arrived() {
 // barrier is outstanding or because a long-running log entry has locked the partition. In the
 // second case, deferring the read lets the connection's goroutine serve other clients instead of
 // blocking on a stripe lock.
-func (p *readBarrier) mustWait() bool {
-	return !p.arrived.Load() || (p.err == nil && p.partition.Stalled())
+func (b *readBarrier) mustWait() bool {
+	return !b.done.Load() || (b.err == nil && b.partition.Stalled())
 }
 
 // renew prepares for a read after the barrier has completed, and returns the barrier's error, if
 // any. The data is recent enough at this point, but the node may have lost its leadership while
 // waiting, and a snapshot may now be replacing the replica's data. To let endRead detect that,
 // renew begins a new read at the Local level.
-func (p *readBarrier) renew() error {
-	if p.err == nil && p.grant.Wait && !p.used {
-		p.renewed, p.err = p.reader.service.Leadership.BeginRead(p.partition, wire.Local, 0, nil)
+func (b *readBarrier) renew() error {
+	if b.err == nil && b.grant.Wait && !b.used {
+		b.renewed, b.err = b.reader.service.Leadership.BeginRead(b.partition, wire.Local, 0, nil)
 	}
-	return p.err
+	return b.err
 }
 
 // readTime returns the time, in Unix milliseconds, that a read using this barrier compares with
 // expiry times. It returns the leader's time if the read is served by a follower, and the given
 // local time otherwise.
-func (p *readBarrier) readTime(now int64) int64 {
-	if p.grant.AtFollower {
-		return p.partition.LeaderTime()
+func (b *readBarrier) readTime(now int64) int64 {
+	if b.grant.AtFollower {
+		return b.partition.LeaderTime()
 	}
 	return now
 }
@@ -146,27 +146,27 @@ func (p *readBarrier) readTime(now int64) int64 {
 // endRead validates a read after it has accessed its keys. It returns an error if the values must
 // not be sent to the client because a snapshot replaced the data or a split moved keys in the
 // meantime. slots is the slot table that was used to choose the partition.
-func (p *readBarrier) endRead(slots *ring.Table) error {
-	data := p.reader.service
-	if p.err != nil {
+func (b *readBarrier) endRead(slots *ring.Table) error {
+	data := b.reader.service
+	if b.err != nil {
 		return nil // nothing was read
 	}
-	if now := data.Slots.Load(); now != slots && !ring.Keeps(slots, now, p.partition.Number) {
+	if current := data.Slots.Load(); current != slots && !ring.Keeps(slots, current, b.partition.Number) {
 		return dataset.ErrReadBarrierExpired
 	}
-	grant := p.grant
+	grant := b.grant
 	if grant.Wait {
-		grant = p.renewed
+		grant = b.renewed
 	}
 	// BeginRead counted only the first read, so later reads are counted here.
-	if p.used {
-		p.partition.CountRead(p.level, p.grant)
+	if b.used {
+		b.partition.CountRead(b.level, b.grant)
 	}
-	p.used = true
+	b.used = true
 	if !grant.Recheck {
 		return nil
 	}
-	err := data.Leadership.EndRead(p.partition, grant)
+	err := data.Leadership.EndRead(b.partition, grant)
 	if err == nil {
 		return nil
 	}

@@ -36,7 +36,7 @@ type executor struct {
 	pending *pendingRead // nil unless the read uses a barrier or was deferred
 	// single is the location of the key in a single-key request. For other requests, locks holds
 	// the stripes of all the keys.
-	only     dataset.KeyLocation
+	single   dataset.KeyLocation
 	locks    dataset.StripeLocks
 	keyCount int // number of keys in locks
 	// located caches the locations of the locked keys. Commands usually look up their keys in the
@@ -116,11 +116,11 @@ func (x *executor) run(r *request.Request, partition *partition.Partition) *part
 func (x *executor) lock(r *request.Request, partition *partition.Partition) *partition.Partition {
 	if r.Form == request.Single && r.Commands[0].Spec.OneKey() {
 		cmd := &r.Commands[0]
-		x.only = x.service.LocateWithHint(x.slots, partition, cmd.Args[1], cmd.Hint)
-		x.only.Stripe().Lock()
-		return x.only.Partition
+		x.single = x.service.LocateWithHint(x.slots, partition, cmd.Args[1], cmd.Hint)
+		x.single.Stripe().Lock()
+		return x.single.Partition
 	}
-	x.only = dataset.KeyLocation{}
+	x.single = dataset.KeyLocation{}
 	for _, check := range r.Checks {
 		x.locks.Add(x.service.Locate(x.slots, check.Key))
 	}
@@ -137,8 +137,8 @@ func (x *executor) lock(r *request.Request, partition *partition.Partition) *par
 func (x *executor) runCommands(r *request.Request) {
 	out := x.out
 	call := x.commandCall()
-	before := out.W.Buf
-	x.replyStart = len(before)
+	originalBuf := out.W.Buf
+	x.replyStart = len(originalBuf)
 	call.SetCheckpoint(x)
 	call.Limits = x.service.ReadLimits()
 	call.Limits.Reply = r.MaxReply(call.Limits.Reply)
@@ -163,7 +163,7 @@ func (x *executor) runCommands(r *request.Request) {
 	}
 	if x.stopped || mustWait {
 		// Go back to the original buffer, because a larger one would not be charged to any account.
-		out.W.Buf = before
+		out.W.Buf = originalBuf
 		out.Hits = 0
 		out.Misses = 0
 		x.missed = nil
@@ -303,11 +303,11 @@ func (x *executor) prefetch() {
 // Find implements command.Data. It locates keys using the same slot table that was used to lock the
 // stripes, even if a partition has split since then.
 func (x *executor) Find(key []byte, e *store.Entry) (s *store.Stripe, h uint64, found bool) {
-	at := x.only
+	at := x.single
 	switch {
 	case at.Partition != nil:
 	case x.long != nil:
-		return nil, 0, x.count(key, e, x.long.find(key, e))
+		return nil, 0, x.recordLookup(key, e, x.long.find(key, e))
 	case x.next < len(x.located) && bytes.Equal(key, x.located[x.next].key):
 		at = x.located[x.next].KeyLocation
 		x.next++
@@ -332,7 +332,7 @@ func (x *executor) lookUp(at dataset.KeyLocation, key []byte, e *store.Entry) (f
 	} else {
 		out.Position = max(out.Position, at.Partition.Missing())
 	}
-	return x.count(key, e, found && !command.Expired(e.ExpireAt, x.now))
+	return x.recordLookup(key, e, found && !command.Expired(e.ExpireAt, x.now))
 }
 
 // IdleSeconds implements command.IdleData.
@@ -349,7 +349,7 @@ func queriesIdleTime(c request.Command) bool { return c.Spec.Tag == command.TagI
 
 // recordLookup records the result of a lookup, including the key's version and the hit or miss. It
 // returns found.
-func (x *executor) count(key []byte, e *store.Entry, found bool) bool {
+func (x *executor) recordLookup(key []byte, e *store.Entry, found bool) bool {
 	x.version = 0
 	if found {
 		x.version = e.Version
@@ -368,8 +368,8 @@ func (x *executor) count(key []byte, e *store.Entry, found bool) bool {
 }
 
 func (x *executor) unlock() {
-	if x.only.Partition != nil {
-		x.only.Stripe().Unlock()
+	if x.single.Partition != nil {
+		x.single.Stripe().Unlock()
 		return
 	}
 	x.locks.Unlock()

@@ -92,7 +92,7 @@ func (x *executor) getBatch(r *request.Request) *partition.Partition {
 	prefetch := data.PrefetchesReads()
 	var loads store.Prefetcher
 	var locations [2 * distance]dataset.KeyLocation
-	var only *partition.Partition
+	var common *partition.Partition
 	for i := range len(r.Ops) + distance {
 		if i < len(r.Ops) {
 			at := data.Locate(x.slots, r.Ops[i].Key)
@@ -122,14 +122,14 @@ func (x *executor) getBatch(r *request.Request) *partition.Partition {
 			}
 		}
 		if n == 0 {
-			only = at.Partition
-		} else if only != at.Partition {
-			only = nil
+			common = at.Partition
+		} else if common != at.Partition {
+			common = nil
 		}
 	}
 	wire.FinishBatch(body, start, len(r.Ops))
 	out.W.Buf = body
-	return only
+	return common
 }
 
 // failedPartitions returns the error status of each partition whose read barrier failed, or nil if
@@ -138,12 +138,12 @@ func (x *executor) failedPartitions() (failed map[*partition.Partition]wire.Stat
 	if x.pending == nil {
 		return nil
 	}
-	for _, p := range x.pending.barriers {
-		if p.err != nil {
+	for _, b := range x.pending.barriers {
+		if b.err != nil {
 			if failed == nil {
 				failed = map[*partition.Partition]wire.Status{}
 			}
-			failed[p.partition] = dataset.StatusOf(p.err)
+			failed[b.partition] = dataset.StatusOf(b.err)
 		}
 	}
 	return failed
@@ -154,9 +154,9 @@ func (x *executor) failedPartitions() (failed map[*partition.Partition]wire.Stat
 func (x *executor) appendItem(dst []byte, r *request.Request, key []byte, at dataset.KeyLocation,
 	failed map[*partition.Partition]wire.Status, end int,
 ) []byte {
-	const head = 16
+	const headerBytes = 16
 	switch {
-	case len(dst)+head > end:
+	case len(dst)+headerBytes > end:
 		return nil
 	case !r.MayGet(key):
 		return wire.AppendItem(dst, wire.PermissionDenied, 0, nil)
@@ -174,7 +174,7 @@ func (x *executor) appendItem(dst []byte, r *request.Request, key []byte, at dat
 		return wire.AppendItem(dst, wire.WrongType, 0, nil)
 	}
 	e.Load()
-	if len(dst)+head+len(e.Value) > end {
+	if len(dst)+headerBytes+len(e.Value) > end {
 		return nil
 	}
 	return wire.AppendItem(dst, wire.OK, x.service.Versions.VersionOffset().Version(e.Version), e.Value)

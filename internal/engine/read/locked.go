@@ -19,10 +19,10 @@ import (
 
 // isLocked reports whether r must wait for a prepared transaction in the barrier's partition. In
 // the common case that there is no such transaction, the check costs one atomic load.
-func (p *readBarrier) isLocked(r *request.Request) bool {
-	l := p.partition.Locks()
-	obeysLocks := p.level != wire.Local || r.AtLeader
-	return l != nil && obeysLocks && p.err == nil && readsWrittenKey(r, l)
+func (b *readBarrier) isLocked(r *request.Request) bool {
+	l := b.partition.Locks()
+	obeysLocks := b.level != wire.Local || r.AtLeader
+	return l != nil && obeysLocks && b.err == nil && readsWrittenKey(r, l)
 }
 
 // readsWrittenKey reports whether r reads a key that a transaction in l writes. A native SCAN may
@@ -42,9 +42,9 @@ func readsWrittenKey(r *request.Request, l *partition.Locks) bool {
 // blockedByLock reports whether the current read must wait for a prepared transaction. If so, it
 // adds the transaction to x.pending.prepared. The executor must hold all its stripe locks.
 func (x *executor) blockedByLock(r *request.Request) bool {
-	for _, p := range x.pending.barriers {
-		if p.isLocked(r) {
-			x.pending.prepared = append(x.pending.prepared, p.partition.Prepared())
+	for _, b := range x.pending.barriers {
+		if b.isLocked(r) {
+			x.pending.prepared = append(x.pending.prepared, b.partition.Prepared())
 			return true
 		}
 	}
@@ -62,9 +62,9 @@ func (rd *pendingRead) findPrepared(r *request.Request) {
 	if rd.waited {
 		return
 	}
-	for _, p := range rd.barriers {
-		if p.isLocked(r) {
-			rd.prepared = append(rd.prepared, p.partition.Prepared())
+	for _, b := range rd.barriers {
+		if b.isLocked(r) {
+			rd.prepared = append(rd.prepared, b.partition.Prepared())
 		}
 	}
 }
@@ -78,6 +78,6 @@ func (rd *pendingRead) awaitPrepared() {
 	rd.waited = true
 	data.Background.Go(func() {
 		rd.lockErr = data.AwaitBatches(prepared...)
-		rd.later.Done()
+		rd.reply.Done()
 	})
 }

@@ -88,10 +88,10 @@ func (x *executor) pin(r *request.Request, partition *partition.Partition) (*lon
 	l.executor = executor{service: x.service, account: x.account, out: x.out, now: x.now, long: l}
 	x.counts = false
 	keys := slices.Collect(r.Keys())
-	unpaid := 0
+	uncharged := 0
 	for _, key := range keys {
 		x.locks.Add(x.service.Locate(x.slots, key))
-		unpaid += visitedKeyBytes + len(key)
+		uncharged += visitedKeyBytes + len(key)
 	}
 	keyAt := func(i int) []byte { return keys[i] }
 	x.service.VisitKeys(&x.locks, len(keys), keyAt, func(i int, changed bool) {
@@ -106,10 +106,10 @@ func (x *executor) pin(r *request.Request, partition *partition.Partition) (*lon
 			pinned := at.Stripe().Pin(e, l.take)
 			l.entries[string(key)] = pinned
 			l.pins = append(l.pins, pinned)
-			unpaid += pinnedKeyBytes + pinned.Copied
+			uncharged += pinnedKeyBytes + pinned.Copied
 		}
-		if unpaid >= pinChargeBytes && l.take(unpaid) {
-			unpaid = 0
+		if uncharged >= pinChargeBytes && l.take(uncharged) {
+			uncharged = 0
 		}
 	})
 	defer x.locks.Unlock()
@@ -180,8 +180,8 @@ func (l *longRead) runWhenBuffersAllow(r *request.Request) {
 // stops the read if that fails. This is necessary because a command charges for its reply only
 // while it is running, and any number of long reads may be waiting with a partial reply.
 func (l *longRead) chargeReply() {
-	if unpaid := cap(l.out.W.Buf) - l.replyBytes; unpaid >= pinChargeBytes && l.take(unpaid) {
-		l.replyBytes += unpaid
+	if uncharged := cap(l.out.W.Buf) - l.replyBytes; uncharged >= pinChargeBytes && l.take(uncharged) {
+		l.replyBytes += uncharged
 	}
 }
 

@@ -95,15 +95,15 @@ func (m *replyMemory) Take(n int) bool {
 func (m *replyMemory) Give(n int) { m.used -= n }
 
 func (m *replyMemory) chargeUpTo(total int) bool {
-	more := total - m.charged
-	if more <= 0 {
+	extra := total - m.charged
+	if extra <= 0 {
 		return true
 	}
-	if !m.client.Take(more) {
+	if !m.client.Take(extra) {
 		return false
 	}
 	m.charged = total
-	m.service.replies.charged.Add(int64(more))
+	m.service.replies.charged.Add(int64(extra))
 	return true
 }
 

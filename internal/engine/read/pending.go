@@ -30,10 +30,10 @@ type pendingRead struct {
 	barrierWait
 	// ownBuffer is the reply's private buffer, which a long read uses instead of the connection's
 	// output buffer.
-	ownW    *resp.Writer
-	request request.Copy
-	began   time.Time // zero unless the client requested timing
-	since   int64     // arrival time in Unix ms, for the timeout
+	ownBuffer *resp.Writer
+	request   request.Copy
+	began     time.Time // zero unless the client requested timing
+	arrivedAt int64     // arrival time in Unix ms, for the timeout
 
 	// prepared lists the cross-partition transactions that the read must wait for. If waited is
 	// true, lockErr is the result of the most recent wait.
@@ -51,23 +51,23 @@ func (reader *Reader) newPendingRead(r *request.Request, at *dataset.Route) *pen
 	rd.reader = reader
 	rd.route = *at
 	rd.began = dataset.TimingStart(r)
-	rd.since = r.Now
+	rd.arrivedAt = r.Now
 	rd.isLong = false
 	return rd
 }
 
 // deferReply saves r and defers its reply. Resume will be called once all the barriers have
 // completed.
-func (rd *pendingRead) postpone(r *request.Request) {
+func (rd *pendingRead) deferReply(r *request.Request) {
 	reader := rd.reader
 	rd.request.Set(r)
 	reader.copiedBytes += rd.request.Size()
-	later := reader.account.Defer()
-	rd.ownW = later.W
-	later.Step = rd
-	later.InOrder = true
-	later.Runs.Count = 1
-	rd.await(rd.barriers, later)
+	reply := reader.account.Defer()
+	rd.ownBuffer = reply.W
+	reply.Step = rd
+	reply.InOrder = true
+	reply.Runs.Count = 1
+	rd.await(rd.barriers, reply)
 }
 
 // Resume implements request.Step. It tries to execute the deferred read, and returns false if the
@@ -75,7 +75,7 @@ func (rd *pendingRead) postpone(r *request.Request) {
 func (rd *pendingRead) Resume(out *request.Reply, now int64) (complete bool) {
 	reader := rd.reader
 	if slices.ContainsFunc(rd.barriers, (*readBarrier).mustWait) {
-		time.AfterFunc(dataset.RetryDelay, rd.later.Done)
+		time.AfterFunc(dataset.RetryDelay, rd.reply.Done)
 		return false
 	}
 	r := &rd.request.Request
@@ -109,8 +109,8 @@ func (rd *pendingRead) Resume(out *request.Reply, now int64) (complete bool) {
 // is true, a long read has taken ownership of out.
 func (rd *pendingRead) run(r *request.Request, out *request.Reply) (started bool) {
 	reader := rd.reader
-	info := dataset.Receipt{Began: dataset.TimingStart(r)}
-	if !rd.began.IsZero() && rd.later != nil {
+	info := dataset.Receipt{Start: dataset.TimingStart(r)}
+	if !rd.began.IsZero() && rd.reply != nil {
 		info.Waited = time.Since(rd.began)
 	}
 	if err := rd.checkReadable(r); err != nil {
@@ -123,8 +123,8 @@ func (rd *pendingRead) run(r *request.Request, out *request.Reply) (started bool
 		return false
 	}
 	reader.begin(r, rd.route.Slots, rd, out)
-	for _, p := range rd.barriers {
-		reader.now = p.readTime(reader.now)
+	for _, b := range rd.barriers {
+		reader.now = b.readTime(reader.now)
 	}
 	if rd.isLong {
 		var long *longRead
@@ -133,7 +133,7 @@ func (rd *pendingRead) run(r *request.Request, out *request.Reply) (started bool
 			long.release()
 			return false
 		}
-		long.start(r, rd.ownW, info)
+		long.start(r, rd.ownBuffer, info)
 		return true
 	}
 	reader.run(r, rd.route.Partition)
@@ -171,8 +171,8 @@ func (rd *pendingRead) confirm(out *request.Reply, info *dataset.Receipt) bool {
 // waiting for a prepared transaction failed, or if the client's timeout has expired.
 func (rd *pendingRead) checkReadable(r *request.Request) error {
 	readable := len(rd.barriers) == 0
-	for _, p := range rd.barriers {
-		readable = p.renew() == nil || readable
+	for _, b := range rd.barriers {
+		readable = b.renew() == nil || readable
 	}
 	if !readable {
 		return rd.barriers[0].err
@@ -180,7 +180,7 @@ func (rd *pendingRead) checkReadable(r *request.Request) error {
 	if rd.lockErr != nil {
 		return rd.lockErr
 	}
-	if r.Timeout > 0 && r.Now-rd.since > r.Timeout.Milliseconds() {
+	if r.Timeout > 0 && r.Now-rd.arrivedAt > r.Timeout.Milliseconds() {
 		return request.ErrDeadline
 	}
 	return nil
@@ -188,17 +188,17 @@ func (rd *pendingRead) checkReadable(r *request.Request) error {
 
 // recycle releases rd's barriers and returns rd to the pool, unless it holds a large request.
 func (rd *pendingRead) recycle() {
-	for _, p := range rd.barriers {
-		p.holders--
+	for _, b := range rd.barriers {
+		b.holders--
 	}
-	const keepBytes, keepItems = 4 << 10, 64
-	if rd.request.Size() > keepBytes || len(rd.request.Ops)+len(rd.request.Commands) > keepItems {
+	const maxPooledBytes, maxPooledItems = 4 << 10, 64
+	if rd.request.Size() > maxPooledBytes || len(rd.request.Ops)+len(rd.request.Commands) > maxPooledItems {
 		return
 	}
 	rd.request.Caller = request.Caller{}
 	rd.reader = nil
-	rd.later = nil
-	rd.ownW = nil
+	rd.reply = nil
+	rd.ownBuffer = nil
 	rd.barriers = rd.barriers[:0]
 	rd.began = time.Time{}
 	rd.waited = false

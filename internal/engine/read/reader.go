@@ -67,10 +67,10 @@ func (reader *Reader) Read(r *request.Request, at *dataset.Route, out *request.R
 	if reader.stopped {
 		rd := reader.newPendingRead(r, at)
 		rd.isLong = true
-		rd.postpone(r)
+		rd.deferReply(r)
 		return true
 	}
-	reader.service.AddReceipt(&r.Options, out, dataset.Receipt{Partition: p, Began: began})
+	reader.service.AddReceipt(&r.Options, out, dataset.Receipt{Partition: p, Start: began})
 	return false
 }
 

@@ -77,7 +77,7 @@ func TestReplicaReader_ReadsKeysOnlyAfterTheBarrier(t *testing.T) {
 			t.Fatal("the reply was delivered before the barrier completed")
 		}
 		f.waiters[0].Done()
-		if got, want := text(f.client.Next()), "$3 new"; got != want {
+		if got, want := replyText(f.client.Next()), "$3 new"; got != want {
 			t.Errorf("GET k = %q, want the value written while the read was waiting, %q", got, want)
 		}
 	})
@@ -102,7 +102,7 @@ func TestReplicaReader_SharesABarrierOnlyWithinOneInput(t *testing.T) {
 			}
 		}
 		f.waiters[1].Done()
-		if got, want := text(f.client.Next()), "$3 old"; got != want || f.client.Finished != 3 {
+		if got, want := replyText(f.client.Next()), "$3 old"; got != want || f.client.Finished != 3 {
 			t.Errorf("got %q after %d calls of Finish, want %q after 3", got, f.client.Finished, want)
 		}
 	})
@@ -116,7 +116,7 @@ func TestReplicaReader_LetsARESPCommandWaitInItsInput(t *testing.T) {
 		r := f.get(wire.Linearizable)
 		out := enginetest.NewReply()
 		if f.reader.ReadOneKey(r, f.client.Route(r), out) || out.Err != request.ErrReadBarrierPending {
-			t.Fatalf("ReadOneKey before the barrier = %q, want ErrReadBarrierPending", text(out))
+			t.Fatalf("ReadOneKey before the barrier = %q, want ErrReadBarrierPending", replyText(out))
 		}
 		f.reader.AwaitBarriers(f.client.Defer())
 		if len(f.client.Delivered) > 0 {

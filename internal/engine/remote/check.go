@@ -17,9 +17,9 @@ import (
 // those keys have not changed (see View.Confirm). Any replica can run a check after passing a read
 // barrier, which ensures that it has applied every acknowledged write.
 type check struct {
-	idle      bool   // wait for any prepared transaction, whatever its keys
-	unchanged bool   // fail if any entry was applied after index
-	index     uint64 // the absent keys were read at this index or later
+	awaitAnyTxn    bool   // wait for any prepared transaction, whatever its keys
+	wholePartition bool   // fail if any entry was applied after index
+	index          uint64 // the absent keys were read at this index or later
 	// lastSlot is the partition's last slot according to the sender. It is compared only if
 	// wholePartition is set, to detect a sender that is unaware of a split and has therefore not
 	// listed the keys of the new partition.
@@ -28,8 +28,8 @@ type check struct {
 }
 
 func (c *check) encode(out exchange.Writer) exchange.Writer {
-	out.Bool(c.idle)
-	out.Bool(c.unchanged)
+	out.Bool(c.awaitAnyTxn)
+	out.Bool(c.wholePartition)
 	out.Number(c.index)
 	out.Int(c.lastSlot)
 	for _, k := range c.keys {
@@ -99,7 +99,7 @@ func (s *Service) confirmRead(
 func (s *Service) check(
 	ctx context.Context, p *partition.Partition, level wire.Consistency, in *exchange.Reader,
 ) (checkResult, error) {
-	c := check{idle: in.Bool(), unchanged: in.Bool(), index: in.Number(), lastSlot: in.Int()}
+	c := check{awaitAnyTxn: in.Bool(), wholePartition: in.Bool(), index: in.Number(), lastSlot: in.Int()}
 	for in.More() {
 		c.keys = append(c.keys, command.KeyVersion{Key: in.Bytes(), Version: in.Number()})
 	}
@@ -149,7 +149,7 @@ func (c *check) run(ctx context.Context, b *barrier) (result checkResult, err er
 	// must wait for it. A transaction that is prepared later is ordered after the read.
 	p := b.replica
 	err = awaitFinish(ctx, p, func(l *partition.Locks) bool {
-		return c.idle || slices.ContainsFunc(c.keys, func(k command.KeyVersion) bool { return l.Writes(k.Key) })
+		return c.awaitAnyTxn || slices.ContainsFunc(c.keys, func(k command.KeyVersion) bool { return l.Writes(k.Key) })
 	})
 	if err != nil {
 		return result, err
@@ -172,7 +172,7 @@ func (c *check) run(ctx context.Context, b *barrier) (result checkResult, err er
 	_, last := slots.Range(p.Number)
 	result.index = b.data.Set.Reader.Applied(p)
 	changedSinceListing := result.index != c.index || int(last) != c.lastSlot
-	result.allChanged = moved || (c.unchanged && changedSinceListing)
+	result.allChanged = moved || (c.wholePartition && changedSinceListing)
 	return result, nil
 }
 

@@ -54,8 +54,8 @@ func (v *View) Confirm(reads []Read, listed bool, level wire.Consistency) (*Conf
 
 	// Start the local barriers first, so that they make progress while the other partitions'
 	// leaders are queried.
-	barriers, others := v.beginBarriers(checks, level)
-	err := v.checkAtLeaders(others, level, results)
+	barriers, atLeaders := v.beginBarriers(checks, level)
+	err := v.checkAtLeaders(atLeaders, level, results)
 	failed := v.checkLocally(barriers, checks, results)
 	if err == nil || err == ErrStalled {
 		err = v.checkAtLeaders(failed, level, results)
@@ -95,7 +95,7 @@ func (v *View) checksOf(reads []Read, listed bool) map[int]*check {
 	checks := map[int]*check{}
 	for number := 0; listed && number < v.Slots.Len(); number++ {
 		_, last := v.Slots.Range(number)
-		checks[number] = &check{unchanged: true, index: v.stateOf(number).reservedAt, lastSlot: int(last)}
+		checks[number] = &check{wholePartition: true, index: v.stateOf(number).reservedAt, lastSlot: int(last)}
 	}
 	for _, r := range reads {
 		c := checks[r.Partition]
@@ -113,21 +113,21 @@ func (v *View) checksOf(reads []Read, listed bool) map[int]*check {
 
 // beginBarriers requests a barrier for each check that a local replica can run. It returns the
 // barriers and the remaining checks, which must be sent to the leaders.
-func (v *View) beginBarriers(checks map[int]*check, level wire.Consistency) (_ []*barrier, others map[int]*check) {
+func (v *View) beginBarriers(checks map[int]*check, level wire.Consistency) (_ []*barrier, atLeaders map[int]*check) {
 	var barriers []*barrier
-	others = map[int]*check{}
+	atLeaders = map[int]*check{}
 	data := v.client.data
 	for _, number := range slices.Sorted(maps.Keys(checks)) {
 		p := data.Partitions[number]
 		s := v.stateOf(number)
-		usable := s.local && s.delay == nil && !checks[number].unchanged
+		usable := s.local && s.delay == nil && !checks[number].wholePartition
 		if usable && (data.Leadership.Leads(p) || data.Set.Reader.Follows(p)) {
 			barriers = append(barriers, beginBarrier(data, p, level, wire.AtFollower))
 		} else {
-			others[number] = checks[number]
+			atLeaders[number] = checks[number]
 		}
 	}
-	return barriers, others
+	return barriers, atLeaders
 }
 
 // checkLocally runs the check for each barrier and stores the outcome in results. It returns the

@@ -37,7 +37,7 @@ func TestConfirm_RejectsAListingFromBeforeASplit(t *testing.T) {
 	leader := NewService(&dataset.Dataset{Node: idleLeader{}, Leadership: idleLeader{}, Set: set, Slots: &slots}, nil, nil)
 	for partitions, wantRejected := range map[int]bool{1: true, 2: false} {
 		_, last := ring.Even(partitions).Range(0)
-		request := new(check{unchanged: true, index: 7, lastSlot: int(last)}).encode(nil)
+		request := new(check{wholePartition: true, index: 7, lastSlot: int(last)}).encode(nil)
 		var out exchange.Writer
 		if err := leader.confirm(t.Context(), p, exchange.NewReader(request), &out); err != nil {
 			t.Fatal(err)

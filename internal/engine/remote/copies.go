@@ -88,8 +88,8 @@ func (v *View) HasPlaceholders() bool { return len(v.remoteKeys) > 0 }
 
 // ShowKind sets e.Kind to the kind of the real value if e is a placeholder.
 func (v *View) ShowKind(e *store.Entry) {
-	if d := v.remoteKeys[string(e.Key)]; d != nil {
-		e.Kind = d.kind
+	if rk := v.remoteKeys[string(e.Key)]; rk != nil {
+		e.Kind = rk.kind
 	}
 }
 
@@ -106,25 +106,25 @@ func (v *View) findCopy(key []byte) (e store.Entry) {
 // writes to them. It returns ErrChanged if another client has modified one of the keys.
 func (v *View) FetchValues(keys ...[]byte) error {
 	for _, key := range keys {
-		d := v.remoteKeys[string(key)]
-		if d == nil {
+		rk := v.remoteKeys[string(key)]
+		if rk == nil {
 			continue
 		}
-		if d.bytes > slowBytes {
+		if rk.bytes > slowBytes {
 			if err := v.workspace.BeginSlowStep(); err != nil {
 				return err
 			}
 		}
-		value, err := v.fetchLarge(d)
+		value, err := v.fetchLarge(rk)
 		if err != nil {
 			return err
 		}
 		version := v.findCopy(key).Version
-		if err := v.put(d.key, value, version); err != nil {
+		if err := v.put(rk.key, value, version); err != nil {
 			return err
 		}
 		applier := command.NewApplier(v.client.data.Commands)
-		for _, entry := range d.writes {
+		for _, entry := range rk.writes {
 			if err := applier.Apply(v.workspace.Table(), version, entry, nil); err != nil {
 				return err
 			}
@@ -147,8 +147,8 @@ type route struct {
 func (v *View) routeOf(keys [][]byte) (*route, error) {
 	var largest *remoteKey
 	for _, key := range keys {
-		if d := v.remoteKeys[string(key)]; d != nil && (largest == nil || d.bytes > largest.bytes) {
-			largest = d
+		if rk := v.remoteKeys[string(key)]; rk != nil && (largest == nil || rk.bytes > largest.bytes) {
+			largest = rk
 		}
 	}
 	if largest == nil {
@@ -158,17 +158,17 @@ func (v *View) routeOf(keys [][]byte) (*route, error) {
 	otherBytes := 0
 	seen := map[string]bool{}
 	for _, key := range keys {
-		switch d := v.remoteKeys[string(key)]; {
+		switch rk := v.remoteKeys[string(key)]; {
 		case seen[string(key)]:
-		case d != nil && d.partition == r.partition:
-			r.remoteKeys = append(r.remoteKeys, d)
-		case d != nil:
+		case rk != nil && rk.partition == r.partition:
+			r.remoteKeys = append(r.remoteKeys, rk)
+		case rk != nil:
 			r.others = append(r.others, key)
-			otherBytes += d.bytes
+			otherBytes += rk.bytes
 		default:
 			r.others = append(r.others, key)
-			own := v.findCopy(key)
-			otherBytes += int(own.Bytes())
+			local := v.findCopy(key)
+			otherBytes += int(local.Bytes())
 		}
 		seen[string(key)] = true
 	}
@@ -209,9 +209,9 @@ func (v *View) Execute(c *Command, keys [][]byte, version uint64) (*Outcome, err
 		r.remoteKeys[0].writes = append(r.remoteKeys[0].writes, bytes.Clone(c.Entry))
 	}
 	for key, step := range outcome.Steps.All() {
-		if d := v.remoteKeys[string(key)]; d != nil && !oneKey {
+		if rk := v.remoteKeys[string(key)]; rk != nil && !oneKey {
 			command.SetTimestamp(step, c.Now)
-			d.writes = append(d.writes, bytes.Clone(step))
+			rk.writes = append(rk.writes, bytes.Clone(step))
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(outcome.changed)) {

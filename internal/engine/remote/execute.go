@@ -89,11 +89,11 @@ func (v *View) send(c *Command, r *route) (*Outcome, error) {
 	size := 0
 	out.Number(c.slowID)
 	out.Int(len(r.remoteKeys))
-	for _, d := range r.remoteKeys {
-		out.String(d.key)
-		out.Number(d.version)
-		appendList(&out, d.writes)
-		size += d.bytes
+	for _, rk := range r.remoteKeys {
+		out.String(rk.key)
+		out.Number(rk.version)
+		appendList(&out, rk.writes)
+		size += rk.bytes
 	}
 	out.Int(len(r.others))
 	for _, key := range r.others {
@@ -344,11 +344,11 @@ func (x *execution) write(entry []byte, limits command.Limits, out *exchange.Wri
 		_, _, existed[i] = x.Find(key, &e)
 	}
 	x.applier.RecordSteps(&x.Steps)
-	keep := command.SinkFunc(func(_ int, r *command.Result) {
+	saveResult := command.SinkFunc(func(_ int, r *command.Result) {
 		x.Result = *r
 		x.Result.Bytes = bytes.Clone(r.Bytes)
 	})
-	x.Used, x.Rejected, err = x.applier.ApplyWithin(limits, x.copies, versionAfter, entry, keep)
+	x.Used, x.Rejected, err = x.applier.ApplyWithin(limits, x.copies, versionAfter, entry, saveResult)
 	if err != nil {
 		return err
 	}

@@ -65,13 +65,13 @@ func (v *fetchedValue) load(t *store.Table, key []byte, version uint64) error {
 // Prefetch fetches the small values among keys in a single round trip. keys is indexed by partition
 // number. Partitions with a usable local replica are skipped.
 func (v *View) Prefetch(keys map[int][]string) {
-	wanted := map[int][]string{}
+	toFetch := map[int][]string{}
 	for partition := range keys {
 		if local, err := v.Open(v.client.data.Partitions[partition]); !local && err == nil {
-			wanted[partition] = slices.Compact(slices.Sorted(slices.Values(keys[partition])))
+			toFetch[partition] = slices.Compact(slices.Sorted(slices.Values(keys[partition])))
 		}
 	}
-	_ = v.fetch(wanted, smallBytes, 0) // Copy will report the same error
+	_ = v.fetch(toFetch, smallBytes, 0) // Copy will report the same error
 }
 
 // fetchSmall returns a key from a partition for which Open returned false, using the result of
@@ -87,16 +87,16 @@ func (v *View) fetchSmall(partition int, key string) (*fetchedValue, error) {
 
 // fetchLarge returns the complete value of a key as stored on its leader, without the attempt's
 // writes. It returns ErrChanged if the key has been modified since the attempt first read it.
-func (v *View) fetchLarge(d *remoteKey) (*fetchedValue, error) {
-	defer delete(v.fetched, d.key)
-	if d.bytes > maxValueBytes {
+func (v *View) fetchLarge(rk *remoteKey) (*fetchedValue, error) {
+	defer delete(v.fetched, rk.key)
+	if rk.bytes > maxValueBytes {
 		return nil, ErrValueTooLarge
 	}
-	err := v.fetch(map[int][]string{d.partition: {d.key}}, maxValueBytes, d.bytes)
-	switch value := v.fetched[d.key]; {
+	err := v.fetch(map[int][]string{rk.partition: {rk.key}}, maxValueBytes, rk.bytes)
+	switch value := v.fetched[rk.key]; {
 	case err != nil:
 		return nil, err
-	case !value.exists || value.version != d.version:
+	case !value.exists || value.version != rk.version:
 		return nil, ErrChanged
 	case !value.complete():
 		return nil, ErrValueTooLarge

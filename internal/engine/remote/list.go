@@ -18,17 +18,17 @@ import (
 // continue. It is like dataset.Dataset.Scan, but covers every partition in the cluster, using local
 // replicas where possible. Entries that come from other nodes do not include their values. If an
 // error occurs, next is 0.
-func (v *View) Scan(only *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) (next uint64, err error) {
+func (v *View) Scan(filter *store.Filter, cursor uint64, limit int, visit func(*store.Entry)) (next uint64, err error) {
 	data := v.client.data
-	next = data.ScanEach(only, cursor, limit, visit, func(cursor uint64, limit int, visit func(*store.Entry)) uint64 {
+	next = data.ScanEach(filter, cursor, limit, visit, func(cursor uint64, limit int, visit func(*store.Entry)) uint64 {
 		partition := request.CursorPartition(cursor)
 		var local bool
 		local, err = v.Open(data.Partitions[partition])
 		if local {
-			return data.ScanPartition(only, cursor, limit, visit)
+			return data.ScanPartition(filter, cursor, limit, visit)
 		}
 		var out exchange.Writer
-		out.Number(uint64(int64(only.Database)))
+		out.Number(uint64(int64(filter.Database)))
 		out.Number(cursor)
 		out.Int(limit)
 		cursor = 0

@@ -38,7 +38,7 @@ func (v *View) Move(value *store.Entry, encode func() []byte) ([]byte, error) {
 
 // translateTooLarge converts a commit's TooLarge error to ErrValueTooLarge if moved values are the
 // likely cause. This happens when each value fits in a log record but their total does not.
-func (v *View) blameMoves(err error) error {
+func (v *View) translateTooLarge(err error) error {
 	wireErr, ok := errors.AsType[*wire.Error](err)
 	if ok && wireErr.Status == wire.TooLarge && v.movedBytes >= LargeMoveBytes {
 		return ErrValueTooLarge

@@ -31,19 +31,19 @@ type Delay struct {
 }
 
 // Ended reports whether the delay is over, so that the job can run again.
-func (p *Delay) Ended() bool { return p.ended.Load() }
+func (d *Delay) Ended() bool { return d.ended.Load() }
 
 // Failed reports whether the delay ended without a response from the stalled partition.
-func (p *Delay) Failed() bool { return p.failed.Load() }
+func (d *Delay) Failed() bool { return d.failed.Load() }
 
 // NewDelay returns a Delay that ends after d.
 func (c *Client) NewDelay(d time.Duration) *Delay {
-	p := new(Delay)
+	delay := new(Delay)
 	time.AfterFunc(d, func() {
-		p.ended.Store(true)
+		delay.ended.Store(true)
 		c.wake()
 	})
-	return p
+	return delay
 }
 
 // stallOf returns the partition's Delay, or nil if it is not stalled.
@@ -66,10 +66,10 @@ func (c *Client) timeout() time.Duration {
 	const minTimeout, halfLife = 50 * time.Millisecond, 3 * time.Second
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.needed == 0 {
+	if c.slowTimeout == 0 {
 		return minTimeout
 	}
-	return max(minTimeout, c.needed>>min(time.Since(c.neededAt)/halfLife, 8))
+	return max(minTimeout, c.slowTimeout>>min(time.Since(c.slowTimeoutAt)/halfLife, 8))
 }
 
 // stall marks a partition as stalled because it did not reply within timeout, and returns its
@@ -80,19 +80,19 @@ func (c *Client) stall(partition int, timeout time.Duration) *Delay {
 	defer c.mu.Unlock()
 	if c.stalls[partition] == nil {
 		text := (&coordinator.UnavailableError{Partition: partition}).Error()
-		p := &Delay{Failure: wire.NewError(wire.Unavailable, text)}
-		c.stalls[partition] = p
-		c.data.Background.Go(func() { c.probe(partition, p, timeout) })
+		delay := &Delay{Failure: wire.NewError(wire.Unavailable, text)}
+		c.stalls[partition] = delay
+		c.data.Background.Go(func() { c.probe(partition, delay, timeout) })
 	}
 	return c.stalls[partition]
 }
 
 // probe ends a Delay once the partition's leader has confirmed its quorum and has finished any
 // prepared transaction. If that does not happen within MaxDelay, the Delay ends as failed.
-func (c *Client) probe(partition int, p *Delay, timeout time.Duration) {
+func (c *Client) probe(partition int, delay *Delay, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(c.data.Ctx, MaxDelay)
 	defer cancel()
-	body := new(check{idle: true}).encode(nil)
+	body := new(check{awaitAnyTxn: true}).encode(nil)
 	call := c.exchange().Start(exchange.Request{Kind: exchange.Confirm, Partition: partition, Body: body})
 	reply, err := call.Wait(ctx)
 	call.Drop()
@@ -103,11 +103,11 @@ func (c *Client) probe(partition int, p *Delay, timeout time.Duration) {
 	c.mu.Lock()
 	delete(c.stalls, partition)
 	if err == nil {
-		c.needed = min(2*timeout, MaxDelay)
-		c.neededAt = time.Now()
+		c.slowTimeout = min(2*timeout, MaxDelay)
+		c.slowTimeoutAt = time.Now()
 	}
 	c.mu.Unlock()
-	p.failed.Store(err != nil)
-	p.ended.Store(true)
+	delay.failed.Store(err != nil)
+	delay.ended.Store(true)
 	c.wake()
 }

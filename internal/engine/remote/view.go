@@ -29,8 +29,8 @@ type Client struct {
 	stalls map[int]*Delay // by partition; guarded by mu
 	// slowTimeout is the timeout that a slow partition most recently required, and slowTimeoutAt is
 	// when it was recorded. Guarded by mu.
-	needed   time.Duration
-	neededAt time.Time
+	slowTimeout   time.Duration
+	slowTimeoutAt time.Time
 }
 
 // replica tracks whether this node's replica of a partition is recent enough to be read. Its low
@@ -303,13 +303,13 @@ func (v *View) AwaitUnlocked(p *partition.Partition, key []byte) error {
 
 // awaitFinish waits for p's prepared transaction if mustWait returns true for its locks. If the
 // wait times out, it marks p as stalled.
-func (v *View) awaitFinish(p *partition.Partition, locks func(*partition.Locks) bool) error {
-	if l := p.Locks(); l == nil || !locks(l) {
+func (v *View) awaitFinish(p *partition.Partition, mustWait func(*partition.Locks) bool) error {
+	if l := p.Locks(); l == nil || !mustWait(l) {
 		return nil
 	}
 	ctx, end := v.beginWait(v.timeout)
 	defer end()
-	if awaitFinish(ctx, p, locks) == nil {
+	if awaitFinish(ctx, p, mustWait) == nil {
 		return nil
 	}
 	// The problem may be only that this replica is isolated from its leader. Raise the low
@@ -369,5 +369,5 @@ func (v *View) Commit(parts []partition.Part, listed bool, indexes []uint64) err
 	if unavailable, ok := errors.AsType[*coordinator.UnavailableError](err); ok {
 		return v.stall(unavailable.Partition)
 	}
-	return v.blameMoves(err)
+	return v.translateTooLarge(err)
 }

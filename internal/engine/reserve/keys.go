@@ -71,10 +71,10 @@ type Keys struct {
 	timer *time.Timer // expiry timer, nil until granted; guarded by Table.mu
 	ready chan struct{}
 
-	granted atomic.Bool
-	wanted  atomic.Bool // whether a write had to wait
-	ended   atomic.Bool
-	expired atomic.Bool
+	granted      atomic.Bool
+	blockedWrite atomic.Bool // whether a write had to wait
+	ended        atomic.Bool
+	expired      atomic.Bool
 }
 
 // Ready returns a channel that is closed when the reservation is granted.
@@ -91,13 +91,13 @@ func (k *Keys) Ended() bool { return k.ended.Load() }
 func (k *Keys) Expired() bool { return k.expired.Load() }
 
 func (k *Keys) overlaps(other *Keys) bool {
-	few := k.Names
-	many := other.Names
-	if len(few) > len(many) {
-		few, many = many, few
+	smaller := k.Names
+	larger := other.Names
+	if len(smaller) > len(larger) {
+		smaller, larger = larger, smaller
 	}
-	for key := range few {
-		if many[key] {
+	for key := range smaller {
+		if larger[key] {
 			return true
 		}
 	}
@@ -131,7 +131,7 @@ func (t *Table) OwnerOf(key []byte, own *Keys) *Keys {
 			continue
 		}
 		if other.Names[string(key)] {
-			other.wanted.Store(true)
+			other.blockedWrite.Store(true)
 			return other
 		}
 	}
@@ -179,12 +179,12 @@ func (t *Table) Ahead(own *Keys) (keys map[string]bool, age time.Duration) {
 }
 
 // Add appends a reservation to the queue, and grants it immediately if its keys are free.
-func (t *Table) Add(own *Keys) {
-	own.table = t
-	own.ready = make(chan struct{})
+func (t *Table) Add(k *Keys) {
+	k.table = t
+	k.ready = make(chan struct{})
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.keys = append(t.keys, own)
+	t.keys = append(t.keys, k)
 	t.active.Add(1)
 	t.tryToGrant(len(t.keys) - 1)
 }
@@ -231,8 +231,8 @@ func (t *Table) gapAfter(ended *Keys) time.Duration {
 		return 0
 	}
 	ended.timer.Stop()
-	follows := func(k *Keys) bool { return !k.Granted() && k.overlaps(ended) }
-	if !ended.wanted.Load() || !slices.ContainsFunc(t.keys, follows) {
+	isWaiting := func(k *Keys) bool { return !k.Granted() && k.overlaps(ended) }
+	if !ended.blockedWrite.Load() || !slices.ContainsFunc(t.keys, isWaiting) {
 		return 0
 	}
 	return time.Since(ended.since)/4 + dataset.RetryDelay
@@ -242,17 +242,17 @@ func (t *Table) gapAfter(ended *Keys) time.Duration {
 // longer blocked.
 func (t *Table) remove(ended *Keys) {
 	t.mu.Lock()
-	awaited := ended.wanted.Load()
+	hasWaiters := ended.blockedWrite.Load()
 	at := slices.Index(t.keys, ended)
 	t.keys = slices.Delete(t.keys, at, at+1)
 	t.active.Add(-1)
 	for i := at; i < len(t.keys); i++ {
 		if t.tryToGrant(i) {
-			awaited = true
+			hasWaiters = true
 		}
 	}
 	t.mu.Unlock()
-	if awaited {
+	if hasWaiters {
 		t.wake()
 	}
 }

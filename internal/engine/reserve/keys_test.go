@@ -14,28 +14,28 @@ func newTable() *Table {
 }
 
 // reserve queues a reservation for keys and returns it without waiting for it to be granted.
-func reserve(r *Table, keys ...string) *Keys {
+func reserve(table *Table, keys ...string) *Keys {
 	k := &Keys{Names: map[string]bool{}}
 	for _, key := range keys {
 		k.Names[key] = true
 	}
-	r.Add(k)
+	table.Add(k)
 	return k
 }
 
 // A reservation must wait for every earlier one that shares a key with it, even if that one is
 // itself still waiting. Here, late must not overtake both, although "b" is free.
 func TestKeys_AreGrantedInOrderOfArrival(t *testing.T) {
-	r := newTable()
-	first := reserve(r, "a")
-	both := reserve(r, "a", "b")
-	late := reserve(r, "b")
-	apart := reserve(r, "c")
-	if !first.Granted() || both.Granted() || late.Granted() || !apart.Granted() {
+	table := newTable()
+	first := reserve(table, "a")
+	both := reserve(table, "a", "b")
+	late := reserve(table, "b")
+	disjoint := reserve(table, "c")
+	if !first.Granted() || both.Granted() || late.Granted() || !disjoint.Granted() {
 		t.Fatalf("granted: first %t, both %t, late %t, disjoint %t; want only first and disjoint",
-			first.Granted(), both.Granted(), late.Granted(), apart.Granted())
+			first.Granted(), both.Granted(), late.Granted(), disjoint.Granted())
 	}
-	if r.OwnerOf([]byte("b"), nil) != nil {
+	if table.OwnerOf([]byte("b"), nil) != nil {
 		t.Error("OwnerOf(b) returned a reservation that is still waiting, want nil")
 	}
 	first.Release()
@@ -53,12 +53,12 @@ func TestKeys_AreGrantedInOrderOfArrival(t *testing.T) {
 // of a quarter of the time for which the first was held, so that the write can proceed.
 func TestKeys_LeaveAGapForBlockedWrites(t *testing.T) {
 	const held = 200 * time.Millisecond
-	r := newTable()
-	first := reserve(r, "a")
-	second := reserve(r, "a")
+	table := newTable()
+	first := reserve(table, "a")
+	second := reserve(table, "a")
 	// Backdate the grant instead of sleeping. The call to OwnerOf then acts as a blocked write.
 	first.since = first.since.Add(-held)
-	if r.OwnerOf([]byte("a"), nil) != first {
+	if table.OwnerOf([]byte("a"), nil) != first {
 		t.Fatal("OwnerOf(a) did not return the first reservation")
 	}
 	released := time.Now()
@@ -66,7 +66,7 @@ func TestKeys_LeaveAGapForBlockedWrites(t *testing.T) {
 	for !second.Granted() {
 		runtime.Gosched()
 	}
-	if pause := second.since.Sub(released); pause < held/4 {
-		t.Errorf("the second reservation was granted %v after the release, want at least %v", pause, held/4)
+	if gap := second.since.Sub(released); gap < held/4 {
+		t.Errorf("the second reservation was granted %v after the release, want at least %v", gap, held/4)
 	}
 }

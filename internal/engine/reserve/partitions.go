@@ -54,28 +54,28 @@ func (t *Table) AwaitFree(ctx context.Context, partition *partition.Partition) {
 // earlier writes have been applied to the tables. If giveUp is closed while another job holds the
 // reservation, it returns ErrReserved.
 func (t *Table) AddPartitions(
-	ctx context.Context, giveUp <-chan struct{}, only *partition.Partition,
+	ctx context.Context, giveUp <-chan struct{}, target *partition.Partition,
 ) (*Partitions, error) {
 	partitions := t.data.Present()
-	if only != nil {
-		partitions = []*partition.Partition{only}
+	if target != nil {
+		partitions = []*partition.Partition{target}
 	}
-	semaphore := t.semaphoreOf(only)
+	semaphore := t.semaphoreOf(target)
 	select {
 	case semaphore <- struct{}{}:
 	case <-giveUp:
 		return nil, ErrReserved
 	}
 	began := time.Now()
-	hold, err := t.data.Set.Writer.LockWrites(ctx, partitions)
+	lock, err := t.data.Set.Writer.LockWrites(ctx, partitions)
 	if err != nil {
 		<-semaphore
 		return nil, err
 	}
 	longest := time.Duration(t.longest.Load())
-	p := &Partitions{WriteLock: hold, Partition: only, deadline: began.Add(longest)}
+	p := &Partitions{WriteLock: lock, Partition: target, deadline: began.Add(longest)}
 	p.end = sync.OnceFunc(func() {
-		if !hold.Release() {
+		if !lock.Release() {
 			<-semaphore
 			return
 		}

@@ -36,13 +36,13 @@ func (a *addedText) isAbsent(s *schema.Schema) bool {
 
 // needsAddedTextScan reports whether a scan is in progress, or must start because the schema has
 // been altered.
-func (x *localIndex) seeksAddedText() bool {
+func (x *localIndex) needsAddedTextScan() bool {
 	return x.added.isScanning || x.added.schema != x.altered.Load()
 }
 
 // scanAddedText checks the next few indexed documents for the added fields, starting a new scan if
 // the schema has been altered. Documents that change during this scan are checked by refresh.
-func (x *localIndex) seekAddedText() {
+func (x *localIndex) scanAddedText() {
 	if s := x.altered.Load(); s != x.added.schema {
 		fields := slices.Clone(s.Fields[len(x.schema.Fields):])
 		fields = slices.DeleteFunc(fields, func(f schema.Field) bool { return f.Kind != schema.Text })

@@ -52,14 +52,14 @@ func (w readWaiter) Failed(err error) { w <- err }
 // passBarrier passes a linearizable read barrier on the given local replicas, which may be
 // followers, and then waits for their prepared transactions to finish. If useLease is true, a
 // leader may rely on its lease instead. The only possible error is errRetry.
-func (s *Service) passBarrier(ctx context.Context, slots *ring.Table, of []position, useLease bool) (*barrier, error) {
+func (s *Service) passBarrier(ctx context.Context, slots *ring.Table, replicas []position, useLease bool) (*barrier, error) {
 	level := wire.Linearizable
 	if useLease {
 		level = wire.Lease
 	}
-	done := make(readWaiter, len(of))
-	grants := make([]partition.ReadGrant, len(of))
-	for i, at := range of {
+	done := make(readWaiter, len(replicas))
+	grants := make([]partition.ReadGrant, len(replicas))
+	for i, at := range replicas {
 		var err error
 		grants[i], err = s.data.Leadership.BeginRead(s.data.Partitions[at.partition], level, wire.AtFollower, done)
 		if err != nil {
@@ -71,9 +71,9 @@ func (s *Service) passBarrier(ctx context.Context, slots *ring.Table, of []posit
 			return nil, errRetry
 		}
 	}
-	b := &barrier{slots: slots, times: make(map[int]int64, len(of))}
+	b := &barrier{slots: slots, times: make(map[int]int64, len(replicas))}
 	now := s.data.Node.Now()
-	for i, at := range of {
+	for i, at := range replicas {
 		p := s.data.Partitions[at.partition]
 		if p.Locks() != nil && p.Prepared().Wait(ctx) != nil {
 			return nil, errRetry

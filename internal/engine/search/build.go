@@ -78,7 +78,7 @@ const (
 	stallTimeout = 30 * time.Second
 	// firstRetryDelay is the initial delay before retrying a build that failed because the
 	// container was short of memory.
-	firstRetry = 5 * time.Second
+	firstRetryDelay = 5 * time.Second
 	// probation is how long after startup an index that has never fit in memory is still treated as
 	// new. During that time it may only appear to be complete, because a node that is ready can
 	// still be missing its latest log entries or the outcome of a large transaction.
@@ -177,7 +177,7 @@ func (x *localIndex) mayHaveFitted() bool { return x.isRestored && x.failures < 
 // accepted the documents while the index already existed, so that its memory has been accounted
 // for. That is assumed if it is established, predates a restart, or owes over a quarter of its size
 // to writes.
-func (x *localIndex) wasAdmitted() bool {
+func (x *localIndex) mayExceedLimit() bool {
 	followsImport := x.bytesFromWrites > x.bytes()/4 && !x.wasUnproven
 	return x.isEstablished || x.mayHaveFitted() || followsImport
 }
@@ -185,7 +185,7 @@ func (x *localIndex) wasAdmitted() bool {
 // justifiesEviction reports whether a node that is used as a cache should evict keys to free memory
 // for a new index. It extrapolates the final size of the index from the progress of the scans, so
 // that keys are not evicted for an index that will fail anyway.
-func (x *localIndex) deservesEviction() bool {
+func (x *localIndex) justifiesEviction() bool {
 	if x.allowance == 0 || !x.data.Limiter.Evictor.CanEvict() {
 		return false
 	}
@@ -199,36 +199,36 @@ func (x *localIndex) progress() float64 {
 	if len(x.replicas) == 0 {
 		return 0
 	}
-	var present, left float64
+	var present, unscanned float64
 	for _, r := range x.replicas {
 		if !r.absent {
 			present++
 		}
 		if r.scanning {
-			left += 1 - float64(r.cursor)/scanEnd
+			unscanned += 1 - float64(r.cursor)/scanEnd
 		}
 	}
-	return 1 - left/max(present, 1)
+	return 1 - unscanned/max(present, 1)
 }
 
 // ceiling returns the total size of the node's data at which the index must stop growing.
 func (x *localIndex) ceiling() int64 {
 	usage := x.data.Memory
-	own := x.bytes()
-	if x.wasAdmitted() {
+	indexBytes := x.bytes()
+	if x.mayExceedLimit() {
 		budget := usage.Budget()
 		// The limit may have been lowered since the documents were written, so allow their index to
 		// use the remaining budget.
 		affordable := usage.Data() + (budget.Size()-budget.Used())/2
 		return max(memory.Ceiling(usage), min(affordable, usage.HighestLimit()/4*5))
 	}
-	if x.deservesEviction() {
+	if x.justifiesEviction() {
 		return memory.Ceiling(usage)
 	}
 	// A new index stops early enough that it does not cause any write to be rejected or delayed.
 	slack := memory.Slack(usage.Limit())
-	affordable := usage.Data() + max(usage.Budget().Available(), slack-own)
-	return min(usage.Limit()-min(slack, own), affordable)
+	affordable := usage.Data() + max(usage.Budget().Available(), slack-indexBytes)
+	return min(usage.Limit()-min(slack, indexBytes), affordable)
 }
 
 // handleNoMemory is called when the next document does not fit. It waits for eviction or garbage
@@ -237,14 +237,14 @@ func (x *localIndex) ceiling() int64 {
 func (x *localIndex) handleNoMemory() {
 	usage := x.data.Memory
 	canEvict := x.data.Limiter.Evictor.CanEvict()
-	if canEvict && !x.wasAdmitted() && x.allowance == 0 {
+	if canEvict && !x.mayExceedLimit() && x.allowance == 0 {
 		x.allowance = x.bytes() + x.data.Limiter.Evictable()/4
 		return
 	}
 	isOver := x.availableBelow(usage.Limit()) < 0 // unlike usage.Over, includes the current step
-	awaitsEviction := isOver && canEvict && (x.wasAdmitted() || x.deservesEviction())
-	awaitsCollector := x.mayHaveFitted() && usage.Budget().Available() < 0 && time.Since(x.advancedAt) < firstRetry
-	if awaitsEviction || awaitsCollector {
+	awaitsEviction := isOver && canEvict && (x.mayExceedLimit() || x.justifiesEviction())
+	awaitsGC := x.mayHaveFitted() && usage.Budget().Available() < 0 && time.Since(x.advancedAt) < firstRetryDelay
+	if awaitsEviction || awaitsGC {
 		x.obstacle = x.buildingError()
 		return
 	}
@@ -253,7 +253,7 @@ func (x *localIndex) handleNoMemory() {
 		// A container's memory shortage may be temporary, for example during a snapshot, so
 		// schedule a retry.
 		if usage.Budget().Level() > footprint.Ample || usage.Limit() < usage.HighestLimit() {
-			x.failure.retryAt = time.Now().Add(firstRetry << min(2*x.failures, 16))
+			x.failure.retryAt = time.Now().Add(firstRetryDelay << min(2*x.failures, 16))
 		}
 		x.failures++
 	}
@@ -263,9 +263,9 @@ func (x *localIndex) handleNoMemory() {
 // conditions returns the current memory conditions, for comparison with those of a failed build.
 func (x *localIndex) conditions() failure {
 	usage := x.data.Memory
-	others := usage.Data() - x.status.Load().Bytes
+	otherBytes := usage.Data() - x.status.Load().Bytes
 	return failure{
-		spare: cmp.Or(usage.HighestLimit(), 1<<60) - others, tableBytes: usage.TableBytes(),
+		spare: cmp.Or(usage.HighestLimit(), 1<<60) - otherBytes, tableBytes: usage.TableBytes(),
 		eviction: x.data.Live.Current().Eviction,
 	}
 }
@@ -285,17 +285,17 @@ func (x *localIndex) giveUp() {
 // staysFailed reports whether the index has been freed and another build would probably fail too.
 // If conditions have improved, it starts a new build and returns false.
 func (x *localIndex) staysFailed() bool {
-	then := x.failure
-	if then == nil {
+	previous := x.failure
+	if previous == nil {
 		return false
 	}
 	// Free the index again, because FT.DROPINDEX may have filled it in order to list the keys.
 	x.giveUp()
-	now := x.conditions()
-	hasMoreMemory := now.spare > then.spare+memory.Slack(x.data.Memory.Limit())
-	hasLessData := now.tableBytes < then.tableBytes/4*3
-	isDue := !then.retryAt.IsZero() && time.Now().After(then.retryAt)
-	if hasMoreMemory || hasLessData || isDue || now.eviction != then.eviction {
+	current := x.conditions()
+	hasMoreMemory := current.spare > previous.spare+memory.Slack(x.data.Memory.Limit())
+	hasLessData := current.tableBytes < previous.tableBytes/4*3
+	isDue := !previous.retryAt.IsZero() && time.Now().After(previous.retryAt)
+	if hasMoreMemory || hasLessData || isDue || current.eviction != previous.eviction {
 		x.build = build{buildingSince: time.Now(), failures: x.failures}
 		timeutil.Signal(x.wake)
 	}

@@ -108,11 +108,11 @@ func (c *search) writeFirstPage(r *round) error {
 
 // executeCursor executes FT.CURSOR READ or DEL.
 func (c *search) executeCursor() error {
-	deletes, err := c.parseCursor()
+	isDelete, err := c.parseCursor()
 	if err != nil {
 		return err
 	}
-	if !deletes {
+	if !isDelete {
 		if err = c.fetchPage(); err == nil {
 			c.action = actionPage
 			c.kind = rows.Aggregate
@@ -140,10 +140,10 @@ func (c *search) executeCursor() error {
 
 // parseCursor parses the arguments of FT.CURSOR into c.read, and reports whether the subcommand is
 // DEL.
-func (c *search) parseCursor() (deletes bool, err error) {
+func (c *search) parseCursor() (isDelete bool, err error) {
 	a := schema.Arguments{Unread: resp.Words(c.command.Commands[0].Args[1:])}
-	deletes = a.Accept("DEL")
-	if !deletes && !a.Accept("READ") {
+	isDelete = a.Accept("DEL")
+	if !isDelete && !a.Accept("READ") {
 		a.Failf("FT.CURSOR needs READ or DEL")
 	}
 	a.Next("the index")
@@ -167,7 +167,7 @@ func (c *search) parseCursor() (deletes bool, err error) {
 		}
 	}
 	c.read = &cursorRead{cursorRequest: r}
-	return deletes, a.Err
+	return isDelete, a.Err
 }
 
 // fetchPage fetches the cursor's query and next rows in preparation for the next round.

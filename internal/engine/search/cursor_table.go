@@ -36,10 +36,10 @@ type cursor struct {
 	saved []string
 	bytes int
 
-	usedAt   time.Time
-	next     int    // index of the first unread row
-	lastRead string // idempotency key of the last read
-	previous int    // value of next before the last read
+	usedAt      time.Time
+	next        int    // index of the first unread row
+	lastReadKey string // idempotency key of the last read
+	previous    int    // value of next before the last read
 }
 
 // A cursor ID has 53 bits, so that JavaScript clients can represent it exactly. It consists of a
@@ -136,7 +136,7 @@ func (t *cursorTable) serve(in *exchange.Reader) ([]byte, error) {
 	c.usedAt = time.Now()
 	start := c.next
 	// A retry of the last read starts at the same position, so that it returns the same rows.
-	if r.key == c.lastRead {
+	if r.key == c.lastReadKey {
 		start = c.previous
 	}
 	count := cmp.Or(r.count, c.Count)
@@ -155,7 +155,7 @@ func (t *cursorTable) serve(in *exchange.Reader) ([]byte, error) {
 		t.deleteLocked(r.id)
 		out.Bool(true)
 	default:
-		c.lastRead = r.key
+		c.lastReadKey = r.key
 		c.previous = start
 		c.next = first + count
 		c.Count = count

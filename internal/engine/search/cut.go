@@ -21,7 +21,7 @@ const slowWork = 4 << 10
 
 // cutState is the state of a round (one attempt at a search) while it is reading a cut, that is,
 // during atCut.
-type hold struct {
+type cutState struct {
 	tables     *tables
 	delta      *delta // nil unless the index is older than the round's cut; see overtake.go
 	holdsIndex bool
@@ -57,7 +57,7 @@ func (r *round) beginCut(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.hold = hold{tables: &r.index.tables, holdsIndex: true, slowAt: time.Now().Add(r.index.slowAfter())}
+	r.cutState = cutState{tables: &r.index.tables, holdsIndex: true, slowAt: time.Now().Add(r.index.slowAfter())}
 	r.Outdated = nil
 	if isOutdated && !r.overtake() {
 		r.endCut()
@@ -89,7 +89,7 @@ func (r *round) beginFallbackCut(ctx context.Context, declineErr error) error {
 		return err
 	}
 	defer r.endCut()
-	if old.seeksAddedText() && !isUnfinished(declineErr) {
+	if old.needsAddedTextScan() && !isUnfinished(declineErr) {
 		return old.buildingError() // makes the search retry
 	}
 	return declineErr
@@ -128,7 +128,7 @@ func (r *round) releaseIndex() {
 // index and lets the query continue with its own trackers, which preserve its cut. If the copies
 // that this requires would exceed buffer-limit, the query keeps the index locked instead.
 func (r *round) yield(bytes int, detach func()) {
-	if r.work < slowWork || !r.index.isWanted.Load() {
+	if r.work < slowWork || !r.index.isContended.Load() {
 		return
 	}
 	if r.charge(bytes) != nil {
@@ -146,24 +146,24 @@ func (r *round) yield(bytes int, detach func()) {
 // trackers.
 func (r *round) useOwnTrackers(derive func(*store.Tracker, func([]byte) bool) *store.Tracker) {
 	x := r.index
-	own := x.tables
-	own.replicas = nil
+	private := x.tables
+	private.replicas = nil
 	for _, shared := range x.replicas {
 		fork := &replica{Partition: shared.Partition, grant: shared.grant, now: shared.now}
 		if r.barrier.covers(shared.Number) {
 			fork.tracker = derive(shared.tracker, func(stored []byte) bool { return x.covers(fork, stored) })
 		}
-		own.replicas = append(own.replicas, fork)
+		private.replicas = append(private.replicas, fork)
 	}
-	r.tables = &own
+	r.tables = &private
 }
 
 // chargePins charges the round for the old values that writers have pinned solely for this query.
-func (r *round) chargePins(of *replica) error {
-	if !r.hasOwnTrackers() || of.tracker.Bytes() == of.charged {
+func (r *round) chargePins(p *replica) error {
+	if !r.hasOwnTrackers() || p.tracker.Bytes() == p.charged {
 		return nil
 	}
-	grown := of.tracker.Bytes() - of.charged
-	of.charged += grown
+	grown := p.tracker.Bytes() - p.charged
+	p.charged += grown
 	return r.charge(int(grown))
 }

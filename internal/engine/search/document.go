@@ -17,11 +17,11 @@ type document struct {
 	elements store.Collection
 	json     json.Reader
 	now      int64 // time used for expiry, in Unix ms
-	reading
+	readResult
 }
 
 // readResult is the result of reading a document.
-type reading struct {
+type readResult struct {
 	found bool
 	// deadline is the earliest expiry time of the key and the fields that were read. At that time,
 	// the document may change without being written. Zero means that nothing expires.
@@ -36,22 +36,22 @@ var documents = sync.Pool{New: func() any { return new(document) }}
 // readDocument calls use with the document for a stored key (a key with its database prefix). The
 // document is valid only during the call. It does not call use if the key is absent or has expired
 // as of now.
-func (x *tables) readDocument(r *replica, key []byte, now int64, use func(index.Document)) reading {
+func (x *tables) readDocument(r *replica, key []byte, now int64, use func(index.Document)) readResult {
 	if r.tracker == nil {
-		return reading{}
+		return readResult{}
 	}
 	pinned := r.tracker.Read(key)
 	if pinned == nil {
-		return reading{}
+		return readResult{}
 	}
 	defer pinned.Release()
 	if command.Expired(pinned.ExpireAt, now) {
-		return reading{}
+		return readResult{}
 	}
 	d := documents.Get().(*document)
 	defer documents.Put(d)
 	d.now = now
-	d.reading = reading{deadline: pinned.ExpireAt}
+	d.readResult = readResult{deadline: pinned.ExpireAt}
 	d.json.Limits = x.data.ReadLimits()
 	d.elements.View(&pinned.Entry)
 	// A hash exists as long as any of its fields does, so it is enough to find one live field and
@@ -62,7 +62,7 @@ func (x *tables) readDocument(r *replica, key []byte, now int64, use func(index.
 	if d.found {
 		use(d)
 	}
-	return d.reading
+	return d.readResult
 }
 
 // endJSON records the work and error from the last call to the JSON reader, and reports whether
@@ -95,8 +95,8 @@ var valueKinds = [...]index.ValueKind{
 // Values implements index.Document.
 func (d *document) Values(path string, visit func(index.Value)) {
 	if d.elements.Kind() == store.KindDocument {
-		d.json.Select(&d.elements, path, func(of json.ValueType, text []byte) {
-			visit(index.Value{Kind: valueKinds[of], Bytes: text})
+		d.json.Select(&d.elements, path, func(valueType json.ValueType, text []byte) {
+			visit(index.Value{Kind: valueKinds[valueType], Bytes: text})
 		})
 		if !d.endJSON() {
 			// An object is not valid for any field type, so the index counts the document as an

@@ -40,14 +40,14 @@ type localIndex struct {
 	failed                  chan<- struct{} // signaled while the index is out of memory
 	growth                  *memory.Backlog
 
-	wake     chan struct{} // tells run that there may be work
-	stop     context.CancelFunc
-	used     atomic.Bool   // whether searched since the last reconcile
-	obsolete atomic.Bool   // whether undefined at the last reconcile
-	cuts     atomic.Uint64 // number of cuts started
-	status   atomic.Pointer[indexStatus]
-	isQueued atomic.Bool // an older index is building and has priority for memory
-	isWanted atomic.Bool // asks slow queries to release mu
+	wake        chan struct{} // tells run that there may be work
+	stop        context.CancelFunc
+	used        atomic.Bool   // whether searched since the last reconcile
+	obsolete    atomic.Bool   // whether undefined at the last reconcile
+	cuts        atomic.Uint64 // number of cuts started
+	status      atomic.Pointer[indexStatus]
+	isQueued    atomic.Bool // an older index is building and has priority for memory
+	isContended atomic.Bool // asks slow queries to release mu
 
 	slowReaders atomic.Int32 // queries that hold mu and may be overtaken
 	// altered is the newer schema, if any, for which a search needs to know whether documents
@@ -106,16 +106,16 @@ func (x *localIndex) endTurn() { <-x.turn }
 // index.
 func (x *localIndex) tryLock() bool {
 	isLocked := x.mu.TryLock()
-	x.isWanted.Store(!isLocked)
+	x.isContended.Store(!isLocked)
 	return isLocked
 }
 
 // lock waits for the running queries to finish and locks mu. It returns false if ctx is done or
 // shouldGiveUp returns true first. The caller must hold x.turn, which prevents new queries from
 // starting.
-func (x *localIndex) lock(ctx context.Context, givesUp func() bool) bool {
+func (x *localIndex) lock(ctx context.Context, shouldGiveUp func() bool) bool {
 	for !x.tryLock() {
-		if givesUp() {
+		if shouldGiveUp() {
 			return false
 		}
 		select {
@@ -163,8 +163,8 @@ func (x *localIndex) maintain(ctx context.Context) (more bool) {
 	// Searches bring the index up to date themselves, so it is usually not worth blocking them
 	// while waiting for a slow query to finish. The exception is a partial build, which searches do
 	// not advance.
-	givesUp := func() bool { return !x.isPartial && (!x.hasOwnWork() || x.hasSlowReader()) }
-	if !x.lock(ctx, givesUp) {
+	shouldGiveUp := func() bool { return !x.isPartial && (!x.hasBackgroundWork() || x.hasSlowReader()) }
+	if !x.lock(ctx, shouldGiveUp) {
 		timeutil.Signal(x.wake)
 		return false
 	}
@@ -175,8 +175,8 @@ func (x *localIndex) maintain(ctx context.Context) (more bool) {
 	}
 	x.attachAll()
 	x.takeChanges()
-	if x.seeksAddedText() {
-		x.seekAddedText()
+	if x.needsAddedTextScan() {
+		x.scanAddedText()
 	}
 	// Let a partial build run for as long as it waited for the lock. Taking only one step after
 	// each query would be too slow.
@@ -190,13 +190,13 @@ func (x *localIndex) maintain(ctx context.Context) (more bool) {
 		return x.catchUpSome(nil) == nil // after an error, the service wakes run to retry
 	}
 	x.obstacle = nil
-	return x.index.Maintain(vectorsPerStep) || x.seeksAddedText()
+	return x.index.Maintain(vectorsPerStep) || x.needsAddedTextScan()
 }
 
 // hasBackgroundWork reports whether maintain has work that searches do not perform themselves. A
 // steady stream of searches must not be allowed to starve this work.
-func (x *localIndex) hasOwnWork() bool {
-	return x.index.Unlinked() > 0 || x.seeksAddedText() || x.isPartial
+func (x *localIndex) hasBackgroundWork() bool {
+	return x.index.Unlinked() > 0 || x.needsAddedTextScan() || x.isPartial
 }
 
 func (r *replica) hasChanged() bool { return r.tracker != nil && r.tracker.Pending() > 0 }
@@ -275,10 +275,10 @@ func (x *localIndex) catchUpSome(b *barrier) error {
 		x.obstacle = x.buildingError()
 		return x.obstacle
 	}
-	left := max(len(x.backlog)-keysPerStep, 0)
-	changed := slices.Clone(x.backlog[left:]) // refresh may append to the backlog
-	x.backlog = x.backlog[:left]
-	if left == 0 {
+	remaining := max(len(x.backlog)-keysPerStep, 0)
+	changed := slices.Clone(x.backlog[remaining:]) // refresh may append to the backlog
+	x.backlog = x.backlog[:remaining]
+	if remaining == 0 {
 		x.backlog = nil // release the array
 	}
 	before := x.index.Bytes()
@@ -288,7 +288,7 @@ func (x *localIndex) catchUpSome(b *barrier) error {
 	switch {
 	case scanning != nil && (keysOnly || x.postponed.Len() == 0):
 		x.refreshBelowLimit(x.scanSome(scanning))
-	case left > 0: // deletions in the backlog may free memory
+	case remaining > 0: // deletions in the backlog may free memory
 	case !x.refreshPostponed() && len(changed) == 0 && !keysOnly:
 		x.handleNoMemory()
 	}
@@ -310,9 +310,9 @@ func (x *localIndex) refreshBelowLimit(storedKeys []string) {
 // grows only afterward.
 func (x *localIndex) refreshPostponed() bool {
 	for range min(x.postponed.Len(), keysPerStep) {
-		key, tooLittle, _ := x.postponed.Min()
+		key, failedAt, _ := x.postponed.Min()
 		available := x.availableBelow(x.ceiling())
-		if available <= tooLittle || !x.refresh(key, available) {
+		if available <= failedAt || !x.refresh(key, available) {
 			return false
 		}
 	}
@@ -376,12 +376,12 @@ func (x *localIndex) beginRead(ctx context.Context, b *barrier) (isOutdated bool
 		return false, x.buildingError()
 	}
 	if !x.takeTurn(ctx) {
-		return false, x.lateError()
+		return false, x.timeoutError()
 	}
 	defer x.endTurn()
-	for steps := 0; !x.matches(b, earlierCuts); steps++ {
+	for steps := 0; !x.canUseCut(b, earlierCuts); steps++ {
 		if x.canOvertake(b) {
-			x.isWanted.Store(true)
+			x.isContended.Store(true)
 			isOutdated = true
 			break
 		}
@@ -389,7 +389,7 @@ func (x *localIndex) beginRead(ctx context.Context, b *barrier) (isOutdated bool
 			return false, x.buildingError()
 		}
 		if steps > 0 && ctx.Err() != nil {
-			return false, x.lateError()
+			return false, x.timeoutError()
 		}
 		if err := x.advance(ctx, b); err != nil {
 			return false, err
@@ -416,7 +416,7 @@ func (x *tables) followsAll(b *barrier) bool {
 // canUseCut reports whether a search can use the latest cut. That is the case if the cut started
 // after the search's barrier, or if no document has changed since the cut. earlierCuts is the value
 // of x.cuts just after the barrier.
-func (x *localIndex) matches(b *barrier, earlierCuts uint64) bool {
+func (x *localIndex) canUseCut(b *barrier, earlierCuts uint64) bool {
 	if !x.pinned || x.isBehind(b) || !x.followsAll(b) {
 		return false
 	}
@@ -482,7 +482,7 @@ func (x *localIndex) expire(r *replica, now int64) {
 }
 
 // timeoutError returns the error for a search that timed out while it was waiting for the index.
-func (x *localIndex) lateError() error {
+func (x *localIndex) timeoutError() error {
 	status := x.status.Load()
 	if status.Progress == 1 && status.Backlog == 0 {
 		return errTimeout

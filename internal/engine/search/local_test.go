@@ -271,12 +271,12 @@ func TestQuery_FailsWithIndexingUntilTheIndexIsComplete(t *testing.T) {
 		for i := range documents {
 			f.write("HSET doc:%d n 1", i)
 		}
-		late, cancel := context.WithCancel(f.Context())
+		canceled, cancel := context.WithCancel(f.Context())
 		cancel()
 		f.index.attachAll()
 		f.index.attach(f.index.replicas[0])
 		f.index.publish()
-		err := f.query(late, func(func() string) { f.Error("the query ran on an incomplete index") })
+		err := f.query(canceled, func(func() string) { f.Error("the query ran on an incomplete index") })
 		if err == nil || !strings.HasPrefix(err.Error(), "INDEXING") {
 			f.Errorf("query on an incomplete index returned %v, want an INDEXING error", err)
 		}
@@ -392,7 +392,7 @@ func TestQuery_OvertakesASlowMatchWithTheSameResult(t *testing.T) {
 			f.write("HSET doc:%d n %[1]d g g%[1]d t %s v %c", i, []string{"red", "red,fox", "dog"}[i%3], 'A'+i)
 		}
 		time.Sleep(4 * refreshDelay) // let the index link the vectors
-		f.write("HPEXPIRE doc:3 %d FIELDS 2 t g", slowRead.Milliseconds())
+		f.write("HPEXPIRE doc:3 %d FIELDS 2 t g", slowQueryTime.Milliseconds())
 		during := map[string]string{}
 		slow := f.startRound()
 		err := slow.atCut(f.Context(), func() error {
@@ -400,7 +400,7 @@ func TestQuery_OvertakesASlowMatchWithTheSameResult(t *testing.T) {
 			f.write("HSET doc:1 n 50 g changed t red v Z")
 			f.write("HSET doc:2 n unfit")
 			f.write("HSET doc:new n 60 t fox,fox,red v B")
-			time.Sleep(2 * slowRead)
+			time.Sleep(2 * slowQueryTime)
 			err := slow.Flush()
 			for args, kind := range requests {
 				reply, overtook := f.run(kind, args)
@@ -461,9 +461,9 @@ func TestBuild_OfANewReplicaFinishesDespiteSlowQueries(t *testing.T) {
 			r.barrier.mayOvertake = true
 			_ = r.atCut(f.Context(), func() error { // the query may be declined
 				timeutil.Signal(x.wake)
-				time.Sleep(verySlowRead + time.Millisecond)
+				time.Sleep(verySlowQueryTime + time.Millisecond)
 				err := r.spendAtCut(0)
-				time.Sleep(verySlowRead)
+				time.Sleep(verySlowQueryTime)
 				return err
 			})
 		}
@@ -474,7 +474,7 @@ func TestBuild_OfANewReplicaFinishesDespiteSlowQueries(t *testing.T) {
 		for range 10 {
 			x.used.Store(true)
 			queries.Go(slowQuery)
-			time.Sleep(verySlowRead / 2)
+			time.Sleep(verySlowQueryTime / 2)
 		}
 		if status := x.status.Load(); status.isBuilding() {
 			f.Errorf("the build is unfinished, with only %d documents indexed; want it complete", status.Documents)
@@ -502,11 +502,11 @@ func TestBuild_OfANewReplicaLeavesTheOthersSearchable(t *testing.T) {
 		synctest.Wait()
 
 		f.startPartialBuild(arriving)
-		nothing := func() error { return nil }
-		if err := others.atCut(f.Context(), nothing); err != nil {
+		noop := func() error { return nil }
+		if err := others.atCut(f.Context(), noop); err != nil {
 			f.Errorf("search of the other partitions returned %v, want success", err)
 		}
-		if err := all.atCut(f.Context(), nothing); !isUnfinished(err) {
+		if err := all.atCut(f.Context(), noop); !isUnfinished(err) {
 			f.Errorf("search of all partitions returned %v, want an INDEXING error", err)
 		}
 		for x.maintain(f.Context()) {

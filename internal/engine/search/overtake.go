@@ -19,10 +19,10 @@ import (
 
 const (
 	// slowQueryTime is how long a query may hold the index before other searches may overtake it.
-	slowRead = 20 * time.Millisecond
+	slowQueryTime = 20 * time.Millisecond
 	// verySlowQueryTime is used instead of slowQueryTime when a steady stream of slow queries could
 	// otherwise starve index maintenance.
-	verySlowRead = 500 * time.Millisecond
+	verySlowQueryTime = 500 * time.Millisecond
 	// Every overtaking search builds its own delta. If the delta would exceed these limits, the
 	// search waits for the index instead.
 	maxDeltaKeys  = 1024
@@ -48,10 +48,10 @@ func (r *round) spendAtCut(work int) error {
 
 // slowAfter returns how long a query that starts now may run before it is considered slow.
 func (x *localIndex) slowAfter() time.Duration {
-	if x.hasSlowReader() || x.hasOwnWork() {
-		return verySlowRead
+	if x.hasSlowReader() || x.hasBackgroundWork() {
+		return verySlowQueryTime
 	}
-	return slowRead
+	return slowQueryTime
 }
 
 func (x *localIndex) hasSlowReader() bool { return x.slowReaders.Load() > 0 }
@@ -76,7 +76,7 @@ func (r *round) overtake() bool {
 			return false
 		}
 		r.tables.replicas[number].markAtCut = shared.mark.Load()
-		changed = append(changed, shared.tracker.Noted()...)
+		changed = append(changed, shared.tracker.ChangedKeys()...)
 		changed = append(changed, shared.deadlines.firstDue(now, maxDeltaKeys+1)...)
 	}
 	if len(changed) > maxDeltaKeys || !x.followsAll(r.barrier) {

@@ -43,7 +43,7 @@ const (
 const leaseFlag = 1 << 6
 
 // send sends the subquery to another node, for the partitions that have been assigned to it.
-func (r *round) send(to share) *exchange.Call {
+func (r *round) send(to assignment) *exchange.Call {
 	deadline, _ := r.ctx.Deadline()
 	timeout := max(time.Until(deadline)*9/10, 0) // leave time for an error to come back
 	code := uint64(r.action)
@@ -113,7 +113,7 @@ func readPositions(in *exchange.Reader, partitions int) (positions []position) {
 
 // await waits for another node's reply. If the node is a follower, await gives up as soon as it
 // becomes unreachable.
-func (r *round) await(call *exchange.Call, from share) ([]byte, error) {
+func (r *round) await(call *exchange.Call, from assignment) ([]byte, error) {
 	if from.isLeader {
 		return call.Wait(r.ctx)
 	}
@@ -129,7 +129,7 @@ func (r *round) await(call *exchange.Call, from share) ([]byte, error) {
 }
 
 // receive waits for another node's reply and merges it into the round's results.
-func (r *round) receive(call *exchange.Call, from share) error {
+func (r *round) receive(call *exchange.Call, from assignment) error {
 	body, err := r.await(call, from)
 	if err != nil {
 		return errRetry
@@ -157,7 +157,7 @@ func (r *round) receive(call *exchange.Call, from share) error {
 	for in.More() {
 		searchable = append(searchable, in.Int())
 	}
-	return r.routes.check(from.node, peerErr, searchable)
+	return r.routes.recordDecline(from.node, peerErr, searchable)
 }
 
 // subqueryID identifies a subquery received from another node.
@@ -278,8 +278,8 @@ func (r *round) runForPeer() (body []byte, err error) {
 // fetchDefinitions fetches the encoded index definitions of all databases from the leader of the
 // partition that stores them. If isLocal is true, the local replica has the definitions, and
 // fetchDefinitions returns nil.
-func (s *Service) fetchDefinitions(ctx context.Context, isHere bool) (values [][]byte, err error) {
-	if isHere {
+func (s *Service) fetchDefinitions(ctx context.Context, isLocal bool) (values [][]byte, err error) {
+	if isLocal {
 		return nil, nil
 	}
 	r := exchange.Request{Kind: exchange.Definitions, Partition: partitionOfDefinitions(s.data.Slots.Load())}

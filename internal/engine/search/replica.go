@@ -120,8 +120,8 @@ func (x *localIndex) attach(old *replica) {
 		return
 	}
 	// A scan cannot discover deleted documents, so recheck every document that is already indexed.
-	known := x.index.Keys(func(slot int) bool { return x.slots.OfSlot(uint16(slot)) == r.Number })
-	for _, key := range known {
+	indexed := x.index.Keys(func(slot int) bool { return x.slots.OfSlot(uint16(slot)) == r.Number })
+	for _, key := range indexed {
 		x.backlog = append(x.backlog, string(x.storedKey(key)))
 	}
 	if r.absent {
@@ -133,7 +133,7 @@ func (x *localIndex) attach(old *replica) {
 	r.scanning = true
 	// Every search waits for the backlog, so the build can be partial only if no indexed documents
 	// have to be rechecked.
-	x.startBuild(x.isEstablished && len(known) == 0)
+	x.startBuild(x.isEstablished && len(indexed) == 0)
 }
 
 // trackOptions returns the options for r's tracker. Its Wanted callback runs during each matching

@@ -253,7 +253,7 @@ func (r *round) queryAll() (err error) {
 	if len(r.assigned) > 0 {
 		var body []byte
 		body, err = r.runLocal()
-		err = r.routes.check(r.self(), err, r.index.status.Load().searchable)
+		err = r.routes.recordDecline(r.self(), err, r.index.status.Load().searchable)
 		if body != nil && err == nil {
 			err = r.collect(body)
 		}

@@ -21,7 +21,7 @@ type routes struct {
 }
 
 // assignment is the set of partitions that a round assigns to another node.
-type share struct {
+type assignment struct {
 	node     ring.NodeID
 	isLeader bool // whether node leads the first partition
 	assigned []position
@@ -30,7 +30,7 @@ type share struct {
 // recordDecline inspects the error that a node returned. If the node declined because its index is
 // incomplete, recordDecline returns errDeclined, and later rounds use that node only for the
 // partitions in searchable. Any other error is returned unchanged.
-func (t *routes) check(node ring.NodeID, err error, searchable []int) error {
+func (t *routes) recordDecline(node ring.NodeID, err error, searchable []int) error {
 	if !isDeclined(err) {
 		return err
 	}
@@ -77,11 +77,11 @@ func (r *round) assignPartitions(slots *ring.Table) error {
 			r.assigned = append(r.assigned, at)
 			continue
 		}
-		i := slices.IndexFunc(r.remote, func(s share) bool { return s.node == node })
+		i := slices.IndexFunc(r.remote, func(s assignment) bool { return s.node == node })
 		if i < 0 {
 			i = len(r.remote)
 			leader := r.data.Node.Transactions().Leader(p.Number)
-			r.remote = append(r.remote, share{node: node, isLeader: node == leader})
+			r.remote = append(r.remote, assignment{node: node, isLeader: node == leader})
 		}
 		r.remote[i].assigned = append(r.remote[i].assigned, at)
 	}

@@ -59,7 +59,7 @@ type round struct {
 	subquery
 	meter
 	index.Scope
-	hold
+	cutState
 
 	barrier *barrier // covers the partitions in assigned
 	index   *localIndex
@@ -67,7 +67,7 @@ type round struct {
 
 	// The remaining fields are used only on the node that is serving the client.
 	routes   *routes
-	remote   []share
+	remote   []assignment
 	results  []*rows.Result
 	sum      index.Statistics
 	summary  index.Summary
@@ -220,7 +220,7 @@ func (r *round) summarize() (body []byte, err error) {
 		encode(1)
 		return nil
 	})
-	if _, isLate := err.(*resp.Error); !isLate {
+	if _, isIncomplete := err.(*resp.Error); !isIncomplete {
 		return body, err
 	}
 	x.mu.RLock()

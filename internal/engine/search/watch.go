@@ -148,8 +148,8 @@ func (s *Service) retireSparse() {
 		status := x.status.Load()
 		// Skip an index that is out of memory, which can also appear sparse after it has discarded
 		// a huge document.
-		isWorthIt := status.isSparse && status.isEstablished && !status.Failed
-		if isWorthIt && !x.obsolete.Load() && s.indexes[retired] == nil {
+		shouldRebuild := status.isSparse && status.isEstablished && !status.Failed
+		if shouldRebuild && !x.obsolete.Load() && s.indexes[retired] == nil {
 			x.obsolete.Store(true)
 			delete(s.indexes, id)
 			s.indexes[retired] = x

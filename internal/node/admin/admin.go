@@ -51,7 +51,7 @@ type Executor struct {
 type Archive interface {
 	// Claim claims the given location as this cluster's archive. It returns an error if the cluster
 	// cannot use the location.
-	Claim(ctx context.Context, place string) error
+	Claim(ctx context.Context, location string) error
 }
 
 // Execute executes a JSON-encoded wire.AdminRequest and returns the JSON-encoded reply.
@@ -93,21 +93,21 @@ func (a *Executor) execute(ctx context.Context, r *wire.AdminRequest) ([]byte, e
 	case wire.AdminStatus:
 		return json.Marshal(a.Status(ctx))
 	case wire.AdminDrain:
-		return a.change(ctx, &meta.Drain{Node: node}, "its replicas and leaderships will move to other nodes")
+		return a.commit(ctx, &meta.Drain{Node: node}, "its replicas and leaderships will move to other nodes")
 	case wire.AdminUndrain:
-		return a.change(ctx, &meta.Undrain{Node: node}, "it can hold replicas and lead again")
+		return a.commit(ctx, &meta.Undrain{Node: node}, "it can hold replicas and lead again")
 	case wire.AdminRemove:
 		message := "it will leave the cluster once its replicas have moved to other nodes"
 		if r.Force {
 			message = "its replicas will be rebuilt on other nodes"
 		}
-		return a.change(ctx, &meta.Remove{Node: node, Force: r.Force}, message)
+		return a.commit(ctx, &meta.Remove{Node: node, Force: r.Force}, message)
 	case wire.AdminRebalance:
-		return a.change(ctx, &meta.RequestRebalance{}, "")
+		return a.commit(ctx, &meta.RequestRebalance{}, "")
 	case wire.AdminPause:
-		return a.change(ctx, &meta.Pause{}, "no more replicas will be moved")
+		return a.commit(ctx, &meta.Pause{}, "no more replicas will be moved")
 	case wire.AdminResume:
-		return a.change(ctx, &meta.Resume{}, "")
+		return a.commit(ctx, &meta.Resume{}, "")
 	case wire.AdminTransfer:
 		changed, err := a.Transfer(ctx, *r.Partition, node)
 		// Replace the node IDs in the error with names that the operator recognizes.
@@ -126,7 +126,7 @@ func (a *Executor) execute(ctx context.Context, r *wire.AdminRequest) ([]byte, e
 		if err := a.checkVerifiable(); err != nil {
 			return nil, err
 		}
-		return a.change(ctx, &meta.ReplaceReplica{Partition: *r.Partition, Node: node, Force: r.Force}, "")
+		return a.commit(ctx, &meta.ReplaceReplica{Partition: *r.Partition, Node: node, Force: r.Force}, "")
 	case wire.AdminSettings:
 		return a.settings(ctx, r)
 	case wire.AdminToken:
@@ -138,14 +138,14 @@ func (a *Executor) execute(ctx context.Context, r *wire.AdminRequest) ([]byte, e
 // commit commits op in the meta group and returns a JSON-encoded wire.AdminReply. If the meta group
 // returns no message of its own, the reply contains defaultMessage. The reply reports a change if
 // the epoch of the cluster state advanced during the call.
-func (a *Executor) change(ctx context.Context, op meta.Op, message string) ([]byte, error) {
+func (a *Executor) commit(ctx context.Context, op meta.Op, defaultMessage string) ([]byte, error) {
 	before := a.Meta.View().Epoch
 	text, err := a.Meta.Commit(ctx, op)
 	if err != nil {
 		return nil, err
 	}
 	after := a.Meta.View().Epoch
-	return json.Marshal(wire.AdminReply{Epoch: after, Changed: after != before, Message: cmp.Or(text, message)})
+	return json.Marshal(wire.AdminReply{Epoch: after, Changed: after != before, Message: cmp.Or(text, defaultMessage)})
 }
 
 // settings applies the change in r, if it names a setting, and returns all cluster settings.
@@ -242,5 +242,5 @@ func (a *Executor) split(ctx context.Context, partition int, force bool) ([]byte
 	if slots.Len() == 1 && !force {
 		return nil, errOnlyPartition
 	}
-	return a.change(ctx, &meta.Split{Partition: partition, At: slots.Middle(partition)}, "")
+	return a.commit(ctx, &meta.Split{Partition: partition, At: slots.Middle(partition)}, "")
 }

@@ -22,9 +22,9 @@ import (
 )
 
 // fakeArchive is an Archive whose Claim method always returns err.
-type archive struct{ err error }
+type fakeArchive struct{ err error }
 
-func (a archive) Claim(context.Context, string) error { return a.err }
+func (a fakeArchive) Claim(context.Context, string) error { return a.err }
 
 // TestExecute_RequestsBecomeMetaGroupCommands sends a sequence of requests to a cluster with one
 // node and one partition. Each case gives a substring that the reply or the error must contain. The
@@ -34,9 +34,9 @@ func TestExecute_RequestsBecomeMetaGroupCommands(t *testing.T) {
 		loop := raftgroup.NewLoop(raftgroup.Options{})
 		r := metagroup.New(loop, rand.Reader, nowMs)
 		runAlone(t, loop, r, meta.Bootstrap(ring.NodeID{9},
-			meta.Member{Describe: meta.Describe{ID: ring.NodeID{1}, Addr: "a:1", PeerAddr: "a:2", Capacity: 1}}, 1, 3))
+			meta.Member{NodeInfo: meta.NodeInfo{ID: ring.NodeID{1}, Addr: "a:1", PeerAddr: "a:2", Capacity: 1}}, 1, 3))
 		a := Executor{
-			Meta: r, Archive: archive{errors.New("another cluster uses it")},
+			Meta: r, Archive: fakeArchive{errors.New("another cluster uses it")},
 			Halted: func(uint32) bool { return false },
 			Status: func(context.Context) *wire.ClusterStatus { return nil },
 		}

@@ -21,32 +21,32 @@ import (
 )
 
 // startMetaGroup runs a single-member meta group and returns that member's replica and network.
-func start(t *testing.T) (*metagroup.Replica, *peers.Network) {
+func startMetaGroup(t *testing.T) (*metagroup.Replica, *peers.Network) {
 	loop := raftgroup.NewLoop(raftgroup.Options{})
 	self := ring.NodeID{1}
 	r := metagroup.New(loop, rand.Reader, nowMs)
 	runAlone(t, loop, r, meta.Bootstrap(ring.NodeID{9},
-		meta.Member{Describe: meta.Describe{ID: self, Addr: "a:1", PeerAddr: "a:2", Capacity: 1}}, 1, 3))
-	return r, peers.NewNetwork(meta.Describe{ID: self}, r, nil, nil, nil)
+		meta.Member{NodeInfo: meta.NodeInfo{ID: self, Addr: "a:1", PeerAddr: "a:2", Capacity: 1}}, 1, 3))
+	return r, peers.NewNetwork(meta.NodeInfo{ID: self}, r, nil, nil, nil)
 }
 
 // TestLibraries_SetNeedsTheCurrentRevisionAndRecordsItsWrite runs with and without a meta group.
 // Every Set passes nil as the revision that it has seen, which is current only for the first call.
 func TestLibraries_SetNeedsTheCurrentRevisionAndRecordsItsWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, network := start(t)
+		r, network := startMetaGroup(t)
 		for name, l := range map[string]*Libraries{
 			"in the meta group": {Meta: r, Network: network, Standby: new(standby.State)},
 			"in memory":         {Standby: new(standby.State)},
 		} {
 			ctx := t.Context()
-			write := &command.Session{Seq: 1}
+			session := &command.Session{Seq: 1}
 			first := []meta.Library{{Name: "first", Code: []byte("1")}}
 			second := []meta.Library{{Name: "second", Code: []byte("2")}}
-			if l.SetBy(ctx, write) {
+			if l.SetBy(ctx, session) {
 				t.Errorf("%s: SetBy() = true before Set, want false", name)
 			}
-			if err := l.Set(ctx, write, nil, first, false); err != nil || !l.SetBy(ctx, write) {
+			if err := l.Set(ctx, session, nil, first, false); err != nil || !l.SetBy(ctx, session) {
 				t.Errorf("%s: first Set() = %v, want nil and SetBy() to be true afterward", name, err)
 			}
 			if err := l.Set(ctx, nil, nil, second, false); !errors.Is(err, ErrLibrariesChanged) {
@@ -55,8 +55,8 @@ func TestLibraries_SetNeedsTheCurrentRevisionAndRecordsItsWrite(t *testing.T) {
 			if err := l.Set(ctx, nil, nil, second, true); !errors.Is(err, standby.ErrNotStandby) {
 				t.Errorf("%s: replayed Set = %v, want ErrNotStandby", name, err)
 			}
-			if now, err := l.Get(ctx); err != nil || len(now.All) != 1 || now.All[0].Name != "first" {
-				t.Errorf("%s: Get() = %+v, %v; want only the library \"first\"", name, now, err)
+			if got, err := l.Get(ctx); err != nil || len(got.All) != 1 || got.All[0].Name != "first" {
+				t.Errorf("%s: Get() = %+v, %v; want only the library \"first\"", name, got, err)
 			}
 		}
 	})
@@ -74,7 +74,7 @@ func (p *publishedUsers) Changed(document string, _ uint64) { p.document = docum
 // revision. The first swap makes that revision stale, so the second must have no effect.
 func TestUsers_SwapNeedsTheCurrentRevisionAndPublishesTheResult(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, network := start(t)
+		r, network := startMetaGroup(t)
 		published := new(publishedUsers)
 		seen := r.View().UsersRevision
 		u := Users{Local: peers.Local{Meta: r, Network: network}, Copy: published}
@@ -90,7 +90,7 @@ func TestUsers_SwapNeedsTheCurrentRevisionAndPublishesTheResult(t *testing.T) {
 
 func TestVersions_OffsetNeverDecreasesAndIsStoredInTheMetaGroup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, network := start(t)
+		r, network := startMetaGroup(t)
 		v := Versions{Meta: r, Network: network}
 		if err := errors.Join(v.Raise(t.Context(), 1<<40), v.Raise(t.Context(), 5)); err != nil {
 			t.Fatal(err)

@@ -73,7 +73,7 @@ func (l *Libraries) CheckFormed() error {
 // is nil if the client will not retry. replayed is true if the write is being copied from a primary
 // cluster to this standby cluster (see partition.Part.Replayed).
 func (l *Libraries) Set(
-	ctx context.Context, by *command.Session, seen *meta.Libraries, all []meta.Library, replayed bool,
+	ctx context.Context, session *command.Session, seen *meta.Libraries, all []meta.Library, replayed bool,
 ) error {
 	if replayed && !l.Standby.On() {
 		return standby.ErrNotStandby
@@ -83,7 +83,7 @@ func (l *Libraries) Set(
 		op.Seen = seen.Revision
 	}
 	if l.Network == nil {
-		return libraryError(l.setLocal(by, op))
+		return libraryError(l.setLocal(session, op))
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*peers.CallTimeout)
 	defer cancel()
@@ -95,10 +95,10 @@ func (l *Libraries) Set(
 	}
 	var result meta.Result
 	var err error
-	if by == nil {
+	if session == nil {
 		result, err = l.Meta.Propose(ctx, op)
 	} else {
-		id, _ := attemptOf(l.Meta.View(), by)
+		id, _ := findAttempt(l.Meta.View(), session)
 		result, err = l.Meta.ProposeAs(ctx, id, op)
 	}
 	if err != nil {
@@ -125,15 +125,15 @@ func (l *Libraries) isLatest(ctx context.Context, seen *meta.Libraries) bool {
 
 // SetBy reports whether this node has already applied a Set for the write that session identifies.
 // If so, it also waits for the other nodes, as Set does.
-func (l *Libraries) SetBy(ctx context.Context, by *command.Session) (done bool) {
+func (l *Libraries) SetBy(ctx context.Context, session *command.Session) (done bool) {
 	if l.Network == nil {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		_, done = attemptOf(&l.local, by)
+		_, done = findAttempt(&l.local, session)
 		return done
 	}
 	view := l.Meta.View()
-	if _, done = attemptOf(view, by); done {
+	if _, done = findAttempt(view, session); done {
 		l.Network.AwaitPeers(ctx)
 	}
 	return done
@@ -146,9 +146,9 @@ func (l *Libraries) SetBy(ctx context.Context, by *command.Session) (done bool) 
 // Each attempt needs its own ID, because the meta group also records rejections and would return
 // the same rejection again. The IDs are derived from the session, so all nodes compute the same
 // ones.
-func attemptOf(s *meta.State, by *command.Session) (id meta.RequestID, done bool) {
-	for try := 0; ; try++ {
-		sum := sha256.Sum256(fmt.Appendf(nil, "%x %d %d", by.ID, by.Seq, try))
+func findAttempt(s *meta.State, session *command.Session) (id meta.RequestID, done bool) {
+	for attempt := 0; ; attempt++ {
+		sum := sha256.Sum256(fmt.Appendf(nil, "%x %d %d", session.ID, session.Seq, attempt))
 		copy(id[:], sum[:])
 		if r, known := s.Lookup(id); !known || r.Code == meta.OK {
 			return id, known
@@ -168,14 +168,14 @@ func libraryError(r meta.Result) error {
 }
 
 // setLocal implements Set for a node that has no meta group.
-func (l *Libraries) setLocal(by *command.Session, op *meta.SetLibraries) meta.Result {
+func (l *Libraries) setLocal(session *command.Session, op *meta.SetLibraries) meta.Result {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.local.Index++
 	var id meta.RequestID
-	if by != nil {
+	if session != nil {
 		var done bool
-		if id, done = attemptOf(&l.local, by); done {
+		if id, done = findAttempt(&l.local, session); done {
 			return meta.Result{}
 		}
 	}

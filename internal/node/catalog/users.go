@@ -48,8 +48,8 @@ func (u *Users) SyncUsers(ctx context.Context) error {
 		return errUsersUnconfirmed
 	}
 	for view := u.Meta.View(); isBehind(view, known); view = u.Meta.View() {
-		again := &meta.SetUsers{Document: view.UsersDoc, Seen: view.UsersRevision}
-		if _, err := u.Meta.TryPropose(ctx, again); err != nil {
+		recommit := &meta.SetUsers{Document: view.UsersDoc, Seen: view.UsersRevision}
+		if _, err := u.Meta.TryPropose(ctx, recommit); err != nil {
 			return errUsersUnconfirmed
 		}
 	}

@@ -31,8 +31,8 @@ func (v *Versions) VersionOffset() wire.VersionOffset { return wire.VersionOffse
 
 // Observe adopts an offset from the meta state, unless this node's offset is already higher.
 func (v *Versions) Observe(offset uint64) {
-	for was := v.offset.Load(); was < offset && !v.offset.CompareAndSwap(was, offset); {
-		was = v.offset.Load()
+	for current := v.offset.Load(); current < offset && !v.offset.CompareAndSwap(current, offset); {
+		current = v.offset.Load()
 	}
 }
 
@@ -57,10 +57,10 @@ func (v *Versions) Raise(ctx context.Context, offset uint64) error {
 // Restore executes a wire.AdminRestore request, which raises the offset for a restore. The caller
 // has already written the audit log entry.
 func (v *Versions) Restore(ctx context.Context, r *wire.AdminRequest) ([]byte, error) {
-	if present := v.offset.Load(); r.VersionOffset > present {
+	if current := v.offset.Load(); r.VersionOffset > current {
 		// Raise the offset by at least VersionMargin. After a smaller step, the position of a
 		// running watch would refer to an earlier entry, and the watch would deliver changes twice.
-		if err := v.Raise(ctx, max(r.VersionOffset, present+wire.VersionMargin)); err != nil {
+		if err := v.Raise(ctx, max(r.VersionOffset, current+wire.VersionMargin)); err != nil {
 			return nil, err
 		}
 	}

@@ -85,12 +85,12 @@ func inspect(fs vfs.FS, dir string) (*inspection, error) {
 	if _, err := fs.List(dir); err != nil {
 		return nil, inDir(dir, err)
 	}
-	known, err := in.identity()
+	valid, err := in.checkManifest()
 	if err != nil {
 		return nil, err
 	}
-	if known {
-		for _, check := range []func() error{in.readWatermarks, in.snapshots, in.log, in.checkContinuity, in.unknownFiles} {
+	if valid {
+		for _, check := range []func() error{in.readWatermarks, in.checkSnapshots, in.checkLog, in.checkContinuity, in.checkOtherFiles} {
 			if err := check(); err != nil {
 				return nil, inDir(dir, err)
 			}
@@ -105,7 +105,7 @@ func (in *inspection) file(elem ...string) string {
 
 // checkManifest reads the manifest, which holds the node's identity, and reports whether it is
 // valid. Nothing else can be checked without it.
-func (in *inspection) identity() (known bool, err error) {
+func (in *inspection) checkManifest() (valid bool, err error) {
 	const restore = "restore " + manifestFile + " from a copy of this directory"
 	path := in.file(manifestFile)
 	exists, err := Exists(in.fs, in.dir)
@@ -154,7 +154,7 @@ func (in *inspection) readWatermarks() (err error) {
 }
 
 // checkSnapshots verifies every snapshot file and finds the newest valid snapshot of each group.
-func (in *inspection) snapshots() error {
+func (in *inspection) checkSnapshots() error {
 	dir := in.file(snapshotsDir)
 	// Splits may have added partitions beyond the directory's initial count.
 	ids := make([]uint32, 1+ring.MaxPartitionsFor(in.manifest.Partitions))
@@ -220,12 +220,12 @@ func (in *inspection) recordSnapshot(file, info snapshot.Info, err error) {
 
 // checkOtherFiles reports files that VegaDB does not recognize, unfinished files, files that were
 // moved aside earlier, and a corrupt USERS file. None of them prevents a startup.
-func (in *inspection) unknownFiles() error {
+func (in *inspection) checkOtherFiles() error {
 	names, err := in.fs.List(in.dir)
 	if err != nil {
 		return err
 	}
-	ours := []string{
+	knownNames := []string{
 		manifestFile, lockFile, watermarksFile, logDir, snapshotsDir, sideloadDir, changeLogDir,
 		damagedDir, redisFile, usersFile, operatorFile, StartsFile, JoiningFile, PowerFile, haltedFile,
 		IndexesFile, dictionaryFile,
@@ -235,7 +235,7 @@ func (in *inspection) unknownFiles() error {
 			"only after ACL LOAD")
 	}
 	for _, name := range names {
-		if !slices.Contains(ours, strings.TrimSuffix(name, ".tmp")) {
+		if !slices.Contains(knownNames, strings.TrimSuffix(name, ".tmp")) {
 			in.note(in.file(name), "not a VegaDB file; ignored")
 		}
 	}
@@ -263,9 +263,9 @@ func (in *inspection) unknownFiles() error {
 
 // abbreviate joins the first few names with commas, and adds an ellipsis if there are more.
 func abbreviate(names []string) string {
-	const few = 4
-	if len(names) > few {
-		return strings.Join(names[:few], ", ") + ", …"
+	const maxNames = 4
+	if len(names) > maxNames {
+		return strings.Join(names[:maxNames], ", ") + ", …"
 	}
 	return strings.Join(names, ", ")
 }

@@ -60,7 +60,7 @@ func (in *inspection) group(id uint32) *groupCheck {
 
 // checkLog checks the write-ahead log, and passes each record before the first corruption to its
 // group.
-func (in *inspection) log() error {
+func (in *inspection) checkLog() error {
 	dir := in.file(logDir)
 	exists, err := wal.Exists(in.fs, dir)
 	if err != nil {
@@ -68,7 +68,7 @@ func (in *inspection) log() error {
 	}
 	if !exists {
 		in.startRecovery()
-		in.noLog(dir)
+		in.reportMissingLog(dir)
 		return nil
 	}
 	rep, err := wal.Check(in.fs, dir)
@@ -96,15 +96,15 @@ func (in *inspection) log() error {
 
 // rejoinAdvice is the advice for a cluster member that has lost acknowledged writes or votes. If it
 // continued under its old identity, it could vote or acknowledge twice.
-const startEmpty = "start the node with a new, empty --data-dir and --join, so that it gets a new identity " +
+const rejoinAdvice = "start the node with a new, empty --data-dir and --join, so that it gets a new identity " +
 	"and copies its data from the other nodes; then remove the old node from the cluster"
 
 // replaceReplicaAdvice is the advice for a replica whose only problem is corrupt snapshots.
-const letOthersReplace = "start the node together with its peers, which replace this replica if a majority " +
+const replaceReplicaAdvice = "start the node together with its peers, which replace this replica if a majority " +
 	"of its group is healthy; none of its data is deleted until then"
 
 // reportMissingLog handles a log that has no segments, which is normal only in a new directory.
-func (in *inspection) noLog(dir string) {
+func (in *inspection) reportMissingLog(dir string) {
 	f := Finding{
 		Severity: SevDamaged,
 		File:     dir,
@@ -114,7 +114,7 @@ func (in *inspection) noLog(dir string) {
 	case !in.inUse:
 		in.note(dir, "there is no log yet; a server would create one")
 	case in.hadPeers():
-		f.Advice = startEmpty
+		f.Advice = rejoinAdvice
 		in.add(f)
 	default:
 		f.Repair = []string{"create a new, empty log"}
@@ -147,7 +147,7 @@ func (in *inspection) reportCorruptLog(dir string, corrupt *wal.CorruptError) er
 		What:     "the log is corrupt: " + corrupt.Reason,
 	}
 	if in.hadPeers() {
-		f.Advice = startEmpty
+		f.Advice = rejoinAdvice
 		in.add(f)
 		return nil
 	}

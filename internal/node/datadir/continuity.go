@@ -17,15 +17,15 @@ import (
 // FLOORS file. checkContinuity reports the groups that fall short, and plans their repair where
 // that is safe.
 func (in *inspection) checkContinuity() error {
-	lowered := false
+	mustLower := false
 	for _, g := range in.groups {
 		if g.recovery == nil {
 			return nil // the log has an unknown version
 		}
-		in.report.Groups = append(in.report.Groups, in.state(g)...)
+		in.report.Groups = append(in.report.Groups, in.groupState(g)...)
 		finishErr := g.recovery.Finish()
 		complete := g.unreadable == nil && finishErr == nil
-		if err := in.badSnapshots(g, complete); err != nil {
+		if err := in.reportBadSnapshots(g, complete); err != nil {
 			return err
 		}
 		switch {
@@ -39,10 +39,10 @@ func (in *inspection) checkContinuity() error {
 			in.reportGap(g)
 		default:
 			in.reportBehind(g)
-			lowered = lowered || in.watermarks.byGroup[g.Group] > g.recovery.Applied()
+			mustLower = mustLower || in.watermarks.byGroup[g.Group] > g.recovery.Applied()
 		}
 	}
-	if lowered {
+	if mustLower {
 		in.plan = append(in.plan, in.lowerWatermarks)
 	}
 	return nil
@@ -50,7 +50,7 @@ func (in *inspection) checkContinuity() error {
 
 // groupState returns the group's entry for the report as a slice of one element, or nil if the
 // directory contains no data for the group.
-func (in *inspection) state(g *groupCheck) []GroupState {
+func (in *inspection) groupState(g *groupCheck) []GroupState {
 	r := g.recovery
 	s := GroupState{
 		Group: g.Group, Kind: Standalone, Snapshot: g.Meta.Index, Reached: r.Applied(), MustReach: g.recovery.MustReach,
@@ -77,12 +77,12 @@ func (in *inspection) state(g *groupCheck) []GroupState {
 // reportLost reports that a Raft replica is missing acknowledged writes or votes, which cannot be
 // repaired locally.
 func (in *inspection) reportLost(g *groupCheck, err error) {
-	f := Finding{Severity: SevDamaged, File: in.file(logDir), Group: g.Group, What: err.Error(), Advice: startEmpty}
+	f := Finding{Severity: SevDamaged, File: in.file(logDir), Group: g.Group, What: err.Error(), Advice: rejoinAdvice}
 	if !in.hadPeers() {
 		f.Advice = "restore the missing snapshots or log segments from a copy, if there is one"
 	} else if g.recovery.Corruption != nil {
 		if _, only := g.recovery.Corruption.OnlySnapshotLost(); only {
-			f.Advice = letOthersReplace
+			f.Advice = replaceReplicaAdvice
 		}
 	}
 	in.add(f)
@@ -91,12 +91,12 @@ func (in *inspection) reportLost(g *groupCheck, err error) {
 // reportBadSnapshots reports the group's invalid snapshots, and plans to move the corrupt ones to
 // damaged/. complete indicates that the group can be recovered without them, in which case no data
 // is lost.
-func (in *inspection) badSnapshots(g *groupCheck, complete bool) error {
+func (in *inspection) reportBadSnapshots(g *groupCheck, complete bool) error {
 	for _, p := range g.Problems {
 		f := Finding{Severity: SevDamaged, File: p.Path, Group: g.Group, What: p.Err.Error()}
-		if at, ok := errors.AsType[*snapshot.FileError](p.Err); ok {
-			f.Offset = at.Offset
-			f.What = fmt.Sprintf("%v: %s", at.Kind, at.Reason)
+		if fileErr, ok := errors.AsType[*snapshot.FileError](p.Err); ok {
+			f.Offset = fileErr.Offset
+			f.What = fmt.Sprintf("%v: %s", fileErr.Kind, fileErr.Reason)
 		}
 		if !errors.Is(p.Err, snapshot.ErrCorrupt) {
 			f.Advice = "move the file out of the directory if it does not belong here"
@@ -177,13 +177,13 @@ func (in *inspection) reportGap(g *groupCheck) {
 func (in *inspection) reportBehind(g *groupCheck) {
 	id := g.Group
 	reached := g.recovery.Applied()
-	must := g.recovery.MustReach
+	mustReach := g.recovery.MustReach
 	in.add(Finding{
 		Severity: SevDamaged, Group: id,
 		What: fmt.Sprintf("group %d: snapshots and log reach index %d, but the group is known to have reached %d",
-			id, reached, must),
+			id, reached, mustReach),
 		Repair: []string{fmt.Sprintf("accept the state at index %d as the newest", reached)},
-		Lost:   fmt.Sprintf("group %d: writes %d to at least %d", id, reached+1, must),
+		Lost:   fmt.Sprintf("group %d: writes %d to at least %d", id, reached+1, mustReach),
 		Advice: "restore the missing snapshots or log segments from a copy if you have one, so that nothing is lost",
 	}, func(vfs.FS) error { return nil }) // the actual steps are planned by checkContinuity
 }

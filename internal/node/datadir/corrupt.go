@@ -24,7 +24,7 @@ func (d *Dir) DamagedDir() string { return d.file(damagedDir) }
 
 // MakeDamagedDir creates damaged/ if necessary. It returns an error that wraps ErrManyDamaged if
 // the directory cannot accept the given number of additional files.
-func (d *Dir) MakeDamagedDir(more int) error {
+func (d *Dir) MakeDamagedDir(extra int) error {
 	if err := mkdirDurably(d.fs, d.DamagedDir()); err != nil {
 		return err
 	}
@@ -32,10 +32,10 @@ func (d *Dir) MakeDamagedDir(more int) error {
 	if err != nil {
 		return err
 	}
-	if len(names)+more > MaxDamaged {
+	if len(names)+extra > MaxDamaged {
 		return fmt.Errorf(
 			"%s contains %d files, and %d more are corrupt: %w; replace the disk, or move the files elsewhere",
-			d.DamagedDir(), len(names), more, ErrManyDamaged)
+			d.DamagedDir(), len(names), extra, ErrManyDamaged)
 	}
 	return nil
 }

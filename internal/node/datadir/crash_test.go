@@ -21,22 +21,22 @@ type powerFailures struct {
 
 	mu sync.Mutex
 	// acked is the highest index that each group has acknowledged as durable. It is guarded by mu.
-	promised map[uint32]uint64
-	cuts     []powerFailure // guarded by mu
+	acked    map[uint32]uint64
+	failures []powerFailure // guarded by mu
 }
 
 // A powerFailure is one simulated power failure: the disk operation that it preceded, the disk
 // image that survived, and the indexes that had been acknowledged.
 type powerFailure struct {
-	at       string
-	left     *vfs.Mem
-	promised map[uint32]uint64
+	at    string
+	image *vfs.Mem
+	acked map[uint32]uint64
 }
 
-func (p *powerFailures) promise(group uint32, index uint64) {
+func (p *powerFailures) ack(group uint32, index uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.promised[group] = index
+	p.acked[group] = index
 }
 
 // hook is a vfs.Inject hook that records a power failure before each change. Every second failure
@@ -47,15 +47,15 @@ func (p *powerFailures) hook(op vfs.Op) error {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	promised := make(map[uint32]uint64, len(p.promised))
-	for g, i := range p.promised {
-		promised[g] = i
+	acked := make(map[uint32]uint64, len(p.acked))
+	for g, i := range p.acked {
+		acked[g] = i
 	}
-	rng := rand.New(rand.NewSource(int64(len(p.cuts))))
-	if len(p.cuts)%2 == 0 {
+	rng := rand.New(rand.NewSource(int64(len(p.failures))))
+	if len(p.failures)%2 == 0 {
 		rng = nil // discard all unsynced data, which is the worst case
 	}
-	p.cuts = append(p.cuts, powerFailure{op.Kind.String() + " of " + op.Name, p.disk.CrashClone(rng), promised})
+	p.failures = append(p.failures, powerFailure{op.Kind.String() + " of " + op.Name, p.disk.CrashClone(rng), acked})
 	return nil
 }
 
@@ -65,7 +65,7 @@ func (p *powerFailures) hook(op vfs.Op) error {
 func (p *powerFailures) run(t *testing.T, policy wal.SyncPolicy, seed int64) {
 	rng := rand.New(rand.NewSource(seed))
 	fs := vfs.Inject(p.disk, p.hook)
-	w := &world{t: t, fs: fs, dir: open(t, fs, want(3, 1))}
+	w := &fixture{t: t, fs: fs, dir: open(t, fs, testWant(3, 1))}
 	var err error
 	w.log, err = wal.Open(wal.Options{FS: fs, Dir: w.dir.LogDir(), SegmentBytes: segmentBytes, MaxRecordBytes: 4 << 10, Policy: policy},
 		func(wal.Record) error { return nil })
@@ -81,7 +81,7 @@ func (p *powerFailures) run(t *testing.T, policy wal.SyncPolicy, seed int64) {
 		if rng.Intn(2) == 0 {
 			check(t, w.log.Sync(context.Background()))
 			for g, i := range last {
-				p.promise(g, i)
+				p.ack(g, i)
 			}
 		}
 		if rng.Intn(2) == 0 {
@@ -93,14 +93,14 @@ func (p *powerFailures) run(t *testing.T, policy wal.SyncPolicy, seed int64) {
 
 // snapshotRound takes a snapshot of group. It performs the steps in the order that recovery depends
 // on: sync the log, publish the snapshot, persist the low watermark, and truncate the log.
-func (p *powerFailures) snapshotRound(w *world, group uint32, last map[uint32]uint64) {
+func (p *powerFailures) snapshotRound(w *fixture, group uint32, last map[uint32]uint64) {
 	m := snapshot.Meta{Group: group, Term: 1, Index: last[group], Partitions: 3, Cluster: w.dir.Cluster}
 	_, err := snapshot.Write(context.Background(), w.fs, w.dir.SnapshotDir(), m, &source{n: int(m.Index)}, snapshot.WriteOptions{
 		BeforePublish: w.log.Sync,
 	})
 	check(w.t, err)
 	for g, i := range last {
-		p.promise(g, i)
+		p.ack(g, i)
 	}
 	check(w.t, snapshot.Prune(w.fs, w.dir.SnapshotDir(), group, 2, w.fs.Remove))
 	infos, err := snapshot.List(w.fs, w.dir.SnapshotDir())
@@ -119,12 +119,12 @@ func TestCrash_PowerFailureNeverLosesAcknowledgedEntries(t *testing.T) {
 	for _, policy := range []wal.SyncPolicy{wal.Always, wal.EverySec, wal.Never} {
 		t.Run(policy.String(), func(t *testing.T) {
 			for seed := range suite.Size[int64](1, 3) {
-				p := &powerFailures{disk: newMem(t), promised: map[uint32]uint64{}}
+				p := &powerFailures{disk: newMem(t), acked: map[uint32]uint64{}}
 				p.run(t, policy, seed)
 				p.mu.Lock()
-				cuts := p.cuts
+				failures := p.failures
 				p.mu.Unlock()
-				for i, c := range cuts {
+				for i, c := range failures {
 					c.verify(t, i)
 				}
 			}
@@ -135,35 +135,35 @@ func TestCrash_PowerFailureNeverLosesAcknowledgedEntries(t *testing.T) {
 // verify checks that the disk image passes Check and that recovery finds all acknowledged entries.
 // It then corrupts the newest snapshot of every group that has two, and recovers again.
 func (c *powerFailure) verify(t *testing.T, i int) {
-	if _, err := c.left.Stat(testDir); err != nil {
+	if _, err := c.image.Stat(testDir); err != nil {
 		// The power failed before the directory was created, so nothing had been acknowledged.
 		return
 	}
-	r, err := Check(c.left, testDir)
+	r, err := Check(c.image, testDir)
 	if err != nil || r.Verdict != OK {
 		t.Errorf("power failure %d, before %s: Check error = %v, want nil and verdict OK; report:\n%s",
-			i, c.at, err, lines(&r))
+			i, c.at, err, reportText(&r))
 	}
-	complete := c.left.CrashClone(nil)
-	c.reaches(t, i, "", complete)
-	bad := c.left.CrashClone(nil)
+	complete := c.image.CrashClone(nil)
+	c.checkRecovery(t, i, "", complete)
+	bad := c.image.CrashClone(nil)
 	if corruptNewest(t, bad) {
-		c.reaches(t, i, " with the newest snapshots corrupted", bad)
+		c.checkRecovery(t, i, " with the newest snapshots corrupted", bad)
 	}
 }
 
 // checkRecovery recovers from fs and checks that each group reaches its acknowledged index. i and
 // variant identify the case in failure messages.
-func (c *powerFailure) reaches(t *testing.T, i int, how string, fs vfs.FS) {
-	reached, err := start(fs, 3)
+func (c *powerFailure) checkRecovery(t *testing.T, i int, variant string, fs vfs.FS) {
+	reached, err := recoverIndexes(fs, 3)
 	if err != nil {
-		t.Errorf("power failure %d, before %s%s: startup failed: %v", i, c.at, how, err)
+		t.Errorf("power failure %d, before %s%s: startup failed: %v", i, c.at, variant, err)
 		return
 	}
-	for g, want := range c.promised {
+	for g, want := range c.acked {
 		if reached[g] < want {
 			t.Errorf("power failure %d, before %s%s: group %d recovered to index %d, want at least %d",
-				i, c.at, how, g, reached[g], want)
+				i, c.at, variant, g, reached[g], want)
 		}
 	}
 }
@@ -177,28 +177,28 @@ func corruptNewest(t *testing.T, fs vfs.FS) bool {
 	}
 	infos, err := snapshot.List(fs, dir)
 	check(t, err)
-	spoilt := false
+	corrupted := false
 	for i := 0; i+1 < len(infos); i++ {
 		if infos[i].Group == infos[i+1].Group && (i == 0 || infos[i-1].Group != infos[i].Group) {
-			flip(t, fs, infos[i].Path)
-			spoilt = true
+			flipBit(t, fs, infos[i].Path)
+			corrupted = true
 		}
 	}
-	return spoilt
+	return corrupted
 }
 
 // This test shows why the FLOORS file is needed. Once a group's log has been truncated and its only
 // snapshot is deleted, the low watermark is the only evidence that the group ever had data.
 func TestCrash_CompletelyLostGroupIsNotMistakenForAnEmptyOne(t *testing.T) {
 	fs := newMem(t)
-	w := newWorld(t, fs, 3)
+	w := newFixture(t, fs, 3)
 	w.append(2, 1, 40)
 	path := w.publish(2, 40)
 	w.append(1, 1, 40) // fill up all segments that contain records of group 2
 	w.truncate(map[uint32]uint64{2: 40})
 	w.close()
 	remove(t, fs, path)
-	if _, err := start(fs, 3); !errors.Is(err, raftgroup.ErrGap) {
+	if _, err := recoverIndexes(fs, 3); !errors.Is(err, raftgroup.ErrGap) {
 		t.Errorf("startup without the group's snapshot: error = %v, want ErrGap", err)
 	}
 }

@@ -83,7 +83,7 @@ type Dir struct {
 
 	mu         sync.Mutex
 	watermarks watermarks // guarded by mu; mirrors FLOORS
-	marked     bool       // guarded by mu; whether FLOORS exists
+	inUse      bool       // guarded by mu; whether FLOORS exists
 
 	hadPeers atomic.Bool  // copy of watermarks.clustered that can be read without mu
 	halted   atomic.Value // holds a []uint32; see Halted
@@ -106,7 +106,7 @@ func Open(fs vfs.FS, path string, want Want) (*Dir, error) {
 		return nil, fmt.Errorf("create data directory %s: %w", path, err)
 	}
 	var err error
-	d.lock, err = takeLock(fs, path)
+	d.lock, err = acquireLock(fs, path)
 	if err != nil {
 		return nil, err
 	}
@@ -195,10 +195,10 @@ func Exists(fs vfs.FS, path string) (exists bool, err error) {
 	if slices.Contains(names, manifestFile) {
 		return true, nil
 	}
-	lost := func(held string) error {
+	missingManifest := func(found string) error {
 		return fmt.Errorf("data directory %s: %s is missing, but %s exists: without its manifest "+
 			"the directory has no identity; restore %s from a copy, or use another --data-dir",
-			path, manifestFile, held, manifestFile)
+			path, manifestFile, found, manifestFile)
 	}
 	// An interrupted creation can leave some files and empty directories behind. They contain no
 	// data and are ignored.
@@ -211,10 +211,10 @@ func Exists(fs vfs.FS, path string) (exists bool, err error) {
 				return false, inDir(path, err)
 			}
 			if len(inside) > 0 {
-				return false, lost(filepath.Join(name, inside[0]))
+				return false, missingManifest(filepath.Join(name, inside[0]))
 			}
 		case watermarksFile, damagedDir:
-			return false, lost(name)
+			return false, missingManifest(name)
 		default:
 			return false, fmt.Errorf(
 				"data directory %s: %w: it contains %q; nothing was changed; use an empty --data-dir",
@@ -235,7 +235,7 @@ func mkdirDurably(fs vfs.FS, path string) error {
 
 // acquireLock locks the directory's LOCK file. It returns ErrInUse if another server holds the
 // lock.
-func takeLock(fs vfs.FS, path string) (io.Closer, error) {
+func acquireLock(fs vfs.FS, path string) (io.Closer, error) {
 	lock, err := fs.Lock(filepath.Join(path, lockFile))
 	if errors.Is(err, vfs.ErrLocked) {
 		return nil, fmt.Errorf("data directory %s: %w; stop that server, or use another --data-dir", path, ErrInUse)
@@ -375,10 +375,10 @@ func (d *Dir) DropLowWatermark(group uint32) error {
 func (d *Dir) MarkInUse() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.marked {
+	if d.inUse {
 		return nil
 	}
-	return d.write(d.watermarks)
+	return d.writeWatermarks(d.watermarks)
 }
 
 // MarkHadPeers durably records that the node is in a cluster with other nodes. Call it before any
@@ -394,7 +394,7 @@ func (d *Dir) HadPeers() bool { return d.hadPeers.Load() || !d.Joined.IsZero() }
 
 // readWatermarks reads FLOORS when the directory is opened.
 func (d *Dir) readWatermarks() (err error) {
-	d.watermarks, d.marked, err = readWatermarks(d.fs, d.file(watermarksFile))
+	d.watermarks, d.inUse, err = readWatermarks(d.fs, d.file(watermarksFile))
 	d.hadPeers.Store(d.watermarks.clustered)
 	return err
 }
@@ -410,16 +410,16 @@ func (d *Dir) changeWatermarks(change func(next *watermarks)) error {
 	if next.clustered == d.watermarks.clustered && maps.Equal(next.byGroup, d.watermarks.byGroup) {
 		return nil
 	}
-	return d.write(next)
+	return d.writeWatermarks(next)
 }
 
 // writeWatermarks durably replaces the contents of FLOORS with next. The caller must hold d.mu.
-func (d *Dir) write(next watermarks) error {
+func (d *Dir) writeWatermarks(next watermarks) error {
 	if err := vfs.ReplaceFile(d.fs, d.file(watermarksFile), next.encode()); err != nil {
 		return inDir(d.path, err)
 	}
 	d.watermarks = next
-	d.marked = true
+	d.inUse = true
 	d.hadPeers.Store(next.clustered)
 	return nil
 }

@@ -16,20 +16,20 @@ import (
 
 func TestDirectory_NewDirectoryGetsAPermanentIdentity(t *testing.T) {
 	fs := newMem(t)
-	d := open(t, fs, want(16, 1))
+	d := open(t, fs, testWant(16, 1))
 	if !d.Manifest.Created.Equal(time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)) || d.Partitions != 16 || !d.Created ||
 		d.Node == (ID{}) || d.Cluster == (ID{}) || d.Node == d.Cluster {
 		t.Errorf("manifest of a new directory = %+v, want the test's creation time, 16 partitions, and "+
 			"distinct nonzero node and cluster IDs", d.Manifest)
 	}
 	check(t, d.Close())
-	again := open(t, fs, want(0, 2))
-	defer again.Close()
-	if again.Created || again.Manifest != d.Manifest {
-		t.Errorf("manifest after reopening = %+v, want the existing manifest %+v", again.Manifest, d.Manifest)
+	reopened := open(t, fs, testWant(0, 2))
+	defer reopened.Close()
+	if reopened.Created || reopened.Manifest != d.Manifest {
+		t.Errorf("manifest after reopening = %+v, want the existing manifest %+v", reopened.Manifest, d.Manifest)
 	}
-	other := newMem(t)
-	o := open(t, other, want(0, 3))
+	otherFS := newMem(t)
+	o := open(t, otherFS, testWant(0, 3))
 	defer o.Close()
 	if o.Node == d.Node || o.Cluster == d.Cluster || o.Partitions != 1 {
 		t.Errorf("manifest of a second directory = %+v, want different IDs and 1 partition", o.Manifest)
@@ -38,7 +38,7 @@ func TestDirectory_NewDirectoryGetsAPermanentIdentity(t *testing.T) {
 
 func TestDirectory_DefaultAppliesOnlyToANewDirectory(t *testing.T) {
 	fs := newMem(t)
-	w := want(0, 1)
+	w := testWant(0, 1)
 	for _, w.Default = range []int{12, 1} {
 		d := open(t, fs, w)
 		if d.Partitions != 12 {
@@ -50,23 +50,23 @@ func TestDirectory_DefaultAppliesOnlyToANewDirectory(t *testing.T) {
 
 func TestDirectory_WorksOnTheRealFileSystem(t *testing.T) {
 	dir := t.TempDir() + "/a/b"
-	d, err := Open(vfs.OS(), dir, want(4, 1))
+	d, err := Open(vfs.OS(), dir, testWant(4, 1))
 	check(t, err)
-	if _, err := Open(vfs.OS(), dir, want(4, 1)); !errors.Is(err, ErrInUse) {
+	if _, err := Open(vfs.OS(), dir, testWant(4, 1)); !errors.Is(err, ErrInUse) {
 		t.Errorf("second Open: error = %v, want ErrInUse", err)
 	}
 	check(t, d.Close())
 	r, err := Check(vfs.OS(), dir)
 	check(t, err)
 	if r.Verdict != OK {
-		t.Errorf("Check verdict = %s, want OK; report:\n%s", r.Verdict, lines(&r))
+		t.Errorf("Check verdict = %s, want OK; report:\n%s", r.Verdict, reportText(&r))
 	}
-	d, err = Open(vfs.OS(), dir, want(0, 1))
+	d, err = Open(vfs.OS(), dir, testWant(0, 1))
 	check(t, err)
 	beginLog(t, vfs.OS(), d)
 	check(t, d.SetLowWatermarks(map[uint32]uint64{1: 5}))
 	check(t, d.Close())
-	d, err = Open(vfs.OS(), dir, want(0, 1))
+	d, err = Open(vfs.OS(), dir, testWant(0, 1))
 	check(t, err)
 	if d.LowWatermarks()[1] != 5 {
 		t.Errorf("LowWatermarks() after reopening = %v, want 5 for group 1", d.LowWatermarks())
@@ -76,9 +76,9 @@ func TestDirectory_WorksOnTheRealFileSystem(t *testing.T) {
 
 func TestDirectory_SecondServerIsLockedOut(t *testing.T) {
 	fs := newMem(t)
-	d := open(t, fs, want(0, 1))
-	before := tree(t, fs, "/srv")
-	_, err := Open(fs, testDir, want(0, 2))
+	d := open(t, fs, testWant(0, 1))
+	before := readTree(t, fs, "/srv")
+	_, err := Open(fs, testDir, testWant(0, 2))
 	if !errors.Is(err, ErrInUse) || !strings.Contains(err.Error(), testDir) {
 		t.Errorf("second Open: error = %v, want ErrInUse with the directory's path", err)
 	}
@@ -87,20 +87,20 @@ func TestDirectory_SecondServerIsLockedOut(t *testing.T) {
 	}
 	assertUnchanged(t, fs, "/srv", before)
 	check(t, d.Close())
-	check(t, open(t, fs, want(0, 2)).Close())
+	check(t, open(t, fs, testWant(0, 2)).Close())
 }
 
 func TestDirectory_PartitionsAreFixedAtCreation(t *testing.T) {
 	fs := newMem(t)
-	check(t, open(t, fs, want(16, 1)).Close())
-	before := tree(t, fs, "/srv")
-	_, err := Open(fs, testDir, want(32, 1))
+	check(t, open(t, fs, testWant(16, 1)).Close())
+	before := readTree(t, fs, "/srv")
+	_, err := Open(fs, testDir, testWant(32, 1))
 	if !errors.Is(err, ErrPartitions) || !strings.Contains(err.Error(), "16 partitions, but --partitions is 32") {
 		t.Errorf("Open error = %v, want ErrPartitions with both partition counts", err)
 	}
 	assertUnchanged(t, fs, "/srv", before)
 	for _, n := range []int{-1, MaxPartitions + 1} {
-		if _, err := Open(newMem(t), testDir, want(n, 1)); err == nil {
+		if _, err := Open(newMem(t), testDir, testWant(n, 1)); err == nil {
 			t.Errorf("Open accepted %d partitions, want an error", n)
 		}
 	}
@@ -123,8 +123,8 @@ func TestDirectory_ForeignDirectoryIsRejectedAndLeftUnchanged(t *testing.T) {
 				}
 				writeAll(t, fs, testDir+"/"+path, []byte(c))
 			}
-			before := tree(t, fs, "/srv")
-			_, err := Open(fs, testDir, want(0, 1))
+			before := readTree(t, fs, "/srv")
+			_, err := Open(fs, testDir, testWant(0, 1))
 			if err == nil || !strings.Contains(err.Error(), testDir) {
 				t.Errorf("Open error = %v, want an error that includes the directory's path", err)
 			}
@@ -139,7 +139,7 @@ func TestDirectory_ForeignDirectoryIsRejectedAndLeftUnchanged(t *testing.T) {
 func TestDirectory_FileInPlaceOfTheDirectoryIsRejected(t *testing.T) {
 	fs := newMem(t)
 	writeAll(t, fs, testDir, []byte("I am a file"))
-	if _, err := Open(fs, testDir, want(0, 1)); err == nil || !strings.Contains(err.Error(), testDir) {
+	if _, err := Open(fs, testDir, testWant(0, 1)); err == nil || !strings.Contains(err.Error(), testDir) {
 		t.Errorf("Open error = %v, want an error that includes the path", err)
 	}
 }
@@ -149,14 +149,14 @@ func TestDirectory_FileInPlaceOfTheDirectoryIsRejected(t *testing.T) {
 func TestDirectory_NewerFormatIsRejectedWithADistinctError(t *testing.T) {
 	for _, file := range []string{manifestFile, watermarksFile} {
 		fs := newMem(t)
-		d := open(t, fs, want(0, 1))
+		d := open(t, fs, testWant(0, 1))
 		beginLog(t, fs, d)
 		check(t, d.SetLowWatermarks(map[uint32]uint64{1: 1}))
 		check(t, d.Close())
 		name := map[string]string{manifestFile: manifestName, watermarksFile: watermarksName}[file]
 		writeAll(t, fs, testDir+"/"+file, []byte(sealText(name+" 4\nsomething new\n")))
-		before := tree(t, fs, "/srv")
-		_, err := Open(fs, testDir, want(0, 1))
+		before := readTree(t, fs, "/srv")
+		_, err := Open(fs, testDir, testWant(0, 1))
 		if !errors.Is(err, ErrNewerFormat) || errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "version 4") {
 			t.Errorf("%s: Open error = %v, want ErrNewerFormat that mentions version 4 and does not "+
 				"report corruption", file, err)
@@ -164,17 +164,17 @@ func TestDirectory_NewerFormatIsRejectedWithADistinctError(t *testing.T) {
 		assertUnchanged(t, fs, "/srv", before)
 		r, err := Check(fs, testDir)
 		check(t, err)
-		if r.Verdict != Damaged || r.Startable || !strings.Contains(lines(&r), "or a later one") {
+		if r.Verdict != Damaged || r.Startable || !strings.Contains(reportText(&r), "or a later one") {
 			t.Errorf("%s: got report %s, want a corrupt directory that cannot start, and a hint that a "+
 				"later version is needed",
-				file, lines(&r))
+				file, reportText(&r))
 		}
 	}
 }
 
 func TestDirectory_DetectsEveryBitFlipAndTruncationOfATextFile(t *testing.T) {
 	fs := newMem(t)
-	d := open(t, fs, want(0, 1))
+	d := open(t, fs, testWant(0, 1))
 	beginLog(t, fs, d)
 	check(t, d.SetLowWatermarks(map[uint32]uint64{1: 10, 2: 20}))
 	check(t, d.Close())
@@ -183,7 +183,7 @@ func TestDirectory_DetectsEveryBitFlipAndTruncationOfATextFile(t *testing.T) {
 		good := readAll(t, fs, path)
 		mustReject := func(what string, b []byte) {
 			writeAll(t, fs, path, b)
-			if _, err := Open(fs, testDir, want(0, 1)); !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), path) {
+			if _, err := Open(fs, testDir, testWant(0, 1)); !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), path) {
 				t.Errorf("%s, %s: Open error = %v, want a corruption error that includes the path", file, what, err)
 			}
 		}
@@ -199,7 +199,7 @@ func TestDirectory_DetectsEveryBitFlipAndTruncationOfATextFile(t *testing.T) {
 		mustReject("too long", make([]byte, maxTextBytes+1))
 		writeAll(t, fs, path, good)
 	}
-	check(t, open(t, fs, want(0, 1)).Close())
+	check(t, open(t, fs, testWant(0, 1)).Close())
 }
 
 func TestManifest_RejectsDuplicateAndInvalidFields(t *testing.T) {
@@ -208,8 +208,8 @@ func TestManifest_RejectsDuplicateAndInvalidFields(t *testing.T) {
 	text := func(lines ...string) string {
 		return sealText("vega-directory 1\n" + strings.Join(lines, "\n") + "\n")
 	}
-	when := "joined 2026-01-02T03:04:05Z"
-	for _, good := range []string{text(full...), text(append(full, when)...)} {
+	joinedLine := "joined 2026-01-02T03:04:05Z"
+	for _, good := range []string{text(full...), text(append(full, joinedLine)...)} {
 		if _, err := decodeManifest("VEGA", good); err != nil {
 			t.Fatal(err)
 		}
@@ -224,7 +224,7 @@ func TestManifest_RejectsDuplicateAndInvalidFields(t *testing.T) {
 		"zero partitions":        text(full[0], full[1], "partitions 0", full[3]),
 		"too many partitions":    text(full[0], full[1], "partitions 16385", full[3]),
 		"invalid creation time":  text(full[0], full[1], full[2], "created yesterday"),
-		"duplicate join time":    text(append(full, when, when)...),
+		"duplicate join time":    text(append(full, joinedLine, joinedLine)...),
 		"zero join time":         text(append(full, "joined 0001-01-01T00:00:00Z")...),
 		"invalid join time":      text(append(full, "joined today")...),
 		"version zero":           sealText("vega-directory 0\n" + strings.Join(full, "\n") + "\n"),
@@ -248,23 +248,23 @@ func TestManifest_RejectsTheFormatOfDevelopmentBuilds(t *testing.T) {
 
 func TestLowWatermarks_NeverDecrease(t *testing.T) {
 	fs := newMem(t)
-	d := open(t, fs, want(0, 1))
+	d := open(t, fs, testWant(0, 1))
 	beginLog(t, fs, d)
 	check(t, d.SetLowWatermarks(map[uint32]uint64{1: 10, 7: 3}))
 	check(t, d.SetLowWatermarks(map[uint32]uint64{1: 5, 2: 8}))
-	want1 := map[uint32]uint64{1: 10, 2: 8, 7: 3}
-	if got := d.LowWatermarks(); !maps.Equal(got, want1) {
-		t.Errorf("LowWatermarks() = %v, want %v", got, want1)
+	wantMarks := map[uint32]uint64{1: 10, 2: 8, 7: 3}
+	if got := d.LowWatermarks(); !maps.Equal(got, wantMarks) {
+		t.Errorf("LowWatermarks() = %v, want %v", got, wantMarks)
 	}
 	// If no watermark increases, the file is not rewritten, so the call succeeds even on a
 	// read-only file system.
-	quiet := &Dir{fs: readOnly(fs), path: testDir, watermarks: watermarks{byGroup: d.LowWatermarks()}}
-	check(t, quiet.SetLowWatermarks(map[uint32]uint64{1: 10, 2: 1}))
+	readOnlyDir := &Dir{fs: readOnly(fs), path: testDir, watermarks: watermarks{byGroup: d.LowWatermarks()}}
+	check(t, readOnlyDir.SetLowWatermarks(map[uint32]uint64{1: 10, 2: 1}))
 	check(t, d.Close())
-	d = open(t, fs, want(0, 1))
+	d = open(t, fs, testWant(0, 1))
 	defer d.Close()
-	if got := d.LowWatermarks(); !maps.Equal(got, want1) {
-		t.Errorf("after a restart, LowWatermarks() = %v, want %v", got, want1)
+	if got := d.LowWatermarks(); !maps.Equal(got, wantMarks) {
+		t.Errorf("after a restart, LowWatermarks() = %v, want %v", got, wantMarks)
 	}
 }
 
@@ -286,7 +286,7 @@ func TestLowWatermarks_RejectDuplicateAndInvalidLines(t *testing.T) {
 
 func TestLowWatermark_IsRemovedWithItsReplica(t *testing.T) {
 	fs := newMem(t)
-	d := open(t, fs, want(0, 1))
+	d := open(t, fs, testWant(0, 1))
 	beginLog(t, fs, d)
 	check(t, d.SetLowWatermarks(map[uint32]uint64{1: 10, 7: 3}))
 	check(t, d.MarkHadPeers())
@@ -294,17 +294,17 @@ func TestLowWatermark_IsRemovedWithItsReplica(t *testing.T) {
 	for _, group := range []uint32{7, 7, 5} {
 		check(t, d.DropLowWatermark(group))
 	}
-	want1 := map[uint32]uint64{1: 10}
-	if got := d.LowWatermarks(); !maps.Equal(got, want1) || !d.HadPeers() {
-		t.Errorf("LowWatermarks() = %v, HadPeers() = %v; want %v, true", got, d.HadPeers(), want1)
+	wantMarks := map[uint32]uint64{1: 10}
+	if got := d.LowWatermarks(); !maps.Equal(got, wantMarks) || !d.HadPeers() {
+		t.Errorf("LowWatermarks() = %v, HadPeers() = %v; want %v, true", got, d.HadPeers(), wantMarks)
 	}
 	check(t, d.SetLowWatermarks(map[uint32]uint64{7: 1}))
 	check(t, d.Close())
-	d = open(t, fs.CrashClone(nil), want(0, 1))
+	d = open(t, fs.CrashClone(nil), testWant(0, 1))
 	defer d.Close()
-	want1[7] = 1
-	if got := d.LowWatermarks(); !maps.Equal(got, want1) {
-		t.Errorf("after a restart, LowWatermarks() = %v, want %v", got, want1)
+	wantMarks[7] = 1
+	if got := d.LowWatermarks(); !maps.Equal(got, wantMarks) {
+		t.Errorf("after a restart, LowWatermarks() = %v, want %v", got, wantMarks)
 	}
 }
 
@@ -316,8 +316,8 @@ func TestDirectory_CrashLeavesADirectoryThatOpens(t *testing.T) {
 	var created *Dir
 	low, high := map[uint32]uint64{1: 10}, map[uint32]uint64{1: 20, 2: 5}
 	durable := map[uint32]uint64{}
-	verify := func(at string, left *vfs.Mem) {
-		d, err := Open(left, testDir, want(0, 99))
+	verify := func(at string, image *vfs.Mem) {
+		d, err := Open(image, testDir, testWant(0, 99))
 		if err != nil {
 			t.Errorf("%s: Open failed: %v", at, err)
 			return
@@ -331,7 +331,7 @@ func TestDirectory_CrashLeavesADirectoryThatOpens(t *testing.T) {
 			t.Errorf("%s: LowWatermarks() = %v, want the durable watermarks %v or a later set", at, f, durable)
 		}
 		for _, sub := range []string{d.LogDir(), d.SnapshotDir()} {
-			if _, err := left.List(sub); err != nil {
+			if _, err := image.List(sub); err != nil {
 				t.Errorf("%s: listing a subdirectory failed: %v", at, err)
 			}
 		}
@@ -348,7 +348,7 @@ func TestDirectory_CrashLeavesADirectoryThatOpens(t *testing.T) {
 		}
 		return nil
 	})
-	d, err := Open(fs, testDir, want(0, 1))
+	d, err := Open(fs, testDir, testWant(0, 1))
 	check(t, err)
 	created = d
 	crash("created")
@@ -378,7 +378,7 @@ func TestDirectory_FailingDiskDuringCreationLeavesNoPartialIdentity(t *testing.T
 			}
 			return nil
 		})
-		d, err := Open(fs, testDir, want(0, 1))
+		d, err := Open(fs, testDir, testWant(0, 1))
 		if !hit {
 			check(t, err)
 			check(t, d.Close())
@@ -393,7 +393,7 @@ func TestDirectory_FailingDiskDuringCreationLeavesNoPartialIdentity(t *testing.T
 				"directory's path", n, err)
 		}
 		// The next Open must either find a complete directory or create one.
-		d, err = Open(disk, testDir, want(0, 2))
+		d, err = Open(disk, testDir, testWant(0, 2))
 		if err != nil {
 			t.Errorf("Open after a failure of operation %d: %v", n, err)
 			continue
@@ -404,7 +404,7 @@ func TestDirectory_FailingDiskDuringCreationLeavesNoPartialIdentity(t *testing.T
 
 func TestDirectory_FailingRandomSourceCreatesNoManifest(t *testing.T) {
 	fs := newMem(t)
-	w := want(0, 1)
+	w := testWant(0, 1)
 	// 20 bytes are enough for the 16-byte node ID, but not for the cluster ID as well.
 	w.Rand = bytes.NewReader(make([]byte, 20))
 	if _, err := Open(fs, testDir, w); err == nil {
@@ -445,8 +445,8 @@ func FuzzManifest(f *testing.F) {
 // FuzzFloors is like FuzzManifest, but for the FLOORS file, which holds the low watermarks.
 func FuzzFloors(f *testing.F) {
 	for _, clustered := range []bool{false, true} {
-		some := watermarks{map[uint32]uint64{0: 3, 1: 5, 9: 1 << 60}, clustered}
-		f.Add(some.encode())
+		seed := watermarks{map[uint32]uint64{0: 3, 1: 5, 9: 1 << 60}, clustered}
+		f.Add(seed.encode())
 	}
 	f.Fuzz(func(t *testing.T, s string) {
 		for _, text := range []string{s, sealText(s), sealText("vegadb-floors 1\n" + s), sealText("vegadb-floors 1\nclustered yes\n" + s)} {

@@ -42,7 +42,7 @@ func newMem(t testing.TB) *vfs.Mem {
 
 // testWant returns options for Open with a seeded random source and a fixed clock, so that IDs and
 // timestamps are deterministic.
-func want(partitions int, seed int64) Want {
+func testWant(partitions int, seed int64) Want {
 	return Want{
 		Partitions: partitions,
 		Rand:       rand.New(rand.NewSource(seed)),
@@ -86,7 +86,7 @@ func writeAll(t testing.TB, fs vfs.FS, path string, b []byte) {
 
 // readTree returns the contents of all files under path, keyed by their paths. Directories are
 // included with a trailing slash.
-func tree(t testing.TB, fs vfs.FS, path string) map[string]string {
+func readTree(t testing.TB, fs vfs.FS, path string) map[string]string {
 	t.Helper()
 	out := map[string]string{}
 	var walk func(string)
@@ -112,7 +112,7 @@ func tree(t testing.TB, fs vfs.FS, path string) map[string]string {
 // result of readTree.
 func assertUnchanged(t testing.TB, fs vfs.FS, path string, before map[string]string) {
 	t.Helper()
-	after := tree(t, fs, path)
+	after := readTree(t, fs, path)
 	if maps.Equal(before, after) {
 		return
 	}
@@ -146,7 +146,7 @@ func (s *source) Next(dst []store.Entry) []store.Entry {
 
 // publish writes a snapshot of group at the given index and returns its path. The number of entries
 // in the snapshot equals the index.
-func (w *world) publish(group uint32, index uint64) string {
+func (w *fixture) publish(group uint32, index uint64) string {
 	w.t.Helper()
 	m := snapshot.Meta{Group: group, Term: 1, Index: index, Timestamp: 5, Partitions: uint32(w.dir.Partitions), Cluster: w.dir.Cluster}
 	info, err := snapshot.Write(context.Background(), w.fs, w.dir.SnapshotDir(), m, &source{n: int(index)}, snapshot.WriteOptions{})
@@ -161,15 +161,15 @@ const (
 
 // fixture is an open data directory and its log. Tests use it to create the files that a node would
 // leave behind.
-type world struct {
+type fixture struct {
 	t   testing.TB
 	fs  vfs.FS
 	dir *Dir
 	log *wal.Log
 }
 
-func newWorld(t testing.TB, fs vfs.FS, partitions int) *world {
-	w := &world{t: t, fs: fs, dir: open(t, fs, want(partitions, 1))}
+func newFixture(t testing.TB, fs vfs.FS, partitions int) *fixture {
+	w := &fixture{t: t, fs: fs, dir: open(t, fs, testWant(partitions, 1))}
 	var err error
 	w.log, err = wal.Open(wal.Options{FS: fs, Dir: w.dir.LogDir(), SegmentBytes: segmentBytes, MaxRecordBytes: 4 << 10},
 		func(wal.Record) error { return nil })
@@ -179,7 +179,7 @@ func newWorld(t testing.TB, fs vfs.FS, partitions int) *world {
 
 // append adds the records with indexes first through last to the group's log. Each record is
 // written as a separate log batch and synced.
-func (w *world) append(group uint32, first, last uint64) {
+func (w *fixture) append(group uint32, first, last uint64) {
 	w.t.Helper()
 	for i := first; i <= last; i++ {
 		check(w.t, w.tryAppend(group, i))
@@ -188,7 +188,7 @@ func (w *world) append(group uint32, first, last uint64) {
 }
 
 // tryAppend appends one record, retrying while the log is busy preparing its next segment.
-func (w *world) tryAppend(group uint32, index uint64) error {
+func (w *fixture) tryAppend(group uint32, index uint64) error {
 	r := &wal.Record{Group: group, Type: 1, Term: 1, Index: index, Payload: bytes.Repeat([]byte{byte(index)}, recordBytes)}
 	_, err := w.log.Append(r)
 	for deadline := time.Now().Add(time.Minute); errors.Is(err, wal.ErrBusy) && time.Now().Before(deadline); _, err = w.log.Append(r) {
@@ -199,7 +199,7 @@ func (w *world) tryAppend(group uint32, index uint64) error {
 
 // truncate persists the given low watermarks and then truncates the log, as a node does. It fails
 // the test unless at least one segment is deleted.
-func (w *world) truncate(watermarks map[uint32]uint64) {
+func (w *fixture) truncate(watermarks map[uint32]uint64) {
 	w.t.Helper()
 	check(w.t, w.dir.SetLowWatermarks(watermarks))
 	for g, i := range watermarks {
@@ -215,7 +215,7 @@ func (w *world) truncate(watermarks map[uint32]uint64) {
 	w.t.Fatal("Truncate removed no segments within a minute, want at least one")
 }
 
-func (w *world) close() {
+func (w *fixture) close() {
 	w.t.Helper()
 	check(w.t, w.log.Close())
 	check(w.t, w.dir.Close())
@@ -223,8 +223,8 @@ func (w *world) close() {
 
 // recoverIndexes runs the same recovery as a starting node, and returns the index up to which each
 // group's entries can be applied. It omits groups that have no entries.
-func start(fs vfs.FS, partitions int) (map[uint32]uint64, error) {
-	groups, err := restart(fs, partitions)
+func recoverIndexes(fs vfs.FS, partitions int) (map[uint32]uint64, error) {
+	groups, err := recoverGroups(fs, partitions)
 	reached := map[uint32]uint64{}
 	for g, r := range groups {
 		if i := r.Applied(); i > 0 {
@@ -236,8 +236,8 @@ func start(fs vfs.FS, partitions int) (map[uint32]uint64, error) {
 
 // recoverGroups runs the same recovery as a starting node, and returns the recovered state of each
 // group. Group 0 is the meta group, and the partitions follow.
-func restart(fs vfs.FS, partitions int) ([]*raftgroup.Recovery, error) {
-	d, err := Open(fs, testDir, want(partitions, 99))
+func recoverGroups(fs vfs.FS, partitions int) ([]*raftgroup.Recovery, error) {
+	d, err := Open(fs, testDir, testWant(partitions, 99))
 	if err != nil {
 		return nil, err
 	}
@@ -285,10 +285,10 @@ func restart(fs vfs.FS, partitions int) ([]*raftgroup.Recovery, error) {
 	return groups, errors.Join(errs...)
 }
 
-func lines(r *Report) string { return strings.Join(r.Lines(), "\n") }
+func reportText(r *Report) string { return strings.Join(r.Lines(), "\n") }
 
 // flipBit corrupts a file by inverting one bit in the middle.
-func flip(t testing.TB, fs vfs.FS, path string) {
+func flipBit(t testing.TB, fs vfs.FS, path string) {
 	t.Helper()
 	b := readAll(t, fs, path)
 	b[len(b)/2] ^= 1

@@ -12,7 +12,7 @@ import (
 
 func TestJoin_DirectoryRecordsTheClusterThatItJoins(t *testing.T) {
 	fs := newMem(t)
-	w := want(16, 1)
+	w := testWant(16, 1)
 	w.Cluster = ID{7, 7}
 	d := open(t, fs, w)
 	if d.Cluster != w.Cluster || d.Node == (ID{}) || d.Joined != d.Manifest.Created ||
@@ -27,7 +27,7 @@ func TestJoin_DirectoryRecordsTheClusterThatItJoins(t *testing.T) {
 	}
 	// Joining again, or starting without --join, opens the existing directory.
 	for _, cluster := range []ID{w.Cluster, {}} {
-		again := want(0, 2)
+		again := testWant(0, 2)
 		again.Cluster = cluster
 		e := open(t, fs, again)
 		if e.Manifest != d.Manifest || e.Created || !e.HadPeers() {
@@ -41,7 +41,7 @@ func TestJoin_DirectoryRecordsTheClusterThatItJoins(t *testing.T) {
 // Releases without cluster support must still be able to open the directory of a standalone node.
 func TestJoin_StandaloneDirectoryKeepsItsFormat(t *testing.T) {
 	fs := newMem(t)
-	d := open(t, fs, want(16, 1))
+	d := open(t, fs, testWant(16, 1))
 	defer d.Close()
 	if text := string(readAll(t, fs, testDir+"/VEGA")); !strings.HasPrefix(text, "vega-directory 1\n") || strings.Contains(text, "joined") {
 		t.Errorf("want a version 1 manifest without a joined line, got:\n%s", text)
@@ -53,10 +53,10 @@ func TestJoin_StandaloneDirectoryKeepsItsFormat(t *testing.T) {
 
 func TestJoin_DirectoryOfAnotherClusterIsRejectedWithBothIDs(t *testing.T) {
 	fs := newMem(t)
-	d := open(t, fs, want(16, 1))
+	d := open(t, fs, testWant(16, 1))
 	check(t, d.Close())
-	before := tree(t, fs, "/srv")
-	w := want(0, 2)
+	before := readTree(t, fs, "/srv")
+	w := testWant(0, 2)
 	w.Cluster = ID{7, 7}
 	_, err := Open(fs, testDir, w)
 	if !errors.Is(err, ErrCluster) || !strings.Contains(err.Error(), d.Cluster.String()) || !strings.Contains(err.Error(), w.Cluster.String()) ||
@@ -70,7 +70,7 @@ func TestJoin_DirectoryOfAnotherClusterIsRejectedWithBothIDs(t *testing.T) {
 // the FLOORS file, and neither may erase what the other wrote.
 func TestJoin_ClusteredMarkerIsPermanent(t *testing.T) {
 	fs := newMem(t)
-	d := open(t, fs, want(16, 1))
+	d := open(t, fs, testWant(16, 1))
 	beginLog(t, fs, d)
 	check(t, d.SetLowWatermarks(map[uint32]uint64{1: 10}))
 	check(t, d.MarkHadPeers())
@@ -82,7 +82,7 @@ func TestJoin_ClusteredMarkerIsPermanent(t *testing.T) {
 			d.HadPeers(), d.LowWatermarks())
 	}
 	check(t, d.Close())
-	d = open(t, fs, want(16, 1))
+	d = open(t, fs, testWant(16, 1))
 	defer d.Close()
 	if !d.HadPeers() || d.LowWatermarks()[0] != 5 || d.LowWatermarks()[1] != 12 {
 		t.Errorf("after a restart, HadPeers() = %v, LowWatermarks() = %v; want true, 5 for group 0 "+
@@ -96,7 +96,7 @@ func TestJoin_ClusteredMarkerIsPermanent(t *testing.T) {
 func TestJoin_DirectoryThatLostItsLogIsRejectedAndLeftUnchanged(t *testing.T) {
 	for name, c := range map[string]struct {
 		use     func(*Dir) error
-		refused bool
+		wantErr bool
 	}{
 		"in use":               {(*Dir).MarkInUse, true},
 		"clustered":            {(*Dir).MarkHadPeers, true},
@@ -107,15 +107,15 @@ func TestJoin_DirectoryThatLostItsLogIsRejectedAndLeftUnchanged(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			fs := newMem(t)
-			d := open(t, fs, want(16, 1))
+			d := open(t, fs, testWant(16, 1))
 			beginLog(t, fs, d)
 			check(t, c.use(d))
 			check(t, d.Close())
-			check(t, open(t, fs, want(16, 2)).Close()) // it opens while the log exists
+			check(t, open(t, fs, testWant(16, 2)).Close()) // it opens while the log exists
 			remove(t, fs, logFiles(t, fs)...)
-			before := tree(t, fs, "/srv")
-			d, err := Open(fs, testDir, want(16, 3))
-			if !c.refused {
+			before := readTree(t, fs, "/srv")
+			d, err := Open(fs, testDir, testWant(16, 3))
+			if !c.wantErr {
 				check(t, err)
 				check(t, d.Close())
 				return
@@ -125,7 +125,7 @@ func TestJoin_DirectoryThatLostItsLogIsRejectedAndLeftUnchanged(t *testing.T) {
 			}
 			assertUnchanged(t, fs, "/srv", before)
 			check(t, fs.Remove(testDir+"/log"))
-			if _, err := Open(fs, testDir, want(16, 3)); !errors.Is(err, ErrLogLost) {
+			if _, err := Open(fs, testDir, testWant(16, 3)); !errors.Is(err, ErrLogLost) {
 				t.Errorf("without the log directory: Open error = %v, want ErrLogLost", err)
 			}
 		})
@@ -138,9 +138,9 @@ func TestJoin_DirectoryThatLostItsLogIsRejectedAndLeftUnchanged(t *testing.T) {
 func TestJoin_PowerFailureDuringFirstStartupIsNotMistakenForALostLog(t *testing.T) {
 	for _, join := range []bool{false, true} {
 		disk := newMem(t)
-		p := &powerFailures{disk: disk, promised: map[uint32]uint64{}}
+		p := &powerFailures{disk: disk, acked: map[uint32]uint64{}}
 		fs := vfs.Inject(disk, p.hook)
-		w := want(3, 1)
+		w := testWant(3, 1)
 		if join {
 			w.Cluster = ID{5}
 		}
@@ -159,24 +159,24 @@ func TestJoin_PowerFailureDuringFirstStartupIsNotMistakenForALostLog(t *testing.
 		}
 		check(t, firstStart(fs, w))
 		p.mu.Lock()
-		cuts := p.cuts
+		failures := p.failures
 		p.mu.Unlock()
 		marked := false
-		for i, c := range cuts {
-			r, err := Check(c.left, testDir)
-			if _, none := c.left.Stat(testDir); none == nil && (err != nil || r.Verdict != OK) {
+		for i, c := range failures {
+			r, err := Check(c.image, testDir)
+			if _, statErr := c.image.Stat(testDir); statErr == nil && (err != nil || r.Verdict != OK) {
 				t.Errorf("power failure %d, before %s: Check error = %v, want nil and verdict OK; report:\n%s",
-					i, c.at, err, lines(&r))
+					i, c.at, err, reportText(&r))
 			}
-			_, err = c.left.Stat(testDir + "/FLOORS")
+			_, err = c.image.Stat(testDir + "/FLOORS")
 			marked = marked || err == nil
 			w.Rand = rand.New(rand.NewSource(int64(i)))
-			if err := firstStart(c.left, w); err != nil {
+			if err := firstStart(c.image, w); err != nil {
 				t.Errorf("power failure %d, before %s: startup failed: %v", i, c.at, err)
 				continue
 			}
-			remove(t, c.left, logFiles(t, c.left)...)
-			left := c.left.CrashClone(nil)
+			remove(t, c.image, logFiles(t, c.image)...)
+			left := c.image.CrashClone(nil)
 			if err := firstStart(left, w); !errors.Is(err, ErrLogLost) {
 				t.Errorf("power failure %d, before %s: later startup without the log: error = %v, want ErrLogLost",
 					i, c.at, err)

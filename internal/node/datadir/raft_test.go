@@ -18,7 +18,7 @@ import (
 )
 
 // record appends recs as one log batch and syncs the log.
-func (w *world) record(recs ...wal.Record) {
+func (w *fixture) record(recs ...wal.Record) {
 	w.t.Helper()
 	w.queue(recs...)
 	check(w.t, w.log.Sync(context.Background()))
@@ -26,7 +26,7 @@ func (w *world) record(recs ...wal.Record) {
 
 // queue appends recs as one log batch without syncing. It retries while the log is busy preparing
 // its next segment.
-func (w *world) queue(recs ...wal.Record) {
+func (w *fixture) queue(recs ...wal.Record) {
 	w.t.Helper()
 	all := make([]*wal.Record, len(recs))
 	for i := range recs {
@@ -48,17 +48,17 @@ func entries(group uint32, term, first, last uint64) (out []wal.Record) {
 }
 
 // hardState returns a log record with the Raft hard state of the group's replica id.
-func hard(group uint32, id, term, vote, commit uint64) wal.Record {
+func hardState(group uint32, id, term, vote, commit uint64) wal.Record {
 	return raftgroup.StateRecord(group, raftgroup.HardState{Replica: id, Term: term, Vote: vote, Commit: commit})
 }
 
 // snapshotAt publishes a snapshot of a Raft group at the given index and term.
-func (w *world) snapshotAt(group uint32, index, term uint64) {
+func (w *fixture) snapshotAt(group uint32, index, term uint64) {
 	w.t.Helper()
 	w.snapshotOf(group, index, term, true)
 }
 
-func (w *world) snapshotOf(group uint32, index, term uint64, raft bool) {
+func (w *fixture) snapshotOf(group uint32, index, term uint64, raft bool) {
 	w.t.Helper()
 	m := snapshot.Meta{Group: group, Term: term, Index: index, Partitions: uint32(w.dir.Partitions), Cluster: w.dir.Cluster, Raft: raft}
 	_, err := snapshot.Write(context.Background(), w.fs, w.dir.SnapshotDir(), m, nil, snapshot.WriteOptions{BeforePublish: w.log.Sync})
@@ -73,26 +73,26 @@ func (w *world) snapshotOf(group uint32, index, term uint64, raft bool) {
 //   - The replica of group 3 was removed.
 //   - Group 4 was received as a snapshot.
 func buildRaft(t testing.TB, fs vfs.FS) {
-	w := newWorld(t, fs, 4)
+	w := newFixture(t, fs, 4)
 	check(t, w.dir.MarkInUse())
 	check(t, w.dir.MarkHadPeers())
 	w.snapshotAt(0, 1, 1)
-	w.record(hard(0, 1, 1, 1, 1))
-	w.record(append(entries(0, 1, 2, 6), hard(0, 1, 1, 1, 5))...)
+	w.record(hardState(0, 1, 1, 1, 1))
+	w.record(append(entries(0, 1, 2, 6), hardState(0, 1, 1, 1, 5))...)
 	w.append(1, 1, 20)
 	w.publish(1, 20)
 	w.append(1, 21, 25)
 	w.record(entries(2, 1, 1, 10)...)
-	w.record(hard(2, 1, 1, 1, 10))
-	w.record(append(entries(2, 1, 11, 15), hard(2, 1, 1, 1, 12))...)
-	w.record(append(entries(2, 3, 14, 18), hard(2, 1, 3, 2, 16))...)
-	w.record(hard(3, 5, 2, 0, 0))
-	w.record(append(entries(3, 2, 1, 4), hard(3, 5, 2, 2, 4))...)
+	w.record(hardState(2, 1, 1, 1, 10))
+	w.record(append(entries(2, 1, 11, 15), hardState(2, 1, 1, 1, 12))...)
+	w.record(append(entries(2, 3, 14, 18), hardState(2, 1, 3, 2, 16))...)
+	w.record(hardState(3, 5, 2, 0, 0))
+	w.record(append(entries(3, 2, 1, 4), hardState(3, 5, 2, 2, 4))...)
 	w.record(raftgroup.GoneRecord(3, 5))
-	w.record(hard(4, 9, 7, 0, 0))
+	w.record(hardState(4, 9, 7, 0, 0))
 	w.record(entries(4, 7, 1, 3)...)
 	w.snapshotAt(4, 50, 8)
-	w.record(append([]wal.Record{raftgroup.ResetRecord(4, 50, 8), hard(4, 9, 8, 0, 50)}, entries(4, 8, 51, 53)...)...)
+	w.record(append([]wal.Record{raftgroup.ResetRecord(4, 50, 8), hardState(4, 9, 8, 0, 50)}, entries(4, 8, 51, 53)...)...)
 	w.close()
 }
 
@@ -120,17 +120,17 @@ func TestCheck_ReportsTheStateOfEachRaftGroup(t *testing.T) {
 		}
 	}
 	if r.Verdict != OK || len(r.Findings) > 0 || !slices.Equal(states, raftStates()) {
-		t.Errorf("group states = %+v, want the recorded states and no findings; report:\n%s", states, lines(&r))
+		t.Errorf("group states = %+v, want the recorded states and no findings; report:\n%s", states, reportText(&r))
 	}
 	for _, s := range []string{
 		"group 0: raft, replica 1, term 1, commit 5, applied 5, last 6", "group 1: standalone, index 25",
 		"group 2: raft, replica 1, term 3, commit 16, applied 16, last 18", "group 3: replica removed", "verdict: ok",
 	} {
-		if !strings.Contains(lines(&r), s) {
-			t.Errorf("the report does not contain %q:\n%s", s, lines(&r))
+		if !strings.Contains(reportText(&r), s) {
+			t.Errorf("the report does not contain %q:\n%s", s, reportText(&r))
 		}
 	}
-	groups, err := restart(fs, 4)
+	groups, err := recoverGroups(fs, 4)
 	check(t, err)
 	if hard, raft := groups[2].Raft(); !raft || hard.Vote != 2 || len(groups[2].Tail()) != 2 || groups[2].Tail()[0].Term != 3 {
 		t.Errorf("group 2 recovered hard state %+v and %d uncommitted entries, want a vote for 2 and 2 "+
@@ -140,27 +140,27 @@ func TestCheck_ReportsTheStateOfEachRaftGroup(t *testing.T) {
 
 func TestCheck_ReportOfAStandaloneNodeListsNoGroups(t *testing.T) {
 	fs := newMem(t)
-	build(t, fs)
+	buildIntact(t, fs)
 	r, err := Check(fs, testDir)
 	check(t, err)
-	if len(r.Groups) != 2 || r.Groups[0].Kind != Standalone || r.Groups[0].Last != 45 || strings.Contains(lines(&r), "standalone") {
+	if len(r.Groups) != 2 || r.Groups[0].Kind != Standalone || r.Groups[0].Last != 45 || strings.Contains(reportText(&r), "standalone") {
 		t.Errorf("Groups = %+v, want 2 groups, the first standalone up to index 45, and no groups in the "+
 			"report's text:\n%s",
-			r.Groups, lines(&r))
+			r.Groups, reportText(&r))
 	}
 }
 
 // On a node with peers, Repair fixes data that no other node depends on, as it does on a single
 // node. If votes or acknowledged entries may have been lost, it must not change anything.
 func TestRepair_HandlesANodeWithPeers(t *testing.T) {
-	reopen := func(t testing.TB, fs vfs.FS) *world {
-		w := &world{t: t, fs: fs, dir: open(t, fs, want(4, 1))}
+	reopen := func(t testing.TB, fs vfs.FS) *fixture {
+		w := &fixture{t: t, fs: fs, dir: open(t, fs, testWant(4, 1))}
 		var err error
 		w.log, err = wal.Open(wal.Options{FS: fs, Dir: w.dir.LogDir(), SegmentBytes: segmentBytes, MaxRecordBytes: 4 << 10}, func(wal.Record) error { return nil })
 		check(t, err)
 		return w
 	}
-	adding := func(recs ...wal.Record) func(testing.TB, vfs.FS) {
+	appending := func(recs ...wal.Record) func(testing.TB, vfs.FS) {
 		return func(t testing.TB, fs vfs.FS) {
 			w := reopen(t, fs)
 			w.record(recs...)
@@ -169,120 +169,120 @@ func TestRepair_HandlesANodeWithPeers(t *testing.T) {
 	}
 	rejoinAdvice := "you can: start the node with a new, empty --data-dir and --join"
 	for name, c := range map[string]struct {
-		damage  func(testing.TB, vfs.FS)
-		verdict Verdict
-		stuck   bool
-		starts  bool // the node starts even without a repair
-		says    []string
+		corrupt      func(testing.TB, vfs.FS)
+		verdict      Verdict
+		unrepairable bool
+		starts       bool // the node starts even without a repair
+		wantText     []string
 	}{
-		"nothing": {damage: func(testing.TB, vfs.FS) {}, verdict: OK, starts: true},
+		"nothing": {corrupt: func(testing.TB, vfs.FS) {}, verdict: OK, starts: true},
 		"corrupt snapshot that the log covers": {
-			damage:  func(t testing.TB, fs vfs.FS) { flip(t, fs, snap(1, 20)) },
-			verdict: Repairable, starts: true, says: []string{"the log replace it"},
+			corrupt: func(t testing.TB, fs vfs.FS) { flipBit(t, fs, snapshotPath(1, 20)) },
+			verdict: Repairable, starts: true, wantText: []string{"the log replace it"},
 		},
 		"missing meta group snapshot": {
-			damage:  func(t testing.TB, fs vfs.FS) { remove(t, fs, snap(0, 1)) },
-			verdict: Damaged, stuck: true, says: []string{"group 0: no snapshot reaches index 0 and the log continues at 2", rejoinAdvice},
+			corrupt: func(t testing.TB, fs vfs.FS) { remove(t, fs, snapshotPath(0, 1)) },
+			verdict: Damaged, unrepairable: true, wantText: []string{"group 0: no snapshot reaches index 0 and the log continues at 2", rejoinAdvice},
 		},
 		"received snapshot is missing": {
-			damage:  func(t testing.TB, fs vfs.FS) { remove(t, fs, snap(4, 50)) },
-			verdict: Damaged, stuck: true, says: []string{"group 4: ", rejoinAdvice},
+			corrupt: func(t testing.TB, fs vfs.FS) { remove(t, fs, snapshotPath(4, 50)) },
+			verdict: Damaged, unrepairable: true, wantText: []string{"group 4: ", rejoinAdvice},
 		},
 		"received snapshot is corrupt": {
-			damage:  func(t testing.TB, fs vfs.FS) { flip(t, fs, snap(4, 50)) },
-			verdict: Damaged, stuck: true, says: []string{"group 4: ", "you can: start the node together with its peers, which replace this replica"},
+			corrupt: func(t testing.TB, fs vfs.FS) { flipBit(t, fs, snapshotPath(4, 50)) },
+			verdict: Damaged, unrepairable: true, wantText: []string{"group 4: ", "you can: start the node together with its peers, which replace this replica"},
 		},
 		"received snapshot is corrupt and the end of the log is missing": {
-			damage: func(t testing.TB, fs vfs.FS) {
+			corrupt: func(t testing.TB, fs vfs.FS) {
 				w := reopen(t, fs)
 				check(t, w.dir.SetLowWatermarks(map[uint32]uint64{4: 60}))
 				w.close()
-				flip(t, fs, snap(4, 50))
+				flipBit(t, fs, snapshotPath(4, 50))
 			},
-			verdict: Damaged, stuck: true, says: []string{"group 4: ", rejoinAdvice},
+			verdict: Damaged, unrepairable: true, wantText: []string{"group 4: ", rejoinAdvice},
 		},
 		"low watermark of a standalone group is beyond its data": {
-			damage: func(t testing.TB, fs vfs.FS) {
+			corrupt: func(t testing.TB, fs vfs.FS) {
 				w := reopen(t, fs)
 				check(t, w.dir.SetLowWatermarks(map[uint32]uint64{1: 30}))
 				w.close()
 			},
-			verdict: Damaged, says: []string{"group 1: snapshots and log reach index 25, but the group is known to have reached 30", "lost: group 1: writes 26 to at least 30"},
+			verdict: Damaged, wantText: []string{"group 1: snapshots and log reach index 25, but the group is known to have reached 30", "lost: group 1: writes 26 to at least 30"},
 		},
 		"committed entry is missing": {
-			damage:  adding(hard(2, 1, 3, 2, 19)),
-			verdict: Damaged, stuck: true, says: []string{"group 2: ", "this replica had committed index 19", rejoinAdvice},
+			corrupt: appending(hardState(2, 1, 3, 2, 19)),
+			verdict: Damaged, unrepairable: true, wantText: []string{"group 2: ", "this replica had committed index 19", rejoinAdvice},
 		},
 		"term decreases": {
-			damage:  adding(hard(2, 1, 2, 2, 18)),
-			verdict: Damaged, stuck: true, says: []string{"group 2: the term decreases from 3 to 2", rejoinAdvice},
+			corrupt: appending(hardState(2, 1, 2, 2, 18)),
+			verdict: Damaged, unrepairable: true, wantText: []string{"group 2: the term decreases from 3 to 2", rejoinAdvice},
 		},
 		"gap in the entries of a Raft group": {
-			damage:  adding(entries(2, 3, 20, 21)...),
-			verdict: Damaged, stuck: true, says: []string{"group 2: ", "the log continues at 20", rejoinAdvice},
+			corrupt: appending(entries(2, 3, 20, 21)...),
+			verdict: Damaged, unrepairable: true, wantText: []string{"group 2: ", "the log continues at 20", rejoinAdvice},
 		},
 		"removed replica reappears": {
-			damage:  adding(hard(3, 5, 9, 0, 0)),
-			verdict: Damaged, stuck: true, says: []string{"group 3: found a hard state for replica 5, which was already removed", rejoinAdvice},
+			corrupt: appending(hardState(3, 5, 9, 0, 0)),
+			verdict: Damaged, unrepairable: true, wantText: []string{"group 3: found a hard state for replica 5, which was already removed", rejoinAdvice},
 		},
 		"removed replica is re-added with a new ID": {
-			damage:  adding(hard(3, 6, 9, 0, 0)),
-			verdict: OK, starts: true, says: []string{"group 3: raft, replica 6, term 9"},
+			corrupt: appending(hardState(3, 6, 9, 0, 0)),
+			verdict: OK, starts: true, wantText: []string{"group 3: raft, replica 6, term 9"},
 		},
 		"only the last records of a removed replica remain": {
-			damage:  adding(append(entries(3, 9, 150, 151), raftgroup.GoneRecord(3, 7))...),
-			verdict: OK, starts: true, says: []string{"group 3: replica removed"},
+			corrupt: appending(append(entries(3, 9, 150, 151), raftgroup.GoneRecord(3, 7))...),
+			verdict: OK, starts: true, wantText: []string{"group 3: replica removed"},
 		},
 		"record from a later version": {
-			damage:  adding(wal.Record{Group: 2, Type: 99, Term: 3}),
-			verdict: Damaged, stuck: true, says: []string{"group 2", "unknown type 99", "you can: use the version of VegaDB that wrote it"},
+			corrupt: appending(wal.Record{Group: 2, Type: 99, Term: 3}),
+			verdict: Damaged, unrepairable: true, wantText: []string{"group 2", "unknown type 99", "you can: use the version of VegaDB that wrote it"},
 		},
 		"record from a later version in a standalone group": {
-			damage:  adding(wal.Record{Group: 1, Type: 99, Term: 1, Index: 26}),
-			verdict: Damaged, stuck: true, says: []string{"unknown type 99", "you can: use the version of VegaDB that wrote it"},
+			corrupt: appending(wal.Record{Group: 1, Type: 99, Term: 1, Index: 26}),
+			verdict: Damaged, unrepairable: true, wantText: []string{"unknown type 99", "you can: use the version of VegaDB that wrote it"},
 		},
 		"records of a nonexistent group": {
-			damage:  adding(entries(2000, 1, 1, 2)...),
-			verdict: Damaged, stuck: true, says: []string{"2 records belong to group 2000, which cannot exist in a directory with 4 partitions"},
+			corrupt: appending(entries(2000, 1, 1, 2)...),
+			verdict: Damaged, unrepairable: true, wantText: []string{"2 records belong to group 2000, which cannot exist in a directory with 4 partitions"},
 		},
 		"corrupt log": {
-			damage:  func(t testing.TB, fs vfs.FS) { flipRecord(t, fs, 52) },
-			verdict: Damaged, stuck: true, says: []string{"the log is corrupt", rejoinAdvice},
+			corrupt: func(t testing.TB, fs vfs.FS) { flipRecord(t, fs, 52) },
+			verdict: Damaged, unrepairable: true, wantText: []string{"the log is corrupt", rejoinAdvice},
 		},
 		"corrupt log and corrupt FLOORS": {
-			damage: func(t testing.TB, fs vfs.FS) {
+			corrupt: func(t testing.TB, fs vfs.FS) {
 				flipRecord(t, fs, 52)
-				flip(t, fs, testDir+"/FLOORS")
+				flipBit(t, fs, testDir+"/FLOORS")
 			},
-			verdict: Damaged, stuck: true, says: []string{"the log is corrupt", rejoinAdvice},
+			verdict: Damaged, unrepairable: true, wantText: []string{"the log is corrupt", rejoinAdvice},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			fs := newMem(t)
 			buildRaft(t, fs)
-			c.damage(t, fs)
-			before := tree(t, fs, "/srv")
+			c.corrupt(t, fs)
+			before := readTree(t, fs, "/srv")
 			r, err := Check(fs, testDir)
 			check(t, err)
-			if r.Verdict != c.verdict || r.Startable == c.stuck {
+			if r.Verdict != c.verdict || r.Startable == c.unrepairable {
 				t.Errorf("Check: verdict %s, startable %v; want %s, %v",
-					r.Verdict, r.Startable, c.verdict, !c.stuck)
+					r.Verdict, r.Startable, c.verdict, !c.unrepairable)
 			}
-			for _, s := range c.says {
-				if !strings.Contains(lines(&r), s) {
+			for _, s := range c.wantText {
+				if !strings.Contains(reportText(&r), s) {
 					t.Errorf("the report does not contain %q", s)
 				}
 			}
 			if t.Failed() {
-				t.Log("\n" + lines(&r))
+				t.Log("\n" + reportText(&r))
 			}
 			assertUnchanged(t, fs, "/srv", before)
 			unrepaired := fs.CrashClone(nil)
-			if _, err := restart(unrepaired, 4); (err == nil) != c.starts {
+			if _, err := recoverGroups(unrepaired, 4); (err == nil) != c.starts {
 				t.Errorf("startup without a repair: error = %v, want success = %v", err, c.starts)
 			}
 			repaired, err := Repair(fs, testDir, Options{Apply: true})
-			if c.stuck {
+			if c.unrepairable {
 				if repaired.Applied {
 					t.Errorf("Repair changed the directory (error %v), want it unchanged", err)
 				}
@@ -290,7 +290,7 @@ func TestRepair_HandlesANodeWithPeers(t *testing.T) {
 				return
 			}
 			check(t, err)
-			if _, err := restart(fs, 4); err != nil {
+			if _, err := recoverGroups(fs, 4); err != nil {
 				t.Errorf("startup after the repair failed: %v", err)
 			}
 		})
@@ -302,22 +302,22 @@ func TestRepair_HandlesANodeWithPeers(t *testing.T) {
 // produce an empty replica that can still vote.
 func TestRepair_ReplicaWhoseLogBeginsBeforeItsHardStateIsNotRepaired(t *testing.T) {
 	fs := newMem(t)
-	w := newWorld(t, fs, 1)
+	w := newFixture(t, fs, 1)
 	check(t, w.dir.MarkInUse())
 	check(t, w.dir.MarkHadPeers())
 	w.snapshotAt(0, 1, 1)
-	w.record(hard(0, 1, 1, 1, 1))
+	w.record(hardState(0, 1, 1, 1, 1))
 	w.record(entries(1, 3, 46, 50)...) // earlier entries exist only in the snapshot
-	w.record(append(entries(1, 3, 51, 55), hard(1, 2, 3, 2, 52))...)
+	w.record(append(entries(1, 3, 51, 55), hardState(1, 2, 3, 2, 52))...)
 	w.snapshotAt(1, 50, 3)
 	w.close()
-	_, err := restart(fs.CrashClone(nil), 1)
+	_, err := recoverGroups(fs.CrashClone(nil), 1)
 	check(t, err)
-	flip(t, fs, snap(1, 50))
-	before := tree(t, fs, "/srv")
+	flipBit(t, fs, snapshotPath(1, 50))
+	before := readTree(t, fs, "/srv")
 	r, err := Check(fs, testDir)
 	check(t, err)
-	if text := lines(&r); r.Verdict != Damaged || r.Startable || !strings.Contains(text, "group 1: raft") || !strings.Contains(text, letOthersReplace) {
+	if text := reportText(&r); r.Verdict != Damaged || r.Startable || !strings.Contains(text, "group 1: raft") || !strings.Contains(text, replaceReplicaAdvice) {
 		t.Errorf("verdict = %+v, want a corrupt directory that cannot start, and the advice to replace "+
 			"group 1; report:\n%s",
 			r.Verdict, text)
@@ -332,46 +332,46 @@ func TestRepair_ReplicaWhoseLogBeginsBeforeItsHardStateIsNotRepaired(t *testing.
 // repair.
 func TestRepair_OnlyMemberOfAClusterIsRepaired(t *testing.T) {
 	build := func(fs vfs.FS) {
-		w := newWorld(t, fs, 4)
+		w := newFixture(t, fs, 4)
 		check(t, w.dir.MarkInUse())
 		w.snapshotAt(0, 1, 1)
-		w.record(hard(0, 1, 1, 1, 1))
-		w.record(append(entries(0, 1, 2, 4), hard(0, 1, 1, 1, 4))...)
+		w.record(hardState(0, 1, 1, 1, 1))
+		w.record(append(entries(0, 1, 2, 4), hardState(0, 1, 1, 1, 4))...)
 		w.append(1, 1, 20)
 		w.publish(1, 20)
 		w.append(1, 21, 25)
-		w.record(append(entries(0, 1, 5, 6), hard(0, 1, 1, 1, 6))...)
+		w.record(append(entries(0, 1, 5, 6), hardState(0, 1, 1, 1, 6))...)
 		w.append(1, 26, 40)
 		check(t, w.dir.SetLowWatermarks(map[uint32]uint64{0: 1, 1: 20}))
 		w.close()
 	}
 	for name, c := range map[string]struct {
-		damage func(vfs.FS)
-		says   string
-		want   map[uint32]uint64 // index that each group reaches after the repair
+		corrupt  func(vfs.FS)
+		wantText string
+		want     map[uint32]uint64 // index that each group reaches after the repair
 	}{
 		"corrupt log": {
-			damage: func(fs vfs.FS) { flipRecord(t, fs, 23) },
-			says:   "the log is corrupt", want: map[uint32]uint64{0: 4, 1: 22},
+			corrupt:  func(fs vfs.FS) { flipRecord(t, fs, 23) },
+			wantText: "the log is corrupt", want: map[uint32]uint64{0: 4, 1: 22},
 		},
 		"missing log": {
-			damage: func(fs vfs.FS) { remove(t, fs, logFiles(t, fs)...) },
-			says:   "repair would: create a new, empty log", want: map[uint32]uint64{0: 1, 1: 20},
+			corrupt:  func(fs vfs.FS) { remove(t, fs, logFiles(t, fs)...) },
+			wantText: "repair would: create a new, empty log", want: map[uint32]uint64{0: 1, 1: 20},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			fs := newMem(t)
 			build(fs)
-			c.damage(fs)
+			c.corrupt(fs)
 			r, err := Check(fs, testDir)
 			check(t, err)
-			if r.Verdict != Damaged || !r.Startable || !strings.Contains(lines(&r), c.says) {
+			if r.Verdict != Damaged || !r.Startable || !strings.Contains(reportText(&r), c.wantText) {
 				t.Errorf("got verdict %s, startable %v; want %s, true and a report that contains %q:\n%s",
-					r.Verdict, r.Startable, Damaged, c.says, lines(&r))
+					r.Verdict, r.Startable, Damaged, c.wantText, reportText(&r))
 			}
 			_, err = Repair(fs, testDir, Options{Apply: true})
 			check(t, err)
-			reached, err := start(fs, 4)
+			reached, err := recoverIndexes(fs, 4)
 			if err != nil || !maps.Equal(reached, c.want) {
 				t.Errorf("startup after the repair recovered %v, %v; want %v", reached, err, c.want)
 			}
@@ -384,12 +384,12 @@ func TestRepair_OnlyMemberOfAClusterIsRepaired(t *testing.T) {
 func TestRepair_RebuildingLowWatermarksKeepsThePeersMarker(t *testing.T) {
 	fs := newMem(t)
 	buildRaft(t, fs)
-	flip(t, fs, testDir+"/FLOORS")
+	flipBit(t, fs, testDir+"/FLOORS")
 	r, err := Repair(fs, testDir, Options{Apply: true})
 	if err != nil || r.Verdict != Repairable {
-		t.Errorf("Repair error = %v, want nil and verdict Repairable; report:\n%s", err, lines(&r))
+		t.Errorf("Repair error = %v, want nil and verdict Repairable; report:\n%s", err, reportText(&r))
 	}
-	d := open(t, fs, want(4, 1))
+	d := open(t, fs, testWant(4, 1))
 	defer d.Close()
 	if !d.HadPeers() {
 		t.Error("HadPeers() = false after the repair, want true")

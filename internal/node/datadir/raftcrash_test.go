@@ -17,16 +17,16 @@ import (
 // raftWorkload takes one group through a random sequence of log writes, snapshots and truncations.
 // After each step, it records the state that recovery would have to find.
 type raftWorkload struct {
-	w     *world
-	rng   *rand.Rand
-	cuts  *powerFailures
-	group uint32
-	raft  bool // whether the group has peers
-	now   raftPoint
-	terms map[uint64]uint64 // term of the latest entry written at each index
+	w        *fixture
+	rng      *rand.Rand
+	failures *powerFailures
+	group    uint32
+	raft     bool // whether the group has peers
+	current  raftPoint
+	terms    map[uint64]uint64 // term of the latest entry written at each index
 	// history holds the state after every step so far. After a power failure, recovery must find
 	// the last state that was acknowledged as durable, or a later one.
-	past []raftPoint
+	history []raftPoint
 	// filler is the last index of another group, whose entries serve to fill log segments.
 	filler uint64
 }
@@ -39,28 +39,30 @@ type raftPoint struct {
 }
 
 // endStep appends the current state to the history.
-func (l *raftWorkload) done() { l.past = append(l.past, l.now) }
+func (l *raftWorkload) endStep() { l.history = append(l.history, l.current) }
 
 // ack marks all steps so far as durable. It records the position in history in place of a log
 // index.
-func (l *raftWorkload) promise() { l.cuts.promise(l.group, uint64(len(l.past)-1)) }
+func (l *raftWorkload) ack() { l.failures.ack(l.group, uint64(len(l.history)-1)) }
 
 func (l *raftWorkload) sync() {
 	check(l.w.t, l.w.log.Sync(context.Background()))
-	l.promise()
+	l.ack()
 }
 
-func (l *raftWorkload) state() wal.Record { return raftgroup.StateRecord(l.group, l.now.hard) }
+func (l *raftWorkload) stateRecord() wal.Record {
+	return raftgroup.StateRecord(l.group, l.current.hard)
+}
 
 // standaloneStep performs one random step on a group that has no peers.
 func (l *raftWorkload) standaloneStep() {
-	n := &l.now
+	n := &l.current
 	switch l.rng.Intn(4) {
 	case 0:
-		l.shorten(true)
+		l.compact(true)
 		return
 	case 1:
-		l.shorten(false)
+		l.compact(false)
 		return
 	default:
 		from := n.last + 1
@@ -68,62 +70,62 @@ func (l *raftWorkload) standaloneStep() {
 		n.applied = n.last
 		l.w.queue(entries(l.group, 1, from, n.last)...)
 	}
-	l.done()
+	l.endStep()
 	l.sync()
 }
 
 // entries returns the entries from index from through the last index, and records that they belong
 // to the current term.
 func (l *raftWorkload) entries(from uint64) []wal.Record {
-	for i := from; i <= l.now.last; i++ {
-		l.terms[i] = l.now.hard.Term
+	for i := from; i <= l.current.last; i++ {
+		l.terms[i] = l.current.hard.Term
 	}
-	return entries(l.group, l.now.hard.Term, from, l.now.last)
+	return entries(l.group, l.current.hard.Term, from, l.current.last)
 }
 
 // addPeers converts a standalone group into a Raft group. The hard state is written in the same log
 // batch as the group's last standalone entry.
 func (l *raftWorkload) addPeers() {
-	n := &l.now
+	n := &l.current
 	n.last++
 	n.applied = n.last
 	n.hard = raftgroup.HardState{Replica: 1, Term: 1, Commit: n.last}
 	l.raft = true
-	l.w.queue(append(entries(l.group, 1, n.last, n.last), l.state())...)
-	l.done()
+	l.w.queue(append(entries(l.group, 1, n.last, n.last), l.stateRecord())...)
+	l.endStep()
 }
 
 // step performs one random step on a group that has peers.
 func (l *raftWorkload) step() {
-	n := &l.now
+	n := &l.current
 	switch l.rng.Intn(8) {
 	case 0: // start a new term, which may overwrite uncommitted entries
 		n.hard.Term += 1 + uint64(l.rng.Intn(2))
 		n.hard.Vote = uint64(l.rng.Intn(4))
 		from := n.hard.Commit + 1 + uint64(l.rng.Intn(int(n.last-n.hard.Commit)+1))
 		n.last = from + uint64(l.rng.Intn(4))
-		l.w.queue(append(l.entries(from), l.state())...)
+		l.w.queue(append(l.entries(from), l.stateRecord())...)
 	case 1, 2, 3: // append entries
 		from := n.last + 1
 		n.last += 1 + uint64(l.rng.Intn(5))
 		n.hard.Commit += uint64(l.rng.Intn(int(n.last-n.hard.Commit) + 1))
 		n.applied = n.hard.Commit
-		l.w.queue(append(l.entries(from), l.state())...)
+		l.w.queue(append(l.entries(from), l.stateRecord())...)
 	case 4: // advance the commit index
 		n.hard.Commit += uint64(l.rng.Intn(int(n.last-n.hard.Commit) + 1))
 		n.applied = n.hard.Commit
-		l.w.queue(l.state())
+		l.w.queue(l.stateRecord())
 	case 5:
-		l.shorten(true)
+		l.compact(true)
 		return
 	case 6: // truncate the log without a snapshot of this group
-		l.shorten(false)
+		l.compact(false)
 		return
 	case 7:
 		l.install()
 		return
 	}
-	l.done()
+	l.endStep()
 	if l.rng.Intn(2) == 0 {
 		l.sync()
 	}
@@ -132,13 +134,13 @@ func (l *raftWorkload) step() {
 // compact simulates a round of snapshots followed by log truncation. The round includes this group
 // only if snap is true. The group's hard state is written again before the segment that contains it
 // is deleted.
-func (l *raftWorkload) shorten(snap bool) {
+func (l *raftWorkload) compact(snap bool) {
 	t := l.w.t
 	dir := l.w.dir.SnapshotDir()
 	l.fill(10)
-	if snap && l.now.applied > 0 {
-		l.w.snapshotOf(l.group, l.now.applied, max(l.terms[l.now.applied], 1), l.raft)
-		l.promise()
+	if snap && l.current.applied > 0 {
+		l.w.snapshotOf(l.group, l.current.applied, max(l.terms[l.current.applied], 1), l.raft)
+		l.ack()
 		check(t, snapshot.Prune(l.w.fs, dir, l.group, 2, l.w.fs.Remove))
 	}
 	l.w.snapshotOf(fillerGroup, l.filler, 1, false)
@@ -148,8 +150,8 @@ func (l *raftWorkload) shorten(snap bool) {
 	watermarks := map[uint32]uint64{l.group: snapshot.JoinIndex(infos, l.group, 1), fillerGroup: snapshot.JoinIndex(infos, fillerGroup, 1)}
 	pos := l.w.log.AppendedPos()
 	if l.raft {
-		l.w.queue(l.state())
-		l.done()
+		l.w.queue(l.stateRecord())
+		l.endStep()
 	}
 	l.sync()
 	l.fill(l.rng.Intn(30)) // other groups continue to write
@@ -175,24 +177,24 @@ func (l *raftWorkload) fill(n int) {
 // install simulates receiving a snapshot from the leader, which replaces the replica's data and
 // log.
 func (l *raftWorkload) install() {
-	n := &l.now
+	n := &l.current
 	n.hard.Term += uint64(l.rng.Intn(2))
 	n.hard.Vote = 0
-	l.w.queue(l.state())
-	l.done()
+	l.w.queue(l.stateRecord())
+	l.endStep()
 	l.sync()
-	at := n.last + 5 + uint64(l.rng.Intn(20))
+	index := n.last + 5 + uint64(l.rng.Intn(20))
 	// Once the snapshot is published, recovery finds it whether or not the reset record has been
 	// written.
-	n.applied = at
-	n.last = at
-	l.done()
-	l.terms[at] = n.hard.Term
-	l.w.snapshotAt(l.group, at, n.hard.Term)
-	l.promise()
-	n.hard.Commit = at
-	l.w.queue(raftgroup.ResetRecord(l.group, at, n.hard.Term), l.state())
-	l.done()
+	n.applied = index
+	n.last = index
+	l.endStep()
+	l.terms[index] = n.hard.Term
+	l.w.snapshotAt(l.group, index, n.hard.Term)
+	l.ack()
+	n.hard.Commit = index
+	l.w.queue(raftgroup.ResetRecord(l.group, index, n.hard.Term), l.stateRecord())
+	l.endStep()
 	l.sync()
 }
 
@@ -201,16 +203,16 @@ func (l *raftWorkload) install() {
 // term, vote, commit index and entries as they were at some point at or after the last sync.
 func TestCrash_PowerFailureNeverLosesSyncedRaftState(t *testing.T) {
 	for seed := range suite.Size[int64](2, 10) {
-		p := &powerFailures{disk: newMem(t), promised: map[uint32]uint64{}}
+		p := &powerFailures{disk: newMem(t), acked: map[uint32]uint64{}}
 		fs := vfs.Inject(p.disk, p.hook)
-		w := &world{t: t, fs: fs, dir: open(t, fs, want(3, 1))}
+		w := &fixture{t: t, fs: fs, dir: open(t, fs, testWant(3, 1))}
 		var err error
 		w.log, err = wal.Open(wal.Options{FS: fs, Dir: w.dir.LogDir(), SegmentBytes: segmentBytes, MaxRecordBytes: 4 << 10},
 			func(wal.Record) error { return nil })
 		check(t, err)
 		check(t, w.dir.MarkHadPeers())
-		l := &raftWorkload{w: w, rng: rand.New(rand.NewSource(seed)), cuts: p, group: 2, terms: map[uint64]uint64{}}
-		l.done() // the initial, empty state
+		l := &raftWorkload{w: w, rng: rand.New(rand.NewSource(seed)), failures: p, group: 2, terms: map[uint64]uint64{}}
+		l.endStep() // the initial, empty state
 		if seed%2 == 0 {
 			for range 8 {
 				l.standaloneStep()
@@ -218,7 +220,7 @@ func TestCrash_PowerFailureNeverLosesSyncedRaftState(t *testing.T) {
 			l.addPeers()
 		} else {
 			l.raft = true
-			l.now.hard = raftgroup.HardState{Replica: 3, Term: 1}
+			l.current.hard = raftgroup.HardState{Replica: 3, Term: 1}
 			l.install()
 		}
 		for range 25 {
@@ -226,9 +228,9 @@ func TestCrash_PowerFailureNeverLosesSyncedRaftState(t *testing.T) {
 		}
 		w.close()
 		p.mu.Lock()
-		cuts := p.cuts
+		failures := p.failures
 		p.mu.Unlock()
-		for i, c := range cuts {
+		for i, c := range failures {
 			if strings.HasPrefix(c.at, "write") && i%4 > 0 {
 				continue // most writes leave the same disk image as the previous one
 			}
@@ -246,14 +248,14 @@ func TestCrash_PowerFailureNeverLosesSyncedRaftState(t *testing.T) {
 // verify checks that the disk image of c passes Check, and that recovery finds the last
 // acknowledged state or a later one. at identifies the case in failure messages.
 func (l *raftWorkload) verify(t *testing.T, at string, c powerFailure) {
-	if _, err := c.left.Stat(testDir); err != nil {
+	if _, err := c.image.Stat(testDir); err != nil {
 		return
 	}
-	r, err := Check(c.left, testDir)
+	r, err := Check(c.image, testDir)
 	if err != nil || r.Verdict != OK {
-		t.Errorf("%s: Check error = %v, want nil and verdict OK; report:\n%s", at, err, lines(&r))
+		t.Errorf("%s: Check error = %v, want nil and verdict OK; report:\n%s", at, err, reportText(&r))
 	}
-	groups, err := restart(c.left, 3)
+	groups, err := recoverGroups(c.image, 3)
 	if err != nil {
 		t.Errorf("%s: startup failed: %v", at, err)
 		return
@@ -264,11 +266,11 @@ func (l *raftWorkload) verify(t *testing.T, at string, c powerFailure) {
 	if !raft {
 		found.hard = raftgroup.HardState{}
 	}
-	for _, p := range l.past[c.promised[l.group]:] {
+	for _, p := range l.history[c.acked[l.group]:] {
 		if p.hard == found.hard && p.last == found.last && p.applied == found.applied {
 			return
 		}
 	}
 	t.Errorf("%s: recovered %+v, want the state of step %d (%+v) or a later one",
-		at, found, c.promised[l.group], l.past[c.promised[l.group]])
+		at, found, c.acked[l.group], l.history[c.acked[l.group]])
 }

@@ -26,13 +26,13 @@ type GroupRecovery struct {
 // RecoverGroup starts the recovery of a group from its loaded snapshot l. The log may have been
 // truncated up to lowWatermark. alone indicates that no other node has ever relied on this replica.
 func RecoverGroup(l *snapshot.Loaded, lowWatermark uint64, alone bool) *GroupRecovery {
-	reach := max(l.MustReach, lowWatermark, l.Meta.Index)
-	g := &GroupRecovery{MustReach: reach, Recovery: raftgroup.NewRecovery(l.Group, raftgroup.BaseSnapshot{
-		Index: l.Meta.Index, Term: l.Meta.Term, Source: l.Path, Raft: l.Meta.Raft, Alone: alone, MustReach: reach,
+	mustReach := max(l.MustReach, lowWatermark, l.Meta.Index)
+	g := &GroupRecovery{MustReach: mustReach, Recovery: raftgroup.NewRecovery(l.Group, raftgroup.BaseSnapshot{
+		Index: l.Meta.Index, Term: l.Meta.Term, Source: l.Path, Raft: l.Meta.Raft, Alone: alone, MustReach: mustReach,
 	})}
 	// l.Bad is the index of the newest corrupt snapshot. Group 0, the meta group, is not checked.
 	if l.Bad > l.Meta.Index && l.Group > 0 {
-		g.Corruption = raftgroup.NewCorruptionCheck(l.Group, l.Bad, reach)
+		g.Corruption = raftgroup.NewCorruptionCheck(l.Group, l.Bad, mustReach)
 	}
 	return g
 }
@@ -54,17 +54,17 @@ func (g *GroupRecovery) AddWith(rec *wal.Record, fetch func() error) error {
 	// A single node's entry is committed as soon as it is in the log, and can be applied now. Raft
 	// entries are buffered until a later record shows that they are committed, and Next then
 	// returns them.
-	now, err := g.Recovery.Add(rec)
+	applyNow, err := g.Recovery.Add(rec)
 	if err != nil {
 		return err
 	}
-	if now && fetch != nil {
+	if applyNow && fetch != nil {
 		if err := fetch(); err != nil {
 			g.SetMissingFile(err)
 			return nil
 		}
 	}
-	if now {
+	if applyNow {
 		return g.Apply(raftgroup.Entry{Type: rec.Type, Index: rec.Index, Term: rec.Term, Payload: rec.Payload})
 	}
 	for e := g.Next(); e != nil; e = g.Next() {

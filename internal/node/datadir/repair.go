@@ -70,5 +70,5 @@ func lockIfExists(fs vfs.FS, dir string) (io.Closer, error) {
 	if err != nil {
 		return nil, inDir(dir, err)
 	}
-	return takeLock(fs, dir)
+	return acquireLock(fs, dir)
 }

@@ -15,8 +15,8 @@ import (
 // buildIntact creates the intact directory from which the corruption cases start. Two of its four
 // groups contain data. Group 1 has snapshots at indexes 20 and 40, and its log starts before index
 // 20 and ends at index 45. Group 2 has a snapshot at index 30, and its log ends at index 33.
-func build(t testing.TB, fs vfs.FS) {
-	w := newWorld(t, fs, 4)
+func buildIntact(t testing.TB, fs vfs.FS) {
+	w := newFixture(t, fs, 4)
 	w.append(1, 1, 20)
 	w.publish(1, 20)
 	w.append(2, 1, 30)
@@ -29,7 +29,7 @@ func build(t testing.TB, fs vfs.FS) {
 	w.close()
 }
 
-func snap(group uint32, index uint64) string {
+func snapshotPath(group uint32, index uint64) string {
 	return testDir + "/snapshots/" + snapshot.FileName(group, index)
 }
 
@@ -74,7 +74,7 @@ func remove(t testing.TB, fs vfs.FS, paths ...string) {
 }
 
 // markJoined rewrites the manifest as if the node had been created to join a cluster.
-func join(t testing.TB, fs vfs.FS) {
+func markJoined(t testing.TB, fs vfs.FS) {
 	t.Helper()
 	m, err := readManifest(fs, testDir+"/VEGA")
 	check(t, err)
@@ -85,217 +85,217 @@ func join(t testing.TB, fs vfs.FS) {
 // corruptionCases returns various ways to corrupt the directory that buildIntact creates. Each case
 // gives the expected verdict, the result of a repair, and substrings that the report must contain.
 // FLOORS is the file of low watermarks, and VEGA is the manifest.
-func cases(t testing.TB) map[string]struct {
-	damage  func(vfs.FS)
-	verdict Verdict
-	stuck   bool              // whether Repair must leave the directory alone
-	reached map[uint32]uint64 // index that each group reaches after the repair
-	says    []string
+func corruptionCases(t testing.TB) map[string]struct {
+	corrupt      func(vfs.FS)
+	verdict      Verdict
+	unrepairable bool              // whether Repair must leave the directory alone
+	reached      map[uint32]uint64 // index that each group reaches after the repair
+	wantText     []string
 } {
 	complete := map[uint32]uint64{1: 45, 2: 33}
 	return map[string]struct {
-		damage  func(vfs.FS)
-		verdict Verdict
-		stuck   bool
-		reached map[uint32]uint64
-		says    []string
+		corrupt      func(vfs.FS)
+		verdict      Verdict
+		unrepairable bool
+		reached      map[uint32]uint64
+		wantText     []string
 	}{
 		"nothing": {
-			damage: func(vfs.FS) {}, verdict: OK, reached: complete, says: []string{"verdict: ok"},
+			corrupt: func(vfs.FS) {}, verdict: OK, reached: complete, wantText: []string{"verdict: ok"},
 		},
 		"corrupt newest snapshot": {
-			damage:  func(fs vfs.FS) { flip(t, fs, snap(1, 40)) },
+			corrupt: func(fs vfs.FS) { flipBit(t, fs, snapshotPath(1, 40)) },
 			verdict: Repairable, reached: complete,
-			says: []string{"repairable: " + snap(1, 40) + ", offset 128", "the previous snapshot and the log replace it", "repair would: move it to damaged/"},
+			wantText: []string{"repairable: " + snapshotPath(1, 40) + ", offset 128", "the previous snapshot and the log replace it", "repair would: move it to damaged/"},
 		},
 		"corrupt older snapshot": {
-			damage:  func(fs vfs.FS) { flip(t, fs, snap(1, 20)) },
-			verdict: Repairable, reached: complete, says: []string{"repairable: " + snap(1, 20) + ", offset 128"},
+			corrupt: func(fs vfs.FS) { flipBit(t, fs, snapshotPath(1, 20)) },
+			verdict: Repairable, reached: complete, wantText: []string{"repairable: " + snapshotPath(1, 20) + ", offset 128"},
 		},
 		"corrupt FLOORS": {
-			damage:  func(fs vfs.FS) { flip(t, fs, testDir+"/FLOORS") },
-			verdict: Repairable, reached: complete, says: []string{"repairable: " + testDir + "/FLOORS"},
+			corrupt: func(fs vfs.FS) { flipBit(t, fs, testDir+"/FLOORS") },
+			verdict: Repairable, reached: complete, wantText: []string{"repairable: " + testDir + "/FLOORS"},
 		},
 		"all snapshots of a group are corrupt and its log was truncated": {
-			damage: func(fs vfs.FS) {
-				flip(t, fs, snap(1, 40))
-				flip(t, fs, snap(1, 20))
+			corrupt: func(fs vfs.FS) {
+				flipBit(t, fs, snapshotPath(1, 40))
+				flipBit(t, fs, snapshotPath(1, 20))
 			},
 			// Group 1 loses its data, but Repair declares it to be at index 45.
 			verdict: Damaged, reached: map[uint32]uint64{1: 45, 2: 33},
-			says: []string{"no snapshot reaches index 0 and the log continues at", "lost: group 1: writes 1 to 45", "label it as index 45"},
+			wantText: []string{"no snapshot reaches index 0 and the log continues at", "lost: group 1: writes 1 to 45", "label it as index 45"},
 		},
 		"all snapshots of a group are missing": {
-			damage:  func(fs vfs.FS) { remove(t, fs, snap(2, 30)) },
+			corrupt: func(fs vfs.FS) { remove(t, fs, snapshotPath(2, 30)) },
 			verdict: Damaged, reached: map[uint32]uint64{1: 45, 2: 33},
-			says: []string{"lost: group 2: writes 1 to 33"},
+			wantText: []string{"lost: group 2: writes 1 to 33"},
 		},
 		"log and newest snapshots are missing": {
-			damage: func(fs vfs.FS) {
-				remove(t, fs, append(logFiles(t, fs), snap(1, 40), snap(2, 30))...)
+			corrupt: func(fs vfs.FS) {
+				remove(t, fs, append(logFiles(t, fs), snapshotPath(1, 40), snapshotPath(2, 30))...)
 			},
 			verdict: Damaged, reached: map[uint32]uint64{1: 20},
-			says: []string{"group 2: snapshots and log reach index 0, but the group is known to have reached 30", "lost: group 2: writes 1 to at least 30"},
+			wantText: []string{"group 2: snapshots and log reach index 0, but the group is known to have reached 30", "lost: group 2: writes 1 to at least 30"},
 		},
 		"missing log": {
-			damage:  func(fs vfs.FS) { remove(t, fs, logFiles(t, fs)...) },
+			corrupt: func(fs vfs.FS) { remove(t, fs, logFiles(t, fs)...) },
 			verdict: Damaged, reached: map[uint32]uint64{1: 40, 2: 30},
-			says: []string{"the log is missing: FLOORS or a snapshot shows that it once existed", "repair would: create a new, empty log", "lost: all writes that are not in a snapshot"},
+			wantText: []string{"the log is missing: FLOORS or a snapshot shows that it once existed", "repair would: create a new, empty log", "lost: all writes that are not in a snapshot"},
 		},
 		"missing log directory": {
-			damage: func(fs vfs.FS) {
+			corrupt: func(fs vfs.FS) {
 				remove(t, fs, logFiles(t, fs)...)
 				check(t, fs.Remove(testDir+"/log"))
 				check(t, fs.SyncDir(testDir))
 			},
 			verdict: Damaged, reached: map[uint32]uint64{1: 40, 2: 30},
-			says: []string{"the log is missing", "repair would: create a new, empty log"},
+			wantText: []string{"the log is missing", "repair would: create a new, empty log"},
 		},
 		"entire log is unreadable": {
-			damage: func(fs vfs.FS) {
+			corrupt: func(fs vfs.FS) {
 				b := readAll(t, fs, logFiles(t, fs)[0])
 				b[3] ^= 1
 				writeAll(t, fs, logFiles(t, fs)[0], b)
 			},
 			verdict: Damaged, reached: map[uint32]uint64{1: 40, 2: 30},
-			says: []string{"the log is corrupt", "repair would: rename"},
+			wantText: []string{"the log is corrupt", "repair would: rename"},
 		},
 		"missing log on a node that joined": {
-			damage: func(fs vfs.FS) {
-				join(t, fs)
+			corrupt: func(fs vfs.FS) {
+				markJoined(t, fs)
 				remove(t, fs, logFiles(t, fs)...)
 			},
-			verdict: Damaged, stuck: true,
-			says: []string{"the log is missing", "you can: start the node with a new, empty --data-dir and --join"},
+			verdict: Damaged, unrepairable: true,
+			wantText: []string{"the log is missing", "you can: start the node with a new, empty --data-dir and --join"},
 		},
 		"missing log on a node that has peers": {
-			damage: func(fs vfs.FS) {
-				d, err := Open(fs, testDir, want(4, 1))
+			corrupt: func(fs vfs.FS) {
+				d, err := Open(fs, testDir, testWant(4, 1))
 				check(t, err)
 				check(t, d.MarkHadPeers())
 				check(t, d.Close())
 				remove(t, fs, logFiles(t, fs)...)
 			},
-			verdict: Damaged, stuck: true,
-			says: []string{"the log is missing", "you can: start the node with a new, empty --data-dir and --join"},
+			verdict: Damaged, unrepairable: true,
+			wantText: []string{"the log is missing", "you can: start the node with a new, empty --data-dir and --join"},
 		},
 		"corrupt log on a node that joined": {
-			damage: func(fs vfs.FS) {
-				join(t, fs)
+			corrupt: func(fs vfs.FS) {
+				markJoined(t, fs)
 				flipRecord(t, fs, 43)
 			},
-			verdict: Damaged, stuck: true,
-			says: []string{"the log is corrupt", "you can: start the node with a new, empty --data-dir and --join"},
+			verdict: Damaged, unrepairable: true,
+			wantText: []string{"the log is corrupt", "you can: start the node with a new, empty --data-dir and --join"},
 		},
 		"snapshot was moved aside and the log does not cover it": {
-			damage: func(fs vfs.FS) {
+			corrupt: func(fs vfs.FS) {
 				remove(t, fs, logFiles(t, fs)...)
-				_, err := snapshot.SetAside(fs, snap(1, 40))
+				_, err := snapshot.SetAside(fs, snapshotPath(1, 40))
 				check(t, err)
 			},
 			verdict: Damaged, reached: map[uint32]uint64{1: 20, 2: 30},
-			says: []string{snap(1, 40) + ".bad, offset 0: moved aside earlier", "known to have reached 40"},
+			wantText: []string{snapshotPath(1, 40) + ".bad, offset 0: moved aside earlier", "known to have reached 40"},
 		},
 		"log is corrupt after the last snapshot": {
-			damage:  func(fs vfs.FS) { flipRecord(t, fs, 43) },
+			corrupt: func(fs vfs.FS) { flipRecord(t, fs, 43) },
 			verdict: Damaged, reached: map[uint32]uint64{1: 42, 2: 30},
-			says: []string{"damaged: " + testDir + "/log/", "the log is corrupt", ".cut"},
+			wantText: []string{"damaged: " + testDir + "/log/", "the log is corrupt", ".cut"},
 		},
 		"log is corrupt in a range that snapshots cover": {
-			damage:  func(fs vfs.FS) { flipRecord(t, fs, 38) },
+			corrupt: func(fs vfs.FS) { flipRecord(t, fs, 38) },
 			verdict: Damaged, reached: map[uint32]uint64{1: 40, 2: 30},
-			says: []string{"the log is corrupt"},
+			wantText: []string{"the log is corrupt"},
 		},
 		"log and newest snapshot are corrupt": {
-			damage: func(fs vfs.FS) {
+			corrupt: func(fs vfs.FS) {
 				flipRecord(t, fs, 38)
-				flip(t, fs, snap(1, 40))
+				flipBit(t, fs, snapshotPath(1, 40))
 			},
 			verdict: Damaged, reached: map[uint32]uint64{1: 37, 2: 30},
-			says: []string{"lost: group 1: writes 38 to at least 40"},
+			wantText: []string{"lost: group 1: writes 38 to at least 40"},
 		},
 		"missing segment in the middle of the log": {
-			damage:  func(fs vfs.FS) { remove(t, fs, logFiles(t, fs)[1]) },
+			corrupt: func(fs vfs.FS) { remove(t, fs, logFiles(t, fs)[1]) },
 			verdict: Damaged, reached: map[uint32]uint64{1: 40, 2: 30},
-			says: []string{"the segment is missing"},
+			wantText: []string{"the segment is missing"},
 		},
 		"corrupt manifest": {
-			damage:  func(fs vfs.FS) { flip(t, fs, testDir+"/VEGA") },
-			verdict: Damaged, stuck: true, says: []string{"you can: restore VEGA from a copy", "cannot be repaired automatically"},
+			corrupt: func(fs vfs.FS) { flipBit(t, fs, testDir+"/VEGA") },
+			verdict: Damaged, unrepairable: true, wantText: []string{"you can: restore VEGA from a copy", "cannot be repaired automatically"},
 		},
 		"missing manifest": {
-			damage: func(fs vfs.FS) {
+			corrupt: func(fs vfs.FS) {
 				check(t, fs.Remove(testDir+"/VEGA"))
 				check(t, fs.SyncDir(testDir))
 			},
-			verdict: Damaged, stuck: true, says: []string{"VEGA is missing"},
+			verdict: Damaged, unrepairable: true, wantText: []string{"VEGA is missing"},
 		},
 		"snapshot from another cluster": {
-			damage: func(fs vfs.FS) {
-				w := &world{t: t, fs: fs, dir: &Dir{path: testDir, Manifest: Manifest{Partitions: 4, Cluster: ID{1}}}}
+			corrupt: func(fs vfs.FS) {
+				w := &fixture{t: t, fs: fs, dir: &Dir{path: testDir, Manifest: Manifest{Partitions: 4, Cluster: ID{1}}}}
 				w.publish(3, 5)
 			},
-			verdict: Damaged, stuck: true, says: []string{"belongs to another data directory", "you can: move the file out"},
+			verdict: Damaged, unrepairable: true, wantText: []string{"belongs to another data directory", "you can: move the file out"},
 		},
 		"harmless extra files": {
-			damage: func(fs vfs.FS) {
-				writeAll(t, fs, snap(1, 50)+".tmp", []byte("x"))
-				writeAll(t, fs, snap(1, 10)+".bad", []byte("x"))
+			corrupt: func(fs vfs.FS) {
+				writeAll(t, fs, snapshotPath(1, 50)+".tmp", []byte("x"))
+				writeAll(t, fs, snapshotPath(1, 10)+".bad", []byte("x"))
 				writeAll(t, fs, testDir+"/notes.txt", []byte("x"))
 			},
 			verdict: OK, reached: complete,
-			says: []string{"unfinished; a server removes it", "moved aside earlier", "notes.txt: not a VegaDB file"},
+			wantText: []string{"unfinished; a server removes it", "moved aside earlier", "notes.txt: not a VegaDB file"},
 		},
 	}
 }
 
 func TestCheck_ReportsCorruptionAndChangesNothing(t *testing.T) {
-	for name, c := range cases(t) {
+	for name, c := range corruptionCases(t) {
 		t.Run(name, func(t *testing.T) {
 			fs := newMem(t)
-			build(t, fs)
-			c.damage(fs)
-			before := tree(t, fs, "/srv")
+			buildIntact(t, fs)
+			c.corrupt(fs)
+			before := readTree(t, fs, "/srv")
 			r, err := Check(fs, testDir)
 			check(t, err)
-			if r.Verdict != c.verdict || r.Startable == c.stuck || r.Applied {
+			if r.Verdict != c.verdict || r.Startable == c.unrepairable || r.Applied {
 				t.Errorf("Check: verdict %s, startable %v, applied %v; want %s, %v, false",
-					r.Verdict, r.Startable, r.Applied, c.verdict, !c.stuck)
+					r.Verdict, r.Startable, r.Applied, c.verdict, !c.unrepairable)
 			}
-			for _, s := range c.says {
-				if !strings.Contains(lines(&r), s) {
+			for _, s := range c.wantText {
+				if !strings.Contains(reportText(&r), s) {
 					t.Errorf("the report does not contain %q", s)
 				}
 			}
 			dry, err := Repair(fs, testDir, Options{})
 			check(t, err)
-			if a, b := lines(&r), lines(&dry); a != b {
+			if a, b := reportText(&r), reportText(&dry); a != b {
 				t.Errorf("Repair without Apply and Check return different reports; Repair returned:\n%s", b)
 			}
 			assertUnchanged(t, fs, "/srv", before)
-			var back Report
+			var decoded Report
 			b, err := json.Marshal(r)
 			check(t, err)
-			check(t, json.Unmarshal(b, &back))
-			if lines(&back) != lines(&r) {
+			check(t, json.Unmarshal(b, &decoded))
+			if reportText(&decoded) != reportText(&r) {
 				t.Error("the report changed in a JSON round trip")
 			}
 			if t.Failed() {
-				t.Log("\n" + lines(&r))
+				t.Log("\n" + reportText(&r))
 			}
 		})
 	}
 }
 
 func TestRepair_MakesTheDirectoryStartableAndDeletesNothing(t *testing.T) {
-	for name, c := range cases(t) {
+	for name, c := range corruptionCases(t) {
 		t.Run(name, func(t *testing.T) {
 			fs := newMem(t)
-			build(t, fs)
-			c.damage(fs)
-			before := tree(t, fs, "/srv")
+			buildIntact(t, fs)
+			c.corrupt(fs)
+			before := readTree(t, fs, "/srv")
 			r, err := Repair(fs, testDir, Options{Apply: true})
-			if c.stuck {
+			if c.unrepairable {
 				if r.Applied {
 					t.Error("Applied = true for a directory that cannot be repaired, want false")
 				}
@@ -303,11 +303,11 @@ func TestRepair_MakesTheDirectoryStartableAndDeletesNothing(t *testing.T) {
 				return
 			}
 			check(t, err)
-			assertNothingDeleted(t, before, tree(t, fs, "/srv"))
-			reached, err := start(fs, 4)
+			assertNothingDeleted(t, before, readTree(t, fs, "/srv"))
+			reached, err := recoverIndexes(fs, 4)
 			if err != nil || !maps.Equal(reached, c.reached) {
 				t.Errorf("startup after the repair recovered %v, %v; want %v", reached, err, c.reached)
-				t.Log("\n" + lines(&r))
+				t.Log("\n" + reportText(&r))
 			}
 		})
 	}
@@ -323,21 +323,21 @@ func assertNothingDeleted(t *testing.T, before, after map[string]string) {
 			continue
 		}
 		found := false
-		for now, c := range after {
+		for afterPath, c := range after {
 			if c == content {
 				found = true
 				break
 			}
 			// A truncated segment keeps its beginning in place, and the remainder moves to a .cut
 			// file.
-			if now == path && strings.HasSuffix(path, ".wal") {
-				front := 0
-				for front < len(c) && c[front] == content[front] {
-					front++
+			if afterPath == path && strings.HasSuffix(path, ".wal") {
+				prefixLen := 0
+				for prefixLen < len(c) && c[prefixLen] == content[prefixLen] {
+					prefixLen++
 				}
-				rest := strings.TrimRight(content[front:], "\x00")
-				for other, cut := range after {
-					found = found || (strings.HasSuffix(other, ".cut") && strings.Contains(cut+"\x00", rest))
+				rest := strings.TrimRight(content[prefixLen:], "\x00")
+				for cutPath, cut := range after {
+					found = found || (strings.HasSuffix(cutPath, ".cut") && strings.Contains(cut+"\x00", rest))
 				}
 			}
 		}
@@ -351,29 +351,29 @@ func assertNothingDeleted(t *testing.T, before, after map[string]string) {
 // change that a repair makes. A second repair must then produce the same result as an uninterrupted
 // one.
 func TestRepair_CrashDuringRepairLeavesADirectoryToRepairAgain(t *testing.T) {
-	for name, c := range cases(t) {
-		if c.stuck || c.verdict == OK {
+	for name, c := range corruptionCases(t) {
+		if c.unrepairable || c.verdict == OK {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
 			disk := newMem(t)
-			build(t, disk)
-			c.damage(disk)
-			var left []*vfs.Mem
+			buildIntact(t, disk)
+			c.corrupt(disk)
+			var images []*vfs.Mem
 			fs := vfs.Inject(disk, func(op vfs.Op) error {
 				if op.Kind.Changes() {
-					left = append(left, disk.CrashClone(nil), disk.CrashClone(rand.New(rand.NewSource(int64(len(left))))))
+					images = append(images, disk.CrashClone(nil), disk.CrashClone(rand.New(rand.NewSource(int64(len(images))))))
 				}
 				return nil
 			})
 			_, err := Repair(fs, testDir, Options{Apply: true})
 			check(t, err)
-			for i, m := range left {
+			for i, m := range images {
 				if r, err := Repair(m, testDir, Options{Apply: true}); err != nil {
-					t.Errorf("Repair after crash %d failed: %v\n%s", i, err, lines(&r))
+					t.Errorf("Repair after crash %d failed: %v\n%s", i, err, reportText(&r))
 					continue
 				}
-				if reached, err := start(m, 4); err != nil || !maps.Equal(reached, c.reached) {
+				if reached, err := recoverIndexes(m, 4); err != nil || !maps.Equal(reached, c.reached) {
 					t.Errorf("after crash %d and a second repair, startup recovered %v, %v; want %v",
 						i, reached, err, c.reached)
 				}
@@ -384,11 +384,11 @@ func TestRepair_CrashDuringRepairLeavesADirectoryToRepairAgain(t *testing.T) {
 
 // Check and startup must agree on whether a directory is corrupt.
 func TestCheck_StartupFailsIfCheckReportsCorruption(t *testing.T) {
-	for name, c := range cases(t) {
+	for name, c := range corruptionCases(t) {
 		fs := newMem(t)
-		build(t, fs)
-		c.damage(fs)
-		reached, err := start(fs, 4)
+		buildIntact(t, fs)
+		c.corrupt(fs)
+		reached, err := recoverIndexes(fs, 4)
 		if c.verdict == Damaged && err == nil {
 			t.Errorf("%s: startup succeeded and recovered %v, want an error", name, reached)
 		}
@@ -406,15 +406,15 @@ func TestCheck_ReportsAMissingDirectory(t *testing.T) {
 	check(t, fs.MkdirAll(testDir))
 	r, err := Check(fs, testDir)
 	check(t, err)
-	if r.Verdict != OK || !strings.Contains(lines(&r), "contains no data") {
-		t.Errorf("want verdict OK and a remark that the directory has no data; report:\n%s", lines(&r))
+	if r.Verdict != OK || !strings.Contains(reportText(&r), "contains no data") {
+		t.Errorf("want verdict OK and a remark that the directory has no data; report:\n%s", reportText(&r))
 	}
 }
 
 func TestRepair_StopsOnADiskError(t *testing.T) {
 	fs := newMem(t)
-	build(t, fs)
-	flip(t, fs, snap(1, 40))
+	buildIntact(t, fs)
+	flipBit(t, fs, snapshotPath(1, 40))
 	failure := errors.New("disk")
 	broken := vfs.Inject(fs, func(op vfs.Op) error {
 		if op.Kind == vfs.OpRename {

@@ -145,14 +145,14 @@ func (r *Report) Lines() []string {
 		action = "done"
 	}
 	for _, f := range r.Findings {
-		place := f.File
-		if place != "" && f.Severity != Note {
-			place = fmt.Sprintf("%s, offset %d", f.File, f.Offset)
+		location := f.File
+		if location != "" && f.Severity != Note {
+			location = fmt.Sprintf("%s, offset %d", f.File, f.Offset)
 		}
-		if place != "" {
-			place += ": "
+		if location != "" {
+			location += ": "
 		}
-		add("%s: %s%s", f.Severity, place, f.What)
+		add("%s: %s%s", f.Severity, location, f.What)
 		for _, step := range f.Repair {
 			add("    %s: %s", action, step)
 		}

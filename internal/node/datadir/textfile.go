@@ -47,7 +47,7 @@ func corruptAt(path string, offset int, format string, args ...any) error {
 
 // encodeText returns the contents of a text file: the header line "name version", the given lines,
 // and the checksum line.
-func textFile(name, lines string) string { return sealText(fmt.Sprintln(name, textVersion) + lines) }
+func encodeText(name, lines string) string { return sealText(fmt.Sprintln(name, textVersion) + lines) }
 
 // sealText appends the checksum line to body.
 func sealText(body string) string {
@@ -57,18 +57,18 @@ func sealText(body string) string {
 // decodeText verifies the checksum and the "name version" header of a text file, and returns the
 // lines between them. It verifies the checksum first, so that a flipped bit in the version is
 // reported as corruption rather than as a newer format. path is used only in error messages.
-func openText(path, text, name string) (lines []textLine, err error) {
-	body, hasEnd := strings.CutSuffix(text, "\n")
-	at := strings.LastIndexByte(body, '\n') + 1
-	sum, isSum := strings.CutPrefix(body[at:], "crc32c ")
-	if !hasEnd || !isSum {
+func decodeText(path, text, name string) (lines []textLine, err error) {
+	body, hasNewline := strings.CutSuffix(text, "\n")
+	sumOffset := strings.LastIndexByte(body, '\n') + 1
+	sum, isSum := strings.CutPrefix(body[sumOffset:], "crc32c ")
+	if !hasNewline || !isSum {
 		return nil, corruptAt(path, len(text), "the checksum line at the end is missing: the file is truncated")
 	}
-	if want := fmt.Sprintf("%08x", crc32.Checksum([]byte(text[:at]), castagnoli)); sum != want {
-		return nil, corruptAt(path, at, "checksum is %q, computed %s", sum, want)
+	if want := fmt.Sprintf("%08x", crc32.Checksum([]byte(text[:sumOffset]), castagnoli)); sum != want {
+		return nil, corruptAt(path, sumOffset, "checksum is %q, computed %s", sum, want)
 	}
-	for off := 0; off < at; {
-		line, _, _ := strings.Cut(text[off:at], "\n")
+	for off := 0; off < sumOffset; {
+		line, _, _ := strings.Cut(text[off:sumOffset], "\n")
 		key, value, ok := strings.Cut(line, " ")
 		if !ok {
 			return nil, corruptAt(path, off, "a line without a value: %q", line)

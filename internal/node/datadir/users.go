@@ -31,7 +31,7 @@ func (d *Dir) readRecord(name, format string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	lines, err := openText(path, text, format)
+	lines, err := decodeText(path, text, format)
 	var record strings.Builder
 	for _, line := range lines {
 		fmt.Fprintln(&record, line.key, line.value)
@@ -45,7 +45,7 @@ func (d *Dir) SetUsersRecord(lines string) error { return d.writeRecord(usersFil
 // writeRecord durably replaces the named file with a checksummed text file. format is the name in
 // its header line.
 func (d *Dir) writeRecord(name, format, lines string) error {
-	return vfs.ReplaceFile(d.fs, d.file(name), textFile(format, lines))
+	return vfs.ReplaceFile(d.fs, d.file(name), encodeText(format, lines))
 }
 
 // NewOperatorPassword generates a random password for the user "node-operator", writes it to the

@@ -31,14 +31,14 @@ func (f *watermarks) encode() string {
 	for _, g := range slices.Sorted(maps.Keys(f.byGroup)) {
 		fmt.Fprintln(&lines, "group", g, f.byGroup[g])
 	}
-	return textFile(watermarksName, lines.String())
+	return encodeText(watermarksName, lines.String())
 }
 
 // decodeWatermarks parses the contents of a FLOORS file: a line "group ID INDEX" for each group,
 // and at most one line "clustered yes". path is used only in error messages.
 func decodeWatermarks(path, text string) (watermarks, error) {
 	f := watermarks{byGroup: make(map[uint32]uint64)}
-	lines, err := openText(path, text, watermarksName)
+	lines, err := decodeText(path, text, watermarksName)
 	if err != nil {
 		return watermarks{}, err
 	}
@@ -50,8 +50,8 @@ func decodeWatermarks(path, text string) (watermarks, error) {
 		group, index, _ := strings.Cut(l.value, " ")
 		g, err1 := strconv.ParseUint(group, 10, 32)
 		i, err2 := strconv.ParseUint(index, 10, 64)
-		_, double := f.byGroup[uint32(g)]
-		if l.key != "group" || err1 != nil || err2 != nil || double {
+		_, duplicate := f.byGroup[uint32(g)]
+		if l.key != "group" || err1 != nil || err2 != nil || duplicate {
 			return watermarks{}, corruptAt(path, l.off, "invalid low watermark line %q", l.key+" "+l.value)
 		}
 		f.byGroup[uint32(g)] = i

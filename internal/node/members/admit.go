@@ -36,14 +36,14 @@ func (m *Member) handleJoin(ctx context.Context, op *meta.Join) (any, error) {
 	if err := m.checkCanAdmit(); err != nil {
 		return nil, err
 	}
-	known := m.Meta.View().Member(op.Node.ID)
-	if known != nil && known.Boot != op.Node.Boot && m.Peers.Alive(known.ID, known.Boot) {
+	existing := m.Meta.View().Member(op.Node.ID)
+	if existing != nil && existing.Boot != op.Node.Boot && m.Peers.Alive(existing.ID, existing.Boot) {
 		// A running member already has this ID. If the address is also the same, the node was
 		// restarted while joining, so report a conflict, which makes it retry.
-		return joinReply{verdict: verdict{Conflict: known.PeerAddr == op.Node.PeerAddr, Text: fmt.Sprintf(
+		return joinReply{verdict: verdict{Conflict: existing.PeerAddr == op.Node.PeerAddr, Text: fmt.Sprintf(
 			"node %s has the same ID and is running at %s; if this data directory is a copy of that "+
 				"node's, start with a new, empty one instead",
-			m.Meta.NameOf(known.ID), known.PeerAddr)}}, nil
+			m.Meta.NameOf(existing.ID), existing.PeerAddr)}}, nil
 	}
 	if group, voter := findVote(m.Meta.View(), op.Node.ID); voter {
 		return joinReply{verdict: verdict{Text: fmt.Sprintf(
@@ -95,7 +95,7 @@ func (m *Member) checkCanAdmit() error {
 	if len(m.Meta.View().Members) > 1 {
 		return nil
 	}
-	return m.checkAppended()
+	return m.checkLogSpace()
 }
 
 // markHadPeers durably records that other nodes rely on this one. It syncs the log first, so that
@@ -105,7 +105,7 @@ func (m *Member) markHadPeers(ctx context.Context) error {
 	if m.Dir.HadPeers() {
 		return nil
 	}
-	if err := m.checkAppended(); err != nil {
+	if err := m.checkLogSpace(); err != nil {
 		return err
 	}
 	if err := m.SyncLog(ctx); err != nil {
@@ -116,16 +116,16 @@ func (m *Member) markHadPeers(ctx context.Context) error {
 
 // checkLogSpace returns an error wrapping wal.ErrNoSpace if any group has records that are waiting
 // for space in the log.
-func (m *Member) checkAppended() error {
-	waits := false
+func (m *Member) checkLogSpace() error {
+	backlogged := false
 	// Wait for two iterations of the loop. The first creates the record, and the second appends it
 	// unless the disk is full.
 	for range 2 {
-		if !m.Loop.DoAndWait(func() { waits = m.Loop.HasBacklog() }) {
+		if !m.Loop.DoAndWait(func() { backlogged = m.Loop.HasBacklog() }) {
 			return nodeapi.ErrClosed
 		}
 	}
-	if waits {
+	if backlogged {
 		return fmt.Errorf("this node cannot serve other nodes until it has stored its own state: %w", wal.ErrNoSpace)
 	}
 	return nil

@@ -36,10 +36,10 @@ func verdictOf(r meta.Result) verdict {
 // handleAnnounce stores a member's current addresses in the meta state. If the member has restarted
 // and this node is already connected to the new process, handleAnnounce first marks the previous
 // process as down.
-func (m *Member) handleAnnounce(ctx context.Context, d *meta.Describe) (any, error) {
-	known := m.Meta.View().Member(d.ID)
-	if known != nil && known.Up() && known.Boot != d.Boot && m.Peers.Alive(d.ID, d.Boot) {
-		if _, err := m.Meta.Propose(ctx, &meta.MarkDown{Node: known.ID, Boot: known.Boot}); err != nil {
+func (m *Member) handleAnnounce(ctx context.Context, d *meta.NodeInfo) (any, error) {
+	stored := m.Meta.View().Member(d.ID)
+	if stored != nil && stored.Up() && stored.Boot != d.Boot && m.Peers.Alive(d.ID, d.Boot) {
+		if _, err := m.Meta.Propose(ctx, &meta.MarkDown{Node: stored.ID, Boot: stored.Boot}); err != nil {
 			return nil, err
 		}
 	}
@@ -59,11 +59,11 @@ const conflictGraceMs = 5 * peers.SilentMs
 // node may not know who the leader is, so successive attempts, numbered by round, alternate between
 // proposing locally and calling each of the other members in turn. It returns true if there is no
 // point in retrying soon, for example because this node is no longer a member.
-func (m *Member) announce(ctx context.Context, d meta.Describe, round int) (pause bool) {
+func (m *Member) announce(ctx context.Context, d meta.NodeInfo, round int) (pause bool) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	view := m.Meta.View()
-	others := slices.DeleteFunc(slices.Clone(view.Members), func(known meta.Member) bool { return known.ID == d.ID })
+	others := slices.DeleteFunc(slices.Clone(view.Members), func(member meta.Member) bool { return member.ID == d.ID })
 	var v verdict
 	var err error
 	// A halted meta group replica cannot accept proposals. Its state also never reflects a

@@ -36,10 +36,10 @@ const (
 	seedTimeout = time.Second
 	// handshakeTimeout limits the handshake, because a seed address may not belong to a VegaDB
 	// node.
-	helloTimeout = 2 * time.Second
-	joinPause    = 200 * time.Millisecond
+	handshakeTimeout = 2 * time.Second
+	joinPause        = 200 * time.Millisecond
 	// seedsLogInterval is the minimum interval between log messages about unresponsive seeds.
-	seedsLogEvery = time.Minute
+	seedsLogInterval = time.Minute
 )
 
 // clusterInfo is the reply to peers.CallInfo.
@@ -111,10 +111,10 @@ func (o Search) Find(exists bool, want *datadir.Want) (common clusterversion.Ver
 
 // call sends one request to the node at addr, and waits up to peers.CallTimeout for the reply.
 func call(ctx context.Context, t *transport.Transport, addr string, kind uint8, body []byte) ([]byte, error) {
-	calling, cancel := context.WithTimeout(ctx, peers.CallTimeout)
+	callCtx, cancel := context.WithTimeout(ctx, peers.CallTimeout)
 	defer cancel()
-	reply, err := t.Call(calling, addr, kind, body)
-	if err != nil && calling.Err() != nil && ctx.Err() == nil {
+	reply, err := t.Call(callCtx, addr, kind, body)
+	if err != nil && callCtx.Err() != nil && ctx.Err() == nil {
 		return nil, fmt.Errorf("no reply within %v: %w", peers.CallTimeout, err)
 	}
 	return reply, err
@@ -131,10 +131,10 @@ type seedSearch struct {
 	logger    *slog.Logger
 	transport *transport.Transport
 	id        ring.NodeID // temporary node ID, used only for the search
-	own       int         // this node's index in Seeds, or -1
+	ownIndex  int         // this node's index in Seeds, or -1
 	// seedErrs has one element per seed. An element is nil if the seed is a new node with the same
 	// list, and otherwise holds the error from querying the seed.
-	failed []error
+	seedErrs []error
 
 	version clusterversion.Version // newest version that this node supports
 	common  clusterversion.Version // newest version shared with all seeds that replied
@@ -148,22 +148,22 @@ func (o Search) start(exists bool) (s *seedSearch, err error) {
 		FrameFunc: func(ring.NodeID, []byte) {},
 		logger:    t.Logger,
 		Search:    o,
-		own:       slices.Index(o.Seeds, o.Addr),
-		failed:    make([]error, len(o.Seeds)),
+		ownIndex:  slices.Index(o.Seeds, o.Addr),
+		seedErrs:  make([]error, len(o.Seeds)),
 		version:   t.NewestVersion,
 		common:    t.NewestVersion,
 	}
 	if _, err := io.ReadFull(o.Rand, s.id[:]); err != nil {
 		return nil, err
 	}
-	if exists || s.own < 0 {
+	if exists || s.ownIndex < 0 {
 		t.Listen = ""
 	}
 	t.Node = s.id
 	t.Boot = 1
 	t.Handler = s
 	t.Resolve = func(ring.NodeID) (string, bool) { return "", false }
-	t.Limits.Handshake = helloTimeout
+	t.Limits.Handshake = handshakeTimeout
 	s.transport, err = transport.New(t)
 	return s, err
 }
@@ -181,51 +181,51 @@ func (s *seedSearch) Call(_ context.Context, _ ring.NodeID, kind uint8, _ []byte
 // indefinitely. Any other node gives up after joinTimeout.
 func (s *seedSearch) run() (*clusterInfo, error) {
 	ctx := context.Background()
-	if s.own < 0 {
+	if s.ownIndex < 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, joinTimeout)
 		defer cancel()
 	}
-	var logged time.Time
+	var lastLogged time.Time
 	for {
 		info, err := s.querySeeds(ctx)
 		if info != nil || err != nil {
 			return info, err
 		}
-		waiting := errors.Join(s.failed...)
-		if waiting == nil && s.own == 0 {
+		waitErr := errors.Join(s.seedErrs...)
+		if waitErr == nil && s.ownIndex == 0 {
 			s.logger.Info("creating the cluster, because all seeds are new nodes and this node is the first seed",
 				"join", s.Seeds)
 			return nil, nil
 		}
-		if time.Since(logged) >= seedsLogEvery {
-			logged = time.Now()
+		if time.Since(lastLogged) >= seedsLogInterval {
+			lastLogged = time.Now()
 			s.logWaiting()
 			if s.OnWait != nil {
 				s.OnWait()
 			}
 		}
 		if !timeutil.Sleep(ctx, joinPause) {
-			if waiting == nil {
-				waiting = fmt.Errorf("all nodes in --join are new, and %s has not created a cluster yet", s.Seeds[0])
+			if waitErr == nil {
+				waitErr = fmt.Errorf("all nodes in --join are new, and %s has not created a cluster yet", s.Seeds[0])
 			}
 			return nil, fmt.Errorf(
 				"cannot join a cluster: %s; check that --join lists the peer addresses (port 8344 by "+
 					"default) of running members; to create a cluster together with others, include this "+
 					"node's own peer address in the list",
-				oneLine(waiting))
+				oneLine(waitErr))
 		}
 	}
 }
 
 // logWaiting logs the seeds that the node is waiting for.
 func (s *seedSearch) logWaiting() {
-	for i, err := range s.failed {
+	for i, err := range s.seedErrs {
 		if err != nil {
 			s.logger.Warn("waiting for a seed to respond", "seed", s.Seeds[i], "err", err)
 		}
 	}
-	if errors.Join(s.failed...) == nil {
+	if errors.Join(s.seedErrs...) == nil {
 		s.logger.Info("all seeds are new nodes; waiting for the first seed to create the cluster",
 			"first", s.Seeds[0])
 	}
@@ -236,7 +236,7 @@ func (s *seedSearch) logWaiting() {
 func (s *seedSearch) querySeeds(ctx context.Context) (*clusterInfo, error) {
 	replied := map[ring.NodeID]string{}
 	for i, addr := range s.Seeds {
-		if i == s.own {
+		if i == s.ownIndex {
 			continue
 		}
 		info, err := queryCluster(ctx, s.transport, addr)
@@ -248,8 +248,8 @@ func (s *seedSearch) querySeeds(ctx context.Context) (*clusterInfo, error) {
 			err = s.checkSeeds(info, addr, replied)
 		}
 		// If ctx has expired, keep the earlier error, which is more informative.
-		if ctx.Err() == nil || s.failed[i] == nil {
-			s.failed[i] = err
+		if ctx.Err() == nil || s.seedErrs[i] == nil {
+			s.seedErrs[i] = err
 		}
 		if isPermanent(err) {
 			return nil, fmt.Errorf("cannot join a cluster: %w", err)
@@ -257,8 +257,8 @@ func (s *seedSearch) querySeeds(ctx context.Context) (*clusterInfo, error) {
 	}
 	// Give up if none of the addresses belongs to a VegaDB peer port.
 	mayBePeer := func(err error) bool { return !errors.As(err, new(*transport.NotAPeerError)) }
-	if !slices.ContainsFunc(s.failed, mayBePeer) {
-		return nil, fmt.Errorf("cannot join a cluster: %s", oneLine(errors.Join(s.failed...)))
+	if !slices.ContainsFunc(s.seedErrs, mayBePeer) {
+		return nil, fmt.Errorf("cannot join a cluster: %s", oneLine(errors.Join(s.seedErrs...)))
 	}
 	return nil, nil
 }
@@ -281,18 +281,18 @@ func queryCluster(ctx context.Context, t *transport.Transport, addr string) (*cl
 // can happen if a host name resolves to several nodes, and such a name does not let us check each
 // of them.
 func (s *seedSearch) checkSeeds(info *clusterInfo, addr string, replied map[ring.NodeID]string) error {
-	if s.own >= 0 && !slices.Equal(info.Join, s.Seeds) {
+	if s.ownIndex >= 0 && !slices.Equal(info.Join, s.Seeds) {
 		return fmt.Errorf("%s is a new node with a different list of seeds (%s): --join must be the same "+
 			"on all nodes that create a cluster together",
 			addr, strings.Join(info.Join, ","))
 	}
-	if s.own == 0 && info.Import != "" && info.Import != s.Import {
+	if s.ownIndex == 0 && info.Import != "" && info.Import != s.Import {
 		return fmt.Errorf("%s was started with --import %s, but only the first node in --join imports "+
 			"data; start this node with the same option", addr, info.Import)
 	}
-	if before, twice := replied[info.Node]; twice {
+	if prevAddr, seen := replied[info.Node]; seen {
 		return fmt.Errorf("%s and %s are the same node: --join must list a distinct address for each node",
-			before, addr)
+			prevAddr, addr)
 	}
 	replied[info.Node] = addr
 	return nil

@@ -31,13 +31,13 @@ type claim struct {
 // WrongCluster implements transport.Options.WrongCluster. It is called when a member of another
 // cluster connects, looking for its peer expectedNode at this address. It records the claim, and
 // the node starts rejecting writes.
-func (m *Member) WrongCluster(other, expected ring.NodeID) {
-	if m.Dir.HadPeers() || other == m.Dir.Former {
+func (m *Member) WrongCluster(otherCluster, expectedNode ring.NodeID) {
+	if m.Dir.HadPeers() || otherCluster == m.Dir.Former {
 		// Ignore the claim if this node has peers of its own, or was recovered from the last
 		// surviving copy of that cluster.
 		return
 	}
-	m.claim.Store(&claim{cluster: other, node: expected, at: m.Peers.NowMs()})
+	m.claim.Store(&claim{cluster: otherCluster, node: expectedNode, at: m.Peers.NowMs()})
 	if !m.Own.AddressClaimed.Swap(true) {
 		m.Logger.Error("this node is rejecting writes: " + m.claimReason())
 	}

@@ -39,7 +39,7 @@ const (
 func (r *rejections) shouldLog(addr, text string, now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if before, known := r.byAddr[addr]; known && before.text == text && now.Sub(before.at) < rejectionLogInterval {
+	if prev, known := r.byAddr[addr]; known && prev.text == text && now.Sub(prev.at) < rejectionLogInterval {
 		return false
 	}
 	if r.byAddr == nil || len(r.byAddr) >= maxRejections {
@@ -73,24 +73,24 @@ const MetaHaltedText = "this node's replica of the meta group has halted because
 // because its probes do not reach a leader. A detached node still executes whatever requests it
 // can.
 func (m *Member) Detached() string {
-	if why := m.claimReason(); why != "" {
-		return why
+	if reason := m.claimReason(); reason != "" {
+		return reason
 	}
 	if view := m.Meta.View(); m.removed.Load() || (view != nil && view.Tombstoned(m.Network.Self())) {
 		return wire.RemovedText
 	}
-	if m.Own.HasFlag(peers.SetBack) {
-		return peers.SetBackText
+	if m.Own.HasFlag(peers.RolledBack) {
+		return peers.RolledBackText
 	}
 	if m.Dir.IsHalted(0) {
 		return MetaHaltedText
 	}
-	age, proven := m.Gossip.SinceLastProbe()
+	age, probed := m.Gossip.SinceLastProbe()
 	if age > nodeapi.IsolatedAfter {
 		return fmt.Sprintf("this node is isolated: it has not reached a working leader for %v; %s",
 			age.Round(time.Second), m.likelyCause())
 	}
-	if !proven && m.Dir.HadPeers() {
+	if !probed && m.Dir.HadPeers() {
 		return "waiting to reach a leader; " + m.likelyCause()
 	}
 	return ""
@@ -132,7 +132,7 @@ func (m *Member) Removed() bool { return m.removed.Load() }
 // nodes lead, this node's replicas can be compared with the leaders' logs. StepBack must be called
 // on the Raft loop.
 func (m *Member) StepBack() {
-	m.Gossip.SetFlag(peers.SetBack, true)
+	m.Gossip.SetFlag(peers.RolledBack, true)
 	m.Loop.Host().SetAbstaining(m.Network.Starts.Abstains())
 }
 

@@ -69,8 +69,8 @@ func listen(t *testing.T, addr string, cluster ring.NodeID, seeds ...string) *Me
 		t.Fatal(err)
 	}
 	began := time.Now()
-	yes := func() bool { return true }
-	no := func() bool { return false }
+	alwaysTrue := func() bool { return true }
+	alwaysFalse := func() bool { return false }
 	c := Config{Seeds: seeds, SyncLog: func(context.Context) error { return nil }}
 	c.Local = peers.Local{
 		Dir: dir, Loop: raftgroup.NewLoop(raftgroup.Options{}), Peers: peers.NewStates(), Own: new(peers.Own),
@@ -78,7 +78,7 @@ func listen(t *testing.T, addr string, cluster ring.NodeID, seeds ...string) *Me
 		Clock: func() time.Duration { return time.Since(began) },
 	}
 	c.Meta = metagroup.New(c.Loop, rand.Reader, nowMs)
-	c.Network = peers.NewNetwork(meta.Describe{ID: dir.Node, Boot: 1, Addr: "client-" + addr, Capacity: 1}, c.Meta, c.Peers, yes, no)
+	c.Network = peers.NewNetwork(meta.NodeInfo{ID: dir.Node, Boot: 1, Addr: "client-" + addr, Capacity: 1}, c.Meta, c.Peers, alwaysTrue, alwaysFalse)
 	c.Gossip = peers.NewGossip(peers.GossipConfig{
 		Network: c.Network, Loop: c.Loop, Leaders: c.Leaders, Own: c.Own, NoProbes: true,
 	})
@@ -92,14 +92,14 @@ func listen(t *testing.T, addr string, cluster ring.NodeID, seeds ...string) *Me
 }
 
 // foundCluster makes m the only member of a new cluster, and returns m.
-func found(t *testing.T, m *Member) *Member {
-	self := meta.Member{Describe: m.Network.Describe()}
+func foundCluster(t *testing.T, m *Member) *Member {
+	self := meta.Member{NodeInfo: m.Network.Describe()}
 	runAlone(t, m.Loop, m.Meta, meta.Bootstrap(m.Dir.Cluster, self, 1, 3))
 	return m
 }
 
 // askToJoin makes m send one round of join requests to its seeds, describing itself as d.
-func askToJoin(t *testing.T, m *Member, d meta.Describe) (*joinReply, error) {
+func askToJoin(t *testing.T, m *Member, d meta.NodeInfo) (*joinReply, error) {
 	body, _ := json.Marshal(meta.Join{Cluster: m.Dir.Cluster, Partitions: 1, Node: d})
 	return m.requestJoin(t.Context(), body)
 }
@@ -107,7 +107,7 @@ func askToJoin(t *testing.T, m *Member, d meta.Describe) (*joinReply, error) {
 // startPair returns the founder of a cluster and a second node that the founder has admitted.
 func startPair(t *testing.T) (founder, joiner *Member) {
 	addrs := freeAddrs(t, 2)
-	founder = found(t, listen(t, addrs[0], ring.NodeID{}))
+	founder = foundCluster(t, listen(t, addrs[0], ring.NodeID{}))
 	joiner = listen(t, addrs[1], founder.Dir.Cluster, addrs[0])
 	if reply, err := askToJoin(t, joiner, joiner.Network.Describe()); err != nil || reply == nil {
 		t.Fatalf("askToJoin = %+v, %v; want a reply", reply, err)

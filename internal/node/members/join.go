@@ -84,17 +84,17 @@ func (m *Member) startMetaReplica(reply *joinReply) error {
 // request is then rejected as if the node had lost its data. A node that really has lost its data
 // does not have a replica.
 func (m *Member) alreadyJoined(ctx context.Context) bool {
-	here := false
-	return m.Loop.DoAndWait(func() { _, here = m.Loop.Host().Has(0) }) && here && m.awaitState(ctx)
+	hasReplica := false
+	return m.Loop.DoAndWait(func() { _, hasReplica = m.Loop.Host().Has(0) }) && hasReplica && m.awaitState(ctx)
 }
 
 // awaitState waits up to peers.CallTimeout for the cluster's state. It returns true if the state
 // has arrived or ctx was canceled, and false if it timed out.
 func (m *Member) awaitState(ctx context.Context) bool {
-	waiting, cancel := context.WithTimeout(ctx, peers.CallTimeout)
+	waitCtx, cancel := context.WithTimeout(ctx, peers.CallTimeout)
 	defer cancel()
 	for m.Meta.View() == nil {
-		if !timeutil.Sleep(waiting, joinPause/10) {
+		if !timeutil.Sleep(waitCtx, joinPause/10) {
 			return ctx.Err() != nil
 		}
 	}

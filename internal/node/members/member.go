@@ -49,7 +49,7 @@ func New(c Config) *Member {
 // it also broadcasts the node's gossip and calls eachSecond. The node must already have the meta
 // state.
 func (m *Member) Run(ctx context.Context, eachSecond func()) {
-	removed := 0 // iterations to skip before announcing this node again
+	skip := 0 // iterations to skip before announcing this node again
 	recorded := false
 	// An iteration runs every 200 ms, so 5 iterations take a second and 25 take five seconds.
 	for round := 0; ; round++ {
@@ -72,15 +72,15 @@ func (m *Member) Run(ctx context.Context, eachSecond func()) {
 				m.Meta.StartSync()
 			}
 		}
-		if removed > 0 {
-			removed--
+		if skip > 0 {
+			skip--
 			continue
 		}
 		d := m.Network.Describe()
-		known := m.Meta.View().Member(d.ID)
-		upToDate := known != nil && known.Describe == d
+		stored := m.Meta.View().Member(d.ID)
+		upToDate := stored != nil && stored.NodeInfo == d
 		if !upToDate && m.announce(ctx, d, round) {
-			removed = removedRetryRounds
+			skip = removedRetryRounds
 		}
 	}
 }

@@ -19,13 +19,13 @@ func TestBootstrap_ConditionsThatPreventCreatingACluster(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		addrs := freeAddrs(t, 2)
 		first := startSearch(t, addrs[0], addrs)
-		mustWait := func(when, why string) {
+		mustWait := func(state, wantErr string) {
 			t.Helper()
 			info, err := first.querySeeds(t.Context())
-			if waits := errors.Join(first.failed...); info != nil || err != nil || waits == nil || !strings.Contains(waits.Error(), why) {
+			if seedErr := errors.Join(first.seedErrs...); info != nil || err != nil || seedErr == nil || !strings.Contains(seedErr.Error(), wantErr) {
 				t.Errorf("%s: querySeeds = %v, %v with seed errors %v; want nil, nil and a seed "+
 					"error containing %q",
-					when, info, err, waits, why)
+					state, info, err, seedErr, wantErr)
 			}
 		}
 		mustWait("the other seed is unreachable", "refused")
@@ -35,15 +35,15 @@ func TestBootstrap_ConditionsThatPreventCreatingACluster(t *testing.T) {
 		other.transport.Close()
 
 		second := startSearch(t, addrs[1], addrs)
-		if info, err := first.querySeeds(t.Context()); info != nil || err != nil || errors.Join(first.failed...) != nil || first.own != 0 || second.own != 1 {
+		if info, err := first.querySeeds(t.Context()); info != nil || err != nil || errors.Join(first.seedErrs...) != nil || first.ownIndex != 0 || second.ownIndex != 1 {
 			t.Errorf("all seeds are new: querySeeds = %v, %v with seed errors %v; want no cluster and no errors",
-				info, err, first.failed)
+				info, err, first.seedErrs)
 		}
 		second.transport.Close()
 
 		member := listen(t, addrs[1], ring.NodeID{})
 		mustWait("the other seed has data and is starting", "still starting")
-		found(t, member)
+		foundCluster(t, member)
 		if info, err := first.querySeeds(t.Context()); err != nil || info == nil || info.Cluster != member.Dir.Cluster {
 			t.Errorf("the other seed belongs to a cluster: querySeeds = %v, %v; want that cluster", info, err)
 		}
@@ -56,16 +56,16 @@ func TestBootstrap_RejectsTwoSeedsThatAreTheSameNode(t *testing.T) {
 	seeds := []string{addrs[0], addrs[1], "localhost:" + port}
 	first := startSearch(t, addrs[0], seeds)
 	startSearch(t, addrs[1], seeds)
-	if _, err := first.querySeeds(t.Context()); err != nil || first.failed[2] == nil || !strings.Contains(first.failed[2].Error(), "are the same node") {
+	if _, err := first.querySeeds(t.Context()); err != nil || first.seedErrs[2] == nil || !strings.Contains(first.seedErrs[2].Error(), "are the same node") {
 		t.Errorf("querySeeds error = %v, seed errors = %v; want no error, and the third seed rejected as a duplicate",
-			err, first.failed)
+			err, first.seedErrs)
 	}
 }
 
 func TestBootstrap_NodeJoinsAlthoughItsFirstSeedIsStillNew(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		seeds := freeAddrs(t, 3)
-		founder := found(t, listen(t, seeds[2], ring.NodeID{}))
+		founder := foundCluster(t, listen(t, seeds[2], ring.NodeID{}))
 		startSearch(t, seeds[0], seeds)
 		var want datadir.Want
 		if _, err := newSearch(t, seeds[1], seeds).Find(false, &want); err != nil ||
@@ -88,7 +88,7 @@ func TestBootstrap_NodeJoinsAlthoughItsFirstSeedIsStillNew(t *testing.T) {
 func TestBootstrap_NodeRestartedWhileJoiningRetries(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		founder, joiner := startPair(t)
-		ask := func(addr string) error {
+		rejoinAt := func(addr string) error {
 			next := joiner.Network.Describe()
 			founder.Peers.Connected(next.ID, next.Boot) // a message from the previous process arrives
 			next.Boot += 2
@@ -96,11 +96,11 @@ func TestBootstrap_NodeRestartedWhileJoiningRetries(t *testing.T) {
 			_, err := askToJoin(t, joiner, next)
 			return err
 		}
-		if ask("127.0.0.1:1") == nil {
+		if rejoinAt("127.0.0.1:1") == nil {
 			t.Error("a node with the same ID at another address was not rejected")
 		}
 		for i := range maxConflicts + 1 {
-			if err := ask(joiner.Network.PeerAddr()); (err != nil) != (i == maxConflicts) {
+			if err := rejoinAt(joiner.Network.PeerAddr()); (err != nil) != (i == maxConflicts) {
 				t.Errorf("attempt %d: error = %v, want an error only on attempt %d", i, err, maxConflicts)
 			}
 		}

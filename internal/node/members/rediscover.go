@@ -14,7 +14,7 @@ import (
 
 // rediscoverInterval is how often a node queries its seeds, the addresses given with --join, while
 // it is out of contact with its cluster.
-const rediscoverEvery = 5 * time.Second
+const rediscoverInterval = 5 * time.Second
 
 // rediscoverPeers asks the seeds for their node IDs if this node is out of contact with its
 // cluster.
@@ -27,7 +27,7 @@ func (m *Member) rediscoverPeers(ctx context.Context) {
 		m.Peers.ClearHints() // the addresses in the meta state are current again
 		return
 	}
-	if time.Since(m.lastRediscovery) >= rediscoverEvery {
+	if time.Since(m.lastRediscovery) >= rediscoverInterval {
 		m.lastRediscovery = time.Now()
 		for _, addr := range m.Seeds {
 			m.identifyPeer(ctx, addr)

@@ -25,7 +25,7 @@ const (
 	sentinelTimeout = 2 * time.Second
 	// newLeaderDelay is how long a new meta group leader waits before it chooses a master, so that
 	// it can hear from all running nodes first.
-	listenFirst = time.Second
+	newLeaderDelay = time.Second
 )
 
 // Sentinel implements nodeapi.Sentinel by choosing the node that Redis Sentinel clients treat as
@@ -66,13 +66,13 @@ func (s *Sentinel) View() *nodeapi.SentinelView {
 	if s.Topology.Partitions.Ready() && !s.Dir.HadPeers() {
 		return nil
 	}
-	shown := new(nodeapi.SentinelView)
+	result := new(nodeapi.SentinelView)
 	if !s.Meta.Current() {
-		return shown // the stored master may have been replaced while this node was down
+		return result // the stored master may have been replaced while this node was down
 	}
 	view := s.Meta.View()
 	master := s.master(view)
-	shown.AfterFailure = strings.HasSuffix(view.Setting(metagroup.SettingSentinelMaster), afterFailure)
+	result.AfterFailure = strings.HasSuffix(view.Setting(metagroup.SettingSentinelMaster), afterFailure)
 	for i := range view.Members {
 		m := &view.Members[i]
 		resigned := hasResigned(view, m)
@@ -80,13 +80,13 @@ func (s *Sentinel) View() *nodeapi.SentinelView {
 		// was described as healthy.
 		down := resigned || !s.serves(m) || s.Network.JustLost(m.ID)
 		node := nodeapi.SentinelNode{ID: m.ID.String(), Addr: m.Addr, DiscoveryAddr: m.SentinelAddr, Down: down}
-		shown.Nodes = append(shown.Nodes, node)
+		result.Nodes = append(result.Nodes, node)
 		if m.ID == master {
-			shown.Master = node
-			shown.Resigning = resigned
+			result.Master = node
+			result.Resigning = resigned
 		}
 	}
-	return shown
+	return result
 }
 
 // master returns the master that is stored in the meta state. If none has been stored yet, it
@@ -159,12 +159,12 @@ func (s *Sentinel) store(ctx context.Context, key, value string) error {
 // Run reports to the peers whether this node is serving clients. While this node leads the meta
 // group, Run also replaces a master that has stopped serving. It returns when ctx is canceled.
 func (s *Sentinel) Run(ctx context.Context) {
-	followedAt := time.Now()
+	lastFollowerAt := time.Now()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-s.Clock.Next(controlEvery):
+		case <-s.Clock.Next(controlInterval):
 		}
 		if !s.Dir.HadPeers() {
 			continue
@@ -174,9 +174,9 @@ func (s *Sentinel) Run(ctx context.Context) {
 			s.Loop.Do(s.Gossip.Broadcast)
 		}
 		if !s.Leaders.IsSelf(0) {
-			followedAt = time.Now()
+			lastFollowerAt = time.Now()
 		}
-		if time.Since(followedAt) < listenFirst || s.choose() == "" {
+		if time.Since(lastFollowerAt) < newLeaderDelay || s.choose() == "" {
 			continue
 		}
 		// If this process was paused, all of its peers appear to be silent. Catch up with the meta
@@ -248,9 +248,9 @@ func (s *Sentinel) Resign(ctx context.Context) (nameSuccessor func()) {
 	if s.store(ctx, metagroup.SettingSentinelResigned, boot) != nil {
 		return nil
 	}
-	waiting, cancel := context.WithTimeout(ctx, sentinelTimeout)
+	waitCtx, cancel := context.WithTimeout(ctx, sentinelTimeout)
 	defer cancel()
-	s.Network.AwaitPeers(waiting)
+	s.Network.AwaitPeers(waitCtx)
 	return func() {
 		if next := successor(); next != "" {
 			_ = s.store(ctx, metagroup.SettingSentinelMaster, next)

@@ -18,7 +18,7 @@ import (
 // In every other respect, such a member still counts as down.
 
 // starterPollInterval is the polling interval. It is well below the minimum value of replace-after.
-const pollStartersEvery = 2 * controlEvery
+const starterPollInterval = 2 * controlInterval
 
 // maxStepMs is how long a member's progress may remain unchanged before the replace-after period
 // begins. It is generous because some startup steps do not report progress, and loading a single
@@ -52,7 +52,7 @@ func (m *Member) watchStarters(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-m.Clock.Next(pollStartersEvery):
+		case <-m.Clock.Next(starterPollInterval):
 		}
 		if leader, _ := m.Leaders.Get(0); leader != m.Network.Self() {
 			m.starters.Store(nil)

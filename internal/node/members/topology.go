@@ -103,9 +103,9 @@ func (c *TopologyCache) build() *wire.Topology {
 
 // addMembers fills in the cluster's nodes, and the leader and replicas of each partition.
 func (c *TopologyCache) addMembers(t *wire.Topology, view *meta.State) {
-	at := make(map[ring.NodeID]uint16, len(view.Members))
+	nodeIndex := make(map[ring.NodeID]uint16, len(view.Members))
 	for i, m := range view.Members {
-		at[m.ID] = uint16(i)
+		nodeIndex[m.ID] = uint16(i)
 		t.Nodes = append(t.Nodes, wire.TopologyNode{
 			ID:      m.ID.String(),
 			Address: m.Addr,
@@ -120,17 +120,17 @@ func (c *TopologyCache) addMembers(t *wire.Topology, view *meta.State) {
 		part := &t.Partitions[p]
 		part.Leader = wire.NoLeader
 		leader, term := c.Leaders.Get(group)
-		if i, ok := at[leader]; ok && !leader.IsZero() {
+		if i, ok := nodeIndex[leader]; ok && !leader.IsZero() {
 			part.Leader = i
 			part.Term = term
 		}
-		pl := view.Group(uint64(group))
-		if pl == nil {
+		placement := view.Group(uint64(group))
+		if placement == nil {
 			// This node has applied a split whose placement is not in the meta state yet.
 			continue
 		}
-		for _, r := range pl.Actual {
-			if i, ok := at[r.Node]; ok && !slices.Contains(part.Replicas, i) {
+		for _, r := range placement.Actual {
+			if i, ok := nodeIndex[r.Node]; ok && !slices.Contains(part.Replicas, i) {
 				part.Replicas = append(part.Replicas, i)
 				if r.Role == meta.Learner {
 					part.Learners = append(part.Learners, i)

@@ -35,7 +35,7 @@ func TestTopologyCache_ShowsMembersAndLeadersAfterEachInvalidation(t *testing.T)
 		c := &TopologyCache{Meta: founder.Meta, Leaders: founder.Leaders, Partitions: newPartitions(t), Dir: dir}
 		notified := 0
 		c.OnTopology(func() { notified++ })
-		alone, first := c.Topology()
+		alone, oldNumber := c.Topology()
 		if len(alone.Nodes) != 1 || alone.Nodes[0].Address != "" {
 			t.Errorf("before the node has had peers: Topology() = %+v, want one node without an address", alone)
 		}
@@ -47,11 +47,11 @@ func TestTopologyCache_ShowsMembersAndLeadersAfterEachInvalidation(t *testing.T)
 			t.Error("Topology() was rebuilt without a call to Invalidate, want the cached value")
 		}
 		c.Invalidate()
-		now, second := c.Topology()
-		p := now.Partitions[0]
-		if second <= first || notified != 1 || p.Term != 7 || now.Nodes[p.Leader].Address != joiner.Network.Describe().Addr {
+		updated, newNumber := c.Topology()
+		p := updated.Partitions[0]
+		if newNumber <= oldNumber || notified != 1 || p.Term != 7 || updated.Nodes[p.Leader].Address != joiner.Network.Describe().Addr {
 			t.Errorf("after Invalidate: number %d (previously %d), %d notifications, topology %+v; want a "+
-				"higher number, 1 notification and the new leader", second, first, notified, now)
+				"higher number, 1 notification and the new leader", newNumber, oldNumber, notified, updated)
 		}
 	})
 }

@@ -35,12 +35,12 @@ func (m *Member) RaiseVersionIfAlone(ctx context.Context) error {
 	if len(view.Members) > 1 || m.Network.RaiseVersion(view) == nil {
 		return nil
 	}
-	if err := m.checkAppended(); err != nil { // the proposal would just time out
+	if err := m.checkLogSpace(); err != nil { // the proposal would just time out
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
-	if !m.Meta.Sync(ctx, helloTimeout) {
+	if !m.Meta.Sync(ctx, handshakeTimeout) {
 		return errors.New("timed out waiting for the meta group to elect a leader")
 	}
 	op := m.RaiseVersion()

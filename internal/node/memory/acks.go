@@ -16,15 +16,15 @@ const maxAcks = 4096
 // the replicas may discard them. See TakeAcks.
 type recentAcks struct {
 	// enabled is set while memory for stored replies is scarce. Nothing is recorded otherwise.
-	wanted atomic.Bool
-	mu     sync.Mutex
-	byID   map[[16]byte]uint64 // guarded by mu
+	enabled atomic.Bool
+	mu      sync.Mutex
+	byID    map[[16]byte]uint64 // guarded by mu
 }
 
 // record stores the acknowledgement that a write carries. If the lock is contended, it skips the
 // update rather than block, because the session's next write carries the acknowledgement again.
-func (a *recentAcks) record(id command.Session) {
-	if !a.wanted.Load() || !a.mu.TryLock() {
+func (a *recentAcks) record(session command.Session) {
+	if !a.enabled.Load() || !a.mu.TryLock() {
 		return
 	}
 	defer a.mu.Unlock()
@@ -32,7 +32,7 @@ func (a *recentAcks) record(id command.Session) {
 		a.byID = map[[16]byte]uint64{}
 	}
 	if len(a.byID) < maxAcks {
-		a.byID[id.ID] = max(a.byID[id.ID], id.Acked)
+		a.byID[session.ID] = max(a.byID[session.ID], session.Acked)
 	}
 }
 
@@ -44,7 +44,7 @@ func (a *recentAcks) record(id command.Session) {
 // partitions, but only its own partition sees it. For example, a client that pops jobs from 64
 // queues would otherwise leave a stored reply behind in each of their partitions.
 func (c *ClientBudget) TakeAcks() (byID map[[16]byte]uint64) {
-	c.acks.wanted.Store(c.scarce())
+	c.acks.enabled.Store(c.scarce())
 	c.acks.mu.Lock()
 	defer c.acks.mu.Unlock()
 	byID = c.acks.byID

@@ -48,7 +48,7 @@ type Reservation struct {
 	// commands will compute. Both are in bytes.
 	proposed, computed int64
 	timestamp          int64 // the entry's timestamp, which identifies it in Applied
-	at                 int64 // local time of the proposal
+	proposedAt         int64 // local time of the proposal
 }
 
 // NewAdmission returns an Admission for one partition. The commands table is used to decode the
@@ -158,7 +158,7 @@ func (a *Admission) Reserve(r Reservation, entry []byte, now int64) {
 		return
 	}
 	r.timestamp = command.Timestamp(entry)
-	r.at = now
+	r.proposedAt = now
 	if a.first > len(a.queue)/2 {
 		a.queue = a.queue[:copy(a.queue, a.queue[a.first:])]
 		a.first = 0
@@ -182,8 +182,8 @@ func (a *Admission) account(r *Reservation, sign int64) {
 func (a *Admission) HasReservations() bool { return a.count.Load() != 0 }
 
 // releaseWhile releases reservations, oldest first, for as long as shouldRelease returns true.
-func (a *Admission) releaseWhile(ended func(r *Reservation) bool) {
-	for ; a.first < len(a.queue) && ended(&a.queue[a.first]); a.first++ {
+func (a *Admission) releaseWhile(shouldRelease func(r *Reservation) bool) {
+	for ; a.first < len(a.queue) && shouldRelease(&a.queue[a.first]); a.first++ {
 		a.account(&a.queue[a.first], -1)
 	}
 }
@@ -209,11 +209,13 @@ func (a *Admission) Applied(entry []byte) {
 
 // reservationTimeoutMs is how long a reservation lasts if its entry is not applied. After that, we
 // assume that the proposal was lost.
-const reservedForMs = 10_000
+const reservationTimeoutMs = 10_000
 
 // Expire releases the reservations whose entries will probably never be applied. These are the
 // reservations older than reservationTimeoutMs, or all reservations if this node no longer leads
 // the partition.
 func (a *Admission) Expire(now int64, leads bool) {
-	a.releaseWhile(func(r *Reservation) bool { return !leads || r.at < now-reservedForMs || r.at > now })
+	a.releaseWhile(func(r *Reservation) bool {
+		return !leads || r.proposedAt < now-reservationTimeoutMs || r.proposedAt > now
+	})
 }

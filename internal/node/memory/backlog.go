@@ -50,13 +50,13 @@ func (b *Backlog) Outdate() bool {
 	if b.isOutdated.Load() {
 		return false
 	}
-	all := &b.limiter.backlogs
-	all.mu.Lock()
-	defer all.mu.Unlock()
+	node := &b.limiter.backlogs
+	node.mu.Lock()
+	defer node.mu.Unlock()
 	if !b.isOutdated.Swap(true) {
 		b.tableBytes.Store(b.limiter.Usage.TableBytes())
-		all.outdated = append(all.outdated, b)
-		all.oldest.Store(all.outdated[0])
+		node.outdated = append(node.outdated, b)
+		node.oldest.Store(node.outdated[0])
 	}
 	return true
 }
@@ -64,20 +64,20 @@ func (b *Backlog) Outdate() bool {
 // Set replaces the estimate with a current one, in bytes.
 func (b *Backlog) Set(estimate int64) {
 	l := b.limiter
-	waited := l.awaitsIndexes(0)
-	all := &l.backlogs
-	all.mu.Lock()
-	all.estimated.Add(estimate - b.estimate)
+	wasBlocking := l.awaitsIndexes(0)
+	node := &l.backlogs
+	node.mu.Lock()
+	node.estimated.Add(estimate - b.estimate)
 	b.estimate = estimate
 	b.isOutdated.Store(false)
-	all.outdated = slices.DeleteFunc(all.outdated, func(other *Backlog) bool { return other == b })
+	node.outdated = slices.DeleteFunc(node.outdated, func(other *Backlog) bool { return other == b })
 	var oldest *Backlog
-	if len(all.outdated) > 0 {
-		oldest = all.outdated[0]
+	if len(node.outdated) > 0 {
+		oldest = node.outdated[0]
 	}
-	all.oldest.Store(oldest)
-	all.mu.Unlock()
-	if l.OnChange != nil && waited != l.awaitsIndexes(0) {
+	node.oldest.Store(oldest)
+	node.mu.Unlock()
+	if l.OnChange != nil && wasBlocking != l.awaitsIndexes(0) {
 		l.OnChange()
 	}
 }

@@ -58,7 +58,7 @@ func TestLimiter_ShortBudgetDelaysThenRejectsOrEvictsAndRecovers(t *testing.T) {
 	}
 }
 
-func TestIntake_RejectsNewWritesIfTheDataHasExhaustedTheBudget(t *testing.T) {
+func TestFollowerAdmission_RejectsNewWritesIfTheDataHasExhaustedTheBudget(t *testing.T) {
 	const limit = 4 << 20
 	budget := footprint.NewBudget(90<<20, footprint.HostProcess{})
 	n := newFakeNode(t, limit)
@@ -108,14 +108,14 @@ func TestAdmission_BudgetLimitsTheWritesThatIgnoreTheMemoryLimit(t *testing.T) {
 			var growth command.Growth
 			n.NewAdmission(n, types.Table()).Estimate(&growth, n.table, entry)
 			leader.followerReports(n.Flags())
-			_, atLeader := leader.NewAdmission(leader, types.Table()).AdmitProposal(leader.table, entry)
+			_, leaderErr := leader.NewAdmission(leader, types.Table()).AdmitProposal(leader.table, entry)
 			var want error
 			if thresholds >= rejectedAt {
 				want = ErrBudgetShort
 			}
-			if alone := n.Admit(growth); alone != want || atLeader != want {
+			if localErr := n.Admit(growth); localErr != want || leaderErr != want {
 				t.Errorf("%s after %d thresholds: Admit = %v, AdmitProposal on the leader = %v; want %v from both",
-					line, thresholds, alone, atLeader, want)
+					line, thresholds, localErr, leaderErr, want)
 			}
 			budget.AddTables(budget.Headroom()/8 + 1)
 		}

@@ -124,10 +124,10 @@ func (a *ClientAccount) Update(kept statemachine.Kept) {
 		return
 	}
 	for kind, bytes := range kept {
-		if more := bytes - a.bytes[kind].Load(); more != 0 {
+		if delta := bytes - a.bytes[kind].Load(); delta != 0 {
 			a.bytes[kind].Store(bytes)
-			a.node.bytes[kind].Add(more)
-			b.Add(int(more))
+			a.node.bytes[kind].Add(delta)
+			b.Add(int(delta))
 		}
 	}
 }
@@ -153,14 +153,14 @@ func (a *ClientAccount) aboveShare(kind int, bufferLimit int64) bool {
 
 // Budget returns the limits for the partition's next entry. session identifies the write's session,
 // and is zero if there is none. The session's acknowledgement is recorded for TakeAcks.
-func (a *ClientAccount) Budget(id command.Session) command.ReplyBudget {
-	a.node.acks.record(id)
-	return a.budget(id)
+func (a *ClientAccount) Budget(session command.Session) command.ReplyBudget {
+	a.node.acks.record(session)
+	return a.budget(session)
 }
 
 // budget is like Budget, but does not record the acknowledgement. A limit of command.NoReplyBudget
 // means that the replica must not accumulate more replies of that size.
-func (a *ClientAccount) budget(id command.Session) (r command.ReplyBudget) {
+func (a *ClientAccount) budget(session command.Session) (r command.ReplyBudget) {
 	b := a.node.buffers.Load()
 	if b == nil {
 		return r
@@ -174,7 +174,7 @@ func (a *ClientAccount) budget(id command.Session) (r command.ReplyBudget) {
 	if !a.aboveShare(statemachine.KeptSmall, limit) {
 		r.Small = a.withFairShare(statemachine.KeptSmall, limit/limitDivisors[statemachine.KeptSmall])
 	}
-	if free := a.node.freeForLarge(limit, id.Seq == id.Acked+1); free > 0 && !a.followerFull() {
+	if free := a.node.freeForLarge(limit, session.Seq == session.Acked+1); free > 0 && !a.followerFull() {
 		r.Large = a.withFairShare(statemachine.KeptLarge, free)
 	}
 	return r
@@ -190,10 +190,10 @@ func (a *ClientAccount) withFairShare(kind int, free int64) int64 {
 // followerFull reports whether another node that hosts a replica of the partition has run out of
 // memory for large replies.
 func (a *ClientAccount) followerFull() bool {
-	others := a.node.peers
-	return others.AnyHasFlag(peers.RepliesFull) &&
+	states := a.node.peers
+	return states.AnyHasFlag(peers.RepliesFull) &&
 		slices.ContainsFunc(a.group.Replicas(), func(r raftgroup.Replica) bool {
-			return others.HasFlag(r.Node, peers.RepliesFull)
+			return states.HasFlag(r.Node, peers.RepliesFull)
 		})
 }
 
@@ -203,12 +203,12 @@ func (a *ClientAccount) SetBudget(entry []byte) {
 	if !command.HasSessions(entry) && !command.HasReplyBudget(entry) && !a.Retains(statemachine.KeptChanges) {
 		return
 	}
-	id, ok := command.EntrySession(entry)
+	session, ok := command.EntrySession(entry)
 	// Skip entries that merely forward an acknowledgement.
-	if ok && id.Acked < id.Seq {
-		a.node.acks.record(id)
+	if ok && session.Acked < session.Seq {
+		a.node.acks.record(session)
 	}
-	command.SetReplyBudget(entry, a.budget(id))
+	command.SetReplyBudget(entry, a.budget(session))
 }
 
 // MustReclaim reports whether the replica is over its budget, so that proposing an entry would make

@@ -11,7 +11,7 @@ import (
 
 // An evictionRequest tracks a wait for those evictions. It is immutable.
 type evictionRequest struct {
-	missing   int64     // smallest shortfall seen so far, in bytes
+	shortfall int64     // smallest shortfall seen so far, in bytes
 	giveUpAt  time.Time // extended whenever the shortfall decreases
 	expiresAt time.Time // extended whenever a leader offers the replica again
 }
@@ -41,16 +41,16 @@ func (l *Limiter) EvictsFor(bytes int64) bool {
 	// Leave half of the space between the limit and the ceiling free for the entries that follow
 	// the snapshot.
 	limit := l.Usage.Limit()
-	missing := l.Usage.Data() + bytes - (limit+Ceiling(l.Usage))/2
-	if missing <= 0 {
+	shortfall := l.Usage.Data() + bytes - (limit+Ceiling(l.Usage))/2
+	if shortfall <= 0 {
 		l.forReplica.request.Store(nil)
 		return false
 	}
 	now := time.Now()
-	next := evictionRequest{missing, now.Add(evictionTimeout), now.Add(pauseAfterRejection)}
+	next := evictionRequest{shortfall, now.Add(evictionTimeout), now.Add(pauseAfterRejection)}
 	// If the shortfall has not decreased, keep the old deadline for giving up.
-	if last := l.forReplica.request.Load(); last != nil && now.Before(last.expiresAt) && missing >= last.missing {
-		next.missing = last.missing
+	if last := l.forReplica.request.Load(); last != nil && now.Before(last.expiresAt) && shortfall >= last.shortfall {
+		next.shortfall = last.shortfall
 		next.giveUpAt = last.giveUpAt
 	}
 	l.forReplica.request.Store(&next)

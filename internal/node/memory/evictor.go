@@ -85,8 +85,8 @@ type Evictor struct {
 	// happens because keys can only be evicted whole. It is deducted from the next step (see
 	// peerShortage). Otherwise, a node that leads very little data would evict as many keys as the
 	// other leaders.
-	surplus int64
-	idle    int // consecutive rounds that left eviction to other leaders
+	surplus    int64
+	idleRounds int // consecutive rounds that left eviction to other leaders
 }
 
 // evictionPolicy is the parsed form of the eviction setting.
@@ -108,7 +108,7 @@ const (
 	lfuNewAge = 12
 	// maxIdleRounds is the number of idle rounds after which writes are rejected instead of
 	// delayed.
-	giveUpAfter = 300
+	maxIdleRounds = 300
 )
 
 // SetEviction sets the policy that determines which keys are evicted at the memory limit. It
@@ -197,7 +197,7 @@ func (e *Evictor) IndexCaughtUp(tableBytes int64) {
 func (e *Evictor) reset() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.idle = 0
+	e.idleRounds = 0
 	e.exhausted.Store(false)
 	clear(e.targets)
 }
@@ -232,31 +232,31 @@ func (e *Evictor) round() bool {
 	if policy == nil {
 		return false
 	}
-	from, stalled := e.partitions.EvictionSources()
+	sources, stalled := e.partitions.EvictionSources()
 
 	// Determine how many bytes to free. Do not evict anything while deleting expired keys might be
 	// enough.
 	need := e.ownShortage()
 	forSelf := need > 0
 	if !forSelf && !e.expiry.peerFlagsMayBeStale() {
-		from, need = e.peerShortage(from, stalled)
+		sources, need = e.peerShortage(sources, stalled)
 	}
 	if need <= 0 || (forSelf && e.expiry.due()) {
 		return false
 	}
 
 	// Choose the victims from a sample.
-	if !e.sample.refill(policy, from, need, e.partitions.Now()) {
+	if !e.sample.refill(policy, sources, need, e.partitions.Now()) {
 		e.exhausted.Store(!stalled) // a stalled partition may offer keys in a later round
 		return false
 	}
 	if forSelf { // keys may have been deleted during the sampling
 		need = min(need, e.ownShortage())
 	}
-	victims := e.sample.choose(need, e.usage.Limit(), e.idle)
+	victims := e.sample.choose(need, e.usage.Limit(), e.idleRounds)
 	if len(victims) == 0 { // leave this round to the other leaders
-		e.idle++
-		e.exhausted.Store(e.idle > giveUpAfter && farOver(e.usage))
+		e.idleRounds++
+		e.exhausted.Store(e.idleRounds > maxIdleRounds && farOver(e.usage))
 		return false
 	}
 
@@ -268,7 +268,7 @@ func (e *Evictor) round() bool {
 	if !forSelf {
 		e.surplus += max(freed-need, 0)
 	}
-	e.idle = 0
+	e.idleRounds = 0
 	e.exhausted.Store(false)
 	deleted, applied := e.partitions.Evict(victims)
 	e.Evicted.Add(uint64(deleted))
@@ -316,7 +316,7 @@ func (e *Evictor) mayStep(peer ring.NodeID, t peerTarget) bool {
 // flag appears, the leader sets a target one step below the current size of the shared partitions,
 // and holds them at that size. It lowers the target by another step only if the peer has received
 // the previous evictions and is still above its limit.
-func (e *Evictor) peerShortage(all []Source, stalled bool) (from []Source, need int64) {
+func (e *Evictor) peerShortage(all []Source, stalled bool) (sources []Source, need int64) {
 	// The sizes are unreliable during a split, which counts some keys twice, and cannot be read
 	// from a stalled partition.
 	if stalled || slices.ContainsFunc(all, func(s Source) bool { return s.HasMovedKeys }) {
@@ -347,11 +347,11 @@ func (e *Evictor) peerShortage(all []Source, stalled bool) (from []Source, need 
 		}
 		e.targets[id] = t
 		if len(shared) > 0 && data-t.bytes > need {
-			from = shared
+			sources = shared
 			need = data - t.bytes
 		}
 	}
-	return from, need
+	return sources, need
 }
 
 // sharedWith returns the partitions that have replicas on both this node and peer, and the total

@@ -86,10 +86,10 @@ func (x *Expiry) Reclaim(sweep func() (enough bool)) {
 	}
 	x.running.Store(true)
 	defer x.running.Store(false)
-	began := time.Now()
+	start := time.Now()
 	if sweep() {
 		x.convergesAt.Store(new(time.Now().Add(flagsDelay)))
 	} else {
-		x.pausedUntil.Store(new(time.Now().Add(max(3*time.Since(began), minExpiryPause))))
+		x.pausedUntil.Store(new(time.Now().Add(max(3*time.Since(start), minExpiryPause))))
 	}
 }

@@ -27,7 +27,7 @@ type FollowerAdmission struct {
 	pausedUntil atomic.Pointer[time.Time]
 	// outdatedBytes is the size of the data at the time when the node became outdated (see
 	// SetOutdated). It is at least 1 while the node is outdated, and zero otherwise.
-	outdatedAt atomic.Int64
+	outdatedBytes atomic.Int64
 }
 
 // ErrDoesNotFit is returned for an entry or snapshot that would take the data too far above the
@@ -113,7 +113,7 @@ func (in *FollowerAdmission) AdmitUncommitted(applyLags bool) error {
 	if in.Limited() && applyLags && in.reserved.Load() > available {
 		return errReserved
 	}
-	bound := max(in.outdatedAt.Load(), Ceiling(in.usage))
+	bound := max(in.outdatedBytes.Load(), Ceiling(in.usage))
 	if in.Limited() && in.Outdated() && in.usage.Data() > bound+bound/8 {
 		return in.reject()
 	}
@@ -131,11 +131,11 @@ func (in *FollowerAdmission) AdmitUncommitted(applyLags bool) error {
 // data, so it stops reporting memory shortages to its peers.
 func (in *FollowerAdmission) SetOutdated(outdated bool) {
 	if outdated {
-		in.outdatedAt.CompareAndSwap(0, max(in.usage.Data(), 1))
+		in.outdatedBytes.CompareAndSwap(0, max(in.usage.Data(), 1))
 	} else {
-		in.outdatedAt.Store(0)
+		in.outdatedBytes.Store(0)
 	}
 }
 
 // Outdated returns the value that was last passed to SetOutdated.
-func (in *FollowerAdmission) Outdated() bool { return in.outdatedAt.Load() != 0 }
+func (in *FollowerAdmission) Outdated() bool { return in.outdatedBytes.Load() != 0 }

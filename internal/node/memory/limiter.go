@@ -69,7 +69,7 @@ type Limiter struct {
 	TableOccupancy atomic.Int64
 	Rejected       atomic.Uint64 // number of writes rejected at the memory limit
 
-	tables     Partitions
+	partitions Partitions
 	forReplica pendingEviction // see EvictsFor
 	backlogs   backlogs
 
@@ -89,15 +89,15 @@ type Limiter struct {
 // New returns a Limiter for the given data. Eviction is disabled until Evictor.SetEviction is
 // called. states provides the flags that the other nodes have reported, and view returns the meta
 // group's state, or nil if it is not known.
-func New(usage *store.Memory, parts Partitions, others *peers.States, view func() *meta.State) *Limiter {
+func New(usage *store.Memory, parts Partitions, states *peers.States, view func() *meta.State) *Limiter {
 	expiry := &Expiry{Wanted: make(chan struct{}, 1), usage: usage, partitions: parts}
 	evictor := &Evictor{
-		usage: usage, expiry: expiry, partitions: parts, peers: others, view: view,
+		usage: usage, expiry: expiry, partitions: parts, peers: states, view: view,
 		wake: make(chan struct{}, 1), targets: map[ring.NodeID]peerTarget{},
 	}
 	return &Limiter{
-		Usage: usage, Expiry: expiry, Evictor: evictor, Clients: &ClientBudget{peers: others},
-		Follower: &FollowerAdmission{usage: usage}, tables: parts, peers: others, view: view,
+		Usage: usage, Expiry: expiry, Evictor: evictor, Clients: &ClientBudget{peers: states},
+		Follower: &FollowerAdmission{usage: usage}, partitions: parts, peers: states, view: view,
 	}
 }
 
@@ -111,7 +111,7 @@ func (l *Limiter) TableFull() bool { return l.TableOccupancy.Load() >= store.Ful
 // freeAddressSpace estimates how many bytes a single write may add to the fullest table. It allows
 // a margin beyond store.FullOccupancy, so that a script that has already started to write can
 // finish.
-func (l *Limiter) freeAddresses() int64 {
+func (l *Limiter) freeAddressSpace() int64 {
 	const marginPercent = 2
 	return (store.FullOccupancy + marginPercent - l.TableOccupancy.Load()) * (store.Capacity / 100)
 }
@@ -127,8 +127,8 @@ func (l *Limiter) belowMinimum() bool {
 // may evict keys on the calling goroutine, so the caller must not hold any lock.
 func (l *Limiter) Full() bool {
 	// LRU and LFU measure the age of keys in generations. Start the next one if it is overdue.
-	if l.Usage.GenerationLate() && l.tables.Ready() {
-		l.Usage.NextGeneration(l.tables.Tables())
+	if l.Usage.GenerationLate() && l.partitions.Ready() {
+		l.Usage.NextGeneration(l.partitions.Tables())
 	}
 	if !l.over() {
 		return false
@@ -223,7 +223,7 @@ func (l *Limiter) awaitsPurge(bytes int64) bool {
 func (l *Limiter) fits(bytes int64) bool {
 	limit := l.Usage.Limit()
 	switch {
-	case bytes >= l.freeAddresses():
+	case bytes >= l.freeAddressSpace():
 	case bytes <= Slack(limit):
 		return true
 	case bytes > l.Usage.Budget().Available(): // eviction would free the memory too late
@@ -243,7 +243,7 @@ func (l *Limiter) Evictable() (bytes int64) {
 	if policy == nil {
 		return 0
 	}
-	for _, table := range l.tables.Tables() {
+	for _, table := range l.partitions.Tables() {
 		if st := table.Stats(); st.Entries > 0 {
 			bytes += st.Data / int64(st.Entries) * int64(policy.eligible(&st))
 		}
@@ -270,7 +270,7 @@ func (l *Limiter) MaxGrowth() int64 {
 	}
 	// A result needs memory twice, because it is computed first and then stored.
 	affordable := max(l.Usage.Budget().Available()/2, Slack(limit))
-	affordable = min(affordable, max(l.freeAddresses()/2, MinLimit))
+	affordable = min(affordable, max(l.freeAddressSpace()/2, MinLimit))
 	return min(max(Ceiling(l.Usage)-used, minGrowth), affordable)
 }
 
@@ -285,12 +285,12 @@ func (l *Limiter) SetClaim(c *Claim, bytes int64) bool {
 	if limit := l.Usage.Limit(); limit < MinLimit || bytes <= Slack(limit) {
 		bytes = 0
 	}
-	more := bytes - c.bytes
-	if more == 0 {
+	delta := bytes - c.bytes
+	if delta == 0 {
 		return true
 	}
-	if all := l.scripts.Add(more); more > 0 && !l.fits(all) {
-		l.scripts.Add(-more)
+	if total := l.scripts.Add(delta); delta > 0 && !l.fits(total) {
+		l.scripts.Add(-delta)
 		return false
 	}
 	c.bytes = bytes
@@ -327,7 +327,7 @@ func (l *Limiter) Maintain(ctx context.Context) {
 				l.Usage.RestoreLimit()
 			}
 		}
-		l.Usage.Maintain(l.tables.Tables())
+		l.Usage.Maintain(l.partitions.Tables())
 		if shortTicks > ticksBeforeLowering {
 			shortTicks = 0
 			l.Compact()
@@ -340,10 +340,10 @@ func (l *Limiter) Maintain(ctx context.Context) {
 // Compact returns the free memory in all tables to the operating system. It does nothing during
 // recovery.
 func (l *Limiter) Compact() {
-	if !l.tables.Ready() {
+	if !l.partitions.Ready() {
 		return
 	}
-	for _, table := range l.tables.Tables() {
+	for _, table := range l.partitions.Tables() {
 		table.Compact()
 	}
 }

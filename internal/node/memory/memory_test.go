@@ -37,7 +37,7 @@ func newFakeNode(t *testing.T, limit int64) *fakeNode {
 	usage := store.NewMemory(limit)
 	n := &fakeNode{table: store.New(store.Options{Memory: usage})}
 	t.Cleanup(n.table.Close)
-	view := &meta.State{Members: []meta.Member{{Describe: meta.Describe{ID: follower.Node}}}}
+	view := &meta.State{Members: []meta.Member{{NodeInfo: meta.NodeInfo{ID: follower.Node}}}}
 	n.Limiter = New(usage, n, peers.NewStates(), func() *meta.State { return view })
 	n.Clients.Tick(1, 1)
 	return n
@@ -109,7 +109,7 @@ func putEntry(timestamp int64, valueBytes int) []byte {
 func TestLimiter_RejectsWritesAtTheLimitUnlessItCanEvict(t *testing.T) {
 	for _, c := range []struct {
 		policy           string
-		standby, refuses bool
+		standby, rejects bool
 	}{
 		{"noeviction", false, true},
 		{"allkeys-lru", false, false},
@@ -123,7 +123,7 @@ func TestLimiter_RejectsWritesAtTheLimitUnlessItCanEvict(t *testing.T) {
 			t.Errorf("%+v: ShouldReject() = true on an empty node, want false", c)
 		}
 		n.fill("key", testLimit*9/8)
-		if n.ShouldReject() != c.refuses || n.Rejected.Load() > 0 != c.refuses || n.Evictor.Evicted.Load() == 0 != c.refuses {
+		if n.ShouldReject() != c.rejects || n.Rejected.Load() > 0 != c.rejects || n.Evictor.Evicted.Load() == 0 != c.rejects {
 			t.Errorf("%+v: above the limit, %d writes were rejected and %d keys were evicted; want either "+
 				"rejections or evictions, as the case specifies", c, n.Rejected.Load(), n.Evictor.Evicted.Load())
 		}
@@ -213,7 +213,7 @@ func TestAdmission_IgnoresAFullFollowerThatIsStuckOrSilent(t *testing.T) {
 			name    string
 			silence time.Duration
 			lag     raftgroup.Lag
-			refuses bool
+			rejects bool
 		}{
 			{"up to date", 0, raftgroup.Lag{}, true},
 			{"stuck", 0, raftgroup.Lag{Ms: 5000, Stuck: true}, false},
@@ -222,14 +222,14 @@ func TestAdmission_IgnoresAFullFollowerThatIsStuckOrSilent(t *testing.T) {
 		} {
 			time.Sleep(c.silence)
 			n.peers.SetLags(map[ring.NodeID]raftgroup.Lag{follower.Node: c.lag})
-			if got := n.ShouldRejectForFollowers(n); got != c.refuses {
-				t.Errorf("follower is %s: ShouldRejectForFollowers = %v, want %v", c.name, got, c.refuses)
+			if got := n.ShouldRejectForFollowers(n); got != c.rejects {
+				t.Errorf("follower is %s: ShouldRejectForFollowers = %v, want %v", c.name, got, c.rejects)
 			}
 		}
 	})
 }
 
-func TestIntake_AcceptsInFlightWritesEvenWhilePaused(t *testing.T) {
+func TestFollowerAdmission_AcceptsInFlightWritesEvenWhilePaused(t *testing.T) {
 	n := newFakeNode(t, testLimit)
 	n.fill("key", 2*testLimit) // as if the limit had been lowered
 	if err := n.Follower.AdmitCommitted(1); err != ErrDoesNotFit || !n.Follower.Paused() {

@@ -53,8 +53,8 @@ func (l *Limiter) overdrawn(group Group) (thresholds int) {
 		return thresholds
 	}
 	// Peers report their own result as a step above largestStep (see Limiter.Flags).
-	for _, other := range group.Replicas() {
-		step := l.peers.Flags(other.Node) & peers.MemoryStep >> peers.StepShift
+	for _, replica := range group.Replicas() {
+		step := l.peers.Flags(replica.Node) & peers.MemoryStep >> peers.StepShift
 		thresholds = max(thresholds, int(step)-largestStep)
 	}
 	return thresholds

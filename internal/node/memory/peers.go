@@ -118,8 +118,8 @@ func (l *Limiter) admitToFollowers(replicas []raftgroup.Replica, checked bool) (
 		return nil
 	}
 	evicts := l.Evictor.tryEvict()
-	for _, other := range replicas {
-		flags := l.peers.Flags(other.Node)
+	for _, replica := range replicas {
+		flags := l.peers.Flags(replica.Node)
 		full := flags&peers.OverMemory != 0 && !evicts
 		overfull := stepOf(flags) >= overfullStep && !l.belowMinimum()
 		switch {

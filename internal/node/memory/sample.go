@@ -36,13 +36,13 @@ type Victim struct {
 	rank  float64 // lower ranks are evicted first
 	// evictable reports whether this node can evict the key. It is false, and Key is nil, if
 	// another node leads the partition or there was no space left to store the key.
-	own bool
+	evictable bool
 }
 
 const (
 	minSample         = 256
 	maxVictims        = 1024    // per round
-	perVictim         = 8       // candidates sampled for each victim
+	samplesPerVictim  = 8       // candidates sampled for each victim
 	maxSampleKeyBytes = 4 << 20 // total size of the candidates' keys
 	// These are the numbers of rounds that a leader skips when other leaders have better
 	// candidates: yieldLargeRounds if its own candidate is large, and yieldNewRounds if its
@@ -53,10 +53,10 @@ const (
 
 // refill takes a new sample that is large enough to evict need bytes. It returns false if the
 // partitions do not contain any key that the policy allows to be evicted.
-func (s *sample) refill(policy *evictionPolicy, from []Source, need, now int64) bool {
+func (s *sample) refill(policy *evictionPolicy, sources []Source, need, now int64) bool {
 	var entries, eligible int
 	var data, led int64
-	for _, p := range from {
+	for _, p := range sources {
 		st := p.Table.Stats()
 		entries += st.Entries
 		eligible += policy.eligible(&st)
@@ -70,14 +70,14 @@ func (s *sample) refill(policy *evictionPolicy, from []Source, need, now int64) 
 	}
 	s.ledFraction = float64(led) / float64(max(data, 1))
 	victims := min(need/max(data/int64(entries), 1), maxVictims)
-	s.window = s.window.Next(float64(minSample+perVictim*victims) / float64(eligible))
+	s.window = s.window.Next(float64(minSample+samplesPerVictim*victims) / float64(eligible))
 	clear(s.candidates)
 	s.candidates = s.candidates[:0]
 	s.keys = s.keys[:0]
 	best := math.Inf(1)
-	for _, p := range from {
+	for _, p := range sources {
 		p.Table.Sample(s.window, policy.volatile, func(c *store.Candidate) {
-			add := Victim{Partition: p.Number, Version: c.Version, bytes: c.Bytes, rank: policy.rank(c, p.Index, now)}
+			victim := Victim{Partition: p.Number, Version: c.Version, bytes: c.Bytes, rank: policy.rank(c, p.Index, now)}
 			switch {
 			case p.Protects(c.Key):
 				return
@@ -86,16 +86,16 @@ func (s *sample) refill(policy *evictionPolicy, from []Source, need, now int64) 
 			case !p.Leads:
 			case len(s.keys)+len(c.Key) <= maxSampleKeyBytes:
 				s.keys = append(s.keys, c.Key...)
-				add.own = true
-				add.Key = s.keys[len(s.keys)-len(c.Key):]
-			case add.rank < best: // the buffer is full, so copy only the best keys so far
-				add.own = true
-				add.Key = bytes.Clone(c.Key)
+				victim.evictable = true
+				victim.Key = s.keys[len(s.keys)-len(c.Key):]
+			case victim.rank < best: // the buffer is full, so copy only the best keys so far
+				victim.evictable = true
+				victim.Key = bytes.Clone(c.Key)
 			}
-			if add.own {
-				best = min(best, add.rank)
+			if victim.evictable {
+				best = min(best, victim.rank)
 			}
-			s.candidates = append(s.candidates, add)
+			s.candidates = append(s.candidates, victim)
 		})
 	}
 	slices.SortFunc(s.candidates, func(a, b Victim) int { return cmp.Compare(a.rank, b.rank) })
@@ -150,12 +150,12 @@ func (s *sample) choose(need, limit int64, idle int) (victims []Victim) {
 	need = int64(math.Ceil(float64(need) * s.ledFraction))
 	for i := 0; i < considered && need > 0 && len(victims) < maxCount; i++ {
 		c := &s.candidates[i]
-		if !c.own {
+		if !c.evictable {
 			continue
 		}
 		// A single large key can resolve the shortage for everyone, so yield to the leader that has
 		// the best candidate.
-		if c.bytes > limit/64 && limit > 0 && !s.candidates[0].own && idle < yieldLargeRounds {
+		if c.bytes > limit/64 && limit > 0 && !s.candidates[0].evictable && idle < yieldLargeRounds {
 			break
 		}
 		victims = append(victims, *c)

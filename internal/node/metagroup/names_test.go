@@ -16,14 +16,14 @@ import (
 // as the name "db2" from then on. An ID that is part of a file name must be left alone.
 func TestLogger_NamesANodeEvenAfterItsRemoval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, _ := start(t)
+		r, _ := startReplica(t)
 		id := ring.NodeID{2}
 		var out strings.Builder
 		logger := r.Logger(slog.New(slog.NewTextHandler(&out, nil))).With("part", "test")
 		// checkName commits ops, logs the line, and checks that it refers to the node as name.
-		logs := func(name string, after ...meta.Op) {
+		checkName := func(name string, ops ...meta.Op) {
 			t.Helper()
-			for _, op := range after {
+			for _, op := range ops {
 				if _, err := r.Commit(t.Context(), op); err != nil {
 					t.Fatal(err)
 				}
@@ -36,10 +36,10 @@ func TestLogger_NamesANodeEvenAfterItsRemoval(t *testing.T) {
 				t.Errorf("got log line %swant it to contain %s", out.String(), want)
 			}
 		}
-		logs("02000000")
-		node := meta.Describe{ID: id, Name: "db2", Addr: "b:1", PeerAddr: "b:2"}
-		logs("db2", &meta.Join{Cluster: r.View().Cluster, Node: node})
-		logs("db2", &meta.Remove{Node: id}, &meta.Forget{Node: id})
+		checkName("02000000")
+		node := meta.NodeInfo{ID: id, Name: "db2", Addr: "b:1", PeerAddr: "b:2"}
+		checkName("db2", &meta.Join{Cluster: r.View().Cluster, Node: node})
+		checkName("db2", &meta.Remove{Node: id}, &meta.Forget{Node: id})
 		if r.View().Member(id) != nil {
 			t.Error("the node is still a member after Remove and Forget")
 		}

@@ -19,21 +19,21 @@ import (
 )
 
 // initialState returns the state of a new cluster with a single member.
-func firstState() *meta.State {
+func initialState() *meta.State {
 	return meta.Bootstrap(ring.NodeID{9},
-		meta.Member{Describe: meta.Describe{ID: ring.NodeID{1}, Addr: "a:1", PeerAddr: "a:2", Capacity: 1}}, 1, 3)
+		meta.Member{NodeInfo: meta.NodeInfo{ID: ring.NodeID{1}, Addr: "a:1", PeerAddr: "a:2", Capacity: 1}}, 1, 3)
 }
 
 // startReplica runs a meta group with a single replica until the test finishes or stop is called.
-func start(t *testing.T) (r *Replica, stop func()) {
+func startReplica(t *testing.T) (r *Replica, stop func()) {
 	loop := raftgroup.NewLoop(raftgroup.Options{})
 	r = New(loop, rand.Reader, nowMs)
-	return r, runAlone(t, loop, r, firstState())
+	return r, runAlone(t, loop, r, initialState())
 }
 
 func TestPropose_ChangesTheViewAndLeavesEarlierViewsAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, _ := start(t)
+		r, _ := startReplica(t)
 		before := r.View()
 		if _, err := r.Commit(t.Context(), &meta.Pause{}); err != nil || !r.View().Paused || before.Paused {
 			t.Errorf("Commit(Pause) error = %v, Paused = %v, Paused in the earlier view = %v; want "+
@@ -48,7 +48,7 @@ func TestPropose_ChangesTheViewAndLeavesEarlierViewsAlone(t *testing.T) {
 
 func TestProposeAs_RetriedCommandTakesEffectOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, _ := start(t)
+		r, _ := startReplica(t)
 		for _, step := range []struct {
 			id byte
 			op meta.Op
@@ -65,7 +65,7 @@ func TestProposeAs_RetriedCommandTakesEffectOnce(t *testing.T) {
 
 func TestSync_MakesTheReplicaCurrentUnlessTheLoopHasStopped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, stop := start(t)
+		r, stop := startReplica(t)
 		if r.Current() || !r.Sync(t.Context(), time.Minute) || !r.Current() {
 			t.Errorf("Current() = %v; want false before Sync, a successful Sync, and true afterward", r.Current())
 		}
@@ -78,18 +78,18 @@ func TestSync_MakesTheReplicaCurrentUnlessTheLoopHasStopped(t *testing.T) {
 
 func TestRestore_LoadsASnapshotAndRejectsAnIncompleteOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, _ := start(t)
+		r, _ := startReplica(t)
 		if _, err := r.Commit(t.Context(), &meta.Pause{}); err != nil {
 			t.Fatal(err)
 		}
 		at, b := r.SnapshotState()
-		other := New(nil, nil, nowMs)
+		restored := New(nil, nil, nowMs)
 		notified := false
-		other.OnChange(func(view *meta.State) { notified = view.Paused })
-		if other.Restore(at, b[:3]) == nil || other.View() != nil {
+		restored.OnChange(func(view *meta.State) { notified = view.Paused })
+		if restored.Restore(at, b[:3]) == nil || restored.View() != nil {
 			t.Error("Restore accepted a 3-byte snapshot, want an error and no state")
 		}
-		if err := other.Restore(at, b); err != nil || !notified {
+		if err := restored.Restore(at, b); err != nil || !notified {
 			t.Errorf("Restore error = %v, pause reported: %v; want nil and true", err, notified)
 		}
 	})
@@ -97,7 +97,7 @@ func TestRestore_LoadsASnapshotAndRejectsAnIncompleteOne(t *testing.T) {
 
 func TestSetting_HasItsDefaultUntilAValidValueIsSet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, _ := start(t)
+		r, _ := startReplica(t)
 		for _, c := range []struct{ key, initial, bad, good string }{
 			{SettingReplicas, "3", "0", "5"},
 			{SettingReplaceAfter, "10m", "1ms", "1h"},

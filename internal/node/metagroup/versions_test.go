@@ -13,10 +13,10 @@ import (
 // newerSettings with the cluster version that introduced it.
 func TestDefinitions_EachSettingAddedAfterRelease030HasAVersion(t *testing.T) {
 	// These are the settings that release 0.3.0 supports.
-	first := strings.Fields(`replicas move-rate max-moves replace-after auto-split split-bytes split-rate
+	original := strings.Fields(`replicas move-rate max-moves replace-after auto-split split-bytes split-rate
 		partitions-per-node leaders keyspace-events archive archive-keep verify-interval min-replicas idle-time`)
 	for _, d := range Definitions() {
-		if v := newerSettings[d.Key]; slices.Contains(first, d.Key) == (v > clusterversion.Oldest) {
+		if v := newerSettings[d.Key]; slices.Contains(original, d.Key) == (v > clusterversion.Oldest) {
 			t.Errorf("setting %s has version %d in newerSettings, which must list exactly the settings "+
 				"added after release 0.3.0", d.Key, v)
 		}

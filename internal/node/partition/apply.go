@@ -43,7 +43,7 @@ func (m *machine) Apply(index, term uint64, entry []byte, w raftgroup.Waiter) er
 	p.Clients.Update(p.group.Kept())
 	p.mu.Unlock()
 	p.raft.EndApply(statemachine.LogTime(timestamp))
-	p.endReservations(func() { p.admission.Applied(entry) })
+	p.releaseReservations(func() { p.admission.Applied(entry) })
 	if f != nil {
 		m.onSplit(p, f)
 	}
@@ -79,8 +79,8 @@ func (m *machine) ClientError(err error) error {
 	if errors.Is(err, statemachine.ErrLocked) {
 		return LockedError(m.p.Locks())
 	}
-	if to := m.p.set.Reader.Leader(m.p); to != nil {
-		return to
+	if redirect := m.p.set.Reader.Leader(m.p); redirect != nil {
+		return redirect
 	}
 	if errors.Is(err, statemachine.ErrMoved) {
 		return ErrNoLeader // the key's new partition is about to elect a leader

@@ -97,18 +97,18 @@ var ErrAddressClaimed = errors.New("this node is rejecting writes because member
 // NoReplicasError returns the error for a write that would be stored on too few replicas. The write
 // was not executed.
 func NoReplicasError(view *meta.State) error {
-	why := fmt.Sprintf("the partition has fewer voters than min-replicas (%d): see vega-client cluster status",
+	reason := fmt.Sprintf("the partition has fewer voters than min-replicas (%d): see vega-client cluster status",
 		view.MinReplicas())
 	if voters := view.Forming(); voters > 0 {
-		why = wire.FormingText(voters)
+		reason = wire.FormingText(voters)
 	}
-	return wire.NewError(wire.NoReplicas, "Not enough good replicas to write: "+why)
+	return wire.NewError(wire.NoReplicas, "Not enough good replicas to write: "+reason)
 }
 
 // StatusOf translates an error from the node or its log into the status and message that are sent
 // to a client. ok is false for any other error, including one that is already a *wire.Error.
 func StatusOf(err error) (status wire.Status, text string, ok bool) {
-	var elsewhere *NotLeaderError
+	var notLeader *NotLeaderError
 	switch {
 	case errors.Is(err, wal.ErrBusy):
 		status = wire.Busy
@@ -127,7 +127,7 @@ func StatusOf(err error) (status wire.Status, text string, ok bool) {
 		status = wire.Unavailable
 	case errors.Is(err, ErrUnknownOutcome):
 		status = wire.UnknownOutcome
-	case errors.As(err, &elsewhere):
+	case errors.As(err, &notLeader):
 		status = wire.NotLeader
 	case errors.Is(err, nodeapi.ErrNotClustered), errors.Is(err, nodeapi.ErrNotPersistent):
 		status = wire.Unsupported

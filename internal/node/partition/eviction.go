@@ -51,7 +51,7 @@ func (s *Set) Evict(victims []memory.Victim) (deleted int64, applied bool) {
 	}
 	slices.SortStableFunc(victims, func(a, b memory.Victim) int { return a.Partition - b.Partition })
 	var outcomes []*evictOutcome
-	var until uint64
+	var lastPos uint64
 	for len(victims) > 0 {
 		p := s.all[victims[0].Partition]
 		entry := command.Begin(nil)
@@ -66,10 +66,10 @@ func (s *Set) Evict(victims []memory.Victim) (deleted int64, applied bool) {
 		parts := []Part{{Partition: p, Entry: entry, Sink: o, Internal: true}}
 		if pos, err := s.Writer.SubmitAll(s.Now(), parts); err == nil {
 			outcomes = append(outcomes, o)
-			until = max(until, pos)
+			lastPos = max(lastPos, pos)
 		}
 	}
-	if s.Log.FlushLog(until) != nil {
+	if s.Log.FlushLog(lastPos) != nil {
 		return 0, false
 	}
 	for _, o := range outcomes {

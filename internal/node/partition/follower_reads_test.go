@@ -20,7 +20,7 @@ import (
 // up and followerPauseMs has passed.
 func TestFollowerRead_TimesOutWhenLoopIsBlocked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		began := time.Now()
+		start := time.Now()
 		s := newSet(t)
 		r := s.Reader
 		p := s.all[0]
@@ -28,14 +28,14 @@ func TestFollowerRead_TimesOutWhenLoopIsBlocked(t *testing.T) {
 		p.SetMode(ModeRaft)
 		p.raft.SetStatus(followerStatus)
 
-		answer := make(entryWaiter, 2)
-		grant, err := r.BeginRead(p, wire.Linearizable, wire.AtFollower, answer)
+		result := make(entryWaiter, 2)
+		grant, err := r.BeginRead(p, wire.Linearizable, wire.AtFollower, result)
 		if err != nil || !grant.Wait || !grant.AtFollower || !r.Follows(p) {
 			t.Fatalf("BeginRead = %+v, %v; want a grant that waits at the follower", grant, err)
 		}
-		if err := <-answer; err == nil || time.Since(began) != followerReadTimeout {
+		if err := <-result; err == nil || time.Since(start) != followerReadTimeout {
 			t.Fatalf("read returned after %v with error %v, want an error after %v",
-				time.Since(began), err, followerReadTimeout)
+				time.Since(start), err, followerReadTimeout)
 		}
 		time.Sleep(time.Hour)
 		if r.Follows(p) {
@@ -51,9 +51,9 @@ func TestFollowerRead_TimesOutWhenLoopIsBlocked(t *testing.T) {
 		}
 		defer log.Close()
 		s.raftLoop.Run(stopped, raftgroup.Environment{Log: log})
-		if len(answer) > 0 || r.Follows(p) {
+		if len(result) > 0 || r.Follows(p) {
 			t.Errorf("after the late completion: %d extra results, Follows() = %v; want 0, false",
-				len(answer), r.Follows(p))
+				len(result), r.Follows(p))
 		}
 		time.Sleep(followerPauseMs * time.Millisecond)
 		if !r.Follows(p) {
@@ -66,14 +66,14 @@ func TestFollowerRead_TimesOutWhenLoopIsBlocked(t *testing.T) {
 // later timestamp (its log time), LeaderTime returns that instead, unless it is ahead by more than
 // monoclock.Tolerance.
 func TestFollowerRead_UsesLaterLogTimeWithinTolerance(t *testing.T) {
-	const leader = 1_000_000
+	const leaderTime = 1_000_000
 	for logTime, want := range map[statemachine.LogTime]int64{
-		leader - 5:                       leader,
-		leader + 5:                       leader + 5,
-		leader + monoclock.Tolerance + 1: leader,
+		leaderTime - 5:                       leaderTime,
+		leaderTime + 5:                       leaderTime + 5,
+		leaderTime + monoclock.Tolerance + 1: leaderTime,
 	} {
 		var p Partition
-		p.raft.shared.LeaderTime.Store(leader)
+		p.raft.shared.LeaderTime.Store(leaderTime)
 		p.raft.EndApply(logTime)
 		if got := p.LeaderTime(); got != want {
 			t.Errorf("with log time %d, LeaderTime() = %d, want %d", logTime, got, want)

@@ -21,7 +21,7 @@ var self, other = ring.NodeID{1}, ring.NodeID{2}
 // not start their Raft loop. The adjust functions may modify the configuration first.
 func newSet(t *testing.T, adjust ...func(*Config)) *Set {
 	view := &meta.State{Members: []meta.Member{
-		{Describe: meta.Describe{ID: self}}, {Describe: meta.Describe{ID: other, Addr: "other:6379"}},
+		{NodeInfo: meta.NodeInfo{ID: self}}, {NodeInfo: meta.NodeInfo{ID: other, Addr: "other:6379"}},
 	}}
 	c := Config{
 		Commands: types.Table(), Memory: store.NewMemory(0), Standby: new(standby.State),

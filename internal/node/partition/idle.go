@@ -58,7 +58,7 @@ func (t *IdleTimes) view() *meta.State {
 func (t *IdleTimes) Tick(elapsed func() time.Duration) {
 	s := t.set
 	s.Memory.AdvanceAccessTime(elapsed)
-	t.confirmed = t.ReadsAtLeader() && (t.confirmed || t.allKnowSetting())
+	t.confirmed = t.ReadsAtLeader() && (t.confirmed || t.allConfirmed())
 	wasCounting := t.counting
 	t.counting = (t.confirmed || t.isAlone()) && !s.Standby.On()
 	if !t.counting && !wasCounting {
@@ -77,7 +77,7 @@ func (t *IdleTimes) Tick(elapsed func() time.Duration) {
 // allConfirmed reports whether all other members have confirmed that the "idle-time" setting is on.
 // It returns false while any member is silent, because that member may be isolated and still
 // serving reads.
-func (t *IdleTimes) allKnowSetting() bool {
+func (t *IdleTimes) allConfirmed() bool {
 	view := t.view()
 	return view != nil && !slices.ContainsFunc(view.Members, func(m meta.Member) bool {
 		return m.ID != t.set.Leaders.Self() && !t.set.Peers.HasFlag(m.ID, peers.ReadsAtLeader)

@@ -48,10 +48,10 @@ func (p *Partition) Watches(key []byte) bool { return p.group.Watches(key) }
 // can store a reply of the given size, which it would return for a retry. It combines Outcome and
 // CanStoreReply. now must be the timestamp that the entry will have, because recovery checks the
 // session again as of that time. The caller must have called LockStandalone.
-func (p *Partition) MayStoreReply(id command.Session, bytes int, now int64) bool {
-	budget := p.Clients.Budget(id)
-	_, isNew := p.group.OutcomeAt(id, now)
-	return isNew && p.group.CanStoreReply(id, bytes, budget)
+func (p *Partition) MayStoreReply(session command.Session, bytes int, now int64) bool {
+	budget := p.Clients.Budget(session)
+	_, isNew := p.group.OutcomeAt(session, now)
+	return isNew && p.group.CanStoreReply(session, bytes, budget)
 }
 
 // SubmitApplied is like SubmitAll, but for entries whose ops the caller has already executed. The

@@ -31,13 +31,13 @@ func (w *Writer) OverMemoryLimitIn(p *Partition) bool {
 
 // releaseReservations calls release while holding the lock that guards p.admission. It does nothing
 // if there are no reservations.
-func (p *Partition) endReservations(end func()) {
+func (p *Partition) releaseReservations(release func()) {
 	if !p.HasReservations() {
 		return
 	}
 	p.proposing.Lock()
 	defer p.proposing.Unlock()
-	end()
+	release()
 }
 
 // HasWatches reports whether p is recording changes to any keys on behalf of clients.
@@ -48,7 +48,7 @@ func (p *Partition) HasWatches() bool { return p.Clients.Retains(statemachine.Ke
 // been loaded, replaced or removed without applying an entry.
 func (p *Partition) UpdateMemory() {
 	p.Locked(func(g *statemachine.Group) { p.Clients.Update(g.Kept()) })
-	p.endReservations(func() { p.admission.Expire(p.set.Now(), p.Leads()) })
+	p.releaseReservations(func() { p.admission.Expire(p.set.Now(), p.Leads()) })
 }
 
 // HasReservations reports whether any memory is reserved for proposals that have not been applied

@@ -36,15 +36,15 @@ type Locks = statemachine.Locks
 // of a WriteLock.
 func (w *Writer) Participate(p *Partition, m txn.Message, lock *WriteLock, done func(txn.Reply, error)) error {
 	now := w.set.Now()
-	prepare, prepares := m.(*txn.Prepare)
-	message := &messageWaiter{done: done, unlimited: !prepares}
+	prepare, isPrepare := m.(*txn.Prepare)
+	message := &messageWaiter{done: done, unlimited: !isPrepare}
 	part := &Part{Partition: p, Entry: command.AppendTransaction(command.Begin(nil), m.Append(nil)), Sink: message}
-	if prepares {
+	if isPrepare {
 		part.WriteLock = lock
 	} else {
 		part.Internal = true
 	}
-	if prepares && len(prepare.Body) > 0 {
+	if isPrepare && len(prepare.Body) > 0 {
 		body, err := w.set.Commands.SplitCommit(prepare.Body)
 		if err != nil {
 			return fmt.Errorf("transaction %v, partition %d: %w", prepare.ID, p.Number, err)
@@ -70,16 +70,16 @@ type messageWaiter struct {
 	// transaction. If a limit rejected them, the transaction's keys would remain locked.
 	unlimited bool
 
-	done   func(txn.Reply, error)
-	answer txn.Reply
-	err    error
+	done  func(txn.Reply, error)
+	reply txn.Reply
+	err   error
 }
 
 // Result decodes the partition's reply to the message.
-func (w *messageWaiter) Result(_ int, r *command.Result) { w.answer, w.err = txn.DecodeReply(r.Bytes) }
+func (w *messageWaiter) Result(_ int, r *command.Result) { w.reply, w.err = txn.DecodeReply(r.Bytes) }
 
 // Done passes the reply to the callback.
-func (w *messageWaiter) Done() { w.done(w.answer, w.err) }
+func (w *messageWaiter) Done() { w.done(w.reply, w.err) }
 
 // Failed passes the error to the callback.
 func (w *messageWaiter) Failed(err error) { w.done(txn.Reply{}, err) }
@@ -92,7 +92,7 @@ type preparedTracker struct {
 	firstEpoch func() // called when the replica first sees a coordinator; may be nil
 	// finished counts the transactions that have finished, and lockedMicros is the total time for
 	// which they were prepared.
-	locks, lockedMicros atomic.Uint64
+	finished, lockedMicros atomic.Uint64
 
 	mu    sync.Mutex    // acquired after Partition.mu
 	since time.Time     // guarded by mu
@@ -104,18 +104,18 @@ type preparedTracker struct {
 func (t *preparedTracker) update(g *statemachine.Group) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	was := t.Pending()
+	previous := t.Pending()
 	high := t.High()
 	t.Update(g)
 	if high.IsZero() && !t.High().IsZero() && t.firstEpoch != nil {
 		t.firstEpoch()
 	}
-	if t.Pending() == was {
+	if t.Pending() == previous {
 		return
 	}
-	if was != nil {
+	if previous != nil {
 		close(t.ended)
-		t.locks.Add(1)
+		t.finished.Add(1)
 		t.lockedMicros.Add(uint64(time.Since(t.since).Microseconds()))
 	}
 	t.since = time.Time{}

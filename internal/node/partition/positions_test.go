@@ -23,28 +23,28 @@ func TestPositions_EachReadDependsOnTheWriteThatItSees(t *testing.T) {
 		t.Errorf("before any write: Found(7) = %d, Missing() = %d, Latest() = %d; want all 0",
 			p.Found(7), p.Missing(), p.Latest())
 	}
-	removed := uint64(0)
+	lastDeletePos := uint64(0)
 	for index := uint64(8); index < 100; index++ {
 		pos := 10 * index
-		removes := index%7 == 0
-		p.positions.record(index, pos, entry[removes])
-		if removes {
-			removed = pos
+		isDelete := index%7 == 0
+		p.positions.record(index, pos, entry[isDelete])
+		if isDelete {
+			lastDeletePos = pos
 		}
 		for version := uint64(1); version <= index; version++ {
 			// Versions below 8 precede the first recorded entry, so there is nothing to wait for.
-			least := uint64(0)
+			minPos := uint64(0)
 			if version >= 8 {
-				least = 10 * version
+				minPos = 10 * version
 			}
-			if got := p.Found(version); got < least || (index-version < recentPositions && got != least) {
+			if got := p.Found(version); got < minPos || (index-version < recentPositions && got != minPos) {
 				t.Fatalf("Found(%d) after entry %d = %d, want at least %d (exactly, for a recent entry)",
-					version, index, got, least)
+					version, index, got, minPos)
 			}
 		}
-		if p.Missing() != removed || p.Latest() != pos {
+		if p.Missing() != lastDeletePos || p.Latest() != pos {
 			t.Fatalf("after entry %d: Missing() = %d, Latest() = %d; want %d, %d",
-				index, p.Missing(), p.Latest(), removed, pos)
+				index, p.Missing(), p.Latest(), lastDeletePos, pos)
 		}
 	}
 }

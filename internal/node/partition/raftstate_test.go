@@ -190,9 +190,9 @@ func TestReadState_ResultIsReturnedOnlyIfTheGrantStillHolds(t *testing.T) {
 	check := func(level wire.Consistency, want bool, events ...func(*RaftState)) {
 		t.Helper()
 		r := leaderWithLease(t)
-		answer, grant := r.Begin(level, noArg)
-		if answer != readNow {
-			t.Fatalf("Begin(%v) = %d, want readNow", level, answer)
+		decision, grant := r.Begin(level, noArg)
+		if decision != readNow {
+			t.Fatalf("Begin(%v) = %d, want readNow", level, decision)
 		}
 		for _, event := range events {
 			event(r)
@@ -201,15 +201,15 @@ func TestReadState_ResultIsReturnedOnlyIfTheGrantStillHolds(t *testing.T) {
 			t.Errorf("End() at level %v = %v, want %v", level, got, want)
 		}
 	}
-	follow := func(r *RaftState) { r.SetStatus(followerStatus) }
+	stepDown := func(r *RaftState) { r.SetStatus(followerStatus) }
 	installSnapshot := func(r *RaftState) { r.BeginReplace() }
 	drop := func(r *RaftState) { r.Drop() }
 
 	for _, level := range []wire.Consistency{wire.Lease, wire.Local} {
 		check(level, true)
-		check(level, true, follow)
+		check(level, true, stepDown)
 		check(level, false, installSnapshot)
-		check(level, false, installSnapshot, follow)
+		check(level, false, installSnapshot, stepDown)
 		check(level, false, drop)
 	}
 }

@@ -117,11 +117,11 @@ func (r *Reader) beginRead(p *Partition, level wire.Consistency, arg uint64, w R
 
 // leaderOr returns a *NotLeaderError if another node is known to lead p, and the given error
 // otherwise.
-func (r *Reader) leaderOr(p *Partition, otherwise error) error {
+func (r *Reader) leaderOr(p *Partition, fallback error) error {
 	if err := r.Leader(p); err != nil && !errors.Is(err, ErrNoLeader) {
 		return err
 	}
-	return otherwise
+	return fallback
 }
 
 // EndRead validates a read whose grant has Recheck set. If it returns an error, the caller must

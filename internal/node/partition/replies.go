@@ -14,16 +14,16 @@ import (
 // Outcome looks up a session's write that was submitted with command.AppendOnce. It returns the
 // stored result if p has already executed the write, or a result with status SessionExpired if p
 // can no longer tell. isNew is true if the write has not been executed and may run now.
-func (w *Writer) Outcome(p *Partition, id command.Session) (r command.Result, isNew bool) {
+func (w *Writer) Outcome(p *Partition, session command.Session) (r command.Result, isNew bool) {
 	// Lock only once for both lookups, because every script in a session goes through this method.
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	r, isNew = p.group.OutcomeAt(id, 0)
+	r, isNew = p.group.OutcomeAt(session, 0)
 	// The first lookup uses the time of the last entry. As of that time, a new session can appear
 	// to start in the future and be reported as expired, so check an apparent expiry again at the
 	// current time.
 	if r.Status == wire.SessionExpired {
-		r, isNew = p.group.OutcomeAt(id, p.nextTimestamp(w.set.Now()))
+		r, isNew = p.group.OutcomeAt(session, p.nextTimestamp(w.set.Now()))
 	}
 	r.Bytes = bytes.Clone(r.Bytes)
 	return r, isNew
@@ -32,9 +32,9 @@ func (w *Writer) Outcome(p *Partition, id command.Session) (r command.Result, is
 // CanStoreReply reports whether p can store a reply of the given size for a write that uses
 // command.AppendOnce. If it cannot, CanStoreReply submits an empty entry that advances p's clock,
 // so that the replies of dead clients expire soon.
-func (w *Writer) CanStoreReply(p *Partition, id command.Session, bytes int) bool {
+func (w *Writer) CanStoreReply(p *Partition, session command.Session, bytes int) bool {
 	p.mu.Lock()
-	ok := p.group.CanStoreReply(id, bytes, p.Clients.Budget(id))
+	ok := p.group.CanStoreReply(session, bytes, p.Clients.Budget(session))
 	p.mu.Unlock()
 	if !ok {
 		// An error can be ignored, because the next call tries again.
@@ -45,10 +45,10 @@ func (w *Writer) CanStoreReply(p *Partition, id command.Session, bytes int) bool
 
 // OutcomeAt is like Writer.Outcome, but for an entry with the timestamp now (in Unix milliseconds),
 // which may be much later than the last applied entry.
-func (p *Partition) OutcomeAt(id command.Session, now int64) (r command.Result, isNew bool) {
+func (p *Partition) OutcomeAt(session command.Session, now int64) (r command.Result, isNew bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	r, isNew = p.group.OutcomeAt(id, p.nextTimestamp(now))
+	r, isNew = p.group.OutcomeAt(session, p.nextTimestamp(now))
 	r.Bytes = bytes.Clone(r.Bytes)
 	return r, isNew
 }

@@ -23,20 +23,20 @@ const NoSnapshot = math.MaxUint64
 // Capture returns a copy-on-write view of the table and the matching snapshot metadata. The caller
 // must close the view. newest is the index of the partition's newest snapshot, or NoSnapshot. The
 // view is nil if the partition is still at that index, or is being replaced or split.
-func (p *Partition) Capture(known uint64) (snapshot.Meta, *store.TableView) {
+func (p *Partition) Capture(newest uint64) (snapshot.Meta, *store.TableView) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	m := p.position()
-	logNeeded := known != NoSnapshot && p.Splits.LogNeeded()
-	if p.replacing || p.Splits.HasMovedKeys() || logNeeded || m.Index == known {
+	logNeeded := newest != NoSnapshot && p.Splits.LogNeeded()
+	if p.replacing || p.Splits.HasMovedKeys() || logNeeded || m.Index == newest {
 		return m, nil
 	}
-	if known != NoSnapshot {
+	if newest != NoSnapshot {
 		p.Track().Cut()
 	}
 	// While a new replica is still at the index of the split that created it, its first Raft hard
 	// state may not be in the log yet, so do not mark the snapshot as belonging to a Raft group.
-	m.Raft = p.Mode() == ModeRaft && (m.Index != p.forkedAt || known == NoSnapshot)
+	m.Raft = p.Mode() == ModeRaft && (m.Index != p.forkedAt || newest == NoSnapshot)
 	m.State = p.group.AppendState(nil)
 	m.KeepExpired = p.group.Watched() != nil
 	return m, p.Table.NewView()

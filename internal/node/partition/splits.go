@@ -23,13 +23,13 @@ func (p *Partition) SetFork(f *fork.Fork) {
 // expired keys that have not been deleted yet. Unless Splits.CountIsExact returns true, the counts
 // also include keys that a split has moved.
 func (p *Partition) Databases() [database.Count]store.Count {
-	all := p.Splits.Databases(p.Table)
+	counts := p.Splits.Databases(p.Table)
 	for _, db := range p.WithDefinitions() {
 		// Do not count the hidden key that holds the search index definitions. The result could go
 		// negative if a flush ran between the two lookups.
-		all[db].Entries = max(all[db].Entries-1, 0)
+		counts[db].Entries = max(counts[db].Entries-1, 0)
 	}
-	return all
+	return counts
 }
 
 // WithDefinitions returns the databases for which this partition stores the hidden key that
@@ -43,16 +43,16 @@ func (p *Partition) WithDefinitions() []int {
 
 // SweepTable removes expired keys like store.Table.SweepUntil, but also keeps the count of moved
 // keys accurate.
-func (p *Partition) SweepTable(limit store.SweepLimit, now int64, most int) store.SweepResult {
+func (p *Partition) SweepTable(limit store.SweepLimit, now int64, budget int) store.SweepResult {
 	p.mu.Lock()
 	moved := p.group.Moved()
 	p.mu.Unlock()
 	if !p.Splits.HasMovedKeys() {
 		// A split leaves it to the sweeper to remove moved keys that had already expired.
 		limit.Moved = moved
-		return p.Table.SweepUntil(limit, now, most)
+		return p.Table.SweepUntil(limit, now, budget)
 	}
-	return p.Splits.Sweep(p.Table, moved, limit, now, most)
+	return p.Splits.Sweep(p.Table, moved, limit, now, budget)
 }
 
 // Len returns the total number of keys in all databases, as counted by Databases.

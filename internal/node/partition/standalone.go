@@ -129,9 +129,9 @@ func (w standaloneWriter) writeAll(parts []Part, now int64) (pos uint64, err err
 	}
 	// Check the limits before logging anything. Recovery applies each part independently, so it
 	// could not reject the write as a whole.
-	var replied int64
+	var replyBytes int64
 	for _, part := range parts {
-		if exceeded := part.Partition.group.CheckLimits(part.Partition.Table, part.Entry, &replied); exceeded != nil {
+		if exceeded := part.Partition.group.CheckLimits(part.Partition.Table, part.Entry, &replyBytes); exceeded != nil {
 			return 0, exceeded
 		}
 	}
@@ -155,8 +155,8 @@ func (w standaloneWriter) writeAll(parts []Part, now int64) (pos uint64, err err
 // appendAll appends the prepared records of all parts as one log batch. The partitions must be
 // locked.
 func (w standaloneWriter) appendAll(parts []Part) (pos uint64, err error) {
-	var few [64]*wal.Record // avoids an allocation on most nodes
-	records := few[:0]
+	var buf [64]*wal.Record // avoids an allocation on most nodes
+	records := buf[:0]
 	for i := range parts {
 		records = append(records, &parts[i].Partition.rec)
 		if i < len(parts)-1 {

@@ -45,7 +45,7 @@ func attachLog(t *testing.T, s *Set) *wal.Log {
 
 // fakeRaftReplica makes partition 0 look like a replica of a Raft group, and like its leader if
 // leads is true. The Raft loop is not running, so proposals stay in its queue.
-func pretendRaft(s *Set, leads bool) {
+func fakeRaftReplica(s *Set, leads bool) {
 	s.Writer.sequencer = raftWriter{s}
 	s.all[0].SetMode(ModeRaft)
 	s.all[0].raft.SetStatus(&raftgroup.Status{Term: 2, Leads: leads, Conf: raftgroup.Alone(self)})
@@ -59,16 +59,16 @@ func TestAdmit_RejectedWriteIsNeitherAppliedNorProposed(t *testing.T) {
 	}{
 		{"node is closing", func(s *Set) { s.SetReady(false) }, wal.ErrClosed},
 		{
-			"address is claimed", func(s *Set) { pretendRaft(s, true); s.Own.AddressClaimed.Swap(true) },
+			"address is claimed", func(s *Set) { fakeRaftReplica(s, true); s.Own.AddressClaimed.Swap(true) },
 			ErrAddressClaimed,
 		},
 		{"a standby", func(s *Set) {
 			s.Standby.Update(&meta.State{Settings: []meta.Setting{{Key: meta.SettingStandby, Value: "on"}}})
 		}, standby.ErrReadOnly},
 		{"partition is write-locked", func(s *Set) { s.Writer.LockWrites(t.Context(), s.all[:1]) }, errWriteLocked},
-		{"no leader", func(s *Set) { pretendRaft(s, false) }, ErrNoLeader},
-		{"proposal queue is full", func(s *Set) { pretendRaft(s, true); s.QueueBytes = 0 }, wal.ErrBusy},
-		{"entry is too large", func(s *Set) { pretendRaft(s, true); s.MaxRecordBytes = 8 }, wal.ErrTooLarge},
+		{"no leader", func(s *Set) { fakeRaftReplica(s, false) }, ErrNoLeader},
+		{"proposal queue is full", func(s *Set) { fakeRaftReplica(s, true); s.QueueBytes = 0 }, wal.ErrBusy},
+		{"entry is too large", func(s *Set) { fakeRaftReplica(s, true); s.MaxRecordBytes = 8 }, wal.ErrTooLarge},
 	} {
 		s := newSet(t)
 		c.prepare(s)
@@ -112,9 +112,9 @@ func TestAdmit_RejectsOnEveryStandaloneWritePath(t *testing.T) {
 		_, errs["Submit"] = w.Submit(p, now, incr("a"), newOutcome())
 		_, errs["SubmitAll"] = w.SubmitAll(now, parts(s))
 		_, errs["SubmitAtomic"] = w.SubmitAtomic(t.Context(), parts(s), nil)
-		for way, err := range errs {
+		for method, err := range errs {
 			if !errors.Is(err, c.want) {
-				t.Errorf("%s: %s returned %v, want %v", c.name, way, err, c.want)
+				t.Errorf("%s: %s returned %v, want %v", c.name, method, err, c.want)
 			}
 		}
 		if _, ok := w.LockStandalone(p, now, true); ok {
@@ -146,10 +146,10 @@ func TestLockStandalone_YieldsToWriteLockWithoutMarkingItWanted(t *testing.T) {
 
 func TestAdmit_FollowerNamesTheLeader(t *testing.T) {
 	s := newSet(t)
-	pretendRaft(s, false)
+	fakeRaftReplica(s, false)
 	s.Leaders.Set(GroupID(0), 2, other)
 	_, err := s.Writer.Submit(s.all[0], s.Now(), incr("a"), newOutcome())
-	if to, ok := errors.AsType[*NotLeaderError](err); !ok || to.Addr != "other:6379" {
+	if redirect, ok := errors.AsType[*NotLeaderError](err); !ok || redirect.Addr != "other:6379" {
 		t.Errorf("Submit on a follower returned %v, want a NotLeaderError that points to other:6379", err)
 	}
 }
@@ -215,8 +215,8 @@ func TestWriteLock_AdmitsOnlyOwnerUntilReleased(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	submit := func(with *WriteLock) error {
-		_, err := s.Writer.SubmitAll(s.Now(), []Part{{Partition: s.all[0], Entry: incr("a"), WriteLock: with}})
+	submit := func(held *WriteLock) error {
+		_, err := s.Writer.SubmitAll(s.Now(), []Part{{Partition: s.all[0], Entry: incr("a"), WriteLock: held}})
 		return err
 	}
 	if owner, stranger := submit(lock), submit(nil); owner != nil || !errors.Is(stranger, wal.ErrBusy) || !lock.Release() {

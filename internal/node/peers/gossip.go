@@ -20,7 +20,7 @@ var le = binary.LittleEndian
 // The sender increments the sequence number whenever the content changes. This lets a receiver
 // ignore an old frame that arrives through the relay after a newer one.
 const (
-	leadersAddrAt = 11 // offset of the address
+	leadersAddrOffset = 11 // offset of the address
 	// leaderBytes is the size of one (group, term) pair.
 	leaderBytes = 12
 )
@@ -231,14 +231,14 @@ func (g *Gossip) encode() []byte {
 // senderAddress extracts the sender's peer address from the body of a leaders frame. It returns
 // false if the frame is malformed.
 func senderAddress(b []byte) (string, bool) {
-	if len(b) < leadersAddrAt {
+	if len(b) < leadersAddrOffset {
 		return "", false
 	}
-	end := leadersAddrAt + int(b[leadersAddrAt-1])
+	end := leadersAddrOffset + int(b[leadersAddrOffset-1])
 	if len(b) < end || (len(b)-end)%leaderBytes != 0 {
 		return "", false
 	}
-	return string(b[leadersAddrAt:end]), true
+	return string(b[leadersAddrOffset:end]), true
 }
 
 // receive applies the body of a leaders frame to States and Leaders. It returns false if the frame
@@ -258,7 +258,7 @@ func (g *Gossip) receive(from ring.NodeID, b []byte) bool {
 		g.PeerOverMemory()
 	}
 	changed := false
-	for b = b[leadersAddrAt+len(addr):]; len(b) > 0; b = b[leaderBytes:] {
+	for b = b[leadersAddrOffset+len(addr):]; len(b) > 0; b = b[leaderBytes:] {
 		group := le.Uint32(b)
 		term := le.Uint64(b[4:])
 		changed = g.Leaders.Set(group, term, from) || changed

@@ -11,7 +11,7 @@ import (
 // newGossip returns the Gossip of a node that has no meta state and is not listening.
 func newGossip() *Gossip {
 	yes := func() bool { return true }
-	network := NewNetwork(meta.Describe{}, metagroup.New(nil, nil, nil), NewStates(), yes, yes)
+	network := NewNetwork(meta.NodeInfo{}, metagroup.New(nil, nil, nil), NewStates(), yes, yes)
 	return NewGossip(GossipConfig{Network: network, Leaders: NewLeaders(ring.NodeID{1}, 2), Own: new(Own)})
 }
 
@@ -46,7 +46,7 @@ func TestRelay_PeerIsSilentOnlyIfNeitherTheRelayNorThisNodeHearsIt(t *testing.T)
 	s := NewStates()
 	far := ring.NodeID{1}
 	near := ring.NodeID{2}
-	view := &meta.State{Members: []meta.Member{{Describe: meta.Describe{ID: far}}, {Describe: meta.Describe{ID: near}}}}
+	view := &meta.State{Members: []meta.Member{{NodeInfo: meta.NodeInfo{ID: far}}, {NodeInfo: meta.NodeInfo{ID: near}}}}
 	s.relayed(far, 1)
 	s.Connected(near, 1)
 	s.recordRelayed(view, []ring.NodeID{far, near})

@@ -39,11 +39,11 @@ func (l *Leaders) Set(group uint32, term uint64, node ring.NodeID) bool {
 	if int(group) >= len(l.byGroup) {
 		return false
 	}
-	at := &l.byGroup[group]
-	if term < at.term || *at == (leadership{term, node}) {
+	entry := &l.byGroup[group]
+	if term < entry.term || *entry == (leadership{term, node}) {
 		return false
 	}
-	*at = leadership{term, node}
+	*entry = leadership{term, node}
 	return true
 }
 
@@ -52,11 +52,11 @@ func (l *Leaders) Set(group uint32, term uint64, node ring.NodeID) bool {
 func (l *Leaders) Clear(group uint32, term uint64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	at := &l.byGroup[group]
-	if term < at.term || at.node.IsZero() {
+	entry := &l.byGroup[group]
+	if term < entry.term || entry.node.IsZero() {
 		return false
 	}
-	at.node = ring.NodeID{}
+	entry.node = ring.NodeID{}
 	return true
 }
 
@@ -72,7 +72,7 @@ func (l *Leaders) Get(group uint32) (ring.NodeID, uint64) {
 func (l *Leaders) leadsPartition(node ring.NodeID) bool {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
-	return slices.ContainsFunc(l.byGroup[1:], func(at leadership) bool { return at.node == node })
+	return slices.ContainsFunc(l.byGroup[1:], func(entry leadership) bool { return entry.node == node })
 }
 
 // IsSelf reports whether this node is known to lead group.

@@ -88,7 +88,7 @@ func (g *Gossip) sendToContacts(members []meta.Member, frame []byte) {
 
 // ResetLinkBackoff cancels the waiting period that follows a link repair, so that the node can lead
 // again immediately unless a link is still broken. It must run on the Raft loop.
-func (g *Gossip) TrustLinks() {
+func (g *Gossip) ResetLinkBackoff() {
 	g.links.declineUntil = 0
 	g.CheckLinks()
 }
@@ -97,7 +97,7 @@ func (g *Gossip) TrustLinks() {
 // the relay (see relay.go), most pairs of nodes do not exchange messages, so silence alone does not
 // indicate a problem.
 func (g *Gossip) reaches(id ring.NodeID) bool {
-	expectsGossip := !g.relay.works()
+	expectsGossip := !g.relay.available()
 	return !g.Network.CannotConnect(id) && (!expectsGossip || g.states.inContact(id))
 }
 
@@ -105,7 +105,7 @@ func (g *Gossip) reaches(id ring.NodeID) bool {
 // node was rolled back to an old copy of its data directory.
 func (g *Gossip) isRejected(id ring.NodeID) bool {
 	starts := g.Network.Starts
-	return g.Own.HasFlag(SetBack) || (starts != nil && starts.rejects(id))
+	return g.Own.HasFlag(RolledBack) || (starts != nil && starts.rejects(id))
 }
 
 // receiveUnreachable handles a peer's list of unreachable members. For each member that this node

@@ -122,7 +122,7 @@ type Network struct {
 	ready, joining func() bool
 	logger         *slog.Logger
 
-	self meta.Describe // PeerAddr is empty if there is no peer port
+	self meta.NodeInfo // PeerAddr is empty if there is no peer port
 
 	frames [256]FrameHandler // indexed by kind
 	calls  [256]CallHandler  // indexed by kind
@@ -133,7 +133,7 @@ type Network struct {
 // Calls other than CallProgress are dispatched only while ready returns true and the node has the
 // meta state. Frames and snapshots are dispatched while either ready or joining returns true,
 // because a joining node receives the meta state through them.
-func NewNetwork(self meta.Describe, m *metagroup.Replica, states *States, ready, joining func() bool) *Network {
+func NewNetwork(self meta.NodeInfo, m *metagroup.Replica, states *States, ready, joining func() bool) *Network {
 	n := &Network{self: self, meta: m, states: states, ready: ready, joining: joining}
 	if m != nil && m.Version != nil {
 		m.Version.Behind = n.nodesBehind
@@ -248,7 +248,7 @@ func (n *Network) AdvertiseSentinel(addr string) { n.self.SentinelAddr = addr }
 
 // Describe returns this node's entry for the member list. Every member must have a peer address, so
 // a node without a peer port reports its client address instead.
-func (n *Network) Describe() meta.Describe {
+func (n *Network) Describe() meta.NodeInfo {
 	d := n.self
 	d.PeerAddr = cmp.Or(d.PeerAddr, d.Addr)
 	return d
@@ -299,14 +299,14 @@ func (n *Network) CallEach(
 ) map[ring.NodeID][]byte {
 	replies := map[ring.NodeID][]byte{}
 	var mu sync.Mutex
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for _, m := range n.meta.View().Members {
 		if m.ID == n.self.ID || !include(&m) {
 			continue
 		}
-		all.Go(func() {
+		wg.Go(func() {
 			reply, err := n.CallNode(ctx, m.ID, kind, body)
 			if err != nil {
 				n.logger.Debug("call to peer failed", "node", m.ID, "call", kind, "err", err)
@@ -317,14 +317,14 @@ func (n *Network) CallEach(
 			mu.Unlock()
 		})
 	}
-	all.Wait()
+	wg.Wait()
 	return replies
 }
 
 // QueryAll is like CallAll, but decodes the replies of a call that is handled by ReplyJSON. The
 // result includes local as this node's reply.
-func QueryAll[T any](ctx context.Context, n *Network, kind uint8, own T) map[ring.NodeID]T {
-	results := map[ring.NodeID]T{n.Self(): own}
+func QueryAll[T any](ctx context.Context, n *Network, kind uint8, local T) map[ring.NodeID]T {
+	results := map[ring.NodeID]T{n.Self(): local}
 	for id, reply := range n.CallAll(ctx, kind, nil) {
 		var result T
 		if json.Unmarshal(reply, &result) == nil {

@@ -26,10 +26,10 @@ type testNode struct {
 }
 
 // noopSupervisor is a raftgroup.Supervisor that does nothing.
-type idle struct{ raftgroup.Supervisor }
+type noopSupervisor struct{ raftgroup.Supervisor }
 
-func (idle) Maintain()      {}
-func (idle) Changed(uint32) {}
+func (noopSupervisor) Maintain()      {}
+func (noopSupervisor) Changed(uint32) {}
 
 // startNodes starts count nodes and waits until they are ready and know each other's leaders. Node
 // i is the only voter and the leader of partition i. register is called for each node before it
@@ -39,7 +39,7 @@ func startNodes(t *testing.T, count int, register func(*Network)) []*testNode {
 	var nodes []*testNode
 	for i := range count {
 		n := new(testNode)
-		self := meta.Describe{ID: ring.NodeID{byte(i + 1)}, Boot: 1}
+		self := meta.NodeInfo{ID: ring.NodeID{byte(i + 1)}, Boot: 1}
 		network := NewNetwork(self, metagroup.New(nil, nil, func() int64 { return 1 }), NewStates(), n.ready.Load, n.ready.Load)
 		n.Gossip = NewGossip(GossipConfig{
 			Network: network, Loop: runLoop(t), Leaders: NewLeaders(self.ID, count+1), Own: new(Own),
@@ -54,7 +54,7 @@ func startNodes(t *testing.T, count int, register func(*Network)) []*testNode {
 		}
 		t.Cleanup(func() { network.Close() })
 		state.Members = append(state.Members,
-			meta.Member{Describe: meta.Describe{ID: self.ID, Boot: 1, PeerAddr: network.PeerAddr()}})
+			meta.Member{NodeInfo: meta.NodeInfo{ID: self.ID, Boot: 1, PeerAddr: network.PeerAddr()}})
 		nodes = append(nodes, n)
 	}
 	for _, n := range nodes {
@@ -106,7 +106,7 @@ func runLoop(t *testing.T) *raftgroup.Loop {
 		t.Fatal(err)
 	}
 	loop := raftgroup.NewLoop(raftgroup.Options{})
-	go loop.Run(t.Context().Done(), raftgroup.Environment{Log: log, Supervisor: idle{}})
+	go loop.Run(t.Context().Done(), raftgroup.Environment{Log: log, Supervisor: noopSupervisor{}})
 	t.Cleanup(func() {
 		<-loop.Done()
 		log.Close()

@@ -21,9 +21,9 @@ const (
 	// When the last successful probe is probeIntervalMs old, the node sends a single new probe.
 	// Until a probe succeeds, it then retries every probeRetryMs with up to probesPerRetry probes
 	// to different groups.
-	probeEveryMs   = 1000
-	probeRetryMs   = 250
-	probesPerRetry = 32
+	probeIntervalMs = 1000
+	probeRetryMs    = 250
+	probesPerRetry  = 32
 )
 
 // prober periodically sends probes and records the most recent success.
@@ -40,7 +40,7 @@ type prober struct {
 
 // SinceLastProbe returns the time since this node last reached a working leader. If it never has,
 // the time is measured from the call to Begin and the second result is false.
-func (g *Gossip) SinceLastProbe() (age time.Duration, proven bool) {
+func (g *Gossip) SinceLastProbe() (age time.Duration, succeeded bool) {
 	if g.NoProbes {
 		return 0, true
 	}
@@ -56,7 +56,7 @@ func (p *prober) maintain() {
 	}
 	now := p.states.NowMs()
 	succeededAt := p.succeededAt.Load()
-	if now-succeededAt < probeEveryMs || now-p.probedAt < probeRetryMs {
+	if now-succeededAt < probeIntervalMs || now-p.probedAt < probeRetryMs {
 		return
 	}
 	isRetry := p.probedAt > succeededAt

@@ -30,7 +30,7 @@ const (
 	relayTimeoutMs = 2500
 	// relayPublishMs is the minimum interval between updates that the relay broadcasts to all
 	// nodes.
-	relayNewsMs = 50
+	relayPublishMs = 50
 )
 
 // relayer implements both sides of the relay protocol. It always sends this node's reports, and it
@@ -40,10 +40,10 @@ type relayer struct {
 	large atomic.Bool // written only by the Raft loop
 
 	// The following fields are accessed only by the Raft loop.
-	view     *meta.State // the view from which large was computed
-	reportTo ring.NodeID // the meta group's leader at the time of the last report
-	relied   bool        // whether the relay was available at the last report
-	newsAt   int64       // States.NowMs of the last check for changes to broadcast
+	view         *meta.State // the view from which large was computed
+	reportTo     ring.NodeID // the meta group's leader at the time of the last report
+	wasAvailable bool        // whether the relay was available at the last report
+	publishedAt  int64       // States.NowMs of the last check for changes to broadcast
 
 	mu    sync.Mutex
 	table *relay.Table // guarded by mu; see lockTable
@@ -54,7 +54,7 @@ type relayer struct {
 }
 
 // available reports whether the cluster is large and this node can currently rely on the relay.
-func (r *relayer) works() bool {
+func (r *relayer) available() bool {
 	return r.large.Load() && (r.leads() || r.states.NowMs()-r.updatedAt.Load() < relayTimeoutMs)
 }
 
@@ -63,7 +63,7 @@ func (r *relayer) works() bool {
 // previous broadcast.
 func (r *relayer) sendsDirectly(to ring.NodeID, changed bool) bool {
 	switch {
-	case !r.works():
+	case !r.available():
 		return true
 	case r.states.inContact(to):
 		return changed
@@ -100,16 +100,16 @@ func (r *relayer) maintain() {
 		return
 	}
 	now := r.states.NowMs()
-	if now-r.newsAt < relayNewsMs {
+	if now-r.publishedAt < relayPublishMs {
 		return
 	}
-	r.newsAt = now
+	r.publishedAt = now
 	leader, _ := r.Leaders.Get(0)
-	if leader != r.reportTo || r.relied != r.works() {
+	if leader != r.reportTo || r.wasAvailable != r.available() {
 		r.Broadcast()
 	}
 	if leader == r.Leaders.self {
-		r.sendNews()
+		r.publishChanges()
 	}
 }
 
@@ -117,7 +117,7 @@ func (r *relayer) maintain() {
 // must run on the Raft loop.
 func (r *relayer) report(state []byte) {
 	r.reportTo, _ = r.Leaders.Get(0)
-	r.relied = r.works()
+	r.wasAvailable = r.available()
 	switch {
 	case !r.large.Load() || r.reportTo.IsZero():
 	case r.reportTo == r.Leaders.self:
@@ -155,11 +155,11 @@ func (r *relayer) silentMembers() (silent []ring.NodeID) {
 
 // publishChanges broadcasts the table's unpublished changes to all members that this node is in
 // contact with. It must run on the Raft loop.
-func (r *relayer) sendNews() {
+func (r *relayer) publishChanges() {
 	table := r.lockTable()
 	defer r.mu.Unlock() // held while sending, so that updates are sent in version order
-	if news, ok := table.Publish(); ok {
-		r.sendToContacts(r.view.Members, news.Append([]byte{FrameUpdate}))
+	if update, ok := table.Publish(); ok {
+		r.sendToContacts(r.view.Members, update.Append([]byte{FrameUpdate}))
 	}
 }
 

@@ -146,9 +146,9 @@ func (s *Starts) admit(node ring.NodeID, boot uint64) error {
 	if s.rejected[node] != boot {
 		return nil
 	}
-	text := SetBackText
+	text := RolledBackText
 	if len(s.Dir.Halted()) > 0 {
-		text = setBackButNeededText
+		text = rolledBackButNeededText
 	}
 	return &transport.RejectedError{Code: transport.SetBack, Text: text}
 }
@@ -170,7 +170,7 @@ func (s *Starts) rejects(node ring.NodeID) bool {
 func (s *Starts) Rejected(text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if abstains := text != setBackButNeededText; abstains != s.file.Abstains {
+	if abstains := text != rolledBackButNeededText; abstains != s.file.Abstains {
 		s.file.Abstains = abstains
 		s.dirty = true
 		timeutil.Signal(s.wake)
@@ -186,17 +186,17 @@ func (s *Starts) Abstains() bool {
 
 // rolledBackButNeededText is sent instead of RolledBackText by a peer that has halted replicas.
 // Receivers compare it exactly, so it is part of the peer protocol and must not change.
-const setBackButNeededText = "this node was set back to an old copy of its data directory, and the cluster has " +
+const rolledBackButNeededText = "this node was set back to an old copy of its data directory, and the cluster has " +
 	"gone on without some writes: keep it running for now, and see docs/recovery.md#a-replica-has-halted"
 
 // RolledBackText tells the operator of a rejected node what happened and what to do about it.
-const SetBackText = "this node was set back to an old copy of its data directory and has lost votes and " +
+const RolledBackText = "this node was set back to an old copy of its data directory and has lost votes and " +
 	"writes: follow docs/recovery.md#a-node-was-rolled-back before you stop it or delete anything"
 
 // RolledBackNodes returns, in no particular order, the IDs of the members that this node rejects as
 // rolled back. The result includes this node's own ID if a peer has rejected it.
-func (s *Starts) SetBack() (ids []string) {
-	if s.Own.HasFlag(SetBack) {
+func (s *Starts) RolledBackNodes() (ids []string) {
+	if s.Own.HasFlag(RolledBack) {
 		ids = append(ids, s.Network.Self().String())
 	}
 	view := s.Meta.View()

@@ -16,13 +16,13 @@ func TestResolve_UsesAddressOfLatestProcess(t *testing.T) {
 	t.Parallel()
 	s := NewStates()
 	peer := ring.NodeID{7}
-	known := "192.0.2.2:1"
-	was := "192.0.2.1:1"
-	view := &meta.State{Members: []meta.Member{{Describe: meta.Describe{ID: peer, Boot: 2, PeerAddr: known}}}}
+	newAddr := "192.0.2.2:1"
+	oldAddr := "192.0.2.1:1"
+	view := &meta.State{Members: []meta.Member{{NodeInfo: meta.NodeInfo{ID: peer, Boot: 2, PeerAddr: newAddr}}}}
 	s.Connected(peer, 1)
-	s.setAddr(peer, was)
-	if addr, _ := s.resolve(view, peer); addr != was && !s.Silent(peer) {
-		t.Errorf("resolve for a live process unknown to the meta state = %s, want %s", addr, was)
+	s.setAddr(peer, oldAddr)
+	if addr, _ := s.resolve(view, peer); addr != oldAddr && !s.Silent(peer) {
+		t.Errorf("resolve for a live process unknown to the meta state = %s, want %s", addr, oldAddr)
 	}
 	// Backdate the last contact to make the peer silent.
 	s.contactWith(peer).at.Store(s.NowMs() - SilentMs)
@@ -30,7 +30,7 @@ func TestResolve_UsesAddressOfLatestProcess(t *testing.T) {
 	suite.Eventually(t, "a silent peer is dialed at both addresses", func() bool {
 		addr, _ := s.resolve(view, peer)
 		seen[addr] = true
-		return seen[known] && seen[was]
+		return seen[newAddr] && seen[oldAddr]
 	})
 }
 

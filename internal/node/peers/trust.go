@@ -84,36 +84,36 @@ func (t *Trust) introduce(in transport.Introduction) error {
 	if view := t.Meta.View(); view != nil && view.Tombstoned(in.Peer) {
 		return errors.New("the node was removed from the cluster")
 	}
-	own := t.users.Newest()
-	other, err := t.swap(in, own.For(own.Revision))
+	local := t.users.Newest()
+	remote, err := t.exchange(in, local.For(local.Revision))
 	if err != nil {
 		return err
 	}
-	if own.Revision != other.Revision {
+	if local.Revision != remote.Revision {
 		// In the first exchange, the newer side sends its users. The second, empty exchange
 		// confirms that they have been applied.
-		for _, update := range []wire.UsersUpdate{own.For(other.Revision), {}} {
-			if _, err := t.swap(in, update); err != nil {
+		for _, update := range []wire.UsersUpdate{local.For(remote.Revision), {}} {
+			if _, err := t.exchange(in, update); err != nil {
 				return err
 			}
 		}
 	}
-	t.recordRevision(in.Peer, max(own.Revision, other.Revision))
+	t.recordRevision(in.Peer, max(local.Revision, remote.Revision))
 	return nil
 }
 
 // exchange sends local to the peer, and then applies and returns the peer's update.
-func (t *Trust) swap(in transport.Introduction, own wire.UsersUpdate) (other wire.UsersUpdate, err error) {
-	message, _ := json.Marshal(own) // cannot fail for this type
+func (t *Trust) exchange(in transport.Introduction, local wire.UsersUpdate) (remote wire.UsersUpdate, err error) {
+	message, _ := json.Marshal(local) // cannot fail for this type
 	message, err = in.Swap(message)
 	if err == nil {
-		err = json.Unmarshal(message, &other)
+		err = json.Unmarshal(message, &remote)
 	}
 	if err != nil {
-		return other, fmt.Errorf("exchange user definitions: %w", err)
+		return remote, fmt.Errorf("exchange user definitions: %w", err)
 	}
-	t.users.Receive(other)
-	return other, nil
+	t.users.Receive(remote)
+	return remote, nil
 }
 
 // call makes one attempt to have a peer confirm the current users. The call itself is a no-op: the
@@ -179,13 +179,13 @@ func (t *Trust) startCall(ctx context.Context, calls *sync.WaitGroup, peer ring.
 func (t *Trust) Confirm(ctx context.Context, revision uint64) (unconfirmed, stopped []string) {
 	view := t.Meta.View()
 	errs := make([]error, len(view.Members))
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	for i, m := range view.Members {
 		if m.ID != t.Network.Self() && m.State != meta.Removed {
-			all.Go(func() { errs[i] = t.await(ctx, m.ID, revision) })
+			wg.Go(func() { errs[i] = t.await(ctx, m.ID, revision) })
 		}
 	}
-	all.Wait()
+	wg.Wait()
 	for i, m := range view.Members {
 		name := fmt.Sprintf("node %s (%s)", view.NameOf(&m), m.Addr)
 		if isAbsent(errs[i]) {

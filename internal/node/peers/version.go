@@ -24,16 +24,16 @@ import (
 // heard from since startup has an unknown version. It is assumed to support clusterversion.Oldest,
 // because this node already uses that version with it.
 func (n *Network) RaiseVersion(view *meta.State) meta.Op {
-	all := n.NewestVersion
+	common := n.NewestVersion
 	for i := range view.Members {
 		if m := &view.Members[i]; m.ID != n.self.ID && m.State != meta.Removed {
-			all = min(all, max(n.Version(m.ID), clusterversion.Oldest))
+			common = min(common, max(n.Version(m.ID), clusterversion.Oldest))
 		}
 	}
-	if all <= metagroup.AgreedVersion(view) {
+	if common <= metagroup.AgreedVersion(view) {
 		return nil
 	}
-	return &meta.SetSetting{Key: metagroup.SettingAgreedVersion, Value: strconv.Itoa(int(all))}
+	return &meta.SetSetting{Key: metagroup.SettingAgreedVersion, Value: strconv.Itoa(int(common))}
 }
 
 // Supports reports whether a member is known to support cluster version v. If it is not, the member

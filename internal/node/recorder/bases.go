@@ -70,9 +70,9 @@ func (r *Recorder) ScanSnapshots() {
 }
 
 // setBases replaces the list of base snapshots and recomputes the disk usage of the retired ones.
-func (r *Recorder) setBases(all []baseSnapshot) {
+func (r *Recorder) setBases(bases []baseSnapshot) {
 	var bytes int64
-	for _, b := range all {
+	for _, b := range bases {
 		if b.retired {
 			bytes += diskBytes(b.bytes)
 		}
@@ -80,7 +80,7 @@ func (r *Recorder) setBases(all []baseSnapshot) {
 	r.baseBytes.Store(bytes)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.bases = all
+	r.bases = bases
 }
 
 // describe reads a snapshot's header, and reports whether the snapshot is usable. It deletes a
@@ -158,13 +158,13 @@ func (r *Recorder) ReadBaseSnapshot(partition int, index uint64, p []byte, offse
 // the index ranges that it has recorded (spans), its retention holds (see holds.go), and its notes
 // about requests and stalled transactions (see notes.go).
 func (r *Recorder) Inventory() changelog.Inventory {
-	all := changelog.Inventory{Spans: r.findSpans(), Requests: r.Requests(), Stalls: r.Stalls()}
-	all.Oldest = r.oldestTarget()
-	all.Holds = r.Holds()
+	inv := changelog.Inventory{Spans: r.findSpans(), Requests: r.Requests(), Stalls: r.Stalls()}
+	inv.Oldest = r.oldestTarget()
+	inv.Holds = r.Holds()
 	for _, b := range r.baseSnapshots() {
-		all.Bases = append(all.Bases, b.BaseSnapshot)
+		inv.Bases = append(inv.Bases, b.BaseSnapshot)
 	}
-	return all
+	return inv
 }
 
 // Spans returns the index ranges that can be restored. The result is cached, so Spans never waits
@@ -180,8 +180,8 @@ func (r *Recorder) Spans() []changelog.Span {
 
 // findSpans computes the gapless index ranges of every partition, determines from the base
 // snapshots how far back in time each range can restore, and caches the result for Spans.
-func (r *Recorder) findSpans() (all []changelog.Span) {
-	for _, t := range r.all() {
+func (r *Recorder) findSpans() (spans []changelog.Span) {
+	for _, t := range r.allTracks() {
 		t.mu.Lock()
 		end := t.newest.last
 		t.mu.Unlock()
@@ -189,41 +189,41 @@ func (r *Recorder) findSpans() (all []changelog.Span) {
 		if n := len(ranges); n == 0 || ranges[n-1].Last < end { // the most recent entries were not recorded
 			ranges = append(ranges, Range{end, end})
 		}
-		for _, in := range ranges {
-			s := changelog.Span{Partition: t.partition, After: in.After, Last: in.Last, Since: changelog.NoBaseSnapshot}
+		for _, rng := range ranges {
+			s := changelog.Span{Partition: t.partition, After: rng.After, Last: rng.Last, Since: changelog.NoBaseSnapshot}
 			// A range that starts at the split that created the partition needs no base snapshot of
 			// its own.
-			if in.After == t.splitIndex.Load() {
+			if rng.After == t.splitIndex.Load() {
 				s.Since = 0
 			}
-			all = append(all, s)
+			spans = append(spans, s)
 		}
 	}
 	for _, b := range r.baseSnapshots() {
 		// A span can restore back to its oldest base snapshot. A snapshot outside all spans forms
 		// an empty span of its own.
-		at := slices.IndexFunc(all, func(s changelog.Span) bool {
+		pos := slices.IndexFunc(spans, func(s changelog.Span) bool {
 			return s.Partition == b.Partition && s.After <= b.Index && b.Index <= s.Last
 		})
-		if at < 0 {
-			at = len(all)
-			all = append(all, changelog.Span{Partition: b.Partition, After: b.Index, Last: b.Index})
-		} else if all[at].Since != changelog.NoBaseSnapshot {
+		if pos < 0 {
+			pos = len(spans)
+			spans = append(spans, changelog.Span{Partition: b.Partition, After: b.Index, Last: b.Index})
+		} else if spans[pos].Since != changelog.NoBaseSnapshot {
 			continue
 		}
-		all[at].Since = b.Time
+		spans[pos].Since = b.Time
 		if b.Passed != (changelog.BatchID{}) {
-			all[at].SharedAt = b.Time
+			spans[pos].SharedAt = b.Time
 		}
 	}
 	oldest := r.oldestTarget()
-	for i := range all {
-		if all[i].Since != changelog.NoBaseSnapshot {
-			all[i].Since = max(all[i].Since, oldest)
+	for i := range spans {
+		if spans[i].Since != changelog.NoBaseSnapshot {
+			spans[i].Since = max(spans[i].Since, oldest)
 		}
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.spans = all
-	return all
+	r.spans = spans
+	return spans
 }

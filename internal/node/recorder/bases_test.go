@@ -63,7 +63,7 @@ func (g *rig) expectBases(want ...uint64) {
 // restart, but must delete the retired ones when it runs out of space.
 func TestBases_CoverRetentionPeriodUnlessSpaceRunsOut(t *testing.T) {
 	g := newRig(t, vfs.NewMem(), nil)
-	begun := g.now
+	start := g.now
 	step := (25 * time.Minute).Milliseconds()
 	for range 5 {
 		g.put(10, key)
@@ -73,8 +73,8 @@ func TestBases_CoverRetentionPeriodUnlessSpaceRunsOut(t *testing.T) {
 	g.trim()
 	g.expectBases(30, 40, 50) // 75, 50 and 25 minutes old
 	g.expect(Range{30, 50})
-	if since, _ := changelog.Reach(1, g.Inventory().Spans, nil); since != begun+5*step-time.Hour.Milliseconds() {
-		t.Errorf("the change log reaches back to minute %d, want one hour before the last step", (since-begun)/60_000)
+	if since, _ := changelog.Reach(1, g.Inventory().Spans, nil); since != start+5*step-time.Hour.Milliseconds() {
+		t.Errorf("the change log reaches back to minute %d, want one hour before the last step", (since-start)/60_000)
 	}
 
 	for range 3 { // days pass without a snapshot
@@ -104,7 +104,7 @@ func TestBases_CoverRetentionPeriodUnlessSpaceRunsOut(t *testing.T) {
 
 // writeSnapshots performs n iterations, each of which writes 40 KiB, takes a snapshot, advances the
 // clock by pause, and deletes old files.
-func (g *rig) steps(n int, pause time.Duration) {
+func (g *rig) writeSnapshots(n int, pause time.Duration) {
 	for range n {
 		g.put(1, make([]byte, 40<<10))
 		g.snapshot()
@@ -118,14 +118,14 @@ func (g *rig) steps(n int, pause time.Duration) {
 func TestTrim_KeepsLastMinuteButLeavesFreeSpace(t *testing.T) {
 	g := newRig(t, vfs.NewMem(), func(o *Options) { o.DiskPercent = 1 })
 	g.fs.SetLimit(1 << 20)
-	g.steps(10, 20*time.Second)
+	g.writeSnapshots(10, 20*time.Second)
 	g.expect(Range{7, 10}) // base 7 is 80 s old
 
-	g.steps(30, time.Second)
-	since, lacking := changelog.Reach(1, g.Inventory().Spans, nil)
-	if reach := g.now - since; lacking != nil || reach < 5000 || g.fs.Used() > 900<<10 {
+	g.writeSnapshots(30, time.Second)
+	since, missing := changelog.Reach(1, g.Inventory().Spans, nil)
+	if reach := g.now - since; missing != nil || reach < 5000 || g.fs.Used() > 900<<10 {
 		t.Errorf("undo reaches back %d ms, missing partitions %v, disk usage %d bytes; want at least 5000 "+
-			"ms, none, at most 900 KiB", reach, lacking, g.fs.Used())
+			"ms, none, at most 900 KiB", reach, missing, g.fs.Used())
 	}
 
 	g.put(1, make([]byte, 300<<10)) // larger than the free space
@@ -133,7 +133,7 @@ func TestTrim_KeepsLastMinuteButLeavesFreeSpace(t *testing.T) {
 	if gaps := g.Stats().Gaps; gaps > 0 {
 		t.Errorf("Gaps after a large write = %d, want 0", gaps)
 	}
-	g.steps(30, time.Second)
+	g.writeSnapshots(30, time.Second)
 
 	before := g.Stats().DiskBytes
 	g.FreeSpace(100 << 10)
@@ -145,30 +145,30 @@ func TestTrim_KeepsLastMinuteButLeavesFreeSpace(t *testing.T) {
 // A retention hold keeps the files that a running undo needs. It must protect them across a restart
 // and under disk pressure, but must expire after an hour even if it is requested again.
 func TestHold_SurvivesRestartAndFullDiskButExpires(t *testing.T) {
-	change := func(o *Options) { o.Keep, o.DiskPercent = time.Minute, 1 }
-	g := newRig(t, vfs.NewMem(), change)
+	configure := func(o *Options) { o.Keep, o.DiskPercent = time.Minute, 1 }
+	g := newRig(t, vfs.NewMem(), configure)
 	g.fs.SetLimit(1 << 20)
-	g.steps(2, 20*time.Second)
+	g.writeSnapshots(2, 20*time.Second)
 	hold := changelog.RetentionHold{Time: g.now - 25_000} // between the two base snapshots
 	g.Hold(hold, true)
 	now := g.now
 
-	g = newRig(t, g.fs, change)
+	g = newRig(t, g.fs, configure)
 	g.now = now
 	g.group.Advance(1, 1, nil)
 	g.group.Advance(2, 1, nil)
-	g.steps(30, 0) // simulates the undo's own writes
-	g.steps(59, time.Minute)
+	g.writeSnapshots(30, 0) // simulates the undo's own writes
+	g.writeSnapshots(59, time.Minute)
 	g.Hold(hold, true)
-	all := g.Inventory()
-	if all.Bases[0].Index != 1 || all.Spans[0].After > 1 || all.Oldest != hold.Time || g.fs.Used() > 900<<10 {
+	inv := g.Inventory()
+	if inv.Bases[0].Index != 1 || inv.Spans[0].After > 1 || inv.Oldest != hold.Time || g.fs.Used() > 900<<10 {
 		t.Errorf("during the hold: disk usage %d bytes, inventory %+v; want at most 900 KiB with base "+
-			"snapshot 1 still restorable", g.fs.Used(), all)
+			"snapshot 1 still restorable", g.fs.Used(), inv)
 	}
-	g.steps(2, time.Minute)
-	if all = g.Inventory(); all.Bases[0].Index < 90 || len(g.Holds()) > 0 {
+	g.writeSnapshots(2, time.Minute)
+	if inv = g.Inventory(); inv.Bases[0].Index < 90 || len(g.Holds()) > 0 {
 		t.Errorf("after an hour: inventory %+v, holds %v; want old base snapshots deleted and no holds",
-			all, g.Holds())
+			inv, g.Holds())
 	}
 }
 
@@ -176,10 +176,10 @@ func TestHold_SurvivesRestartAndFullDiskButExpires(t *testing.T) {
 // that are needed only to restore later times.
 func TestErase_KeepsFilesForLaterUndoTargets(t *testing.T) {
 	g := newRig(t, vfs.NewMem(), nil)
-	g.steps(2, time.Minute)
+	g.writeSnapshots(2, time.Minute)
 	upTo := g.now
 	g.now += time.Minute.Milliseconds()
-	g.steps(2, time.Minute)
+	g.writeSnapshots(2, time.Minute)
 	if err := g.Erase(upTo); err != nil {
 		t.Fatal(err)
 	}

@@ -36,11 +36,11 @@ func (t *Track) chargeLarge(batch changelog.Batch, size int64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if len(batch.Members) > 0 {
-		name := transactionKey{batch.ID, batch.Members[0]}
-		if name == b.txn {
+		key := transactionKey{batch.ID, batch.Members[0]}
+		if key == b.txn {
 			bytes += b.bytes
 		}
-		b.txn = name
+		b.txn = key
 		b.bytes = bytes
 	}
 	b.largest.Store(max(b.largest.Load(), bytes))

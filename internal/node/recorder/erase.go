@@ -20,23 +20,23 @@ func (r *Recorder) Erase(upTo int64) (err error) {
 	r.trimming.Lock()
 	defer r.trimming.Unlock()
 	cleanFrom := map[int]uint64{}
-	for _, t := range r.all() {
-		index, failed := t.erase(upTo)
+	for _, t := range r.allTracks() {
+		index, eraseErr := t.erase(upTo)
 		cleanFrom[t.partition] = index
-		err = errors.Join(err, failed)
+		err = errors.Join(err, eraseErr)
 	}
 	for _, b := range r.baseSnapshots() {
 		// An older base snapshot is safe to keep only if nothing changed between the snapshot and
 		// upTo.
-		harmless := b.Time > upTo || b.Index >= cleanFrom[b.Partition]
-		if b.retired && (!harmless || b.oldestCopy <= upTo) {
+		clean := b.Time > upTo || b.Index >= cleanFrom[b.Partition]
+		if b.retired && (!clean || b.oldestCopy <= upTo) {
 			err = errors.Join(err, r.removeBase(b))
 		}
 	}
 	// Discard the retention holds (see holds.go) for times that can no longer be restored. Saving
 	// the remaining holds also syncs the directory, which makes the deletions durable.
-	lost := func(h changelog.RetentionHold) bool { return h.Time <= upTo }
-	return errors.Join(err, r.setHolds(slices.DeleteFunc(r.Holds(), lost)))
+	unrestorable := func(h changelog.RetentionHold) bool { return h.Time <= upTo }
+	return errors.Join(err, r.setHolds(slices.DeleteFunc(r.Holds(), unrestorable)))
 }
 
 // erase deletes the track's files that are unreadable or whose first record is not later than the

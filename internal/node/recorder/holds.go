@@ -17,9 +17,9 @@ import (
 // restarts.
 
 const (
-	holdsFile = "holds.json"
-	holdFor   = time.Hour
-	maxHolds  = 64
+	holdsFile    = "holds.json"
+	holdDuration = time.Hour
+	maxHolds     = 64
 )
 
 // Holds returns a copy of the active holds, in the order in which they began. r may be nil.
@@ -31,7 +31,7 @@ func (r *Recorder) Holds() []changelog.RetentionHold {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.DeleteFunc(slices.Clone(r.holds), func(h changelog.RetentionHold) bool {
-		return h.Until <= now || h.Until > now+holdFor.Milliseconds()+marginMs // the clock went backward
+		return h.Until <= now || h.Until > now+holdDuration.Milliseconds()+marginMs // the clock went backward
 	})
 }
 
@@ -44,29 +44,29 @@ func (r *Recorder) Hold(h changelog.RetentionHold, begin bool) {
 	}
 	r.trimming.Lock()
 	defer r.trimming.Unlock()
-	all := r.Holds()
+	holds := r.Holds()
 	same := func(other changelog.RetentionHold) bool {
 		return other.Time == h.Time && other.ReadOnly == h.ReadOnly && other.Tag == h.Tag
 	}
 	if !begin {
-		all = slices.DeleteFunc(all, same)
-	} else if !slices.ContainsFunc(all, same) && h.Time >= r.cutoff(r.Keep)-marginMs {
-		h.Until = r.Now() + holdFor.Milliseconds()
+		holds = slices.DeleteFunc(holds, same)
+	} else if !slices.ContainsFunc(holds, same) && h.Time >= r.cutoff(r.Keep)-marginMs {
+		h.Until = r.Now() + holdDuration.Milliseconds()
 		// If the list is full, evict the oldest hold.
-		all = append(all[max(len(all)+1-maxHolds, 0):], h)
+		holds = append(holds[max(len(holds)+1-maxHolds, 0):], h)
 	}
-	if err := r.setHolds(all); err != nil {
+	if err := r.setHolds(holds); err != nil {
 		r.Logger.Warn("cannot save retention holds; if this node restarts, it will not retain the change "+
 			"log for the running undo", "err", err)
 	}
 }
 
 // setHolds replaces the holds in memory and on disk. r.trimming must be held.
-func (r *Recorder) setHolds(all []changelog.RetentionHold) error {
+func (r *Recorder) setHolds(holds []changelog.RetentionHold) error {
 	r.mu.Lock()
-	r.holds = all
+	r.holds = holds
 	r.mu.Unlock()
-	text, err := json.Marshal(all)
+	text, err := json.Marshal(holds)
 	if err := cmp.Or(err, r.makeDir()); err != nil {
 		return err
 	}

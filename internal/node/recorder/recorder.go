@@ -52,11 +52,11 @@ type Options struct {
 }
 
 const (
-	writeEvery = time.Second
-	writeBytes = 1 << 20 // amount of buffered data that triggers a write
-	sealEvery  = 5 * time.Second
-	trimEvery  = 5 * time.Second // applies while the disk has enough space
-	warnEvery  = time.Minute
+	writeInterval = time.Second
+	writeBytes    = 1 << 20 // amount of buffered data that triggers a write
+	sealInterval  = 5 * time.Second
+	trimInterval  = 5 * time.Second // applies while the disk has enough space
+	warnInterval  = time.Minute
 )
 
 // Recorder manages the change log for all of a node's partitions. The change log records the
@@ -87,7 +87,7 @@ type Recorder struct {
 	space     atomic.Int64 // disk space available to record files and retired snapshots together
 	writable  atomic.Int64 // limit for onDisk until the next trim
 	grown     atomic.Bool  // whether anything was written since the last trim
-	lost      atomic.Uint64
+	gaps      atomic.Uint64
 	warnedAt  atomic.Int64 // time of the last gap warning in Unix ms
 
 	// due wakes Run before its next tick.
@@ -142,7 +142,7 @@ func (r *Recorder) Track(partition int) *Track {
 	return r.tracks[at]
 }
 
-func (r *Recorder) all() []*Track {
+func (r *Recorder) allTracks() []*Track {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.tracks
@@ -155,8 +155,8 @@ func (r *Recorder) EndRecovery() { r.running.Store(true) }
 func (r *Recorder) Run(ctx context.Context) {
 	var sealer sync.WaitGroup
 	defer sealer.Wait()
-	sealer.Go(func() { r.sealRegularly(ctx) })
-	tick := time.NewTicker(writeEvery)
+	sealer.Go(func() { r.sealLoop(ctx) })
+	tick := time.NewTicker(writeInterval)
 	defer tick.Stop()
 	for trimmedAt := time.Now(); ; {
 		r.findSpans()
@@ -164,19 +164,19 @@ func (r *Recorder) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-			for _, t := range r.all() {
+			for _, t := range r.allTracks() {
 				t.freeIdleBuffers()
 			}
 		case <-r.due:
 		}
-		for _, t := range r.all() {
+		for _, t := range r.allTracks() {
 			t.Flush()
 		}
 		r.saveNotes()
 		if r.grown.Swap(false) {
 			r.trimFor(0)
 		}
-		if time.Since(trimmedAt) >= trimEvery {
+		if time.Since(trimmedAt) >= trimInterval {
 			r.checkFiles()
 			r.trim()
 			trimmedAt = time.Now()
@@ -189,16 +189,16 @@ func (r *Recorder) Run(ctx context.Context) {
 // any other gap and writes new snapshots.
 func (r *Recorder) checkFiles() {
 	r.ScanSnapshots()
-	for _, t := range r.all() {
-		t.dropLost()
+	for _, t := range r.allTracks() {
+		t.removeLost()
 	}
 }
 
 // sealLoop seals closed files periodically. It runs on its own goroutine so that the buffers do not
 // fill up during a slow fsync.
-func (r *Recorder) sealRegularly(ctx context.Context) {
-	for range timeutil.Ticks(ctx.Done(), sealEvery) {
-		for _, t := range r.all() {
+func (r *Recorder) sealLoop(ctx context.Context) {
+	for range timeutil.Ticks(ctx.Done(), sealInterval) {
+		for _, t := range r.allTracks() {
 			t.sealClosed(ctx)
 		}
 	}
@@ -208,17 +208,17 @@ func (r *Recorder) sealRegularly(ctx context.Context) {
 // be called after the last Apply.
 func (r *Recorder) Close() {
 	r.saveNotes()
-	for _, t := range r.all() {
+	for _, t := range r.allTracks() {
 		t.Flush()
 	}
 }
 
 // countGap counts a gap in the change log and logs its cause, at most once every warnInterval.
 func (r *Recorder) countGap(partition int, cause error) {
-	r.lost.Add(1)
+	r.gaps.Add(1)
 	now := r.Now()
 	last := r.warnedAt.Load()
-	if now-last >= warnEvery.Milliseconds() && r.warnedAt.CompareAndSwap(last, now) {
+	if now-last >= warnInterval.Milliseconds() && r.warnedAt.CompareAndSwap(last, now) {
 		r.Logger.Warn("the change log on this node has a gap; the data is not affected",
 			"partition", partition, "cause", cause)
 	}
@@ -227,6 +227,6 @@ func (r *Recorder) countGap(partition int, cause error) {
 // Stats returns the current statistics.
 func (r *Recorder) Stats() *stats.ChangeLog {
 	return &stats.ChangeLog{
-		DiskBytes: r.used(), LimitBytes: r.share(), BufferedBytes: r.buffered.Load(), Gaps: r.lost.Load(),
+		DiskBytes: r.used(), LimitBytes: r.share(), BufferedBytes: r.buffered.Load(), Gaps: r.gaps.Load(),
 	}
 }

@@ -37,7 +37,7 @@ type rig struct {
 
 // newRig opens a rig on fs, after letting configure modify the options if it is not nil. Passing
 // the file system of an earlier rig simulates a restart.
-func newRig(t *testing.T, fs *vfs.Mem, change func(*Options)) *rig {
+func newRig(t *testing.T, fs *vfs.Mem, configure func(*Options)) *rig {
 	g := &rig{T: t, fs: fs, now: 1_700_000_000_000, table: store.New(store.Options{})}
 	t.Cleanup(g.table.Close)
 	g.group = statemachine.NewGroup(types.Table(), 1, statemachine.State{})
@@ -47,8 +47,8 @@ func newRig(t *testing.T, fs *vfs.Mem, change func(*Options)) *rig {
 		Now: func() int64 { return g.now }, Ago: func(age time.Duration) int64 { return g.now - age.Milliseconds() },
 		SyncLog: func(context.Context) error { return nil },
 	}
-	if change != nil {
-		change(&o)
+	if configure != nil {
+		configure(&o)
 	}
 	err := vfs.MkdirAllSync(fs, "/data")
 	if err == nil {
@@ -158,7 +158,7 @@ func TestOpen_ReplayCompletesChangeLogAfterPowerLoss(t *testing.T) {
 // Each case prevents writes 4 through 6 from being recorded. The resulting gap must be reported,
 // both before and after a restart.
 func TestGap_IsReportedForEveryCause(t *testing.T) {
-	for cause, countGap := range map[string]func(g *rig){
+	for cause, makeGap := range map[string]func(g *rig){
 		"a snapshot": func(g *rig) {
 			// Bypass the recorder, as if the entries had arrived in a snapshot.
 			g.track = nil
@@ -182,7 +182,7 @@ func TestGap_IsReportedForEveryCause(t *testing.T) {
 			g := newRig(t, vfs.NewMem(), nil)
 			g.put(3, key)
 			g.track.Flush()
-			countGap(g)
+			makeGap(g)
 			g.put(2, key)
 			g.expect(Range{0, 3}, Range{6, 8})
 			g.track.Seal(t.Context())
@@ -219,7 +219,7 @@ func TestRead_ReportsCorruptFileAsGap(t *testing.T) {
 }
 
 func TestCheckFiles_DetectsLostFilesAndKeepsRecording(t *testing.T) {
-	for cause, countGap := range map[string]func(g *rig, path string) error{
+	for cause, loseFile := range map[string]func(g *rig, path string) error{
 		"a deleted directory": func(g *rig, path string) error {
 			return errors.Join(g.fs.Remove(path), g.fs.Remove(g.Dir))
 		},
@@ -232,7 +232,7 @@ func TestCheckFiles_DetectsLostFilesAndKeepsRecording(t *testing.T) {
 			g := newRig(t, vfs.NewMem(), nil)
 			g.put(3, key)
 			g.track.Flush()
-			if err := countGap(g, g.path(g.track.files[0].name)); err != nil {
+			if err := loseFile(g, g.path(g.track.files[0].name)); err != nil {
 				t.Fatal(err)
 			}
 			g.checkFiles()
@@ -274,11 +274,11 @@ func TestTrim_DeletesNothingAfterClockJump(t *testing.T) {
 		g.put(1, make([]byte, 40<<10))
 		g.snapshot()
 	}
-	right := g.now
-	g.Ago = func(age time.Duration) int64 { return right - age.Milliseconds() }
+	trueNow := g.now
+	g.Ago = func(age time.Duration) int64 { return trueNow - age.Milliseconds() }
 	g.now += 2 * time.Hour.Milliseconds()
 	g.trim()
-	g.now = right
+	g.now = trueNow
 	g.expect(Range{0, 3})
 }
 

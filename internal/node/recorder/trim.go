@@ -28,14 +28,14 @@ import (
 const (
 	// minRetention is how far back undo can reach regardless of Options.DiskPercent, provided that
 	// the disk has enough free space.
-	recent = time.Minute
+	minRetention = time.Minute
 	// marginMs is a safety margin that allows for clock skew and for a base snapshot that contains
 	// part of a later transaction.
 	marginMs = 10_000
 	// The change log always leaves 1/freeDivisor of the available space free.
-	freePart = 8
+	freeDivisor = 8
 	// neededForever is the neededFile.until value for records that follow the newest base snapshot.
-	always = math.MaxInt64
+	neededForever = math.MaxInt64
 )
 
 // used returns the disk space occupied by record files and retired base snapshots.
@@ -45,7 +45,7 @@ func (r *Recorder) used() int64 { return r.onDisk.Load() + r.baseBytes.Load() }
 func (r *Recorder) share() int64 { return r.space.Load() / 100 * int64(r.DiskPercent) }
 
 // Capacity returns the maximum size of the change log in bytes.
-func (r *Recorder) Capacity() int64 { return r.space.Load() / freePart * (freePart - 1) }
+func (r *Recorder) Capacity() int64 { return r.space.Load() / freeDivisor * (freeDivisor - 1) }
 
 // measure queries the free disk space, updates the limits, and returns the new Capacity. r.trimming
 // must be held, because a file that was being deleted concurrently would count as neither used nor
@@ -62,7 +62,7 @@ func (r *Recorder) measure() int64 {
 	}
 	space = max(space, 0)
 	r.space.Store(space)
-	r.writable.Store(space - space/freePart/4 - r.baseBytes.Load())
+	r.writable.Store(space - space/freeDivisor/4 - r.baseBytes.Load())
 	return r.Capacity()
 }
 
@@ -106,7 +106,7 @@ func (r *Recorder) trim() {
 func (r *Recorder) trimTo(maxBytes int64) {
 	defer r.measure()
 	expired := min(r.cutoff(r.Keep), r.Ago(r.Keep)) - marginMs // a clock jump must not expire any files
-	lastMinute := min(r.cutoff(recent), r.Ago(recent)) - marginMs
+	lastMinute := min(r.cutoff(minRetention), r.Ago(minRetention)) - marginMs
 	for _, old := range r.inDeletionOrder() {
 		limit := maxBytes
 		switch {
@@ -143,40 +143,40 @@ type neededFile struct {
 
 // Values of neededFile.held.
 const (
-	heldInCase = iota + 1 // the file is within marginMs of a hold
-	heldForCertain
+	heldByMargin = iota + 1 // the file is within marginMs of a hold
+	heldExactly
 )
 
 // inDeletionOrder returns all record files and retired base snapshots in the order in which they
 // should be deleted.
-func (r *Recorder) inDeletionOrder() (all []neededFile) {
+func (r *Recorder) inDeletionOrder() (files []neededFile) {
 	bases := map[int][]baseSnapshot{}
 	for _, b := range r.baseSnapshots() {
 		bases[b.Partition] = append(bases[b.Partition], b)
 	}
-	for _, t := range r.all() {
-		all = append(all, t.needs(bases[t.partition])...)
+	for _, t := range r.allTracks() {
+		files = append(files, t.neededFiles(bases[t.partition])...)
 	}
 	for _, h := range r.Holds() {
-		for i := range all {
-			f := &all[i]
+		for i := range files {
+			f := &files[i]
 			if f.from <= h.Time && f.until >= h.Time {
-				f.held = heldForCertain
+				f.held = heldExactly
 			} else if f.from <= h.Time+marginMs && f.until >= h.Time-marginMs {
-				f.held = max(f.held, heldInCase)
+				f.held = max(f.held, heldByMargin)
 			}
 		}
 	}
-	slices.SortStableFunc(all, func(a, b neededFile) int {
+	slices.SortStableFunc(files, func(a, b neededFile) int {
 		return cmp.Or(cmp.Compare(a.held, b.held), cmp.Compare(a.until, b.until))
 	})
-	return all
+	return files
 }
 
 // neededFiles returns the track's retired base snapshots followed by its record files, each oldest
 // first, along with the period for which they are needed.
-func (t *Track) needs(bases []baseSnapshot) (all []neededFile) {
-	end := int64(always)
+func (t *Track) neededFiles(bases []baseSnapshot) (files []neededFile) {
+	end := int64(neededForever)
 	// A removed replica gets no further snapshots, so its files are needed only up to the time of
 	// its last record or snapshot.
 	if removed := t.r.Removed; removed != nil && removed(t.partition) {
@@ -189,16 +189,16 @@ func (t *Track) needs(bases []baseSnapshot) (all []neededFile) {
 	}
 	// add appends f, which is needed until the first base snapshot at or after the index next.
 	add := func(f neededFile, next uint64) {
-		later := 0
+		laterBases := 0
 		f.until = end
 		for _, b := range bases {
 			if b.Index >= next {
 				f.until = min(f.until, b.Time) // use the minimum, in case the clock went backward
-				later++
+				laterBases++
 			}
 		}
-		f.inLog = later <= 1 && end == always
-		all = append(all, f)
+		f.inLog = laterBases <= 1 && end == neededForever
+		files = append(files, f)
 	}
 	for _, b := range bases {
 		if b.retired {
@@ -212,7 +212,7 @@ func (t *Track) needs(bases []baseSnapshot) (all []neededFile) {
 		add(neededFile{track: t, file: f, from: from}, f.last)
 		from = f.time
 	}
-	return all
+	return files
 }
 
 // removeOld deletes f unless it has already been removed from the track.

@@ -15,7 +15,7 @@ import (
 
 // reservation is memory that is set aside for entries of one group that have been admitted but not
 // yet applied.
-type backlog struct {
+type reservation struct {
 	bytes int64
 	upTo  uint64 // index of the last entry covered
 }
@@ -69,30 +69,30 @@ func (s *Supervisor) AdmitEntries(group uint32, entries []*raftpb.Entry, commit 
 		}
 		// A computed result is usually no larger than its inputs. The factor of 2 allows for the
 		// table's overhead.
-		likely := 2 * max(int64(len(e.Data)), growth.Least, growth.Computed/command.StoreFactor)
-		s.reserve(group, backlog{likely, e.GetIndex()})
+		estimate := 2 * max(int64(len(e.Data)), growth.Least, growth.Computed/command.StoreFactor)
+		s.reserve(group, reservation{estimate, e.GetIndex()})
 	}
 	return len(entries)
 }
 
 // maxReservations limits the number of reservations per group. Beyond that, new reservations are
 // merged into the last one.
-const maxBacklogs = 256
+const maxReservations = 256
 
 // reserve charges r to the memory limiter and adds it to the group's queue.
-func (s *Supervisor) reserve(group uint32, b backlog) {
-	s.Partitions.Limiter.Follower.Reserve(b.bytes)
-	if s.backlogs == nil {
-		s.backlogs = map[uint32][]backlog{}
+func (s *Supervisor) reserve(group uint32, r reservation) {
+	s.Partitions.Limiter.Follower.Reserve(r.bytes)
+	if s.reservations == nil {
+		s.reservations = map[uint32][]reservation{}
 	}
-	queue := s.backlogs[group]
-	if len(queue) < maxBacklogs {
-		s.backlogs[group] = append(queue, b)
+	queue := s.reservations[group]
+	if len(queue) < maxReservations {
+		s.reservations[group] = append(queue, r)
 		return
 	}
 	last := &queue[len(queue)-1]
-	last.bytes += b.bytes
-	last.upTo = b.upTo
+	last.bytes += r.bytes
+	last.upTo = r.upTo
 }
 
 // estimate returns how much the writes in a log entry would grow a partition. If the partition is
@@ -124,17 +124,17 @@ func (s *Supervisor) estimate(p *partition.Partition, entry []byte) (sum command
 
 // releaseReservations releases the reservations for entries that have been applied or that Raft has
 // rejected.
-func (s *Supervisor) releaseBacklogs() {
-	for group, queue := range s.backlogs {
-		st, here := s.Loop.Host().Status(group)
-		stopped := !here || st.Halted
+func (s *Supervisor) releaseReservations() {
+	for group, queue := range s.reservations {
+		st, exists := s.Loop.Host().Status(group)
+		stopped := !exists || st.Halted
 		for len(queue) > 0 && (stopped || st.Applied >= min(queue[0].upTo, st.Commit)) {
 			s.Partitions.Limiter.Follower.Reserve(-queue[0].bytes)
 			queue = queue[1:]
 		}
-		s.backlogs[group] = queue
+		s.reservations[group] = queue
 		if len(queue) == 0 {
-			delete(s.backlogs, group)
+			delete(s.reservations, group)
 		}
 	}
 }

@@ -86,7 +86,7 @@ func (l *Lost) SetGone(group uint32, id uint64) {
 // Records returns the log records for corrupt and removed replicas that must be appended again to
 // survive log truncation. isRunning reports whether the node is running a replica of a group. A
 // running replica writes its own records, so no removal record is needed for its group.
-func (l *Lost) Records(runs func(group uint32) bool) (recs []wal.Record) {
+func (l *Lost) Records(isRunning func(group uint32) bool) (recs []wal.Record) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for group, corrupt := range l.corrupt {
@@ -98,7 +98,7 @@ func (l *Lost) Records(runs func(group uint32) bool) (recs []wal.Record) {
 		if corrupt := l.corrupt[group]; corrupt != nil && id < corrupt.hard.Replica {
 			continue // superseded by the newer replica's state record
 		}
-		if id > 0 && !runs(group) {
+		if id > 0 && !isRunning(group) {
 			recs = append(recs, raftgroup.GoneRecord(group, id))
 		}
 	}

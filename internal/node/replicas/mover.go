@@ -45,13 +45,13 @@ type schedule struct {
 }
 
 // force makes a pass due in the next iteration of the Raft loop. It must run on the Raft loop.
-func (s *schedule) due() { s.last = time.Time{} }
+func (s *schedule) force() { s.last = time.Time{} }
 
 // begin reports whether a pass is due and, if so, records that it has started. It must run on the
 // Raft loop.
 func (s *schedule) begin(now time.Time, partitions int) bool {
-	passed := now.Sub(s.last)
-	if passed < reconfig.Every && (!s.soon.Load() || passed < reconfig.ScalePause(minPassInterval, partitions)) {
+	elapsed := now.Sub(s.last)
+	if elapsed < reconfig.Every && (!s.soon.Load() || elapsed < reconfig.ScalePause(minPassInterval, partitions)) {
 		return false
 	}
 	s.soon.Store(false)
@@ -90,26 +90,26 @@ func (m *Mover) peerDeclinesLeadership(node ring.NodeID) bool {
 // state does not yet reflect the group's configuration, it returns a report to send to the meta
 // group.
 func (m *Mover) advanceMove(
-	st *raftgroup.Status, pl *meta.Placement, others *reconfig.View, now time.Time,
+	st *raftgroup.Status, pl *meta.Placement, view *reconfig.View, now time.Time,
 ) *meta.GroupReport {
-	a := m.Steps.Drive(st, pl, others, now)
-	if a.Lost != 0 {
+	action := m.Steps.Drive(st, pl, view, now)
+	if action.Lost != 0 {
 		m.Logger.Warn("a new replica is not responding although its node is; assigning it a new ID",
-			"group", st.Group, "replica", a.Lost)
+			"group", st.Group, "replica", action.Lost)
 	}
-	if a.Corrupt != 0 {
+	if action.Corrupt != 0 {
 		m.Logger.Warn("a replica is corrupt; removing it from its group and creating a replacement",
-			"group", st.Group, "replica", a.Corrupt)
+			"group", st.Group, "replica", action.Corrupt)
 	}
-	if a.Change != nil {
-		if err := m.Loop.Host().Reconfigure(st.Group, *a.Change); err != nil {
+	if action.Change != nil {
+		if err := m.Loop.Host().Reconfigure(st.Group, *action.Change); err != nil {
 			m.Logger.Debug("cannot change the group's configuration", "group", st.Group, "err", err)
 		}
 	}
-	if a.Transfer != 0 {
-		m.transfer(st.Group, a.Transfer)
+	if action.Transfer != 0 {
+		m.transfer(st.Group, action.Transfer)
 	}
-	return a.Report
+	return action.Report
 }
 
 // transfer starts transferring a group's leadership to the replica with the given ID.

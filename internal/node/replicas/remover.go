@@ -64,7 +64,7 @@ type Remover struct {
 // hard state, and cause and problems describe the corruption. Recovery calls Quarantine before the
 // Raft loop starts.
 func (r *Remover) Quarantine(
-	group uint32, hard raftgroup.HardState, why error, problems []snapshot.Problem,
+	group uint32, hard raftgroup.HardState, cause error, problems []snapshot.Problem,
 ) (reason string) {
 	if reason := r.checkReplaceable(group); reason != "" {
 		return reason
@@ -73,22 +73,22 @@ func (r *Remover) Quarantine(
 	if err != nil {
 		return err.Error()
 	}
-	lost := &corruptReplica{hard: hard}
+	corrupt := &corruptReplica{hard: hard}
 	for _, p := range problems {
 		if p.Aside == "" {
-			lost.unreadable = append(lost.unreadable, p.Path)
+			corrupt.unreadable = append(corrupt.unreadable, p.Path)
 		}
 	}
-	files = append(files, lost.unreadable...)
+	files = append(files, corrupt.unreadable...)
 	r.badFiles += len(files)
 	if err := r.Dir.MakeDamagedDir(r.badFiles); err != nil {
 		return err.Error()
 	}
 	p := r.Partitions.OfGroup(group)
 	p.Open()
-	r.Lost.setCorrupt(group, lost)
+	r.Lost.setCorrupt(group, corrupt)
 	r.Logger.Error("a replica on this node is corrupt and cannot be repaired; other nodes will replace it",
-		"partition", p.Number, "replica", hard.Replica, "files", files, "err", why)
+		"partition", p.Number, "replica", hard.Replica, "files", files, "err", cause)
 	return ""
 }
 
@@ -208,7 +208,7 @@ func (r *Remover) RemoveUnwanted(st *raftgroup.Status, pl *meta.Placement) (remo
 	}
 	// While any member is known to have been rolled back to an old data directory, keep all
 	// replicas, because they may hold writes that their groups have lost.
-	if len(r.Network.Starts.SetBack()) > 0 {
+	if len(r.Network.Starts.RolledBackNodes()) > 0 {
 		return false
 	}
 	err := r.Loop.Record(raftgroup.GoneRecord(st.Group, st.Replica))

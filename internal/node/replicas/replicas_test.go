@@ -104,8 +104,8 @@ func TestUnknownGroup_CreatesOnlyNewAssignedReplicas(t *testing.T) {
 		s := newSupervisor(t, []meta.Placement{{Target: []meta.Replica{{ID: 4, Node: second}, {ID: 5, Node: self}}, NextID: 6}})
 		c.prepare(s.Lost)
 		s.UnknownGroup(&raftgroup.Message{Group: 1, Raft: &raftpb.Message{Type: c.kind.Enum(), To: &c.to}})
-		if _, here := s.Loop.Host().Has(1); here != c.created || (s.Partitions.OfGroup(1).Mode() == partition.ModeRaft) != c.created {
-			t.Errorf("%s: replica created = %v, want %v with a matching partition mode", c.name, here, c.created)
+		if _, exists := s.Loop.Host().Has(1); exists != c.created || (s.Partitions.OfGroup(1).Mode() == partition.ModeRaft) != c.created {
+			t.Errorf("%s: replica created = %v, want %v with a matching partition mode", c.name, exists, c.created)
 		}
 		if votes := s.Splits.(*fakeSplits).votes; (votes == 1) != (c.kind == raftpb.MsgVote) {
 			t.Errorf("%s: KeepVote was called %d times, want once for a vote request and never otherwise",
@@ -141,7 +141,7 @@ func TestLost_RecordsOmitGroupsWithRunningReplica(t *testing.T) {
 	}
 }
 
-func TestReceiveDamaged_AcceptsOnlyWellFormedFrames(t *testing.T) {
+func TestReceiveCorrupt_AcceptsOnlyWellFormedFrames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSupervisor(t, make([]meta.Placement, 1))
 		s.Peers = peers.NewStates()

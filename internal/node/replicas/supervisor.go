@@ -67,10 +67,10 @@ type Supervisor struct {
 	// Fatal reports an unrecoverable error, after which the process must exit.
 	Fatal func(doing string, err error)
 
-	backlogs  map[uint32][]backlog      // by group, in log order
-	parents   map[uint32]parentProgress // by child group; see awaitsParent
-	view      *meta.State               // the meta state at the last pass
-	splitting bool                      // whether view contains a pending split
+	reservations map[uint32][]reservation  // by group, in log order
+	parents      map[uint32]parentProgress // by child group; see awaitsParent
+	view         *meta.State               // the meta state at the last pass
+	splitting    bool                      // whether view contains a pending split
 }
 
 // Wake requests an early pass over the groups, for example because the meta state has changed.
@@ -99,7 +99,7 @@ func (s *Supervisor) Changed(group uint32) {
 // moves, leadership transfers and replica removal.
 func (s *Supervisor) Maintain() {
 	s.Gossip.Maintain()
-	s.releaseBacklogs()
+	s.releaseReservations()
 	s.reportMemory()
 	now := time.Now()
 	if !s.Mover.schedule.begin(now, len(s.Partitions.Present())) {
@@ -116,36 +116,36 @@ func (s *Supervisor) Maintain() {
 
 // maintainGroups makes one maintenance pass over the groups.
 func (s *Supervisor) maintainGroups(view *meta.State, now time.Time) {
-	others := s.Mover.peerView()
+	peerView := s.Mover.peerView()
 	var reports []meta.GroupReport
 	moving := false
 	for _, group := range s.groupsToMaintain(view) {
 		pl := view.Group(uint64(group))
-		splitOff := pl.From != nil
-		if splitOff {
+		fromSplit := pl.From != nil
+		if fromSplit {
 			s.Splits.Maintain(int(group)-1, pl, now)
 		}
-		st, here := s.Loop.Host().Status(group)
-		if !here {
+		st, exists := s.Loop.Host().Status(group)
+		if !exists {
 			s.Remover.removeCorrupt(group, pl) // the meta group's replica is never quarantined
 			continue
 		}
-		if splitOff && !st.Halted {
+		if fromSplit && !st.Halted {
 			s.OfferSnapshot(&st, now)
 		}
 		if st.Leads && group > 0 {
 			s.OfferCatchUp(&st)
 		}
-		s.excuseVoters(&st, pl, view)
+		s.skipLostVoters(&st, pl, view)
 		// An empty Actual means that the partition is new and its replicas are not recorded in the
 		// meta state yet.
 		placementKnown := s.Meta.Current() && len(pl.Actual) > 0
 		switch {
 		case st.Halted:
-			s.keepHalted(&st)
+			s.handleHalted(&st)
 		case st.Leads:
 			moving = moving || !pl.Converged()
-			if r := s.Mover.advanceMove(&st, pl, others, now); r != nil {
+			if r := s.Mover.advanceMove(&st, pl, peerView, now); r != nil {
 				reports = append(reports, *r)
 			}
 		case group > 0 && placementKnown && s.Remover.RemoveUnwanted(&st, pl):
@@ -162,7 +162,7 @@ func (s *Supervisor) maintainGroups(view *meta.State, now time.Time) {
 
 // skipLostVoters tells a replica that is recovering from a power failure to stop waiting for voters
 // that will never respond.
-func (s *Supervisor) excuseVoters(st *raftgroup.Status, pl *meta.Placement, view *meta.State) {
+func (s *Supervisor) skipLostVoters(st *raftgroup.Status, pl *meta.Placement, view *meta.State) {
 	// A replica that missed a membership change may know only former voters. It does not need to
 	// hear from any of them, because the change made all earlier entries durable on a majority, and
 	// the replica has synced all later entries.
@@ -177,7 +177,7 @@ func (s *Supervisor) excuseVoters(st *raftgroup.Status, pl *meta.Placement, view
 // handleHalted handles a replica that has halted because its committed entries contradict its
 // leader's. It stops the replica from serving reads. The first time, it also logs an error and
 // records the halt in the data directory, which protects the replica's files from deletion.
-func (s *Supervisor) keepHalted(st *raftgroup.Status) {
+func (s *Supervisor) handleHalted(st *raftgroup.Status) {
 	if st.Group > 0 {
 		s.Partitions.OfGroup(st.Group).Raft().SetStatus(st)
 	}
@@ -257,8 +257,8 @@ type parentProgress struct {
 // Applying the split will create the replica with the given ID, which avoids a snapshot transfer.
 // The wait ends if the parent stops making progress, because the parent may itself be waiting for
 // the child to reach a majority.
-func (s *Supervisor) awaitsParent(child uint32, number int, id uint64) bool {
-	st, ok := s.Loop.Host().Status(partition.GroupID(number))
+func (s *Supervisor) awaitsParent(child uint32, parentNumber int, id uint64) bool {
+	st, ok := s.Loop.Host().Status(partition.GroupID(parentNumber))
 	if !ok || st.Replica != id || st.Installing {
 		return false
 	}

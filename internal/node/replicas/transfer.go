@@ -50,22 +50,22 @@ func (m *Mover) Transfer(ctx context.Context, number int, node ring.NodeID) (cha
 		return false, err
 	}
 	// Pin the leadership on the new leader first. Otherwise it would immediately transfer it back.
-	pinning, cancel := context.WithTimeout(ctx, pinTimeout)
+	pinCtx, cancel := context.WithTimeout(ctx, pinTimeout)
 	defer cancel()
-	if _, err := m.Network.CallNode(pinning, node, peers.CallPinLeader, body); err != nil {
+	if _, err := m.Network.CallNode(pinCtx, node, peers.CallPinLeader, body); err != nil {
 		return false, wire.Errorf(wire.InvalidArgument, "the node %v is not responding, so it "+
 			"cannot lead: %v", node, err)
 	}
 	leader := m.Leaders.Self()
 	err = m.Partitions.Reader.Leader(m.Partitions.Partitions()[number])
-	if other, ok := errors.AsType[*partition.NotLeaderError](err); ok {
-		leader = other.Leader
+	if redirect, ok := errors.AsType[*partition.NotLeaderError](err); ok {
+		leader = redirect.Leader
 	} else if err != nil {
 		return false, err
 	}
 	if _, err := m.Network.CallNode(ctx, leader, peers.CallTransfer, body); err != nil {
 		status := wire.Unavailable
-		if strings.Contains(err.Error(), noVoter) {
+		if strings.Contains(err.Error(), noVoterText) {
 			status = wire.InvalidArgument
 		}
 		return false, wire.NewError(status, err.Error())
@@ -88,7 +88,7 @@ const pinTimeout = 2 * time.Second
 
 // noVoterText is part of an error message from handleTransfer. Transfer matches on it, because
 // errors cross the network only as text.
-const noVoter = "has no voting replica"
+const noVoterText = "has no voting replica"
 
 // decodeTransfer decodes and validates a transferRequest.
 func (m *Mover) decodeTransfer(body []byte) (r transferRequest, err error) {
@@ -106,7 +106,7 @@ func (m *Mover) handlePinLeader(body []byte) error {
 		return err
 	}
 	return m.OnLoop(func() error {
-		m.Gossip.TrustLinks() // trust the operator that the network has been repaired
+		m.Gossip.ResetLinkBackoff() // trust the operator that the network has been repaired
 		m.pinLeader(partition.GroupID(r.Partition))
 		return nil
 	})
@@ -115,7 +115,7 @@ func (m *Mover) handlePinLeader(body []byte) error {
 // pinLeader suspends leadership balancing for a group for pinDuration. It must run on the Raft
 // loop.
 func (m *Mover) pinLeader(group uint32) {
-	m.Steps.PinLeader(group, time.Now().Add(pinLeaderFor))
+	m.Steps.PinLeader(group, time.Now().Add(pinDuration))
 }
 
 // handleTransfer starts transferring the leadership of a partition that this node leads. The new
@@ -144,12 +144,12 @@ func (m *Mover) handleTransfer(body []byte) error {
 				return nil
 			}
 		}
-		return fmt.Errorf("node %v %s of partition %d", r.Node, noVoter, r.Partition)
+		return fmt.Errorf("node %v %s of partition %d", r.Node, noVoterText, r.Partition)
 	})
 }
 
 // pinDuration is how long leadership stays on a node that an operator has chosen.
-const pinLeaderFor = time.Minute
+const pinDuration = time.Minute
 
 // handOverTimeout limits how long HandOver waits.
 const handOverTimeout = 5 * time.Second
@@ -164,15 +164,15 @@ func (m *Mover) HandOver(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
 	defer cancel()
 	for {
-		left := 0
+		remaining := 0
 		if !m.Loop.DoAndWait(func() {
-			m.schedule.due()
-			left = m.toHandOver()
-		}) || left == 0 {
+			m.schedule.force()
+			remaining = m.countTransferable()
+		}) || remaining == 0 {
 			return
 		}
 		if !timeutil.Sleep(ctx, 10*time.Millisecond) {
-			m.Logger.Warn("leadership transfer timed out; the other nodes will hold elections", "groups", left)
+			m.Logger.Warn("leadership transfer timed out; the other nodes will hold elections", "groups", remaining)
 			return
 		}
 	}
@@ -180,16 +180,16 @@ func (m *Mover) HandOver(ctx context.Context) {
 
 // countTransferable counts the groups that this node leads and that another node could take over.
 // It must run on the Raft loop.
-func (m *Mover) toHandOver() (count int) {
+func (m *Mover) countTransferable() (count int) {
 	m.Loop.Host().Groups(func(group uint32) {
 		st, ok := m.Loop.Host().Status(group)
 		if !ok || !st.Leads {
 			return
 		}
-		able := map[uint64]bool{}
-		m.Loop.Host().Progress(group, func(p raftgroup.Progress) { able[p.ID] = p.CaughtUp && !p.Learner })
+		eligible := map[uint64]bool{}
+		m.Loop.Host().Progress(group, func(p raftgroup.Progress) { eligible[p.ID] = p.CaughtUp && !p.Learner })
 		if slices.ContainsFunc(st.Conf.Replicas(), func(r raftgroup.Replica) bool {
-			return able[r.ID] && !m.peerDeclinesLeadership(r.Node)
+			return eligible[r.ID] && !m.peerDeclinesLeadership(r.Node)
 		}) {
 			count++
 		}

@@ -98,7 +98,7 @@ func conflict(a, b *Copy) bool { return a.contradicts(b) || b.contradicts(a) }
 // consistent returns the copies that agree on the valid history. Conflicts are resolved in favor of
 // the directories in prefer. If a conflict remains, consistent returns no copies, and conflicting
 // names the two directories involved.
-func consistent(copies []*Copy, prefer []string) (valid []*Copy, rivals string) {
+func consistent(copies []*Copy, prefer []string) (valid []*Copy, conflicting string) {
 	copies = slices.Clone(copies)
 	for _, path := range prefer {
 		for _, winner := range slices.Clone(copies) {

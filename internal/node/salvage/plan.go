@@ -43,16 +43,16 @@ func Choose(founding int, dirs []*Directory, prefer []string) (*Plan, error) {
 		}
 	}
 	var conflicts []string
-	valid, rivals := consistent(metas, prefer)
-	if rivals != "" {
-		conflicts = append(conflicts, "users and settings: "+rivals)
+	valid, conflicting := consistent(metas, prefer)
+	if conflicting != "" {
+		conflicts = append(conflicts, "users and settings: "+conflicting)
 	}
 	p := &Plan{Layout: layout, Meta: choose(0, valid, metas), Commits: map[txn.ID]bool{}}
 	for number := range layout {
 		all := slices.DeleteFunc(slices.Clone(copies), func(c *Copy) bool { return !layout.covers(c, number) })
-		valid, rivals := consistent(all, prefer)
-		if rivals != "" {
-			conflicts = append(conflicts, fmt.Sprintf("partition %d: %s", number, rivals))
+		valid, conflicting := consistent(all, prefer)
+		if conflicting != "" {
+			conflicts = append(conflicts, fmt.Sprintf("partition %d: %s", number, conflicting))
 		}
 		p.Partitions = append(p.Partitions, choose(number, valid, all))
 		trusted = append(trusted, valid...)
@@ -126,8 +126,8 @@ func (p *Plan) Unconfirmed() (writes int) {
 			continue
 		}
 		counted[c.Copy] = true
-		confirmed, _ := slices.BinarySearch(c.Unconfirmed, c.committed+1)
-		writes += len(c.Unconfirmed) - confirmed
+		numCommitted, _ := slices.BinarySearch(c.Unconfirmed, c.committed+1)
+		writes += len(c.Unconfirmed) - numCommitted
 	}
 	return writes
 }

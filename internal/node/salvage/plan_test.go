@@ -76,9 +76,9 @@ func TestChoose_SelectsNewestValidLog(t *testing.T) {
 // far each replica got with the transaction. A partition is torn if the transaction committed
 // elsewhere but its own part is lost.
 func TestChoose_ResolvesPreparedTransactionsAndReportsTorn(t *testing.T) {
-	batch := txn.ID{Epoch: 1, Counter: 2}
-	pending := Copy{Pending: batch, Participants: []int{0, 1}}
-	committed := Copy{Shared: map[int]txn.ID{1: batch}}
+	id := txn.ID{Epoch: 1, Counter: 2}
+	pending := Copy{Pending: id, Participants: []int{0, 1}}
+	committed := Copy{Shared: map[int]txn.ID{1: id}}
 	for name, c := range map[string]struct {
 		first, second Copy
 		commits       bool
@@ -94,8 +94,8 @@ func TestChoose_ResolvesPreparedTransactionsAndReportsTorn(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if plan.Commits[batch] != c.commits || !slices.Equal(plan.Torn(), c.torn) {
-			t.Errorf("%s: commit %v, torn %v; want %v, %v", name, plan.Commits[batch], plan.Torn(), c.commits, c.torn)
+		if plan.Commits[id] != c.commits || !slices.Equal(plan.Torn(), c.torn) {
+			t.Errorf("%s: commit %v, torn %v; want %v, %v", name, plan.Commits[id], plan.Torn(), c.commits, c.torn)
 		}
 	}
 }

@@ -27,12 +27,12 @@ const maxUnwritten = 16
 // reconstruct it from that key. Its file can then be written in the background. Any other value
 // must be in a file before the entry that takes it is appended.
 type Value struct {
-	Number uint64
-	Group  uint32
-	Held   *store.DetachedValue // nil after Close, or once Files owns the data
-	Lent   bool                 // whether an earlier log entry lends the value
-	Index  uint64               // index of the entry that takes the value, or a later index
-	bound  int64                // Held.MaxBytes, while the value is waiting to be written
+	Number   uint64
+	Group    uint32
+	Held     *store.DetachedValue // nil after Close, or once Files owns the data
+	Lent     bool                 // whether an earlier log entry lends the value
+	Index    uint64               // index of the entry that takes the value, or a later index
+	maxBytes int64                // Held.MaxBytes, while the value is waiting to be written
 }
 
 // Close frees a value that was not committed. It has no effect after a successful Commit.
@@ -122,7 +122,7 @@ func (f *Files) commit(values []*Value, submit func() error) error {
 		if v.Lent {
 			f.queue(v)
 		} else {
-			f.keep(v)
+			f.track(v)
 		}
 	}
 	return nil
@@ -131,8 +131,8 @@ func (f *Files) commit(values []*Value, submit func() error) error {
 // queue takes ownership of a value and schedules its file to be written. f.committing must be held,
 // except during a Replay.
 func (f *Files) queue(v *Value) {
-	v.bound = v.Held.MaxBytes()
-	f.reserved.Add(v.bound)
+	v.maxBytes = v.Held.MaxBytes()
+	f.reserved.Add(v.maxBytes)
 	f.unwritten.Add(1)
 	f.waiting = append(f.waiting, *v)
 	v.Held = nil
@@ -140,7 +140,7 @@ func (f *Files) queue(v *Value) {
 }
 
 // track frees the memory of a value whose file already exists, and starts tracking the file.
-func (f *Files) keep(v *Value) {
+func (f *Files) track(v *Value) {
 	v.Close()
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -169,8 +169,8 @@ func (f *Files) Flush(ctx context.Context) error {
 		f.committing.Lock()
 		f.waiting = slices.Delete(f.waiting, 0, 1)
 		f.committing.Unlock()
-		f.keep(&v)
-		f.reserved.Add(-v.bound)
+		f.track(&v)
+		f.reserved.Add(-v.maxBytes)
 		f.unwritten.Add(-1)
 	}
 	return nil
@@ -181,9 +181,9 @@ func (f *Files) write(ctx context.Context, v *Value) error {
 	if err := errors.Join(f.FS.MkdirAll(f.Dir), f.FS.SyncDir(filepath.Dir(f.Dir))); err != nil {
 		return fmt.Errorf("create %s: %w", f.Dir, err)
 	}
-	img := v.Held.NewView()
-	defer img.Close()
-	info, err := snapshot.Write(ctx, f.FS, f.Dir, snapshot.Meta{Group: v.Group, Index: v.Number}, img, f.Write())
+	view := v.Held.NewView()
+	defer view.Close()
+	info, err := snapshot.Write(ctx, f.FS, f.Dir, snapshot.Meta{Group: v.Group, Index: v.Number}, view, f.Write())
 	f.Written(info.Bytes)
 	return err
 }
@@ -202,8 +202,8 @@ func (f *Files) Release(lowWatermarks map[uint32]uint64) (err error) {
 	})
 	f.mu.Unlock()
 	for _, v := range obsolete {
-		if failed := f.FS.Remove(f.path(&v)); !errors.Is(failed, os.ErrNotExist) {
-			err = errors.Join(err, failed)
+		if removeErr := f.FS.Remove(f.path(&v)); !errors.Is(removeErr, os.ErrNotExist) {
+			err = errors.Join(err, removeErr)
 		}
 	}
 	return err

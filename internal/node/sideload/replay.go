@@ -90,7 +90,7 @@ func (r *Replay) After(group uint32, index uint64, t *store.Table, ops []command
 		if _, err := f.FS.Stat(f.path(v)); err != nil && v.Held != nil {
 			f.queue(v)
 		} else {
-			f.keep(v)
+			f.track(v)
 		}
 	}
 }
@@ -111,12 +111,12 @@ func (f *Files) Clean() error {
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
-	taken := map[string]bool{}
+	referenced := map[string]bool{}
 	for _, v := range f.stored {
-		taken[f.path(&v)] = true
+		referenced[f.path(&v)] = true
 	}
 	for _, name := range names {
-		if path := filepath.Join(f.Dir, name); !taken[path] {
+		if path := filepath.Join(f.Dir, name); !referenced[path] {
 			err = errors.Join(err, f.FS.Remove(path))
 		}
 	}

@@ -18,11 +18,11 @@ func (s *Store) storedPayload(info snapshot.Info) int64 {
 	// Sample the entry at every multiple of step bytes. Each sample represents step bytes of the
 	// payload.
 	step := info.Payload/samples + 1
-	var passed, saved int64
+	var offset, saved int64
 	sink := snapshot.Each(func(e *store.Entry) error {
 		size := int64(len(e.Key) + len(e.Value))
-		represented := ((passed+size)/step - passed/step) * step
-		passed += size
+		represented := ((offset+size)/step - offset/step) * step
+		offset += size
 		if represented > 0 && len(e.Value) <= 2*compression.MaxValueBytes {
 			saved += represented * s.savedBy(*e) / size
 		}

@@ -79,9 +79,9 @@ func (s *Scheduler) erase(ctx context.Context) (bytes int64, err error) {
 	// case the first becomes corrupt.
 	for _, group := range s.groups.list() {
 		if index, hasPeers, _ := s.groups.idle(group); index > 0 && t.keep > 1 && !hasPeers {
-			size, failed := s.groups.appendEmpty(ctx, group)
+			size, appendErr := s.groups.appendEmpty(ctx, group)
 			bytes += size
-			err = errors.Join(err, failed)
+			err = errors.Join(err, appendErr)
 		}
 	}
 	return bytes, err
@@ -107,7 +107,7 @@ func retryErase(ctx context.Context, reason string, step func() (done bool, err 
 // them. They cannot be discarded locally, because they are part of the replicated state.
 func (s *Scheduler) dropCopies(ctx context.Context, upTo int64) (done bool, err error) {
 	partitions := s.store.Partitions
-	if len(s.withCopies(upTo)) == 0 {
+	if len(s.partitionsWithCopies(upTo)) == 0 {
 		return true, nil
 	}
 	if partitions.Now()-upTo < statemachine.ProtectedMs { // a client may still retry its write
@@ -122,7 +122,7 @@ func (s *Scheduler) dropCopies(ctx context.Context, upTo int64) (done bool, err 
 
 // partitionsWithCopies returns the partitions that hold stored replies or watched changes from the
 // log time upTo or earlier.
-func (s *Scheduler) withCopies(upTo int64) []*partition.Partition {
+func (s *Scheduler) partitionsWithCopies(upTo int64) []*partition.Partition {
 	all := slices.Clone(s.store.Partitions.Present())
 	return slices.DeleteFunc(all, func(p *partition.Partition) bool { return p.OldestCopy() > upTo })
 }
@@ -141,7 +141,7 @@ func (s *Scheduler) handleForget(_ context.Context, body []byte) ([]byte, error)
 // partition. Such errors are ignored, because the erasing node retries.
 func (s *Scheduler) forget(upTo int64) {
 	partitions := s.store.Partitions
-	for _, p := range s.withCopies(upTo) {
+	for _, p := range s.partitionsWithCopies(upTo) {
 		entry := command.AppendForget(command.Begin(nil), upTo)
 		if pos, err := partitions.Writer.Submit(p, partitions.Now(), entry, nil); err == nil {
 			_ = partitions.Log.FlushLog(pos)

@@ -64,7 +64,7 @@ func (s *Store) writeTemporary(
 	ctx context.Context, m snapshot.Meta, entries snapshot.Source,
 ) (io.ReadCloser, snapshot.Info, error) {
 	s.freeSpaceFor(s.Partitions.OfGroup(m.Group))
-	return snapshot.WriteForSend(ctx, s.FS, s.path, m, entries, s.forView())
+	return snapshot.WriteForSend(ctx, s.FS, s.path, m, entries, s.viewOptions())
 }
 
 // OpenForBackup opens a snapshot of a partition at m.Index. If there is no such file, it writes a

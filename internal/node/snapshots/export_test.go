@@ -11,7 +11,7 @@ import (
 func TestStore_BackupIncludesAllWritesBeforeItStarted(t *testing.T) {
 	s := startedStore(t)
 	p := s.Partitions.OfGroup(1)
-	wantBackupAt := func(index uint64) {
+	checkBackup := func(index uint64) {
 		t.Helper()
 		m, view := p.Capture(partition.NoSnapshot)
 		defer view.Close()
@@ -27,9 +27,9 @@ func TestStore_BackupIncludesAllWritesBeforeItStarted(t *testing.T) {
 	// and a current snapshot again.
 	for index := uint64(1); index <= 2; index++ {
 		put(t, s.Partitions, "key", "value")
-		wantBackupAt(index)
+		checkBackup(index)
 		_, err := s.Write(t.Context(), p)
 		check(t, err)
-		wantBackupAt(index)
+		checkBackup(index)
 	}
 }

@@ -43,26 +43,26 @@ type memoryReply struct {
 
 // sendIfItFits sends a snapshot if the follower accepts it, and returns memory.ErrDoesNotFit
 // otherwise. optional indicates that Raft has not requested the snapshot.
-func (s *Sender) sendIfItFits(what raftgroup.SendSnapshot, optional bool) error {
-	if what.Group == raftgroup.MetaGroup {
-		return s.send(what)
+func (s *Sender) sendIfItFits(req raftgroup.SendSnapshot, optional bool) error {
+	if req.Group == raftgroup.MetaGroup {
+		return s.send(req)
 	}
 	// If the follower does not reply, send the snapshot only if Raft needs it.
 	reply := memoryReply{Send: !optional}
-	p := s.store.Partitions.OfGroup(what.Group)
+	p := s.store.Partitions.OfGroup(req.Group)
 	if !p.Stalled() {
 		ctx, cancel := context.WithTimeout(s.Context, peers.CallTimeout)
 		defer cancel()
-		request := MemoryRequest{what.Group, p.Table.Stats().Data, optional}
-		_ = s.Call(ctx, what.Node, peers.CallSnapshotMemory, request, &reply)
+		request := MemoryRequest{req.Group, p.Table.Stats().Data, optional}
+		_ = s.Call(ctx, req.Node, peers.CallSnapshotMemory, request, &reply)
 	}
 	if !reply.Send {
 		return memory.ErrDoesNotFit
 	}
 	if reply.Fresh {
-		what.First = max(what.First, p.Raft().Applied())
+		req.First = max(req.First, p.Raft().Applied())
 	}
-	return s.send(what)
+	return s.send(req)
 }
 
 // OfferCatchUp offers a snapshot, about once a second, to the stuck followers of a partition that
@@ -77,14 +77,14 @@ func (s *Sender) OfferCatchUp(st *raftgroup.Status) {
 			return
 		}
 		node, _ := st.Conf.Node(p.ID)
-		what := raftgroup.SendSnapshot{
+		req := raftgroup.SendSnapshot{
 			Group: st.Group, Node: node, To: p.ID, From: st.Replica, Term: st.Term, First: st.Applied,
 		}
 		inFlight.Add(1)
 		s.Go(func() {
 			defer inFlight.Add(-1)
-			s.recordOutcome(what, s.sendIfItFits(what, true))
-			timeutil.Sleep(s.Context, sendAgainAfter)
+			s.recordOutcome(req, s.sendIfItFits(req, true))
+			timeutil.Sleep(s.Context, resendDelay)
 		})
 	})
 }
@@ -130,11 +130,11 @@ func (r *Receiver) admit(group uint32, bytes int64) error {
 	// A snapshot that needs no additional memory is harmless. A paused node, however, would then
 	// need another snapshot after every write, so it treats a snapshot as harmless only if it frees
 	// at least 1/16 of the current size.
-	harmless := current
+	harmlessBytes := current
 	if admission.Paused() {
-		harmless -= current / 16
+		harmlessBytes -= current / 16
 	}
-	if bytes <= harmless {
+	if bytes <= harmlessBytes {
 		return nil
 	}
 	return admission.AdmitCommitted(bytes - current)

@@ -58,13 +58,13 @@ func (s *Sender) Offer(st *raftgroup.Status, now time.Time) {
 		if r.Node == s.store.Dir.Node || r.Role != raftgroup.Voter || s.Peers.Silent(r.Node) {
 			continue
 		}
-		what := raftgroup.SendSnapshot{Group: st.Group, Node: r.Node, To: r.ID, From: st.Replica, Term: offerTerm}
+		req := raftgroup.SendSnapshot{Group: st.Group, Node: r.Node, To: r.ID, From: st.Replica, Term: offerTerm}
 		state.inFlight.Add(1)
 		s.Go(func() {
 			defer state.inFlight.Add(-1)
-			if err := s.send(what); err != nil { // expected, since most nodes already have the replica
+			if err := s.send(req); err != nil { // expected, since most nodes already have the replica
 				s.store.Logger.Debug("an offered snapshot was not accepted",
-					"group", what.Group, "to", r.Node, "err", err)
+					"group", req.Group, "to", r.Node, "err", err)
 			}
 		})
 	}
@@ -95,7 +95,7 @@ func (r *Receiver) ReceiveOffer(ctx context.Context, group uint32, id uint64, si
 	if !r.offerFits(p, size) {
 		return memory.ErrDoesNotFit
 	}
-	var first snapshot.Meta
+	var offered snapshot.Meta
 	_, err := r.save(ctx, group, size, body, func(_ context.Context, info snapshot.Info) error {
 		if !r.offerFits(p, r.store.storedPayload(info)) {
 			return memory.ErrDoesNotFit
@@ -106,7 +106,7 @@ func (r *Receiver) ReceiveOffer(ctx context.Context, group uint32, id uint64, si
 		if !reserved {
 			return r.unwantedError(group, id)
 		}
-		first = info.Meta
+		offered = info.Meta
 		return cmp.Or(r.load(info, new(atomic.Int64)), errLoaded)
 	})
 	if !reserved {
@@ -119,11 +119,11 @@ func (r *Receiver) ReceiveOffer(ctx context.Context, group uint32, id uint64, si
 		return err
 	}
 	r.store.SetNewest(group, 0) // load recorded the offered file, which is not kept
-	if !r.Splitter.Adopt(p, raftgroup.HardState{Replica: id, Term: first.Term, Commit: first.Index}) {
+	if !r.Splitter.Adopt(p, raftgroup.HardState{Replica: id, Term: offered.Term, Commit: offered.Index}) {
 		return nodeapi.ErrClosed
 	}
 	r.store.Logger.Info("starting a replica from another node's snapshot because this node missed the split",
-		"partition", p.Number, "index", first.Index)
+		"partition", p.Number, "index", offered.Index)
 	return nil
 }
 

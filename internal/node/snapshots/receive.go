@@ -99,18 +99,18 @@ func (r *Receiver) Loading() (list []wire.LoadStatus) {
 // dropped between that check and the rename, so a removed replica never leaves a file behind.
 func (r *Receiver) Receive(ctx context.Context, from ring.NodeID, header []byte, size int64, body io.Reader) error {
 	var h transferHeader
-	if read, _ := binary.Decode(header, binary.LittleEndian, &h); read == 0 || read != len(header) {
+	if n, _ := binary.Decode(header, binary.LittleEndian, &h); n == 0 || n != len(header) {
 		return fmt.Errorf("invalid snapshot header of %d bytes", len(header))
 	}
 	if h.Term == offerTerm {
 		return r.ReceiveOffer(ctx, h.Group, h.To, size, body)
 	}
-	if err := r.checkWanted(h, partition.NoSnapshot); err != nil {
+	if err := r.checkNeeded(h, partition.NoSnapshot); err != nil {
 		return err
 	}
 	var conf *raftgroup.Configuration
-	release := func() {}
-	defer func() { release() }()
+	unlock := func() {}
+	defer func() { unlock() }()
 	var reserved int64
 	defer func() { r.releaseMemory(h.Group, reserved) }()
 	info, err := r.save(ctx, h.Group, size, body, func(ctx context.Context, info snapshot.Info) error {
@@ -119,8 +119,8 @@ func (r *Receiver) Receive(ctx context.Context, from ring.NodeID, header []byte,
 			return err
 		}
 		conf = g.Configuration()
-		lineage := g.Timelines().Append(nil)
-		r.Loop.Do(func() { r.Loop.Host().CheckSnapshot(h.Group, h.Term, info.Index, info.Term, lineage) })
+		timelines := g.Timelines().Append(nil)
+		r.Loop.Do(func() { r.Loop.Host().CheckSnapshot(h.Group, h.Term, info.Index, info.Term, timelines) })
 		if reserved, err = r.reserveMemory(ctx, info); err != nil {
 			return err
 		}
@@ -129,9 +129,9 @@ func (r *Receiver) Receive(ctx context.Context, from ring.NodeID, header []byte,
 			// following check.
 			publishing := &r.store.groups[h.Group].publishing
 			publishing.Lock()
-			release = publishing.Unlock
+			unlock = publishing.Unlock
 		}
-		if err := r.checkWanted(h, info.Index); err != nil {
+		if err := r.checkNeeded(h, info.Index); err != nil {
 			return err
 		}
 		if h.Group > 0 {
@@ -162,14 +162,14 @@ func (r *Receiver) Receive(ctx context.Context, from ring.NodeID, header []byte,
 	}
 	r.received.Add(1)
 	r.receivedBytes.Add(uint64(info.Bytes))
-	taken := false
+	accepted := false
 	r.Loop.DoAndWait(func() {
-		taken = r.Loop.Host().SnapshotArrived(from, h.Group, h.To, h.From, h.Term, info.Index, info.Term, conf)
-		if taken { // record it only now, because another snapshot may be about to be installed
+		accepted = r.Loop.Host().SnapshotArrived(from, h.Group, h.To, h.From, h.Term, info.Index, info.Term, conf)
+		if accepted { // record it only now, because another snapshot may be about to be installed
 			r.accepted[h.Group] = info
 		}
 	})
-	if !taken {
+	if !accepted {
 		return r.unwantedError(h.Group, h.To)
 	}
 	return nil
@@ -207,7 +207,7 @@ var errUpToDate = errors.New("the replica is already up to date")
 // checkNeeded returns an error if the local replica does not need a snapshot at index, or cannot
 // use it yet. A snapshot cannot be used while log records are waiting for disk space, because those
 // records may contain state that must reach the disk first.
-func (r *Receiver) checkWanted(h transferHeader, index uint64) error {
+func (r *Receiver) checkNeeded(h transferHeader, index uint64) error {
 	self := r.store.Dir.Node
 	err := r.unwantedError(h.Group, h.To) // also returned if the Raft loop has stopped
 	r.Loop.DoAndWait(func() {

@@ -71,13 +71,13 @@ func (s *Scheduler) retain(mode retention, marks map[uint32]uint64) (finish func
 	// Find the earliest log position that any replica needs.
 	from := wal.Position(math.MaxUint64)
 	for group, after := range needed {
-		at, ok := log.Locate(group, after) // this entry's term is needed after a restart
+		pos, ok := log.Locate(group, after) // this entry's term is needed after a restart
 		if !ok {
 			// Try the next entry. If that is gone too, other replicas may still need the later
 			// ones.
-			at, _ = log.Locate(group, after+1)
+			pos, _ = log.Locate(group, after+1)
 		}
-		from = min(from, at)
+		from = min(from, pos)
 	}
 	limit := s.retainedBytes()
 	log.Retain(from, limit)

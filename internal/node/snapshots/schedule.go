@@ -30,7 +30,7 @@ const (
 )
 
 // roundBackoff implements the backoff after rounds that failed or did not free enough disk space.
-type roundPause struct {
+type roundBackoff struct {
 	keep      int                    // number of snapshots retained per group
 	freeBytes func() (uint64, error) // returns the free disk space
 
@@ -43,7 +43,7 @@ type roundPause struct {
 
 // expired reports whether the backoff has ended, so that a round may start. After a failure on a
 // full disk, it ends early if enough space has been freed.
-func (p *roundPause) over(nowMs int64) bool {
+func (p *roundBackoff) expired(nowMs int64) bool {
 	if nowMs >= p.untilMs {
 		return true
 	}
@@ -54,7 +54,7 @@ func (p *roundPause) over(nowMs int64) bool {
 // roundEnded records the result of a round, and reports whether the next round should start
 // immediately. When the disk is full, freeing log space may take as many rounds as there are
 // retained snapshots, because the log is truncated only up to the oldest of them.
-func (p *roundPause) roundEnded(nowMs int64, err error, logFull bool) (again bool) {
+func (p *roundBackoff) roundEnded(nowMs int64, err error, logFull bool) (again bool) {
 	p.futileRounds++
 	p.freeAtFailure = math.MaxUint64
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
@@ -90,16 +90,16 @@ func (s *Scheduler) logFull() bool {
 // due reports whether an automatic round should start.
 func (s *Scheduler) due() bool {
 	now := s.store.Clock()
-	if (s.LogHasGrown() || s.logFull()) && s.pause.over(now.UnixMilli()) {
+	if (s.LogHasGrown() || s.logFull()) && s.backoff.expired(now.UnixMilli()) {
 		return true
 	}
-	return s.store.recorder != nil && now.UnixMilli() >= s.pause.untilMs && s.changeLogNeedsSnapshots(now)
+	return s.store.recorder != nil && now.UnixMilli() >= s.backoff.untilMs && s.changeLogNeedsSnapshots(now)
 }
 
 // gapRoundInterval is the minimum interval between rounds that are triggered by a gap in the change
 // log. Because a slow disk is one cause of gaps, these rounds are also limited to a tenth of the
 // elapsed time.
-const gapRoundEvery = 10 * time.Second
+const gapRoundInterval = 10 * time.Second
 
 // changeLogNeedsSnapshots reports whether the change log needs new base snapshots, from which a
 // restore can start. It needs them after a gap, because a restore cannot cross a gap. It also needs
@@ -124,7 +124,7 @@ func (s *Scheduler) changeLogNeedsSnapshots(now time.Time) bool {
 	if now.Sub(s.unchangedAt) >= s.History/2 || s.store.growth.bytes(int64(log.RecordBytes)) > step {
 		return true
 	}
-	if !hasGap || r.Capacity() == 0 || now.Sub(s.filledGapAt) < max(gapRoundEvery, 10*s.roundTook) {
+	if !hasGap || r.Capacity() == 0 || now.Sub(s.filledGapAt) < max(gapRoundInterval, 10*s.lastRoundDuration) {
 		return false
 	}
 	s.filledGapAt = now
@@ -134,11 +134,11 @@ func (s *Scheduler) changeLogNeedsSnapshots(now time.Time) bool {
 // stepBytes returns the step, which is the amount of log growth after which the change log needs
 // another round. space is the disk space shared by the log and the change log, and roundSize is the
 // number of bytes that a round writes. On a large disk, LogHasGrown triggers a round sooner.
-func stepBytes(space, round int64) int64 {
+func stepBytes(space, roundSize int64) int64 {
 	// A step smaller than a round would fill the change log with snapshots, so prefer a step of
 	// that size. However, the log and the change log must each fit three steps, in addition to the
 	// next round.
-	fitting := min(round, (space-round)/6)
+	preferred := min(roundSize, (space-roundSize)/6)
 	// The last term limits how often snapshots are written on a disk that is too small.
-	return max(space/16, fitting, round/8)
+	return max(space/16, preferred, roundSize/8)
 }

@@ -34,10 +34,10 @@ type Scheduler struct {
 	groups *localGroups
 
 	// The following fields are accessed only by the goroutine that executes Run.
-	pause       roundPause
-	unchangedAt time.Time // when the newest snapshots were last known to be up to date
-	filledGapAt time.Time // start of the last round triggered by a change log gap
-	roundTook   time.Duration
+	backoff           roundBackoff
+	unchangedAt       time.Time // when the newest snapshots were last known to be up to date
+	filledGapAt       time.Time // start of the last round triggered by a change log gap
+	lastRoundDuration time.Duration
 
 	mu          sync.Mutex
 	status      stats.Snapshot     // guarded by mu
@@ -45,8 +45,8 @@ type Scheduler struct {
 	cancelRound context.CancelFunc // guarded by mu; nil between rounds
 	// nextMode is the retention mode of the next round. The mode forNobody also erases deleted
 	// values. It is guarded by mu.
-	next   retention
-	closed bool // guarded by mu
+	nextMode retention
+	closed   bool // guarded by mu
 }
 
 // NewScheduler returns a Scheduler. Requests are queued until Run is called.
@@ -55,7 +55,7 @@ func NewScheduler(files *Store, o SchedulerOptions) *Scheduler {
 		SchedulerOptions: o,
 		store:            files,
 		groups:           &localGroups{store: files, cluster: o.Cluster},
-		pause:            roundPause{keep: files.Keep, freeBytes: files.freeBytes},
+		backoff:          roundBackoff{keep: files.Keep, freeBytes: files.freeBytes},
 	}
 	if o.Cluster != nil {
 		o.Cluster.Network.HandleCall(peers.CallForget, s.handleForget)
@@ -108,7 +108,7 @@ func (s *Scheduler) request(mode retention) (wait func(context.Context) error, e
 	}
 	done := make(chan error, 1)
 	s.queued = append(s.queued, done)
-	s.next = max(s.next, mode)
+	s.nextMode = max(s.nextMode, mode)
 	s.store.RequestRound()
 	return func(ctx context.Context) error {
 		select {
@@ -165,9 +165,9 @@ func (s *Scheduler) failQueued(err error) {
 	for _, done := range s.queued {
 		done <- err
 	}
-	s.status.EraseFailed = s.status.EraseFailed || s.next == forNobody
+	s.status.EraseFailed = s.status.EraseFailed || s.nextMode == forNobody
 	s.queued = nil
-	s.next = forAllMembers
+	s.nextMode = forAllMembers
 }
 
 // Status returns the current state and the results of recent rounds. A round that has been
@@ -177,7 +177,7 @@ func (s *Scheduler) Status() stats.Snapshot {
 	defer s.mu.Unlock()
 	status := s.status
 	status.Running = s.cancelRound != nil || len(s.queued) > 0
-	status.Erasing = status.Erasing || s.next == forNobody
+	status.Erasing = status.Erasing || s.nextMode == forNobody
 	return status
 }
 
@@ -211,7 +211,7 @@ func (s *Scheduler) Run(ctx context.Context) {
 			}
 		}
 		err := s.round(ctx)
-		if s.pause.roundEnded(s.store.Clock().UnixMilli(), err, s.logFull()) {
+		if s.backoff.roundEnded(s.store.Clock().UnixMilli(), err, s.logFull()) {
 			s.store.RequestRound()
 		}
 	}
@@ -254,8 +254,8 @@ func (s *Scheduler) begin(cancel context.CancelFunc) (waiters []chan error, mode
 	waiters = s.queued
 	s.queued = nil
 	s.status.Progress = 0
-	mode = s.next
-	s.next = forAllMembers
+	mode = s.nextMode
+	s.nextMode = forAllMembers
 	s.status.Erasing = mode == forNobody
 	s.cancelRound = cancel
 	return waiters, mode
@@ -280,8 +280,8 @@ func (s *Scheduler) finish(began time.Time, bytes int64, err error) {
 		st.LastBytes = bytes
 		st.LastOK = s.store.Clock()
 		s.unchangedAt = began
-		s.roundTook = st.LastOK.Sub(began)
-		st.LastDurationSeconds = max(s.roundTook, 0).Seconds()
+		s.lastRoundDuration = st.LastOK.Sub(began)
+		st.LastDurationSeconds = max(s.lastRoundDuration, 0).Seconds()
 	case !errors.Is(err, nodeapi.ErrClosed) && err != ErrCanceled:
 		st.Failed++
 		st.LastError = err.Error()

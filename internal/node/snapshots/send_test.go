@@ -27,7 +27,7 @@ func (f *fakeTransport) SendSnapshot(
 }
 
 // stubSplitter is a Splitter for a node on which no partition has been split.
-type knownSplits struct{ Splitter }
+type stubSplitter struct{ Splitter }
 
 // A snapshot goes from one store to another through a fake transport. The receiver must reject it
 // while the cluster IDs differ. Once they match, the snapshot must replace the receiver's existing
@@ -50,7 +50,7 @@ func TestSender_SnapshotReplacesReceiversTable(t *testing.T) {
 	}
 
 	receiver := NewReceiver(to, ReceiverOptions{
-		Splitter: knownSplits{}, Clock: &monoclock.Clock{Wall: time.Now, Start: time.Now()}, Context: t.Context(),
+		Splitter: stubSplitter{}, Clock: &monoclock.Clock{Wall: time.Now, Start: time.Now()}, Context: t.Context(),
 	})
 	save := func() (snapshot.Info, error) {
 		return receiver.save(t.Context(), 1, int64(len(wire.file)), bytes.NewReader(wire.file), nil)

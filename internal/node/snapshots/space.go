@@ -34,10 +34,10 @@ type snapshotSizes struct {
 // snapshot first.
 func (s *snapshotSizes) record(infos []snapshot.Info) {
 	var newest, all int64
-	for at := range infos {
-		all += infos[at].Bytes
-		if at == 0 || infos[at-1].Group != infos[at].Group {
-			newest += infos[at].Bytes
+	for i := range infos {
+		all += infos[i].Bytes
+		if i == 0 || infos[i-1].Group != infos[i].Group {
+			newest += infos[i].Bytes
 		}
 	}
 	s.newest.Store(newest)
@@ -83,11 +83,11 @@ func (s *Store) recordBytes() int64 { return int64(s.log.Stats().RecordBytes) }
 // the uncompressed size of the data in memory, nor the size of the previous round plus everything
 // written since.
 func (s *Store) roundBytes(recordBytes int64) int64 {
-	plain := s.Memory.Data()
+	uncompressed := s.Memory.Data()
 	if s.Memory.Compresses() {
-		plain *= compression.MaxRatio
+		uncompressed *= compression.MaxRatio
 	}
-	return min(plain, s.sizes.newest.Load()+max(0, s.growth.bytes(recordBytes)))
+	return min(uncompressed, s.sizes.newest.Load()+max(0, s.growth.bytes(recordBytes)))
 }
 
 // freeBytes returns the free disk space.

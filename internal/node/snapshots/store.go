@@ -114,7 +114,7 @@ func (s *Store) lowPriority() snapshot.WriteOptions {
 
 // viewOptions is like lowPriority, but for writing a partition's view. It also monitors memory,
 // because a view grows as clients write to the partition.
-func (s *Store) forView() snapshot.WriteOptions {
+func (s *Store) viewOptions() snapshot.WriteOptions {
 	o := s.lowPriority()
 	o.Memory = s.Memory
 	return o
@@ -160,7 +160,7 @@ func (s *Store) Write(ctx context.Context, p *partition.Partition) (int64, error
 		return 0, err
 	}
 	s.freeSpaceFor(p)
-	o := s.forView()
+	o := s.viewOptions()
 	if clientsWait || state.outOfMemory {
 		o.Pacer = nil
 		o.DutyCycle = nil
@@ -210,8 +210,8 @@ func (s *Store) WriteMeta(ctx context.Context) error {
 	state := &s.groups[0]
 	state.writing.Lock()
 	defer state.writing.Unlock()
-	at, encoded := s.Meta.SnapshotState()
-	if encoded == nil || at.Index == state.newest.Load() {
+	applied, encoded := s.Meta.SnapshotState()
+	if encoded == nil || applied.Index == state.newest.Load() {
 		return nil
 	}
 	o := snapshot.WriteOptions{Now: s.Clock}
@@ -219,13 +219,13 @@ func (s *Store) WriteMeta(ctx context.Context) error {
 		o.BeforePublish = s.log.Sync
 	}
 	_, err := snapshot.Write(ctx, s.FS, s.path, snapshot.Meta{
-		Term: at.Term, Index: at.Index, Timestamp: at.Timestamp,
+		Term: applied.Term, Index: applied.Index, Timestamp: applied.Timestamp,
 		Partitions: uint32(s.Dir.Partitions), Cluster: s.Dir.Cluster, State: encoded, Raft: true,
 	}, noEntries{}, o)
 	if err != nil {
 		return err
 	}
-	state.newest.Store(at.Index)
+	state.newest.Store(applied.Index)
 	return s.prune(0, s.Keep)
 }
 

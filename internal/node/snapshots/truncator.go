@@ -88,7 +88,7 @@ func (t *truncator) writeAll(ctx context.Context, progress func(float64)) (bytes
 	for i, group := range groups {
 		size, err := t.groups.writeSnapshot(ctx, group)
 		if err != nil {
-			return bytes, fmt.Errorf("%s: %w", groupTitle(group), err)
+			return bytes, fmt.Errorf("%s: %w", groupName(group), err)
 		}
 		bytes += size
 		progress(float64(i+1) / float64(len(groups)))
@@ -97,7 +97,7 @@ func (t *truncator) writeAll(ctx context.Context, progress func(float64)) (bytes
 }
 
 // groupName returns the name of a group for error messages.
-func groupTitle(group uint32) string {
+func groupName(group uint32) string {
 	if group == 0 {
 		return "meta group"
 	}
@@ -175,7 +175,7 @@ func (t *truncator) unblock(ctx context.Context, idle []uint32) (bytes int64, er
 				return bytes, nil // the next round retries
 			}
 			if err != nil {
-				return bytes, fmt.Errorf("%s: %w", groupTitle(group), err)
+				return bytes, fmt.Errorf("%s: %w", groupName(group), err)
 			}
 			bytes += size
 			idle = slices.DeleteFunc(idle, func(g uint32) bool { return g == group })

@@ -72,11 +72,11 @@ func (w *fakeNode) GroupsBlockingTruncation() []uint32 {
 	if len(w.blocking) == 0 {
 		return nil
 	}
-	now := w.blocking[0]
+	groups := w.blocking[0]
 	if len(w.blocking) > 1 {
 		w.blocking = w.blocking[1:]
 	}
-	return now
+	return groups
 }
 func (w *fakeNode) Truncatable() bool { return w.truncatable }
 func (w *fakeNode) TruncateBefore(pos uint64) (int, error) {
@@ -157,10 +157,10 @@ func TestTruncator_SkipsIdleGroupsWhileABusyGroupPinsTheLog(t *testing.T) {
 }
 
 func TestTruncator_GroupThatCannotAdvanceIsNotAnError(t *testing.T) {
-	for _, why := range []error{errCannotAppend, wal.ErrNoSpace} {
-		w := &fakeNode{idleGroups: map[uint32]bool{0: true}, blocking: [][]uint32{{0}}, fails: map[string]error{"move 0": fmt.Errorf("it: %w", why)}}
+	for _, cause := range []error{errCannotAppend, wal.ErrNoSpace} {
+		w := &fakeNode{idleGroups: map[uint32]bool{0: true}, blocking: [][]uint32{{0}}, fails: map[string]error{"move 0": fmt.Errorf("it: %w", cause)}}
 		if _, err := w.truncator().round(t.Context(), noProgress); err != nil {
-			t.Errorf("round error = %v, want nil if the group fails with %v", err, why)
+			t.Errorf("round error = %v, want nil if the group fails with %v", err, cause)
 		}
 	}
 	w := &fakeNode{idleGroups: map[uint32]bool{0: true}, blocking: [][]uint32{{0}}, fails: map[string]error{"move 0": syscall.EIO}}
@@ -171,25 +171,25 @@ func TestTruncator_GroupThatCannotAdvanceIsNotAnError(t *testing.T) {
 
 func TestTruncator_OnlyASuccessfulRoundResetsTheGrowth(t *testing.T) {
 	w := &fakeNode{fails: map[string]error{"write 1": syscall.ENOSPC}, recordBytes: 400}
-	k := w.truncator()
-	k.growth.mark.Store(-600) // as if 600 bytes were replayed at startup
-	k.growth.addSideloaded(1)
-	grown := func(want int64) {
+	tr := w.truncator()
+	tr.growth.mark.Store(-600) // as if 600 bytes were replayed at startup
+	tr.growth.addSideloaded(1)
+	checkGrowth := func(want int64) {
 		t.Helper()
-		if got := k.growth.bytes(int64(w.recordBytes)); got != want {
+		if got := tr.growth.bytes(int64(w.recordBytes)); got != want {
 			t.Errorf("log growth = %d bytes, want %d", got, want)
 		}
 	}
-	grown(1001)
-	if _, err := k.round(t.Context(), noProgress); !errors.Is(err, syscall.ENOSPC) {
+	checkGrowth(1001)
+	if _, err := tr.round(t.Context(), noProgress); !errors.Is(err, syscall.ENOSPC) {
 		t.Fatal(err)
 	}
-	grown(1001)
+	checkGrowth(1001)
 	delete(w.fails, "write 1")
-	if _, err := k.round(t.Context(), noProgress); err != nil {
+	if _, err := tr.round(t.Context(), noProgress); err != nil {
 		t.Fatal(err)
 	}
-	grown(0)
+	checkGrowth(0)
 	w.recordBytes += 1001
-	grown(1001)
+	checkGrowth(1001)
 }

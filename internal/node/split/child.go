@@ -39,13 +39,13 @@ func (s *Splitter) Begin(parent *partition.Partition, f *fork.Fork) {
 		vote = c.vote
 	}
 	late := false
-	creates := !f.Restored && s.mayCreate(f.Into, id)
+	canCreate := !f.Restored && s.mayCreate(f.Into, id)
 	switch {
 	// The child may start without a snapshot only if the parent's log stays intact. A snapshot of
 	// the parent that is about to be installed would replace that log.
-	case creates && f.Filled && parent.ReceivedUpTo() < f.First.Index:
+	case canCreate && f.Filled && parent.ReceivedUpTo() < f.First.Index:
 		s.startNow(a, vote)
-	case creates:
+	case canCreate:
 		a.child.SetMode(partition.ModeForming)
 		late = true
 	case f.Filled:
@@ -212,7 +212,7 @@ func (s *Splitter) dropMoved(a *appliedSplit) error {
 	if s.BeforeDrop != nil {
 		s.BeforeDrop(s.Context)
 	}
-	duty := snapshot.NewDutyCycle(time.Now)
+	dutyCycle := snapshot.NewDutyCycle(time.Now)
 	bytes := float64(a.DuplicateBytes())
 	keys := float64(max(a.child.Table.Len(), 1))
 	dropped := 0.0
@@ -230,6 +230,6 @@ func (s *Splitter) dropMoved(a *appliedSplit) error {
 		if s.Partitions.Memory.Budget().Level() >= footprint.Short {
 			return s.Context.Err()
 		}
-		return duty.Throttle(s.Context)
+		return dutyCycle.Throttle(s.Context)
 	})
 }

@@ -93,7 +93,7 @@ func (s *Splitter) startCopy(parent *partition.Partition, split command.Split) {
 		defer close(c.done)
 		if s.reserve(ctx, c) {
 			for range maxAttempts {
-				if s.copy(ctx, c) != errBroken {
+				if s.copy(ctx, c) != errInvalidated {
 					break
 				}
 			}
@@ -156,9 +156,9 @@ func (s *Splitter) KeepVote(m *raftgroup.Message) {
 }
 
 var (
-	errBroken   = errors.New("the copy must be restarted")
-	errSplit    = errors.New("the partition has been split or removed")
-	errNoMemory = errors.New("the memory budget is exhausted")
+	errInvalidated = errors.New("the copy must be restarted")
+	errSplit       = errors.New("the partition has been split or removed")
+	errNoMemory    = errors.New("the memory budget is exhausted")
 )
 
 // copy copies the moving keys to the child's table and keeps them up to date until the split is
@@ -187,15 +187,15 @@ func (s *Splitter) copy(ctx context.Context, c *earlyCopy) error {
 	}
 	pending.end()
 	for err == nil {
-		began := time.Now()
+		start := time.Now()
 		err = steps.copyChanged()
 		// Pause for twice as long as the pass took, so that a large, frequently changing string
 		// cannot take up most of the partition's time.
-		rest := max(2*time.Since(began), shortPause)
+		pause := max(2*time.Since(start), shortPause)
 		if err == nil && !c.ready.Swap(true) {
 			c.pollOnce.Do(func() { s.Group.Go(func() { s.awaitPeers(ctx, c) }) })
 		}
-		timeutil.Sleep(ctx, rest) // the next step notices if ctx was canceled
+		timeutil.Sleep(ctx, pause) // the next step notices if ctx was canceled
 	}
 	if err == errNoMemory {
 		s.Logger.Warn("the container has no memory left to copy keys ahead of a split; moving them after "+
@@ -245,7 +245,7 @@ func (s copySteps) do(work func()) (err error) {
 		switch {
 		case err != nil:
 		case !s.parent.Splits.Mirrors(s.mirror), s.parent.Replacing():
-			err = errBroken
+			err = errInvalidated
 		case s.budget.Level() == footprint.Exhausted:
 			// Give up the copy, because leaders cannot hold back writes for a lagging follower.
 			err = errNoMemory
@@ -262,11 +262,11 @@ func (s copySteps) do(work func()) (err error) {
 // copyChanged copies changed keys, but only as many as are pending when it is called. This bound
 // guarantees that it returns no matter how fast clients write.
 func (s copySteps) copyChanged() error {
-	for left := s.mirror.Pending(); ; {
+	for remaining := s.mirror.Pending(); ; {
 		copied := 0
 		err := s.do(func() { copied = s.mirror.CopyChanged() })
-		left -= copied
-		if err != nil || copied == 0 || left <= 0 {
+		remaining -= copied
+		if err != nil || copied == 0 || remaining <= 0 {
 			return err
 		}
 	}

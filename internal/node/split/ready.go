@@ -28,9 +28,9 @@ func (s *Splitter) awaitPeers(ctx context.Context, c *earlyCopy) {
 		if r.Node == s.Network.Self() || !s.Peers.KeepsUp(r.Node) {
 			return false
 		}
-		call, cancel := context.WithTimeout(ctx, peers.CallTimeout)
+		callCtx, cancel := context.WithTimeout(ctx, peers.CallTimeout)
 		defer cancel()
-		ready, err := s.Network.CallNode(call, r.Node, peers.CallSplitReady, request)
+		ready, err := s.Network.CallNode(callCtx, r.Node, peers.CallSplitReady, request)
 		return err == nil && string(ready) != "\x01"
 	}
 	var pause backoff.Pause

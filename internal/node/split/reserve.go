@@ -96,17 +96,17 @@ type pendingCopy struct {
 	budget   *footprint.Budget
 	child    *store.Table
 	expected int64 // estimated size of the whole copy, in bytes
-	counted  int64
+	charged  int64
 }
 
 // update adjusts the charge to the copy's progress. It is called before each step.
 func (p *pendingCopy) update() {
-	left := max(p.expected-p.child.Stats().Data, 0)
-	p.budget.AddTables(left - p.counted)
-	p.counted = left
+	remaining := max(p.expected-p.child.Stats().Data, 0)
+	p.budget.AddTables(remaining - p.charged)
+	p.charged = remaining
 }
 
-func (p *pendingCopy) end() { p.budget.AddTables(-p.counted) }
+func (p *pendingCopy) end() { p.budget.AddTables(-p.charged) }
 
 // blocksRepair reports whether one of the partition's nodes is down or leaving. That node's replica
 // cannot be replaced until the split has finished, which is more urgent than respecting the memory
@@ -128,10 +128,10 @@ func (c *earlyCopy) measure(ctx context.Context) (need, huge int64) {
 	c.parent.Locked(func(g *statemachine.Group) { moves = fork.MovingKeys(c.At, g) })
 	table := c.parent.Table
 	tableBytes := table.Stats().Data
-	var copied, all int64
+	var copied, total int64
 	add := func(e *store.Entry) {
 		bytes := int64(len(e.Key)+entryOverhead) + e.StoredBytes()
-		all += bytes
+		total += bytes
 		if moves(e.Key) {
 			copied += bytes
 			if fork.IsHuge(e, tableBytes) {
@@ -143,6 +143,6 @@ func (c *earlyCopy) measure(ctx context.Context) (need, huge int64) {
 	for cursor := table.Scan(0, fork.ScanBatch, add); cursor != 0 && duty.Throttle(ctx) == nil; {
 		cursor = table.Scan(cursor, fork.ScanBatch, add)
 	}
-	scale := float64(table.Stats().Data) / float64(max(all, 1)) // accounts for allocator rounding
+	scale := float64(table.Stats().Data) / float64(max(total, 1)) // accounts for allocator rounding
 	return int64(scale * float64(copied)), int64(scale * float64(huge))
 }

@@ -50,7 +50,7 @@ func newFixture(t *testing.T) *fixture { return newFixtureWithin(t, nil) }
 // memory of a container.
 func newFixtureWithin(t *testing.T, budget *footprint.Budget) *fixture {
 	self := ring.NodeID{1}
-	f := &fixture{t: t, view: meta.Bootstrap(ring.NodeID{9}, meta.Member{Describe: meta.Describe{ID: self}}, 1, 1)}
+	f := &fixture{t: t, view: meta.Bootstrap(ring.NodeID{9}, meta.Member{NodeInfo: meta.NodeInfo{ID: self}}, 1, 1)}
 	f.view.Placements = append(f.view.Placements,
 		meta.Placement{Target: f.view.Placements[0].Target, From: &meta.SplitFrom{At: ring.Slots / 2}})
 	view := func() *meta.State { return f.view }
@@ -74,7 +74,7 @@ func newFixtureWithin(t *testing.T, budget *footprint.Budget) *fixture {
 	f.Splitter = New(Config{
 		Local: peers.Local{
 			Loop: loop, Peers: states, Logger: slog.New(slog.DiscardHandler),
-			Network: peers.NewNetwork(meta.Describe{ID: self}, nil, states, nil, nil),
+			Network: peers.NewNetwork(meta.NodeInfo{ID: self}, nil, states, nil, nil),
 		},
 		Partitions: f.set, View: view, Replicas: f, Snapshots: f,
 		SlotsChanged: func() {}, MaintainSoon: func() {},
@@ -185,8 +185,8 @@ func TestSplitter_CopiesAfterTheEntryIfThereIsNoEarlyCopy(t *testing.T) {
 		if f.child.Mode() != partition.ModeForming {
 			t.Fatalf("mode of the child without a snapshot = %d, want ModeForming", f.child.Mode())
 		}
-		if held := f.parent.Table.Len() + f.child.Table.Len(); held != keys {
-			t.Errorf("while the disk is full, the tables have %d keys, want %d", held, keys)
+		if total := f.parent.Table.Len() + f.child.Table.Len(); total != keys {
+			t.Errorf("while the disk is full, the tables have %d keys, want %d", total, keys)
 		}
 		f.diskFull.Store(false)
 		f.step()
@@ -282,8 +282,8 @@ func TestSplitter_EntriesWaitForTheMemoryOfMovedKeys(t *testing.T) {
 		mayDrop := make(chan struct{})
 		f.BeforeDrop = func(context.Context) { <-mayDrop }
 		expect := func(when string, want error) {
-			intake := f.set.Limiter.Follower
-			committed, uncommitted := intake.AdmitCommitted(1), intake.AdmitUncommitted(false)
+			admission := f.set.Limiter.Follower
+			committed, uncommitted := admission.AdmitCommitted(1), admission.AdmitUncommitted(false)
 			if !errors.Is(committed, want) || !errors.Is(uncommitted, want) {
 				t.Errorf("%s: AdmitCommitted() = %v, AdmitUncommitted() = %v; want %v",
 					when, committed, uncommitted, want)

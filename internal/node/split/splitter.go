@@ -157,9 +157,9 @@ func (s *Splitter) propose(parent *partition.Partition, split command.Split) {
 	if st, _ := s.Loop.Host().Status(partition.GroupID(parent.Number)); st.Applying {
 		return // do not block the loop: the parent's lock may be held for seconds
 	}
-	var may bool
-	parent.Locked(func(g *statemachine.Group) { may = g.MaySplit(split) })
-	if !may {
+	var allowed bool
+	parent.Locked(func(g *statemachine.Group) { allowed = g.MaySplit(split) })
+	if !allowed {
 		return // the split is already done, or a replica is being replaced
 	}
 	s.Postpone(parent.Number, retryAfter)
@@ -171,7 +171,7 @@ func (s *Splitter) propose(parent *partition.Partition, split command.Split) {
 
 // Postpone prevents this node from proposing a split of the given partition for the given duration.
 // It must be called on the loop.
-func (s *Splitter) Postpone(parent int, by time.Duration) { s.notBefore[parent] = time.Now().Add(by) }
+func (s *Splitter) Postpone(parent int, d time.Duration) { s.notBefore[parent] = time.Now().Add(d) }
 
 // mayCreate reports whether this node may start the child's replica with the given ID, which it
 // must never have had before. It must be called on the loop, or before the loop runs.
@@ -192,6 +192,6 @@ func (s *Splitter) Misses(group uint32, id uint64) bool {
 	if pl == nil || pl.From == nil || !s.mayCreate(int(group)-1, id) {
 		return false
 	}
-	mine := func(r meta.Replica) bool { return r.Node == s.Network.Self() && r.ID == id }
-	return pl.AwaitsSplit() || slices.ContainsFunc(pl.Actual, mine)
+	isLocal := func(r meta.Replica) bool { return r.Node == s.Network.Self() && r.ID == id }
+	return pl.AwaitsSplit() || slices.ContainsFunc(pl.Actual, isLocal)
 }

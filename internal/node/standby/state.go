@@ -76,8 +76,8 @@ func (s *State) Report(complete int64, problem string) {
 	case complete > s.complete.Load():
 		s.problem.Store(nil)
 	}
-	for was := s.complete.Load(); was < complete && !s.complete.CompareAndSwap(was, complete); {
-		was = s.complete.Load()
+	for old := s.complete.Load(); old < complete && !s.complete.CompareAndSwap(old, complete); {
+		old = s.complete.Load()
 	}
 }
 

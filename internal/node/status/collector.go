@@ -88,10 +88,10 @@ func (c *Collector) Stats() stats.Facts {
 	node.ClockJumps = c.Sweeper.ClockJumps.Load()
 	node.Evicted = limiter.Evictor.Evicted.Load()
 	now := c.Partitions.Now()
-	replay := c.Partitions.Standby.Status(now)
-	if replay != nil {
+	standbyStatus := c.Partitions.Standby.Status(now)
+	if standbyStatus != nil {
 		// The lag is in seconds. Until a follower reports progress, it is measured from startup.
-		node.StandbyLag = new(float64(max(now-cmp.Or(replay.CompleteMs, node.StartedAt.UnixMilli()), 0)) / 1000)
+		node.StandbyLag = new(float64(max(now-cmp.Or(standbyStatus.CompleteMs, node.StartedAt.UnixMilli()), 0)) / 1000)
 	}
 	if !c.Partitions.Ready() {
 		return f // recovery is still using the tables and the log
@@ -99,7 +99,7 @@ func (c *Collector) Stats() stats.Facts {
 	f.RejectsWrites = c.writeRejections()
 	c.addPartitions(node, &f.Memory)
 	f.ChangeLog = c.ChangeLog.Stats()
-	node.Unusable = unusable(f.ChangeLog, c.archive(), replay)
+	node.Unusable = unusable(f.ChangeLog, c.archive(), standbyStatus)
 	if c.Log != nil {
 		f.Log = c.Log.Stats()
 		f.Log.RejectedNoSpace += c.Partitions.Writer.RejectedNoSpace.Load()
@@ -162,8 +162,8 @@ func (c *Collector) clusterStats() *stats.Cluster {
 	ready := c.Partitions.Ready()
 	s.Detached = c.Detached()
 	s.HearsMetaLeader = k.HearsMetaLeader()
-	ends, _ := k.Gossip.BrokenLinks()
-	s.BrokenLinks = len(ends)
+	unreachable, _ := k.Gossip.BrokenLinks()
+	s.BrokenLinks = len(unreachable)
 	s.Raft.LogMemoryBytes = k.Loop.LogBytes()
 	s.Raft.Busy = c.Partitions.Writer.RejectedBusy.Load()
 	k.Sender.AddStats(&s.Snapshots)

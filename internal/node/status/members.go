@@ -17,7 +17,7 @@ func (c *Collector) SeesAsDown(nodeID string) bool {
 	if k == nil || k.Meta.View() == nil {
 		return false
 	}
-	members, heard := 0, 0
+	members, reachable := 0, 0
 	for _, m := range k.Meta.View().Members {
 		if m.State == meta.Removed {
 			continue
@@ -27,10 +27,10 @@ func (c *Collector) SeesAsDown(nodeID string) bool {
 			if m.ID.String() == nodeID {
 				return false
 			}
-			heard++
+			reachable++
 		}
 	}
-	return 2*heard > members
+	return 2*reachable > members
 }
 
 // MemberNames returns this node's name, and a map from node ID to name for the other members. Both
@@ -54,7 +54,7 @@ func (c *Collector) MemberNames() (self string, others map[string]string) {
 // addMembers adds the cluster's members to s, and counts the partitions that are missing a leader
 // or replicas. The leaders are taken from t, the topology that this node reports to its clients.
 func (o observer) addMembers(s *stats.Cluster, t *wire.Topology) {
-	shares := assignmentsOf(o.view)
+	assigned := assignmentsOf(o.view)
 	up := map[ring.NodeID]bool{}
 	for _, m := range o.view.Members {
 		self := m.ID == o.leaders.Self()
@@ -68,9 +68,9 @@ func (o observer) addMembers(s *stats.Cluster, t *wire.Topology) {
 			Zone:      m.Zone,
 			Version:   m.Version,
 			LastHeard: fromUnixMs(o.peers.LastHeardUnix(m.ID)),
-			Meta:      shares.metaRoles[m.ID],
-			Replicas:  shares.replicas[m.ID],
-			State:     memberState(&m, shares.replicas[m.ID], self || o.peers.Alive(m.ID, m.Boot)),
+			Meta:      assigned.metaRoles[m.ID],
+			Replicas:  assigned.replicas[m.ID],
+			State:     memberState(&m, assigned.replicas[m.ID], self || o.peers.Alive(m.ID, m.Boot)),
 		}
 		s.Members = append(s.Members, member)
 		up[m.ID] = member.State != wire.NodeDown && member.State != wire.NodeRemoved
@@ -80,7 +80,7 @@ func (o observer) addMembers(s *stats.Cluster, t *wire.Topology) {
 			}
 		}
 	}
-	wanted := min(o.view.Replicas, max(o.view.ActiveMembers(), 1))
+	wantVoters := min(o.view.Replicas, max(o.view.ActiveMembers(), 1))
 	for p, pl := range o.view.Placements {
 		if p >= len(t.Partitions) || t.Partitions[p].Leader == wire.NoLeader {
 			s.Partitions.WithoutLeader++
@@ -100,7 +100,7 @@ func (o observer) addMembers(s *stats.Cluster, t *wire.Topology) {
 				alive++
 			}
 		}
-		if alive < wanted {
+		if alive < wantVoters {
 			s.Partitions.Degraded++
 		}
 		if 2*alive <= len(voters) {

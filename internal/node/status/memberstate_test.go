@@ -17,10 +17,10 @@ func TestMemberState_IsReportedWithItsStartTime(t *testing.T) {
 	o := observer{leaders: peers.NewLeaders(ring.NodeID{9}, 1), peers: peers.NewStates()}
 	const joined, since, down = 1_000, 50_000, 90_000
 	for _, c := range []struct {
-		name    string
-		member  meta.Member
-		answers bool
-		want    wire.NodeStatus
+		name      string
+		member    meta.Member
+		responded bool
+		want      wire.NodeStatus
 	}{
 		{"active", meta.Member{}, true, wire.NodeStatus{State: wire.NodeActive, Since: joined}},
 		{"draining", meta.Member{State: meta.Draining, StateMs: since}, true, wire.NodeStatus{State: wire.NodeDraining, Since: since, Draining: true}},
@@ -33,7 +33,7 @@ func TestMemberState_IsReportedWithItsStartTime(t *testing.T) {
 		c.member.ID = ring.NodeID{1}
 		c.member.JoinedMs = joined
 		got := wire.NodeStatus{Replicas: 1}
-		o.describeMember(&got, &c.member, c.answers)
+		o.describeMember(&got, &c.member, c.responded)
 		if got.State != c.want.State || got.Since != c.want.Since || got.Draining != c.want.Draining || got.Leaving != c.want.Leaving {
 			t.Errorf("%s: describeMember = %+v, want %+v", c.name, got, c.want)
 		}

@@ -154,8 +154,8 @@ func (o observer) nodes(all reports) (nodes []wire.NodeStatus) {
 			node.Replicas = assigned.replicas[m.ID]
 			// A node that is still loading its data does not respond, but the meta group's leader
 			// reports its progress.
-			for _, other := range all {
-				if percent, ok := other.Starters[m.ID.String()]; ok {
+			for _, report := range all {
+				if percent, ok := report.Starters[m.ID.String()]; ok {
 					node.Loading = []wire.LoadStatus{{Partition: wire.LoadingAtStart, Percent: percent}}
 				}
 			}
@@ -209,12 +209,12 @@ func (o observer) describeMember(s *wire.NodeStatus, m *meta.Member, responded b
 	s.Leaving = m.State == meta.Leaving
 	s.Draining = m.State == meta.Draining || s.Leaving
 	// LastSeenMsAgo is 0 for this node and -1 for a node that has never been heard from.
-	switch heard := o.peers.LastHeard(m.ID); {
+	switch lastHeard := o.peers.LastHeard(m.ID); {
 	case m.ID == o.leaders.Self():
-	case heard == 0:
+	case lastHeard == 0:
 		s.LastSeenMsAgo = -1
 	default:
-		s.LastSeenMsAgo = max(1, o.peers.NowMs()-heard)
+		s.LastSeenMsAgo = max(1, o.peers.NowMs()-lastHeard)
 	}
 	s.State = memberState(m, s.Replicas, responded)
 	if s.State == wire.NodeDown {

@@ -14,13 +14,13 @@ import (
 // in 2 seconds counts as 2.5 MB at 1.25 MB/s, which leaves 6 seconds.
 func TestMove_ProgressReflectsDataSentByLeader(t *testing.T) {
 	to := ring.NodeID{4}
-	other := ring.NodeID{5}
+	otherNode := ring.NodeID{5}
 	part := wire.PartitionStatus{Number: 7, Bytes: 10_000_000, Commit: 1000, Replicas: []wire.ReplicaStatus{{Node: to.String()}}}
 	copying := &meta.Move{Partition: 7, To: to, Step: meta.Copying}
 	// The snapshot file is a fifth of the data's size in memory. Only the last of these three
 	// transfers belongs to the move.
 	all := reports{{1}: {Sends: []snapshots.SendReport{
-		{Partition: 6, To: to, Sent: 1, Total: 2, TookMs: 1}, {Partition: 7, To: other, Sent: 1, Total: 2, TookMs: 1},
+		{Partition: 6, To: to, Sent: 1, Total: 2, TookMs: 1}, {Partition: 7, To: otherNode, Sent: 1, Total: 2, TookMs: 1},
 		{Partition: 7, To: to, Sent: 500_000, Total: 2_000_000, TookMs: 2000},
 	}}}
 

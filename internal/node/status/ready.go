@@ -21,7 +21,7 @@ import (
 
 // readyPollInterval, multiplied by the number of members, is the interval between checks in
 // AwaitReplicas. The interval grows with the cluster because each check queries every member.
-const readyPause = 50 * time.Millisecond
+const readyPollInterval = 50 * time.Millisecond
 
 // definitionsTimeout is how long a node whose replicas have caught up waits for the search index
 // definitions to be read.
@@ -38,11 +38,11 @@ func (c *Collector) AwaitReplicas(ctx context.Context) {
 	// A marker file records that the node is new, so that it still counts as new if it restarts
 	// while copying its replicas. Errors are ignored, because they only make the node wait for more
 	// or fewer replicas than usual.
-	joined := k.Dir.Created && !k.Dir.Joined.IsZero()
-	if joined {
+	isNew := k.Dir.Created && !k.Dir.Joined.IsZero()
+	if isNew {
 		_ = k.Dir.Store(datadir.JoiningFile, true)
 	} else {
-		_ = k.Dir.Load(datadir.JoiningFile, &joined)
+		_ = k.Dir.Load(datadir.JoiningFile, &isNew)
 	}
 	started := time.Now()
 	var caughtUpAt time.Time
@@ -50,31 +50,31 @@ func (c *Collector) AwaitReplicas(ctx context.Context) {
 		if k.Meta.Current() {
 			st := c.ClusterStatus(ctx)
 			view := status.New(st)
-			why := view.WhyNotReady(joined)
-			if why != "" || caughtUpAt.IsZero() {
+			reason := view.WhyNotReady(isNew)
+			if reason != "" || caughtUpAt.IsZero() {
 				caughtUpAt = time.Now()
 			}
 			index := view.AwaitedIndex(view.Node(st.Node), time.Since(caughtUpAt) < definitionsTimeout)
-			if why == "" && index != "" {
-				why = "this node is building the search index " + index
+			if reason == "" && index != "" {
+				reason = "this node is building the search index " + index
 			}
 			// Right after startup, other nodes may appear to be down only because they have not
 			// connected yet.
 			justStarted := time.Since(started).Milliseconds() < peers.SilentMs
 			tooEarly := justStarted && status.Evaluate(st).Verdict != status.Healthy
-			if why == "" && !tooEarly && ctx.Err() == nil {
+			if reason == "" && !tooEarly && ctx.Err() == nil {
 				break
 			}
-			if why != "" {
-				k.notReady.Store(&why)
+			if reason != "" {
+				k.notReady.Store(&reason)
 			}
 		}
-		if !timeutil.Sleep(ctx, readyPause*time.Duration(len(k.Meta.View().Members))) {
+		if !timeutil.Sleep(ctx, readyPollInterval*time.Duration(len(k.Meta.View().Members))) {
 			return
 		}
 	}
 	k.notReady.Store(new(""))
-	if joined {
+	if isNew {
 		_ = k.Dir.Store(datadir.JoiningFile, false)
 	}
 }

@@ -31,8 +31,8 @@ func changeLogStatus(partitions int, all reports) *wire.ChangeLogStatus {
 	if len(spans) == 0 {
 		return nil
 	}
-	since, lacking := changelog.Reach(partitions, spans, stalls)
-	s := &wire.ChangeLogStatus{SinceMs: since, WithoutBase: lacking}
+	since, withoutBase := changelog.Reach(partitions, spans, stalls)
+	s := &wire.ChangeLogStatus{SinceMs: since, WithoutBase: withoutBase}
 	for _, h := range holds {
 		s.HeldMs = min(cmp.Or(s.HeldMs, h.Time), h.Time)
 		s.HeldUntilMs = max(s.HeldUntilMs, h.Until)
@@ -40,7 +40,7 @@ func changeLogStatus(partitions int, all reports) *wire.ChangeLogStatus {
 	// A partition with no records at all is not a problem of the change log. Either it is being
 	// split off, or none of its nodes responded.
 	newest := changelog.NewestSpans(spans)
-	if slices.ContainsFunc(lacking, func(partition int) bool { return newest[partition].Last > 0 }) {
+	if slices.ContainsFunc(withoutBase, func(partition int) bool { return newest[partition].Last > 0 }) {
 		s.Problem = "the change log has lost records, and no snapshot has been taken since. If this " +
 			"persists, give the nodes larger or faster disks; their logs show the cause"
 	}
@@ -56,7 +56,7 @@ func archiveStatus(view *meta.State, partitions []wire.PartitionStatus, all repo
 	}
 	// A partition is fully archived if its leader has completed its upload to the current archive
 	// location.
-	led := map[int]bool{}
+	archived := map[int]bool{}
 	for _, m := range view.Members {
 		r, responded := all[m.ID]
 		switch {
@@ -74,10 +74,10 @@ func archiveStatus(view *meta.State, partitions []wire.PartitionStatus, all repo
 		}
 		s.LagMs = max(s.LagMs, r.Archive.LagMs)
 		for _, p := range r.Partitions {
-			led[p.Number] = led[p.Number] || (r.Archive.Complete && r.Archive.Place == s.Place)
+			archived[p.Number] = archived[p.Number] || (r.Archive.Complete && r.Archive.Place == s.Place)
 		}
 	}
-	s.Complete = !slices.ContainsFunc(partitions, func(p wire.PartitionStatus) bool { return !led[p.Number] })
+	s.Complete = !slices.ContainsFunc(partitions, func(p wire.PartitionStatus) bool { return !archived[p.Number] })
 	return s
 }
 
@@ -85,15 +85,15 @@ func archiveStatus(view *meta.State, partitions []wire.PartitionStatus, all repo
 // if it is unusable and to 0 otherwise. An argument is nil if the node does not use that feature.
 func unusable(log *stats.ChangeLog, archive *wire.ArchiveStatus, standby *wire.StandbyStatus) map[string]int64 {
 	features := map[string]int64{}
-	value := map[bool]int64{true: 1}
+	gauge := map[bool]int64{true: 1}
 	if log != nil {
-		features["undo"] = value[log.WithoutBaseSnapshot > 0]
+		features["undo"] = gauge[log.WithoutBaseSnapshot > 0]
 	}
 	if archive != nil {
-		features["archive"] = value[archive.Problem != ""]
+		features["archive"] = gauge[archive.Problem != ""]
 	}
 	if standby != nil {
-		features["standby"] = value[standby.Problem != ""]
+		features["standby"] = gauge[standby.Problem != ""]
 	}
 	return features
 }

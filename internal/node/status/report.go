@@ -79,8 +79,8 @@ func (c *Collector) Report() Report {
 	node.RejectsWrites = c.writeRejections()
 	node.OutOfMemory = k.Own.HasFlag(peers.OutOfMemory)
 	node.DiskFails = k.Own.HasFlag(peers.DiskFull | peers.DiskStalled)
-	ends, _ := k.Gossip.BrokenLinks()
-	for _, id := range ends {
+	unreachable, _ := k.Gossip.BrokenLinks()
+	for _, id := range unreachable {
 		node.Unreachable = append(node.Unreachable, id.String())
 	}
 	// Raft group n+1 replicates partition n, so the meta group (group 0) is reported as -1.
@@ -90,7 +90,7 @@ func (c *Collector) Report() Report {
 	for _, group := range k.Dir.Halted() {
 		node.Halted = append(node.Halted, int(group)-1)
 	}
-	node.RolledBack = k.Network.Starts.SetBack()
+	node.RolledBack = k.Network.Starts.RolledBackNodes()
 	all := c.Partitions.Present()
 	sizes := make([]wire.PartitionStatus, len(all))
 	// Read the sizes outside the Raft loop, because a long-running entry may be holding a lock

@@ -23,9 +23,9 @@ var self, second, third = ring.NodeID{1}, ring.NodeID{2}, ring.NodeID{3}
 // threeNodes returns an observer for the first node of a three-node cluster, in which every node
 // has a replica of both partitions. The node has not heard from its peers yet.
 func threeNodes() observer {
-	view := meta.Bootstrap(ring.NodeID{9}, meta.Member{Describe: meta.Describe{ID: self, Name: "db1"}}, 2, 3)
-	view.Members = append(view.Members, meta.Member{Describe: meta.Describe{ID: second, Name: "db2"}},
-		meta.Member{Describe: meta.Describe{ID: third, Name: "db3"}})
+	view := meta.Bootstrap(ring.NodeID{9}, meta.Member{NodeInfo: meta.NodeInfo{ID: self, Name: "db1"}}, 2, 3)
+	view.Members = append(view.Members, meta.Member{NodeInfo: meta.NodeInfo{ID: second, Name: "db2"}},
+		meta.Member{NodeInfo: meta.NodeInfo{ID: third, Name: "db3"}})
 	replicas := []meta.Replica{{Node: self, ID: 1}, {Node: second, ID: 2}, {Node: third, ID: 3}}
 	for i := range view.Placements {
 		view.Placements[i] = meta.Placement{Target: replicas, Actual: replicas, NextID: 4}
@@ -34,7 +34,7 @@ func threeNodes() observer {
 }
 
 // leaderReport returns the report of a node that leads the given partitions in the given term.
-func leading(node ring.NodeID, term uint64, partitions ...int) Report {
+func leaderReport(node ring.NodeID, term uint64, partitions ...int) Report {
 	r := Report{Node: wire.NodeStatus{Replicas: 2}}
 	for _, p := range partitions {
 		r.Partitions = append(r.Partitions, wire.PartitionStatus{
@@ -45,7 +45,7 @@ func leading(node ring.NodeID, term uint64, partitions ...int) Report {
 }
 
 func TestMerge_PrefersTheLeaderWithTheHigherTerm(t *testing.T) {
-	s := threeNodes().merge(reports{self: leading(self, 4, 0, 1), second: leading(second, 5, 1)})
+	s := threeNodes().merge(reports{self: leaderReport(self, 4, 0, 1), second: leaderReport(second, 5, 1)})
 	if s.Partitions[0].Leader != self.String() || s.Partitions[1].Leader != second.String() {
 		t.Errorf("the partitions are %+v, want this node to lead 0 and the second node to lead 1", s.Partitions)
 	}
@@ -63,7 +63,7 @@ func TestMerge_DescribesSilentNodesFromTheMetaState(t *testing.T) {
 	o.leaders.Set(2, 7, third)
 	o.view.Placements = append(o.view.Placements,
 		meta.Placement{Target: o.view.Placements[1].Target, From: &meta.SplitFrom{Partition: 1, At: ring.Slots - 100}})
-	s := o.merge(reports{self: leading(self, 4, 0)})
+	s := o.merge(reports{self: leaderReport(self, 4, 0)})
 	if p := s.Partitions[1]; p.Leader != third.String() || p.Term != 7 || len(p.Replicas) != 3 || p.Splitting != 2 {
 		t.Errorf("partition 1 is %+v, want the third node as leader in term 7, 3 replicas and Splitting 2", p)
 	}
@@ -79,8 +79,8 @@ func TestMerge_DescribesSilentNodesFromTheMetaState(t *testing.T) {
 func TestMerge_ArchiveIsCompleteOnlyIfAllLeadersReportComplete(t *testing.T) {
 	o := threeNodes()
 	o.view.Settings = []meta.Setting{{Key: metagroup.SettingArchive, Value: "/archive"}}
-	a := leading(self, 1, 0)
-	b := leading(second, 1, 1)
+	a := leaderReport(self, 1, 0)
+	b := leaderReport(second, 1, 1)
 	a.Archive = &wire.ArchiveStatus{Place: "/archive", Complete: true, LagMs: 10}
 	b.Archive = &wire.ArchiveStatus{Place: "/archive", LagMs: 30, Error: "no space"}
 	if s := o.merge(reports{self: a, second: b}).Archive; s.Complete || s.LagMs != 30 || s.Error != "node db2: no space" {

@@ -44,30 +44,30 @@ type writeMonitor struct {
 // condition is a debounced boolean. It changes only after samplesToChange consecutive samples
 // disagree with it.
 type condition struct {
-	holds    bool
-	contrary int // number of consecutive samples that differ from active
+	active bool
+	streak int // number of consecutive samples that differ from active
 }
 
 // sample records one observation and reports whether it changed the condition.
-func (c *condition) sample(holds bool) (changed bool) {
-	c.contrary++
-	if holds == c.holds {
-		c.contrary = 0
+func (c *condition) sample(active bool) (changed bool) {
+	c.streak++
+	if active == c.active {
+		c.streak = 0
 	}
-	if c.contrary < samplesToChange {
+	if c.streak < samplesToChange {
 		return false
 	}
-	*c = condition{holds: holds}
+	*c = condition{active: active}
 	return true
 }
 
 // counter tracks whether a count increased between the last two samples.
 type counter struct {
-	last  uint64
-	grows bool
+	last      uint64
+	increased bool
 }
 
-func (c *counter) sample(count uint64) { *c = counter{last: count, grows: count > c.last} }
+func (c *counter) sample(count uint64) { *c = counter{last: count, increased: count > c.last} }
 
 // WatchWrites logs whenever the node starts or stops rejecting writes, and runs until ctx is
 // canceled. The node must be ready.
@@ -87,7 +87,7 @@ func (c *Collector) WatchWrites(ctx context.Context, front FrontEnd, logger *slo
 				logger.Info("this node is no longer rejecting writes for this cause", "cause", cause)
 			}
 		}
-		if changed := lowered.sample(limiter.Lowered()); changed && lowered.holds {
+		if changed := lowered.sample(limiter.Lowered()); changed && lowered.active {
 			logger.Warn("the memory limit was lowered, because the container is short of memory",
 				"limitBytes", limiter.Usage.Limit(), "do", "give the container more memory")
 		} else if changed {
@@ -129,7 +129,7 @@ func (c *Collector) writeRejections() map[string]string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	current := m.causes()
-	maps.DeleteFunc(current, func(cause, _ string) bool { return !m.conditions[cause].holds })
+	maps.DeleteFunc(current, func(cause, _ string) bool { return !m.conditions[cause].active })
 	return current
 }
 
@@ -139,7 +139,7 @@ func (m *writeMonitor) causes() map[string]string {
 	found := map[string]string{}
 	set := m.Partitions
 	switch peer := set.Limiter.FullPeer(); {
-	case set.Limiter.Exhausted(), peer == "" && m.memoryRejections.grows:
+	case set.Limiter.Exhausted(), peer == "" && m.memoryRejections.increased:
 		found[wire.CauseMemory] = set.Limiter.Explain()
 	case peer != "":
 		found[wire.CausePeerMemory] = fmt.Sprintf(
@@ -165,7 +165,7 @@ func (m *writeMonitor) causes() map[string]string {
 			found[wire.CauseBackpressure] = err.Error()
 		}
 	}
-	if m.bufferRejections.grows {
+	if m.bufferRejections.increased {
 		found[wire.CauseBuffers] = "clients have used up buffer-limit: raise the limit, or find those " +
 			"clients with CLIENT LIST"
 	}

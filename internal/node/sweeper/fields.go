@@ -27,12 +27,12 @@ func (s *Sweeper) sweepFields(p *partition.Partition) (more bool) {
 	defer s.flush()
 	now := s.set.Now()
 	var keys [][]byte // one element per write
-	spare := extraFieldWrites
+	extraBudget := extraFieldWrites
 	wrapped := p.Table.ExpiredFields(s.set.Standby.ExpiryTime(now), sweepBatch, func(key []byte, fields int) {
 		// One write removes at most MaxExpiredPerWrite fields, so a key is listed once for each
 		// write that it needs.
-		extra := min((fields-1)/command.MaxExpiredPerWrite, spare)
-		spare -= extra
+		extra := min((fields-1)/command.MaxExpiredPerWrite, extraBudget)
+		extraBudget -= extra
 		keys = append(keys, slices.Repeat([][]byte{key}, 1+extra)...)
 		s.foundFields = true
 	})

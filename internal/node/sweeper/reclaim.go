@@ -25,7 +25,7 @@ const (
 // reclaim sweeps all partitions until the data size is below the memory limit, and reports whether
 // it succeeded. It gives up after maxReclaimTime, or once all keys that had expired when it started
 // have been removed.
-func (s *Sweeper) reclaim() (enough bool) {
+func (s *Sweeper) reclaim() (ok bool) {
 	usage := s.set.Limiter.Usage
 	start := s.set.Now()
 	deadline := time.Now().Add(maxReclaimTime)

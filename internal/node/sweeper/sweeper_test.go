@@ -216,7 +216,7 @@ func TestSweeper_VisitsOnlyLocalAndRecentlyRemovedReplicas(t *testing.T) {
 // The fake clock advances by 1 ms each time it is read, so the duration of a round shows which
 // budget the sweeper applied.
 func TestSweeper_UsesItsBudgetAndWorksHarderWhenManyKeysHaveExpired(t *testing.T) {
-	const keys, stepTakes = 20_000, time.Millisecond
+	const keys, stepTime = 20_000, time.Millisecond
 	for _, c := range []struct {
 		name         string
 		expiredOneIn int
@@ -238,11 +238,11 @@ func TestSweeper_UsesItsBudgetAndWorksHarderWhenManyKeysHaveExpired(t *testing.T
 		began := b.now
 		b.Budget = c.budget
 		b.Clock = &monoclock.Clock{Wall: func() time.Time {
-			b.now = b.now.Add(stepTakes)
+			b.now = b.now.Add(stepTime)
 			return b.now
 		}}
 		b.catchUp([]task{{Partition: b.p, keys: true}}, began)
-		if took := b.now.Sub(began); took != c.want+stepTakes || b.Expired.Load() == 0 {
+		if took := b.now.Sub(began); took != c.want+stepTime || b.Expired.Load() == 0 {
 			t.Errorf("%s: the round took %v and deleted %d keys, want it to end after %v",
 				c.name, took, b.Expired.Load(), c.want)
 		}

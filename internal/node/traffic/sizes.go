@@ -25,7 +25,7 @@ const (
 // at a time, and the results are cached.
 type slotSizes struct {
 	requests chan *measurement // consumed by run
-	newest   sync.Map          // maps a partition's first slot to its latest *measurement
+	latest   sync.Map          // maps a partition's first slot to its latest *measurement
 }
 
 // measurement holds the parameters and results of one scan of a partition's table.
@@ -58,13 +58,13 @@ func (s *slotSizes) run(ctx context.Context) {
 // It starts a new measurement if the previous one is outdated. If ctx is done before the result is
 // ready, u is left unchanged.
 func (s *slotSizes) fill(ctx context.Context, u *meta.Usage, table *store.Table, first, last uint16) {
-	stored, _ := s.newest.Load(first)
+	stored, _ := s.latest.Load(first)
 	m, _ := stored.(*measurement)
 	if m == nil || m.last != last || m.outdated(u.Bytes) {
 		m = &measurement{table: table, first: first, last: last, done: make(chan struct{})}
 		select {
 		case s.requests <- m:
-			s.newest.Store(first, m)
+			s.latest.Store(first, m)
 		case <-ctx.Done():
 			return
 		}

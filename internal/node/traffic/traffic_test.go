@@ -16,8 +16,8 @@ var first, second = ring.NodeID{1}, ring.NodeID{2}
 // twoNodes returns the meta state of a two-node cluster with one partition that is replicated on
 // both nodes.
 func twoNodes() *meta.State {
-	view := meta.Bootstrap(ring.NodeID{9}, meta.Member{Describe: meta.Describe{ID: first}}, 1, 2)
-	view.Members = append(view.Members, meta.Member{Describe: meta.Describe{ID: second}})
+	view := meta.Bootstrap(ring.NodeID{9}, meta.Member{NodeInfo: meta.NodeInfo{ID: first}}, 1, 2)
+	view.Members = append(view.Members, meta.Member{NodeInfo: meta.NodeInfo{ID: second}})
 	view.Placements[0].Actual = []meta.Replica{{Node: first, ID: 1}, {Node: second, ID: 2}}
 	return view
 }

@@ -112,10 +112,10 @@ func (m *TransactionMeter) Stats() stats.Transactions {
 // addPending adds a pending transaction to s, or merges it with the existing entry for the same
 // transaction. It keeps s.Pending sorted with the oldest first.
 func addPending(s *wire.TransactionStatus, b wire.PendingStatus) {
-	if i := slices.IndexFunc(s.Pending, func(have wire.PendingStatus) bool { return have.ID == b.ID }); i >= 0 {
-		have := &s.Pending[i]
-		have.AgeMs = max(have.AgeMs, b.AgeMs)
-		have.Locked = slices.Compact(slices.Sorted(slices.Values(slices.Concat(have.Locked, b.Locked))))
+	if i := slices.IndexFunc(s.Pending, func(existing wire.PendingStatus) bool { return existing.ID == b.ID }); i >= 0 {
+		existing := &s.Pending[i]
+		existing.AgeMs = max(existing.AgeMs, b.AgeMs)
+		existing.Locked = slices.Compact(slices.Sorted(slices.Values(slices.Concat(existing.Locked, b.Locked))))
 	} else {
 		s.Pending = append(s.Pending, b)
 	}
@@ -153,18 +153,18 @@ func (m *TransactionMeter) Run(ctx context.Context, logger *slog.Logger) {
 			policy = crosspartition.Policy{}
 			continue
 		}
-		was := view.Setting(metagroup.SettingLeadersTogether) != ""
+		wasTogether := view.Setting(metagroup.SettingLeadersTogether) != ""
 		together := false
 		if metagroup.Setting(view, metagroup.SettingLeaders) == metagroup.PlaceAuto {
 			var sum stats.TransactionCounts
 			for _, counts := range peers.QueryAll(ctx, m.Network, peers.CallWrites, m.lastPeriod()) {
 				sum.Add(counts)
 			}
-			together = policy.Observe(was, sum.Across, sum.Within)
+			together = policy.Observe(wasTogether, sum.Across, sum.Within)
 		} else {
 			policy = crosspartition.Policy{}
 		}
-		if together != was && m.storeDecision(ctx, together) == nil {
+		if together != wasTogether && m.storeDecision(ctx, together) == nil {
 			logger.Info("leaders auto has changed the placement of partition leaders", "together", together)
 		}
 	}

@@ -35,7 +35,7 @@ type partitionUsage struct {
 func mergeUsage(view *meta.State, reports map[ring.NodeID]*UsageReport) map[int]*meta.Usage {
 	slots := view.Slots()
 	sums := make([]meta.Usage, slots.Len())
-	led := make([]bool, slots.Len())
+	leaderReported := make([]bool, slots.Len())
 	for _, member := range view.Members {
 		r := reports[member.ID]
 		if r == nil {
@@ -49,7 +49,7 @@ func mergeUsage(view *meta.State, reports map[ring.NodeID]*UsageReport) map[int]
 			sums[p].Recent.Add(u.Recent)
 			sums[p].Minute.Add(u.Minute)
 			if u.Leads {
-				led[p] = true
+				leaderReported[p] = true
 				sums[p].Bytes = u.Bytes
 				sums[p].Slots = u.Slots
 				sums[p].Shared = u.Shared
@@ -61,7 +61,7 @@ func mergeUsage(view *meta.State, reports map[ring.NodeID]*UsageReport) map[int]
 	usage := map[int]*meta.Usage{}
 	for p := range sums {
 		replicas := view.Placements[p].Actual
-		if !led[p] || slices.ContainsFunc(replicas, func(r meta.Replica) bool { return reports[r.Node] == nil }) {
+		if !leaderReported[p] || slices.ContainsFunc(replicas, func(r meta.Replica) bool { return reports[r.Node] == nil }) {
 			continue
 		}
 		sums[p].FreeBytes = math.MaxInt64

@@ -36,7 +36,7 @@ const (
 
 // retryBackoff bounds the backoff between attempts, during which other writes can proceed. It must
 // not be modified.
-var retryPauses = backoff.Bounds{First: 5 * time.Millisecond, Last: 500 * time.Millisecond}
+var retryBackoff = backoff.Bounds{First: 5 * time.Millisecond, Last: 500 * time.Millisecond}
 
 // errSplitting is returned for a batch that covers all partitions when the coordinator has not yet
 // learned about a partition created by a split. It is shared and must not be modified.
@@ -67,7 +67,7 @@ func (m *Manager) commitInAll(ctx context.Context, body func(number int) []byte,
 		default:
 			err = partition.ErrLocked
 		}
-		if !pause.Sleep(ctx, retryPauses) {
+		if !pause.Sleep(ctx, retryBackoff) {
 			return txn.ID{}, err
 		}
 	}
@@ -130,7 +130,7 @@ func (m *Manager) changeDatabases(ctx context.Context, c databaseChange) error {
 		// before its deadline.
 		temporary := err.Status.Retry() != wire.RetryNone && err.Status != wire.NoReplicas
 		mayRetry := temporary && time.Now().Before(deadline) && m.Partitions.Ready()
-		if mayRetry && pause.Sleep(ctx, retryPauses) {
+		if mayRetry && pause.Sleep(ctx, retryBackoff) {
 			continue
 		}
 		switch {
@@ -192,16 +192,16 @@ func (m *Manager) commitChange(ctx context.Context, c databaseChange) error {
 	}
 	// Partition 0 votes no if the session is not new, which means either that an earlier attempt
 	// was committed or that the session has expired.
-	var earlier command.Result
+	var prevResult command.Result
 	isRetry := func() bool {
 		result, isNew := set.Writer.Outcome(set.Partitions()[0], c.Session)
-		earlier = result
+		prevResult = result
 		return !isNew
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*lastVoteTimeout)
 	defer cancel()
 	id, err := m.commitInAll(ctx, body, isRetry)
-	if err == nil && id.IsZero() && earlier.Status != wire.OK {
+	if err == nil && id.IsZero() && prevResult.Status != wire.OK {
 		return errExpiredSession
 	}
 	return err

@@ -43,22 +43,22 @@ var errExpiredSession = wire.NewError(wire.SessionExpired, "the session is too o
 // Flush deletes the keys in database db, or in all databases if db is database.All. session, which
 // may be nil, identifies the client's request. Partition 0 stores the result under it, so that a
 // retry does not delete keys that were written in the meantime.
-func (k *Keyspace) Flush(ctx context.Context, db int, by *command.Session) error {
-	return k.change(ctx, databaseChange{A: db}, by)
+func (k *Keyspace) Flush(ctx context.Context, db int, session *command.Session) error {
+	return k.change(ctx, databaseChange{A: db}, session)
 }
 
 // SwapDatabases exchanges the contents of two databases. If session is not nil, partition 0 stores
 // the result under it, so that a retry does not swap the databases back.
-func (k *Keyspace) SwapDatabases(ctx context.Context, a, b int, by *command.Session) error {
-	return k.change(ctx, databaseChange{Swap: true, A: a, B: b}, by)
+func (k *Keyspace) SwapDatabases(ctx context.Context, a, b int, session *command.Session) error {
+	return k.change(ctx, databaseChange{Swap: true, A: a, B: b}, session)
 }
 
-func (k *Keyspace) change(ctx context.Context, c databaseChange, by *command.Session) error {
+func (k *Keyspace) change(ctx context.Context, c databaseChange, session *command.Session) error {
 	if !k.Partitions.Clustered() {
-		return k.changeStandalone(ctx, c, by)
+		return k.changeStandalone(ctx, c, session)
 	}
-	if by != nil {
-		c.Session = *by
+	if session != nil {
+		c.Session = *session
 	} else {
 		// This node retries the change itself if the coordinator fails, so it needs a session of
 		// its own.
@@ -74,23 +74,23 @@ func (k *Keyspace) change(ctx context.Context, c databaseChange, by *command.Ses
 
 // changeStandalone applies c on a standalone node by writing one entry per partition. The entries
 // are appended to the log together.
-func (k *Keyspace) changeStandalone(ctx context.Context, c databaseChange, by *command.Session) error {
+func (k *Keyspace) changeStandalone(ctx context.Context, c databaseChange, session *command.Session) error {
 	set := k.Partitions
 	all := k.Partitions.Present()
 	parts := make([]partition.Part, len(all))
 	for i, p := range all {
 		parts[i] = partition.Part{Partition: p, Entry: c.appendOp(command.Begin(nil))}
 	}
-	if by != nil {
-		parts[0].Entry = command.SetSession(parts[0].Entry, *by)
+	if session != nil {
+		parts[0].Entry = command.SetSession(parts[0].Entry, *session)
 	}
 	err := set.Writer.SubmitAndWait(ctx, parts...)
-	if by == nil || !errors.Is(err, partition.ErrCheckFailed) {
+	if session == nil || !errors.Is(err, partition.ErrCheckFailed) {
 		return err
 	}
 	// This is a retry. If the first attempt succeeded, wait for it, because it may not be durable
 	// yet.
-	if first, _ := set.Writer.Outcome(all[0], *by); first.Status != wire.OK {
+	if first, _ := set.Writer.Outcome(all[0], *session); first.Status != wire.OK {
 		return errExpiredSession
 	}
 	return set.Log.AwaitSafe(ctx, all[0].Latest())

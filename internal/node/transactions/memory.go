@@ -71,19 +71,19 @@ func (e *entryMemory) release(id string) {
 // partitions. A node that does not respond does not block the write. The caller must call release
 // after the commit, and also if ReserveMemory returns an error.
 func (m *Manager) ReserveMemory(ctx context.Context, parts []partition.Part) (release func(), err error) {
-	shares := map[ring.NodeID]int{}
+	nodeBytes := map[ring.NodeID]int{}
 	for _, part := range parts {
 		for node := range m.nodesOf(part.Partition) {
-			shares[node] += len(part.Entry)
+			nodeBytes[node] += len(part.Entry)
 		}
 	}
 	id := rand.Text()
 	return func() {
-		for node := range shares {
-			shares[node] = 0
+		for node := range nodeBytes {
+			nodeBytes[node] = 0
 		}
-		_ = m.requestMemory(ctx, id, shares) // a release is never rejected
-	}, m.requestMemory(ctx, id, shares)
+		_ = m.requestMemory(ctx, id, nodeBytes) // a release is never rejected
+	}, m.requestMemory(ctx, id, nodeBytes)
 }
 
 // nodesOf returns the other nodes that have a replica of p or are about to receive one.
@@ -103,12 +103,12 @@ func (m *Manager) nodesOf(p *partition.Partition) map[ring.NodeID]bool {
 
 // requestMemory sends a memoryRequest to the nodes in parallel. If any of them reject it,
 // requestMemory returns the first rejection.
-func (m *Manager) requestMemory(ctx context.Context, id string, shares map[ring.NodeID]int) (err error) {
+func (m *Manager) requestMemory(ctx context.Context, id string, nodeBytes map[ring.NodeID]int) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, memoryTimeout)
 	defer cancel()
 	var calls sync.WaitGroup
 	var first sync.Once
-	for node, bytes := range shares {
+	for node, bytes := range nodeBytes {
 		if m.Partitions.Peers.Silent(node) {
 			continue
 		}

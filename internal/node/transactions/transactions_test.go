@@ -48,7 +48,7 @@ func newManager(t *testing.T) *Manager {
 	set.SetLoop(loop)
 	set.SetReady(true)
 	t.Cleanup(set.CloseTables)
-	network := peers.NewNetwork(meta.Describe{ID: self}, replica, states, set.Ready, set.Ready)
+	network := peers.NewNetwork(meta.NodeInfo{ID: self}, replica, states, set.Ready, set.Ready)
 	return NewManager(Config{Config: traffic.Config{Partitions: set, Meta: replica, Leaders: leaders, Network: network}})
 }
 
@@ -67,9 +67,9 @@ func (s *recordingService) Prepare(*partition.Partition, uint64, func(*partition
 	return s.prepareErr
 }
 
-func (s *recordingService) Serve(p *partition.Partition, _ exchange.Request, answer exchange.ReplyFunc) {
+func (s *recordingService) Serve(p *partition.Partition, _ exchange.Request, reply exchange.ReplyFunc) {
 	s.served = append(s.served, p.Number)
-	answer(nil, nil)
+	reply(nil, nil)
 }
 
 func (s *recordingService) SetCoordinator(id ring.NodeID) { s.coordinator = id }
@@ -172,7 +172,7 @@ func TestManager_ProposesResentPrepareOnlyAfterRejection(t *testing.T) {
 		name          string
 		partition     int
 		batch         uint64
-		refusal       error
+		prepareErr    error
 		wantProposals int
 	}{
 		{"a rejected request", 0, 1, wire.NewError(wire.Busy, "busy"), 1},
@@ -181,7 +181,7 @@ func TestManager_ProposesResentPrepareOnlyAfterRejection(t *testing.T) {
 		{"another partition", 1, 1, nil, 1},
 		{"the next batch", 0, 2, nil, 1},
 	} {
-		*service = recordingService{prepareErr: step.refusal}
+		*service = recordingService{prepareErr: step.prepareErr}
 		message := txn.Prepare{ID: txn.ID{Epoch: 1, Counter: step.batch}, Participants: []int{0, 1}}
 		body := message.Append(head.Append(nil))
 		request := exchange.Request{Kind: exchange.Prepare, Partition: step.partition, Body: body}

@@ -19,8 +19,8 @@ const (
 	// peers.CallTimeout.
 	maxWait = 3 * time.Second
 	// viewTimeout is how long a view is retained while waiting for the first request for its hash.
-	keepView  = 10 * time.Second
-	pollEvery = 5 * time.Millisecond
+	viewTimeout = 10 * time.Second
+	pollEvery   = 5 * time.Millisecond
 )
 
 // These errors are the reasons why a replica was not checked. In their messages, "it" is the
@@ -108,7 +108,7 @@ func (h *Hasher) hash(ctx context.Context, j *job, view *partition.BackupView) (
 		}
 		return duty.Throttle(ctx)
 	}
-	for deadline := time.Now().Add(keepView); !j.requested.Load(); {
+	for deadline := time.Now().Add(viewTimeout); !j.requested.Load(); {
 		if !timeutil.Sleep(ctx, pollEvery) || time.Now().After(deadline) {
 			return 0, errMissed
 		}

@@ -115,7 +115,7 @@ func TestHasher_RetainsOnlyOneViewForALimitedTime(t *testing.T) {
 		if views := r.p.Table.Stats().Views; views != 1 {
 			t.Errorf("%d views are open after ten markers, want 1", views)
 		}
-		time.Sleep(keepView)
+		time.Sleep(viewTimeout)
 		if views := r.p.Table.Stats().Views; views != 0 {
 			t.Errorf("%d views are open without a request, want none", views)
 		}

@@ -19,8 +19,8 @@ const (
 func verifiedCluster() *meta.State {
 	a := ring.NodeID{1}
 	b := ring.NodeID{2}
-	view := meta.Bootstrap(ring.NodeID{9}, meta.Member{Describe: meta.Describe{ID: a, Version: "old"}}, 3, 2)
-	view.Members = append(view.Members, meta.Member{Describe: meta.Describe{ID: b, Version: "old"}, JoinedMs: start})
+	view := meta.Bootstrap(ring.NodeID{9}, meta.Member{NodeInfo: meta.NodeInfo{ID: a, Version: "old"}}, 3, 2)
+	view.Members = append(view.Members, meta.Member{NodeInfo: meta.NodeInfo{ID: b, Version: "old"}, JoinedMs: start})
 	view.Settings = []meta.Setting{
 		{Key: metagroup.SettingAgreedVersion, Value: "2"},
 		{Key: meta.SettingVerifiedBuilds, Value: Builds(2, "old")},

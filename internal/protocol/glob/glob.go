@@ -20,7 +20,7 @@ import (
 type Pattern struct {
 	head word // the first 8 elements of the first part
 	// A matching text is between minLen and minLen+maxExtra bytes long.
-	least, spare uint
+	minLen, maxExtra uint
 	// Decided reports that Begins alone decides the match, as it does for user:* or a pattern
 	// without special characters.
 	Decided bool
@@ -107,7 +107,7 @@ func Compile(pattern []byte) (*Pattern, *resp.Error) {
 	for searched := 0; len(rest) > 0; {
 		var e elements
 		e, rest = parsePart(bytes.TrimLeft(rest, "*"))
-		p.least += uint(len(e.text))
+		p.minLen += uint(len(e.text))
 		p.Decided = p.Decided && len(e.text) == 0
 		p.general = p.general || len(e.text) > wordBytes || !e.allLiteral()
 		switch w := e.wordAt(0).word; {
@@ -136,13 +136,13 @@ func Prefix(prefix []byte) *Pattern {
 // beginWith returns a Pattern that consists of the given first part, followed by a star if star is
 // set.
 func beginWith(first elements, star bool) *Pattern {
-	p := &Pattern{first: first.placed(), least: uint(len(first.text)), Decided: first.sets == nil}
+	p := &Pattern{first: first.placed(), minLen: uint(len(first.text)), Decided: first.sets == nil}
 	if len(first.text) > 0 {
 		p.head = p.first.words[0].word
 		p.first.words = p.first.words[1:]
 	}
 	if star {
-		p.spare = math.MaxInt
+		p.maxExtra = math.MaxInt
 	}
 	return p
 }
@@ -194,8 +194,8 @@ func parsePart(pattern []byte) (e elements, rest []byte) {
 // As in Redis, an unterminated set extends to the end of the pattern, and a range may be reversed.
 func parseSet(pattern []byte) (set byteSet, i int) {
 	i = 1
-	not := i < len(pattern) && pattern[i] == '^'
-	if not {
+	negated := i < len(pattern) && pattern[i] == '^'
+	if negated {
 		i++
 	}
 	for ; i < len(pattern) && pattern[i] != ']'; i++ {
@@ -210,7 +210,7 @@ func parseSet(pattern []byte) (set byteSet, i int) {
 			set.add(pattern[i], pattern[i])
 		}
 	}
-	if not {
+	if negated {
 		for w := range set {
 			set[w] = ^set[w]
 		}
@@ -262,9 +262,9 @@ func Match(pattern, s []byte) bool {
 // LiteralPrefix returns a prefix, up to 1,024 bytes long, that every text matching the pattern must
 // begin with. For example, it returns "user:" for user:*.
 func LiteralPrefix(pattern []byte) []byte {
-	const enough = 1024
+	const maxPrefix = 1024
 	if i := bytes.IndexAny(pattern, `*?[\`); i >= 0 {
 		pattern = pattern[:i]
 	}
-	return pattern[:min(len(pattern), enough)]
+	return pattern[:min(len(pattern), maxPrefix)]
 }

@@ -55,20 +55,20 @@ func matchOne(pattern []byte, c byte) (n int, ok bool) {
 // extends to the end of the pattern, and a range may be reversed.
 func matchSet(pattern []byte, c byte) (n int, ok bool) {
 	i := 1
-	not := i < len(pattern) && pattern[i] == '^'
-	if not {
+	negated := i < len(pattern) && pattern[i] == '^'
+	if negated {
 		i++
 	}
 	found := false
 	for {
 		switch {
 		case i >= len(pattern):
-			return i, found != not
+			return i, found != negated
 		case pattern[i] == '\\' && len(pattern)-i >= 2:
 			i++
 			found = found || pattern[i] == c
 		case pattern[i] == ']':
-			return i + 1, found != not
+			return i + 1, found != negated
 		case len(pattern)-i >= 3 && pattern[i+1] == '-':
 			low, high := min(pattern[i], pattern[i+2]), max(pattern[i], pattern[i+2])
 			i += 2
@@ -82,18 +82,18 @@ func matchSet(pattern []byte, c byte) (n int, ok bool) {
 
 // matchRecursive is the reference matcher. It follows the definition directly, which makes it
 // obviously correct but exponentially slow.
-func recursive(pattern, s []byte) bool {
+func matchRecursive(pattern, s []byte) bool {
 	if len(pattern) == 0 {
 		return len(s) == 0
 	}
 	if pattern[0] == '*' {
-		return recursive(pattern[1:], s) || (len(s) > 0 && recursive(pattern, s[1:]))
+		return matchRecursive(pattern[1:], s) || (len(s) > 0 && matchRecursive(pattern, s[1:]))
 	}
 	if len(s) == 0 {
 		return false
 	}
 	n, ok := matchOne(pattern, s[0])
-	return ok && recursive(pattern[n:], s[1:])
+	return ok && matchRecursive(pattern[n:], s[1:])
 }
 
 func TestGlob_AgreesWithReferenceMatcher(t *testing.T) {
@@ -102,7 +102,7 @@ func TestGlob_AgreesWithReferenceMatcher(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		pattern := patterns.Draw(t, "pattern")
 		s := alphabet.Draw(t, "s")
-		if got, want := Match(pattern, s), recursive(pattern, s); got != want {
+		if got, want := Match(pattern, s), matchRecursive(pattern, s); got != want {
 			t.Fatalf("Match(%q, %q) = %v, want %v", pattern, s, got, want)
 		}
 	})

@@ -41,7 +41,7 @@ func Head(s []byte) (head uint64) {
 // Begins reports whether s has an acceptable length and matches the literal bytes before the
 // pattern's first star. head must be Head(s).
 func (p *Pattern) Begins(s []byte, head uint64) bool {
-	if head&p.head.mask != p.head.bytes || uint(len(s))-p.least > p.spare {
+	if head&p.head.mask != p.head.bytes || uint(len(s))-p.minLen > p.maxExtra {
 		return false
 	}
 	for _, w := range p.first.words {
@@ -54,7 +54,7 @@ func (p *Pattern) Begins(s []byte, head uint64) bool {
 
 // MatchRest completes the match of s. It may be called only if Begins returned true for s.
 func (p *Pattern) MatchRest(s []byte) bool {
-	if !p.first.hasSets(s, 0) {
+	if !p.first.matchesSets(s, 0) {
 		return false
 	}
 	if p.general {
@@ -91,8 +91,8 @@ func (p *Pattern) MatchRest(s []byte) bool {
 			// Skip to the next occurrence of the part's first byte. The XOR turns each occurrence
 			// into a zero byte, and the OR excludes the current position. The next line finds the
 			// lowest zero byte.
-			others := next ^ m.firsts | 0xff
-			at += bits.TrailingZeros64((others-ones)&^others&(0x80*ones)) / 8
+			diff := next ^ m.firsts | 0xff
+			at += bits.TrailingZeros64((diff-ones)&^diff&(0x80*ones)) / 8
 		}
 		at += m.size
 	}
@@ -108,7 +108,7 @@ func (p *Pattern) matchLaterParts(s []byte) bool {
 			return false
 		}
 	}
-	if !p.last.hasSets(s, end) {
+	if !p.last.matchesSets(s, end) {
 		return false
 	}
 	s = s[:end]
@@ -124,7 +124,7 @@ func (p *Pattern) matchLaterParts(s []byte) bool {
 
 // matchesSets reports whether all of the part's [...] sets match when the part starts at offset at
 // in s.
-func (p *part) hasSets(s []byte, at int) bool {
+func (p *part) matchesSets(s []byte, at int) bool {
 	for i := range p.sets {
 		if set := &p.sets[i]; !set.has(s[at+set.at]) {
 			return false

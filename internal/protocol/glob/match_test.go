@@ -38,7 +38,7 @@ func randomMatch(random *rand.Rand) (pattern, s []byte) {
 
 // matchDP is a reference matcher like matchRecursive, but uses dynamic programming to avoid
 // exponential time. ends[i] records whether the elements processed so far match s[:i].
-func byTable(pattern, s []byte) bool {
+func matchDP(pattern, s []byte) bool {
 	ends := make([]bool, len(s)+1)
 	ends[0] = true
 	for len(pattern) > 0 {
@@ -73,13 +73,13 @@ func TestMatch_AgreesWithTheDefinitionOnLongPatterns(t *testing.T) {
 			t.Fatal(err)
 		}
 		prefix := text[:random.IntN(len(text)+1)]
-		ofPrefix := Prefix(prefix)
+		prefixPattern := Prefix(prefix)
 		check := func(parts ...[]byte) {
 			s := bytes.Join(parts, nil)
-			if got := p.Match(s); got != byTable(pattern, s) {
+			if got := p.Match(s); got != matchDP(pattern, s) {
 				t.Fatalf("Match(%q, %q) = %v, want %v", pattern, s, got, !got)
 			}
-			if got := ofPrefix.Match(s); got != bytes.HasPrefix(s, prefix) {
+			if got := prefixPattern.Match(s); got != bytes.HasPrefix(s, prefix) {
 				t.Fatalf("Prefix(%q).Match(%q) = %v, want %v", prefix, s, got, !got)
 			}
 		}
@@ -103,15 +103,15 @@ func TestPatternBytes_IsAnUpperBound(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			kept := unsafe.Sizeof(*p) + bytesOf(p.short) + bytesOf(p.middle)
+			used := unsafe.Sizeof(*p) + bytesOf(p.short) + bytesOf(p.middle)
 			for _, x := range append(p.middle, p.first, p.last) {
-				kept += bytesOf(x.words) + bytesOf(x.sets) + bytesOf(x.text)
+				used += bytesOf(x.words) + bytesOf(x.sets) + bytesOf(x.text)
 				if x.masks != nil {
-					kept += unsafe.Sizeof(*x.masks)
+					used += unsafe.Sizeof(*x.masks)
 				}
 			}
-			if bound := PatternBytes(pattern); int(kept) > bound {
-				t.Errorf("pattern of %d x %q uses %d bytes, want at most PatternBytes() = %d", n, piece, kept, bound)
+			if bound := PatternBytes(pattern); int(used) > bound {
+				t.Errorf("pattern of %d x %q uses %d bytes, want at most PatternBytes() = %d", n, piece, used, bound)
 			}
 		}
 	}

@@ -16,12 +16,12 @@ const (
 
 // IsBloomDefault reports whether a setting of the Bloom module, or an argument on its loadmodule
 // line, has its default value. known is false if name does not refer to one of the defaults above.
-func IsBloomDefault(name, value string) (same, known bool) {
-	ours, known := map[string]float64{
+func IsBloomDefault(name, value string) (isDefault, known bool) {
+	defaultValue, known := map[string]float64{
 		"bf-error-rate": BloomErrorRate, "error_rate": BloomErrorRate,
 		"bf-initial-size": BloomCapacity, "initial_size": BloomCapacity,
 		"bf-expansion-factor": BloomExpansion,
 	}[strings.ToLower(name)]
-	theirs, _ := strconv.ParseFloat(value, 64) // 0 if value is not a number
-	return known && theirs == ours, known
+	parsed, _ := strconv.ParseFloat(value, 64) // 0 if value is not a number
+	return known && parsed == defaultValue, known
 }

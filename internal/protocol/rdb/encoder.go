@@ -13,7 +13,7 @@ type Series[T any] struct {
 }
 
 // orSlice returns s, or a Series over items if s is the zero value.
-func (s Series[T]) or(items []T) Series[T] {
+func (s Series[T]) orSlice(items []T) Series[T] {
 	if s.All == nil {
 		return Series[T]{len(items), slices.Values(items)}
 	}
@@ -29,7 +29,7 @@ type encoder struct {
 }
 
 // flushBytes is the buffer size at which an encoder flushes to the file.
-const pieceBytes = 64 << 10
+const flushBytes = 64 << 10
 
 // begin encodes the value's type code, followed by the key if the output is a file.
 func (e *encoder) begin(code uint8) {
@@ -44,7 +44,7 @@ func (e *encoder) begin(code uint8) {
 // buffer.
 func (e *encoder) text(b []byte) {
 	e.buf = appendLength(e.buf, uint64(len(b)))
-	if e.file != nil && len(b) >= pieceBytes {
+	if e.file != nil && len(b) >= flushBytes {
 		e.flush()
 		e.file.write(b)
 		return
@@ -54,7 +54,7 @@ func (e *encoder) text(b []byte) {
 }
 
 func (e *encoder) flushIfFull() {
-	if e.file != nil && len(e.buf) >= pieceBytes {
+	if e.file != nil && len(e.buf) >= flushBytes {
 		e.flush()
 	}
 }

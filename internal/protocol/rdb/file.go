@@ -102,15 +102,15 @@ type Reader struct {
 	Version int
 	Valkey  bool // the file was written by Valkey
 
-	in     io.Reader
-	buf    []byte // input that is still needed; d.b is its unread tail
-	begin  int    // offset of the current key in buf
-	hidden byte   // last byte of the current key, which Raw overwrites with the type
-	before int64  // number of file bytes that precede buf
-	sum    uint64 // checksum of those bytes
-	d      decoder
-	parts  partState
-	err    error
+	in        io.Reader
+	buf       []byte // input that is still needed; d.b is its unread tail
+	begin     int    // offset of the current key in buf
+	savedByte byte   // last byte of the current key, which Raw overwrites with the type
+	bufOffset int64  // number of file bytes that precede buf
+	sum       uint64 // checksum of those bytes
+	d         decoder
+	parts     partState
+	err       error
 }
 
 // NewReader reads the file's signature and returns a Reader. The Reader may read past the end of
@@ -173,7 +173,7 @@ func (r *Reader) more(n uint64) error {
 	at := len(r.buf) - len(r.d.b)
 	if r.begin > 0 { // discard everything before the current key
 		r.sum = checksum(r.sum, r.buf[:r.begin])
-		r.before += int64(r.begin)
+		r.bufOffset += int64(r.begin)
 		r.buf = r.buf[:copy(r.buf, r.buf[r.begin:])]
 		at -= r.begin
 		r.begin = 0
@@ -219,7 +219,7 @@ func (r *Reader) growIfFull(needed int64) error {
 func (r *Reader) Expansion() int64 { return r.d.saved }
 
 // at returns the current offset in the file.
-func (r *Reader) at() int64 { return r.before + int64(len(r.buf)-len(r.d.b)) }
+func (r *Reader) at() int64 { return r.bufOffset + int64(len(r.buf)-len(r.d.b)) }
 
 // Rest returns the bytes that the Reader has read beyond the end of the snapshot.
 func (r *Reader) Rest() []byte { return r.d.b }
@@ -283,7 +283,7 @@ func (r *Reader) Next() bool {
 	r.ExpireAt = 0
 	if r.Raw != nil {
 		// Restore the byte that the type code overwrote, because the checksum covers it.
-		r.Raw[0] = r.hidden
+		r.Raw[0] = r.savedByte
 		r.Raw = nil
 	}
 	for r.err == nil {
@@ -306,7 +306,7 @@ func (r *Reader) Next() bool {
 }
 
 // size returns the number of bytes read from the input so far.
-func (r *Reader) size() int64 { return r.before + int64(len(r.buf)) }
+func (r *Reader) size() int64 { return r.bufOffset + int64(len(r.buf)) }
 
 // entry reads a key and finds the end of its value, without decoding the value.
 func (r *Reader) entry(code uint8) bool {
@@ -345,7 +345,7 @@ func (r *Reader) entry(code uint8) bool {
 	// In the file, the key lies between the type code and the value. To make Raw contiguous without
 	// copying the value, temporarily overwrite the key's last byte with the type code.
 	r.Raw = all[value-1 : len(all)-len(r.d.b)]
-	r.hidden = r.Raw[0]
+	r.savedByte = r.Raw[0]
 	r.Raw[0] = code
 	return true
 }
@@ -447,8 +447,8 @@ func (r *Reader) readRecord(code uint8) error {
 // leaveOut adds a description of skipped data to r.LeftOut, unless it is a duplicate or the list is
 // full.
 func (r *Reader) leaveOut(what string) {
-	const most = 100
-	if len(r.LeftOut) < most && !slices.Contains(r.LeftOut, what) {
+	const maxLeftOut = 100
+	if len(r.LeftOut) < maxLeftOut && !slices.Contains(r.LeftOut, what) {
 		r.LeftOut = append(r.LeftOut, what)
 	}
 }

@@ -44,7 +44,7 @@ const (
 const accepted = " of the format, which is newer than VegaDB knows; it was accepted"
 
 // withChecksum completes a file by appending key "z", the end marker and a valid checksum.
-func summed(start string) string {
+func withChecksum(start string) string {
 	file := []byte(start + "\x00\x01z\x01v\xff")
 	return string(le.AppendUint64(file, checksum(0, file)))
 }
@@ -68,13 +68,13 @@ var dialects = []struct{ name, file, want string }{
 	{"107 of Redis Enterprise", "REDIS0012\x6b\x28" + lastKey, "at byte 9: record type 107"},
 	{"unknown type without a key", "REDIS0012\x3f\x28" + lastKey, `at byte 9: key "": record type 63`},
 	{"246", "REDIS0010\xf6" + lastKey, "at byte 9: record type 246 (0xf6)"},
-	{"newest known Redis", summed("REDIS0014"), "0/z"},
-	{"newest known Valkey", summed("VALKEY080"), "0/z"},
-	{"newer Redis", summed("REDIS0015"), "0/z; the snapshot has version 15" + accepted},
-	{"newer Valkey", summed("VALKEY081"), "0/z; the snapshot has version 81" + accepted},
-	{"newer and corrupt", "REDIS0016" + summed("REDIS0015")[9:], "0/z; at byte 23: the checksum is wrong"},
+	{"newest known Redis", withChecksum("REDIS0014"), "0/z"},
+	{"newest known Valkey", withChecksum("VALKEY080"), "0/z"},
+	{"newer Redis", withChecksum("REDIS0015"), "0/z; the snapshot has version 15" + accepted},
+	{"newer Valkey", withChecksum("VALKEY081"), "0/z; the snapshot has version 81" + accepted},
+	{"newer and corrupt", "REDIS0016" + withChecksum("REDIS0015")[9:], "0/z; at byte 23: the checksum is wrong"},
 	{"newer without a checksum", "REDIS0015" + lastKey, "0/z; at byte 23: " + ErrNoChecksum.Error()},
-	{"newer with an unknown type", summed("REDIS0017\x21\x01k"), `at byte 9: key "k": record type 33`},
+	{"newer with an unknown type", withChecksum("REDIS0017\x21\x01k"), `at byte 9: key "k": record type 33`},
 	{"242 of Redis", "REDIS0015\xf2", "at byte 9: the snapshot has compact hashes"},
 	{"242 of Valkey", "VALKEY081\xf2", "at byte 9: record type 242 (0xf2) of Valkey"},
 	{"30 of Redis", "REDIS0015\x1e\x01h", `at byte 9: key "h": the snapshot has compact hashes`},

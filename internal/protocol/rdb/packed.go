@@ -44,7 +44,7 @@ func (d *decoder) integers(b []byte) (members [][]byte) {
 // packed decodes a listpack. The result is valid until the next call to packed or integers.
 func (d *decoder) packed(b []byte) (parts [][]byte) {
 	parts = d.parts[:0]
-	for l := d.listpack(b); !l.ended(); {
+	for l := d.listpack(b); !l.done(); {
 		parts = append(parts, l.next())
 	}
 	d.parts = parts[:0]
@@ -67,7 +67,7 @@ func (d *decoder) listpack(b []byte) listpack {
 }
 
 // done reports whether all entries have been read.
-func (l *listpack) ended() bool {
+func (l *listpack) done() bool {
 	if len(l.b) == 0 {
 		l.d.fail(errBad)
 		return true
@@ -101,7 +101,7 @@ func (l *listpack) number() int64 {
 
 // entry reads an entry. If text is nil, the entry is the integer n.
 func (l *listpack) entry() (text []byte, n int64) {
-	if l.ended() {
+	if l.done() {
 		l.d.fail(errBad)
 		return nil, 0
 	}
@@ -184,19 +184,19 @@ func (d *decoder) zipped(b []byte) (parts [][]byte) {
 	}
 	for b = b[10:]; len(b) > 0 && b[0] != 0xff && d.mayRead(1); {
 		// Skip the previous entry's length, which is one byte, or 0xFE followed by four bytes.
-		before := 1
+		prevLenBytes := 1
 		if b[0] == 0xfe {
-			before = 5
+			prevLenBytes = 5
 		}
-		if len(b) <= before {
+		if len(b) <= prevLenBytes {
 			break
 		}
-		part, size := d.zippedEntry(b[before:])
+		part, size := d.zippedEntry(b[prevLenBytes:])
 		if size == 0 {
 			break
 		}
 		parts = append(parts, part)
-		b = b[before+size:]
+		b = b[prevLenBytes+size:]
 	}
 	if len(b) != 1 || b[0] != 0xff {
 		d.fail(errBad)

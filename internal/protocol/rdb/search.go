@@ -31,8 +31,8 @@ func (w *Writer) AddIndexes(db int, definitions []byte) {
 
 // readIndexes stores an auxiliary field in r.Indexes if it was written by AddIndexes.
 func (r *Reader) readIndexes(name, value string) {
-	number, ours := strings.CutPrefix(name, indexesAux)
-	if !ours {
+	number, found := strings.CutPrefix(name, indexesAux)
+	if !found {
 		return
 	}
 	db, err := strconv.ParseUint(number, 10, 8)

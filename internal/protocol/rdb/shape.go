@@ -62,7 +62,7 @@ func (d *decoder) skip(shape string) {
 				d.take(uint64(n))
 			}
 		case '(':
-			end := i + closing(shape[i:])
+			end := i + matchingParen(shape[i:])
 			for range d.items {
 				d.skip(shape[i+1 : end])
 			}
@@ -94,16 +94,16 @@ func (d *decoder) skipArray() {
 }
 
 // matchingParen returns the index of the parenthesis that matches the one at the start of shape.
-func closing(shape string) int {
-	open := 0
+func matchingParen(shape string) int {
+	depth := 0
 	return strings.IndexFunc(shape, func(c rune) bool {
 		switch c {
 		case '(':
-			open++
+			depth++
 		case ')':
-			open--
+			depth--
 		}
-		return open == 0
+		return depth == 0
 	})
 }
 

@@ -227,14 +227,14 @@ func (d *decoder) group(code uint8) (g Group) {
 // ID.
 func (d *decoder) assign(g *Group, consumer int) StreamID {
 	id := d.rawID(d.take(16))
-	place, known := slices.BinarySearchFunc(g.Pending, id, func(p Pending, id StreamID) int {
+	i, found := slices.BinarySearchFunc(g.Pending, id, func(p Pending, id StreamID) int {
 		return p.ID.compare(id)
 	})
-	if !known {
+	if !found {
 		d.fail(errBad)
 		return id
 	}
-	g.Pending[place].Consumer = consumer
+	g.Pending[i].Consumer = consumer
 	return id
 }
 
@@ -359,7 +359,7 @@ func blockParts(entries []StreamEntry) (parts [][]byte) {
 }
 
 func (g *Group) encode(e *encoder, code uint8) {
-	pending := g.PendingSource.or(g.Pending)
+	pending := g.PendingSource.orSlice(g.Pending)
 	e.text(g.Name)
 	e.buf = appendLengths(e.buf, g.Last.Ms, g.Last.Seq, uint64(g.Read), uint64(pending.Len))
 	for p := range pending.All {
@@ -377,9 +377,9 @@ func (g *Group) encode(e *encoder, code uint8) {
 		if code >= codeStream3 {
 			e.buf = le.AppendUint64(e.buf, uint64(c.Active))
 		}
-		e.ids(c.PendingSource.or(owned[i]))
+		e.ids(c.PendingSource.orSlice(owned[i]))
 	}
 	if code >= codeStream5 {
-		e.ids(Series[StreamID]{}.or(g.Released))
+		e.ids(Series[StreamID]{}.orSlice(g.Released))
 	}
 }

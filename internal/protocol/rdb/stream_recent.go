@@ -33,8 +33,8 @@ type Request struct {
 
 // These are Redis's defaults and upper limits for Producers.Seconds and Producers.MaxRequests.
 const (
-	DefaultSeconds, MostSeconds   = 100, 86400
-	DefaultRequests, MostRequests = 100, 10000
+	DefaultSeconds, MaxSeconds   = 100, 86400
+	DefaultRequests, MaxRequests = 100, 10000
 )
 
 // NewProducers returns the producer state of a new stream.

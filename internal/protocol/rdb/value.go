@@ -181,9 +181,9 @@ func (d *decoder) valueTo(v *Value, code uint8) error {
 // count reads an element count and preallocates v.Elements. The preallocation is capped, so that a
 // corrupt count cannot cause a large allocation.
 func (d *decoder) count(v *Value) uint64 {
-	const most = 1 << 16
+	const maxPrealloc = 1 << 16
 	n := d.length()
-	v.Elements = slices.Grow(v.Elements, int(min(n, uint64(len(d.b)), most)))
+	v.Elements = slices.Grow(v.Elements, int(min(n, uint64(len(d.b)), maxPrealloc)))
 	return n
 }
 
@@ -272,9 +272,9 @@ func (d *decoder) hash(v *Value, code uint8) {
 	add := func(field, value []byte, at int64) {
 		v.Elements = append(v.Elements, Element{Key: field, Value: value, ExpireAt: at})
 	}
-	var first int64
+	var minExpiry int64
 	if code == codeHashTimes || code == codeHashPackTime {
-		first = int64(d.u64())
+		minExpiry = int64(d.u64())
 	}
 	switch code {
 	case codeHashZipmap:
@@ -301,7 +301,7 @@ func (d *decoder) hash(v *Value, code uint8) {
 			// The expiry time is stored as its offset from the earliest one plus 1, and 0 means no
 			// expiry.
 			if after := d.length(); after > 0 {
-				at = first + int64(after) - 1
+				at = minExpiry + int64(after) - 1
 			}
 		}
 		field := d.text()
@@ -354,25 +354,25 @@ func (v *Value) encode(e *encoder) {
 // collection encodes a list, set, sorted set or hash.
 func (e *encoder) collection(t Type, elements iter.Seq[Element]) {
 	var count uint64
-	var first int64 // earliest expiry time of any field
+	var minExpiry int64 // earliest expiry time of any field
 	for element := range elements {
 		count++
-		if at := e.expiry(element.ExpireAt); t == Hash && at != 0 && (first == 0 || at < first) {
-			first = at
+		if at := e.expiry(element.ExpireAt); t == Hash && at != 0 && (minExpiry == 0 || at < minExpiry) {
+			minExpiry = at
 		}
 	}
-	if first != 0 {
+	if minExpiry != 0 {
 		e.begin(codeHashTimes)
-		e.buf = le.AppendUint64(e.buf, uint64(first))
+		e.buf = le.AppendUint64(e.buf, uint64(minExpiry))
 	} else {
 		e.begin([...]uint8{List: codeList, Set: codeSet, Sorted: codeSorted, Hash: codeHash}[t])
 	}
 	e.buf = appendLength(e.buf, count)
 	for element := range elements {
-		if first != 0 {
+		if minExpiry != 0 {
 			var after uint64
 			if element.ExpireAt != 0 {
-				after = uint64(e.expiry(element.ExpireAt)-first) + 1
+				after = uint64(e.expiry(element.ExpireAt)-minExpiry) + 1
 			}
 			e.buf = appendLength(e.buf, after)
 		}

@@ -95,7 +95,7 @@ func (w *Writer) Add(database int, key []byte, expireAt int64, payload []byte) (
 		return ErrChecksum
 	}
 	hash := [2]uint64{maphash.Bytes(w.seeds[0], key) + uint64(database), maphash.Bytes(w.seeds[1], key)}
-	if _, twice := w.seen[hash]; twice {
+	if _, duplicate := w.seen[hash]; duplicate {
 		return w.err
 	}
 	w.seen[hash] = struct{}{}

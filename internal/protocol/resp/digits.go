@@ -20,11 +20,11 @@ const maxDigits = 17
 func digitsOf(v float64) (digits [maxDigits]byte, n, exp int) {
 	// Split v into its significand and binary exponent, restoring the implicit leading bit unless v
 	// is subnormal.
-	const hidden = 1 << 52
-	fraction := math.Float64bits(v) & (hidden - 1)
+	const hiddenBit = 1 << 52
+	fraction := math.Float64bits(v) & (hiddenBit - 1)
 	e := int(math.Float64bits(v) >> 52)
 	if e > 0 {
-		fraction |= hidden
+		fraction |= hiddenBit
 	} else {
 		e = 1
 	}
@@ -33,15 +33,15 @@ func digitsOf(v float64) (digits [maxDigits]byte, n, exp int) {
 	value := fraction << shift
 	above := uint64(1) << (shift - 1)
 	below := above // half the distance to each neighboring float64
-	if fraction == hidden {
+	if fraction == hiddenBit {
 		below /= 2
 	}
 	// Scale both bounds by a power of ten, and move each inward by one to allow for rounding error.
 	p := powerFor(e)
 	high := p.times(value+above) - 1
 	low := p.times(value-below) + 1
-	g := grisu{delta: high - low, offset: high - p.times(value), point: uint(-(e + p.two + 64))}
-	exp = g.generate(high) - p.ten
+	g := grisu{delta: high - low, offset: high - p.times(value), point: uint(-(e + p.exp2 + 64))}
+	exp = g.generate(high) - p.exp10
 	return g.digits, g.n, exp
 }
 
@@ -107,7 +107,7 @@ func (g *grisu) round(rest, unit uint64) {
 // power approximates 10^exp10 as significand * 2^exp2.
 type power struct {
 	significand uint64
-	two, ten    int
+	exp2, exp10 int
 }
 
 // times returns the high 64 bits of the product of p's significand and x, rounded.
@@ -150,7 +150,7 @@ func powerFor(e int) *power {
 	table := &powers.table
 	guess := int(float64(-(e + len(table))) * (math.Ln2 / math.Ln10))
 	for i := (guess - firstPower) / powerStep; ; {
-		switch point := -(e + table[i].two + 64); {
+		switch point := -(e + table[i].exp2 + 64); {
 		case point > 60:
 			i++
 		case point < 32:

@@ -318,19 +318,19 @@ func FuzzNext(f *testing.F) {
 func checkAllocation(t *testing.T, input []byte) {
 	p := Parser{Limits: DefaultLimits()}
 	var args [][]byte
-	taken := 0
+	peak := 0
 	for rest := bytes.Clone(input); ; {
 		var n int
 		var err error
 		args, n, err = p.Next(rest, args[:0])
-		taken = max(taken, cap(args)*24+cap(p.complete)*16)
+		peak = max(peak, cap(args)*24+cap(p.complete)*16)
 		if n == 0 || err != nil {
 			break
 		}
 		rest = rest[n:]
 	}
-	if ceiling := 1024 + 2*24*len(input); taken > ceiling {
-		t.Fatalf("parsing %d bytes of input used %d bytes of memory, want at most %d", len(input), taken, ceiling)
+	if ceiling := 1024 + 2*24*len(input); peak > ceiling {
+		t.Fatalf("parsing %d bytes of input used %d bytes of memory, want at most %d", len(input), peak, ceiling)
 	}
 }
 
@@ -375,12 +375,12 @@ func TestSkipper_StopsAtTheEndOfTheCommandForAnyChunkSize(t *testing.T) {
 		done := false
 		for arrived := 0; !done && arrived < len(command+next); {
 			arrived = min(arrived+step, len(command+next))
-			n, ended, err := s.Skip([]byte((command + next)[consumed:arrived]))
+			n, finished, err := s.Skip([]byte((command + next)[consumed:arrived]))
 			if err != nil {
 				t.Fatalf("Skip in chunks of %d bytes: %v", step, err)
 			}
 			consumed += n
-			done = ended
+			done = finished
 		}
 		if !done || consumed != len(command) {
 			t.Errorf("Skip in chunks of %d bytes consumed %d bytes (complete: %v), want %d",

@@ -12,7 +12,7 @@ import (
 // anything that could be misread (such as binary data, an empty string or surrounding spaces) to
 // Quote. Both inline commands and the vega-client shell can parse the quoted form.
 func Readable(b []byte) string {
-	if plain(b) {
+	if isPlain(b) {
 		return string(b)
 	}
 	return Quote(b)
@@ -20,7 +20,7 @@ func Readable(b []byte) string {
 
 // isPlain reports whether b is printable text that does not look quoted. Line breaks and tabs
 // within the text are allowed, because values are often documents.
-func plain(b []byte) bool {
+func isPlain(b []byte) bool {
 	if len(b) == 0 || !utf8.Valid(b) {
 		return false
 	}
@@ -37,7 +37,7 @@ func plain(b []byte) bool {
 // OneLine is like Readable, but also quotes text that contains line breaks or tabs.
 func OneLine[S string | []byte](text S) string {
 	b := []byte(text)
-	if plain(b) && !bytes.ContainsAny(b, "\n\t") {
+	if isPlain(b) && !bytes.ContainsAny(b, "\n\t") {
 		return string(b)
 	}
 	return Quote(b)

@@ -35,7 +35,7 @@ func (w *Writer) Count(n int) { w.header(':', int64(n)) }
 
 // Bulk writes a binary-safe string.
 func (w *Writer) Bulk(b []byte) {
-	if w.mayNotFit(len(b)) && w.skips(headerSize(int64(len(b)))+len(b)+2) {
+	if w.mayNotFit(len(b)) && w.growOrSkip(headerSize(int64(len(b)))+len(b)+2) {
 		return
 	}
 	buf := w.Buf
@@ -53,7 +53,7 @@ func (w *Writer) Bulk(b []byte) {
 
 // BulkString is like Bulk, but takes a string.
 func (w *Writer) BulkString(s string) {
-	if w.mayNotFit(len(s)) && w.skips(headerSize(int64(len(s)))+len(s)+2) {
+	if w.mayNotFit(len(s)) && w.growOrSkip(headerSize(int64(len(s)))+len(s)+2) {
 		return
 	}
 	w.header('$', int64(len(s)))
@@ -139,7 +139,7 @@ func (w *Writer) DoubleText(digits []byte) {
 		w.Bulk(digits)
 		return
 	}
-	if w.mayNotFit(len(digits)) && w.skips(1+len(digits)+2) {
+	if w.mayNotFit(len(digits)) && w.growOrSkip(1+len(digits)+2) {
 		return
 	}
 	w.put(",")
@@ -271,7 +271,7 @@ func (w *Writer) crlf() { w.Buf = append(w.Buf, '\r', '\n') }
 // header writes the type byte, an integer and CR LF. It is optimized for small numbers, because lengths and
 // counts are usually small.
 func (w *Writer) header(kind byte, v int64) {
-	if w.mayNotFit(0) && w.skips(headerSize(v)) {
+	if w.mayNotFit(0) && w.growOrSkip(headerSize(v)) {
 		return
 	}
 	if uint64(v) < 10 {

@@ -32,25 +32,25 @@ func (a *testAccount) Give(n int) { a.held -= n }
 // discarded, but its full size is still reported and the buffer stays close to the limit.
 func TestLimit_KeepsAReplyThatFitsExactly(t *testing.T) {
 	for proto := 2; proto <= 3; proto++ {
-		plain := Writer{Proto: proto}
-		writeSample(&plain, 200)
-		for _, remaining := range []int{0, 100, len(plain.Buf) - 1, len(plain.Buf)} {
+		unlimited := Writer{Proto: proto}
+		writeSample(&unlimited, 200)
+		for _, limit := range []int{0, 100, len(unlimited.Buf) - 1, len(unlimited.Buf)} {
 			w := Writer{Buf: []byte("earlier"), Proto: proto}
-			w.BeginLimit(&Limit{Bytes: remaining})
+			w.BeginLimit(&Limit{Bytes: limit})
 			writeSample(&w, 200)
 			largest := cap(w.Buf)
 			size, complete := w.EndLimit()
 			want := "earlier"
-			if remaining == len(plain.Buf) {
-				want += string(plain.Buf)
+			if limit == len(unlimited.Buf) {
+				want += string(unlimited.Buf)
 			}
-			if size != len(plain.Buf) || complete != (remaining == size) || string(w.Buf) != want {
+			if size != len(unlimited.Buf) || complete != (limit == size) || string(w.Buf) != want {
 				t.Errorf("RESP%d, limit %d: EndLimit() = %d, %v with %d bytes buffered, want %d, %v with %d",
-					proto, remaining, size, complete, len(w.Buf), len(plain.Buf), remaining == size, len(want))
+					proto, limit, size, complete, len(w.Buf), len(unlimited.Buf), limit == size, len(want))
 			}
-			if largest > remaining+100 {
+			if largest > limit+100 {
 				t.Errorf("RESP%d, limit %d: the buffer grew to %d bytes, want at most 100 above the limit",
-					proto, remaining, largest)
+					proto, limit, largest)
 			}
 		}
 	}

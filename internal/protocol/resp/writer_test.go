@@ -7,9 +7,9 @@ import (
 
 func TestWriter_WritesRepliesInBothVersions(t *testing.T) {
 	for _, c := range []struct {
-		name       string
-		write      func(w *Writer)
-		two, three string
+		name         string
+		write        func(w *Writer)
+		resp2, resp3 string
 	}{
 		{"OK", func(w *Writer) { w.OK() }, "+OK\r\n", "+OK\r\n"},
 		{"simple", func(w *Writer) { w.Simple("PONG") }, "+PONG\r\n", "+PONG\r\n"},
@@ -48,7 +48,7 @@ func TestWriter_WritesRepliesInBothVersions(t *testing.T) {
 		{"errorf", func(w *Writer) { w.Errorf("ERR", "%d of %s", 1, "x") }, "-ERR 1 of x\r\n", "-ERR 1 of x\r\n"},
 		{"error with line breaks", func(w *Writer) { w.Error(&Error{"E\n", "a\r\n+OK\r\nb"}) }, "-E  a  +OK  b\r\n", "-E  a  +OK  b\r\n"},
 	} {
-		for proto, want := range map[int]string{2: c.two, 3: c.three} {
+		for proto, want := range map[int]string{2: c.resp2, 3: c.resp3} {
 			w := Writer{Proto: proto}
 			if c.write(&w); string(w.Buf) != want {
 				t.Errorf("%s in RESP%d: wrote %q, want %q", c.name, proto, w.Buf, want)

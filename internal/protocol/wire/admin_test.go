@@ -12,7 +12,7 @@ import (
 )
 
 // testNodeID is a well-formed node ID: 32 lowercase hex digits.
-const someNode = "00112233445566778899aabbccddeeff"
+const testNodeID = "00112233445566778899aabbccddeeff"
 
 // The body of an ADMIN request is a JSON object whose "op" field selects a cluster operation.
 // Decode must accept exactly the fields that the operation uses, and return a specific error for a
@@ -24,15 +24,15 @@ func TestAdminRequests_RequireExactlyTheFieldsOfTheirOperation(t *testing.T) {
 	}{
 		{`{"op":"status"}`, nil},
 		{` {"op":"rebalance"} ` + "\n", nil},
-		{`{"op":"drain","node":"` + someNode + `"}`, nil},
-		{`{"op":"remove","node":"` + someNode + `","force":true}`, nil},
-		{`{"op":"transfer","node":"` + someNode + `","partition":0}`, nil},
+		{`{"op":"drain","node":"` + testNodeID + `"}`, nil},
+		{`{"op":"remove","node":"` + testNodeID + `","force":true}`, nil},
+		{`{"op":"transfer","node":"` + testNodeID + `","partition":0}`, nil},
 		{`{"op":"split","partition":3}`, nil},
 		{`{"op":"verify"}`, nil},
-		{`{"op":"replace","node":"` + someNode + `","partition":3,"force":true}`, nil},
+		{`{"op":"replace","node":"` + testNodeID + `","partition":3,"force":true}`, nil},
 		{`{"op":"replace","partition":3}`, ErrAdminNode},
 		{`{"op":"split"}`, ErrAdminPartition},
-		{`{"op":"split","node":"` + someNode + `","partition":3}`, ErrAdminExtra},
+		{`{"op":"split","node":"` + testNodeID + `","partition":3}`, ErrAdminExtra},
 		{`{"op":"settings"}`, nil},
 		{`{"op":"settings","key":"replicas","value":"5"}`, nil},
 		{`{"op":"settings","key":"zone"}`, nil}, // an empty value is allowed
@@ -45,15 +45,15 @@ func TestAdminRequests_RequireExactlyTheFieldsOfTheirOperation(t *testing.T) {
 		{`{"op":"status","unknown":1}`, ErrAdminRequest},
 		{`{"op":"explode"}`, ErrAdminOp},
 		{`{}`, ErrAdminOp},
-		{`{"op":"status","node":"` + someNode + `"}`, ErrAdminExtra},
-		{`{"op":"drain","node":"` + someNode + `","force":true}`, ErrAdminExtra},
-		{`{"op":"drain","node":"` + someNode + `","partition":1}`, ErrAdminExtra},
+		{`{"op":"status","node":"` + testNodeID + `"}`, ErrAdminExtra},
+		{`{"op":"drain","node":"` + testNodeID + `","force":true}`, ErrAdminExtra},
+		{`{"op":"drain","node":"` + testNodeID + `","partition":1}`, ErrAdminExtra},
 		{`{"op":"drain"}`, ErrAdminNode},
 		{`{"op":"drain","node":"0011"}`, ErrAdminNode},
-		{`{"op":"drain","node":"` + strings.ToUpper(someNode) + `"}`, ErrAdminNode},
-		{`{"op":"transfer","node":"` + someNode + `"}`, ErrAdminPartition},
-		{`{"op":"transfer","node":"` + someNode + `","partition":-1}`, ErrAdminPartition},
-		{`{"op":"transfer","node":"` + someNode + `","partition":16384}`, ErrAdminPartition},
+		{`{"op":"drain","node":"` + strings.ToUpper(testNodeID) + `"}`, ErrAdminNode},
+		{`{"op":"transfer","node":"` + testNodeID + `"}`, ErrAdminPartition},
+		{`{"op":"transfer","node":"` + testNodeID + `","partition":-1}`, ErrAdminPartition},
+		{`{"op":"transfer","node":"` + testNodeID + `","partition":16384}`, ErrAdminPartition},
 		{`{"op":"settings","value":"x"}`, ErrAdminKey},
 		{`{"op":"users","document":"` + strings.Repeat("x", MaxAdminRequest) + `"}`, ErrAdminTooLarge},
 	} {
@@ -86,38 +86,38 @@ func TestAdminRequests_RoundTrip(t *testing.T) {
 			p := rapid.IntRange(0, maxPartitions-1).Draw(t, "partition")
 			r.Partition = &p
 		}
-		var back AdminRequest
-		if err := back.Decode(r.Append(nil)); err != nil || !reflect.DeepEqual(r, back) {
-			t.Fatalf("round trip = %+v, %v, want %+v", back, err, r)
+		var got AdminRequest
+		if err := got.Decode(r.Append(nil)); err != nil || !reflect.DeepEqual(r, got) {
+			t.Fatalf("round trip = %+v, %v, want %+v", got, err, r)
 		}
 	})
 }
 
 func TestStatus_RoundTripsThroughJSON(t *testing.T) {
-	s := ClusterStatus{ClusterID: someNode, Node: someNode, Epoch: 7, Replicas: 3,
-		Meta:       MetaStatus{Leader: someNode, Term: 2, Voters: []string{someNode}},
-		Nodes:      []NodeStatus{{ID: someNode, Addr: "127.0.0.1:8342", State: NodeActive, Capacity: 1, Leads: 1, Replicas: 1}},
-		Partitions: []PartitionStatus{{Leader: someNode, Term: 3, Replicas: []ReplicaStatus{{Node: someNode, ID: 1, Role: ReplicaVoter}}, Target: []string{someNode}}},
-		Moves:      []MoveStatus{{Partition: 0, To: someNode, Step: MoveCatchingUp, Percent: 12.5, SecondsLeft: -1}},
+	s := ClusterStatus{ClusterID: testNodeID, Node: testNodeID, Epoch: 7, Replicas: 3,
+		Meta:       MetaStatus{Leader: testNodeID, Term: 2, Voters: []string{testNodeID}},
+		Nodes:      []NodeStatus{{ID: testNodeID, Addr: "127.0.0.1:8342", State: NodeActive, Capacity: 1, Leads: 1, Replicas: 1}},
+		Partitions: []PartitionStatus{{Leader: testNodeID, Term: 3, Replicas: []ReplicaStatus{{Node: testNodeID, ID: 1, Role: ReplicaVoter}}, Target: []string{testNodeID}}},
+		Moves:      []MoveStatus{{Partition: 0, To: testNodeID, Step: MoveCatchingUp, Percent: 12.5, SecondsLeft: -1}},
 	}
 	text, err := json.Marshal(s)
 	if err != nil {
 		t.Fatal(err)
 	}
-	var back ClusterStatus
-	if err := json.Unmarshal(text, &back); err != nil || !reflect.DeepEqual(s, back) {
-		t.Fatalf("JSON round trip = %+v, %v, want %+v", back, err, s)
+	var got ClusterStatus
+	if err := json.Unmarshal(text, &got); err != nil || !reflect.DeepEqual(s, got) {
+		t.Fatalf("JSON round trip = %+v, %v, want %+v", got, err, s)
 	}
 }
 
 // FuzzAdminRequest checks that decoding allocates no more than a small multiple of the input size,
 // and that every accepted request round-trips.
 func FuzzAdminRequest(f *testing.F) {
-	f.Add([]byte(`{"op":"transfer","node":"` + someNode + `","partition":3}`))
+	f.Add([]byte(`{"op":"transfer","node":"` + testNodeID + `","partition":3}`))
 	f.Add([]byte(`{"op":"users","document":"user a on"}`))
 	f.Add([]byte(`{"op":"settings","key":"replicas","value":"\u0033"}`))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		within(t, noise+20*uint64(len(body)), func() {
+		checkAllocLimit(t, allocSlack+20*uint64(len(body)), func() {
 			var r AdminRequest
 			if r.Decode(body) != nil {
 				return

@@ -20,12 +20,12 @@ func FuzzDecodeCount(f *testing.F) {
 		if err != nil {
 			return
 		}
-		again := AppendCountList(nil, partitions)
+		reencoded := AppendCountList(nil, partitions)
 		if db != database.All {
-			again = append(again, byte(db))
+			reencoded = append(reencoded, byte(db))
 		}
-		if !bytes.Equal(again, body) {
-			t.Errorf("re-encoded COUNT body = %x, want %x", again, body)
+		if !bytes.Equal(reencoded, body) {
+			t.Errorf("re-encoded COUNT body = %x, want %x", reencoded, body)
 		}
 	})
 }

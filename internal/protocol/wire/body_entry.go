@@ -91,8 +91,8 @@ func AppendPut[K, V Bytes](dst []byte, flags uint8, key K, value V, expiry, ifVe
 func (p *PutBody) Decode(flags uint8, body []byte, lim *Limits) error {
 	const conditions = WriteIfAbsent | WriteIfPresent | WriteIfVersion
 	const expiries = WriteTTL | WriteExpireAt | WriteKeepTTL
-	const notDumped = WriteIfPresent | WriteIfVersion | WriteKeepTTL | WriteReturnOld
-	conflictsWithDump := flags&WriteDumped != 0 && flags&notDumped != 0
+	const invalidWithDump = WriteIfPresent | WriteIfVersion | WriteKeepTTL | WriteReturnOld
+	conflictsWithDump := flags&WriteDumped != 0 && flags&invalidWithDump != 0
 	if severalBits(flags&conditions) || severalBits(flags&expiries) || conflictsWithDump {
 		return ErrConflict
 	}
@@ -197,8 +197,8 @@ func AppendExpire[K Bytes](dst []byte, key K, expiry uint64) []byte {
 // Decode parses and validates body. Key aliases body.
 func (e *ExpireBody) Decode(flags uint8, body []byte, lim *Limits) error {
 	const conditions = ExpireIfNone | ExpireIfSome | ExpireIfLater | ExpireIfEarlier
-	when := flags & (WriteTTL | WriteExpireAt)
-	if when == 0 || severalBits(when) {
+	expiryFlags := flags & (WriteTTL | WriteExpireAt)
+	if expiryFlags == 0 || severalBits(expiryFlags) {
 		return ErrNeedsExpiry
 	}
 	if severalBits(flags & conditions) {

@@ -115,9 +115,9 @@ func DecodeEvents(body []byte) (Events, error) {
 				return Events{}, ErrTruncated
 			}
 			n := le.Uint32(e.Key)
-			both := e.Key[4:]
-			e.Key = both[:n]
-			e.Fields = both[n:]
+			keyAndFields := e.Key[4:]
+			e.Key = keyAndFields[:n]
+			e.Fields = keyAndFields[n:]
 		}
 		events.List = append(events.List, e)
 		rest = rest[keyEnd:]

@@ -10,24 +10,24 @@ import (
 // decode, but the complete body must not.
 func FuzzEvents(f *testing.F) {
 	set := Event{Key: []byte("k"), Name: "set", Class: '$', Version: 7}
-	whole := AppendEvent(AppendEvent(BeginEvents(nil, 99, "KE$"), &set), &Event{})
-	for n := range len(whole) + 1 {
-		f.Add(whole[:n])
+	valid := AppendEvent(AppendEvent(BeginEvents(nil, 99, "KE$"), &set), &Event{})
+	for n := range len(valid) + 1 {
+		f.Add(valid[:n])
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
 		events, err := DecodeEvents(body)
 		if err != nil {
-			if bytes.Equal(body, whole) {
+			if bytes.Equal(body, valid) {
 				t.Fatal(err)
 			}
 			return
 		}
-		again := BeginEvents(nil, events.Next, events.Letters)
+		reencoded := BeginEvents(nil, events.Next, events.Letters)
 		for i := range events.List {
-			again = AppendEvent(again, &events.List[i])
+			reencoded = AppendEvent(reencoded, &events.List[i])
 		}
-		if !bytes.Equal(again, body) {
-			t.Errorf("re-encoding %+v = %q, want %q", events, again, body)
+		if !bytes.Equal(reencoded, body) {
+			t.Errorf("re-encoding %+v = %q, want %q", events, reencoded, body)
 		}
 	})
 }

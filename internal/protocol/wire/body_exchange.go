@@ -31,9 +31,9 @@ func (m *Message) Size() int { return 64 + len(m.Channel) + len(m.Payload) }
 
 // Clone returns a deep copy of m.
 func (m *Message) Clone() Message {
-	both := slices.Concat(m.Channel, m.Payload)
+	buf := slices.Concat(m.Channel, m.Payload)
 	n := len(m.Channel)
-	return Message{Kind: m.Kind, Channel: both[:n:n], Payload: both[n:]}
+	return Message{Kind: m.Kind, Channel: buf[:n:n], Payload: buf[n:]}
 }
 
 func (m *Message) code(c *codec) {

@@ -95,16 +95,16 @@ const roleStandby = 1
 // appendExtensions appends the fields that were added to the protocol later: node states, terms,
 // first slots and the standby role. Trailing fields that contain only zeros are omitted.
 func (t *Topology) appendExtensions(dst []byte) []byte {
-	states := slices.ContainsFunc(t.Nodes, func(n TopologyNode) bool { return n.State != 0 })
-	terms := slices.ContainsFunc(t.Partitions, func(p TopologyPartition) bool { return p.Term != 0 })
-	more := len(t.Firsts) > 0 || t.Standby
-	if !states && !terms && !more {
+	hasStates := slices.ContainsFunc(t.Nodes, func(n TopologyNode) bool { return n.State != 0 })
+	hasTerms := slices.ContainsFunc(t.Partitions, func(p TopologyPartition) bool { return p.Term != 0 })
+	hasLater := len(t.Firsts) > 0 || t.Standby
+	if !hasStates && !hasTerms && !hasLater {
 		return dst
 	}
 	for _, n := range t.Nodes {
 		dst = append(dst, byte(n.State))
 	}
-	if !terms && !more {
+	if !hasTerms && !hasLater {
 		return dst
 	}
 	for _, p := range t.Partitions {

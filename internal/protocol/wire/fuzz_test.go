@@ -15,7 +15,7 @@ import (
 
 // addSeedVectors adds all of the published test vectors, both valid and invalid, to a fuzz target's
 // seed corpus.
-func seed(f *testing.F) {
+func addSeedVectors(f *testing.F) {
 	var vectors []vector
 	readVectors(f, "vectors.json", &vectors)
 	for _, v := range vectors {
@@ -33,27 +33,27 @@ func seed(f *testing.F) {
 // checkAllocLimit fails the test if fn allocates more than limit bytes. It measures the whole
 // process, so other goroutines add a little noise. Fuzzing workers do not affect each other,
 // because they run in separate processes.
-func within(t *testing.T, ceiling uint64, fn func()) {
+func checkAllocLimit(t *testing.T, limit uint64, fn func()) {
 	t.Helper()
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	fn()
 	runtime.ReadMemStats(&after)
-	if got := after.TotalAlloc - before.TotalAlloc; got > ceiling {
-		t.Fatalf("allocated %d bytes, want at most %d", got, ceiling)
+	if got := after.TotalAlloc - before.TotalAlloc; got > limit {
+		t.Fatalf("allocated %d bytes, want at most %d", got, limit)
 	}
 }
 
 // allocSlack is the allowance for memory that the runtime and the fuzzer allocate during a
 // measurement.
-const noise = 256 << 10
+const allocSlack = 256 << 10
 
 // FuzzParseFrame checks that each of ParseFrame's three possible results (an error, an incomplete
 // frame or a complete frame) is consistent with its input.
 func FuzzParseFrame(f *testing.F) {
-	seed(f)
+	addSeedVectors(f)
 	f.Fuzz(func(t *testing.T, data []byte) {
-		within(t, noise, func() {
+		checkAllocLimit(t, allocSlack, func() {
 			const limit = 1 << 16
 			frame, n, err := ParseFrame(data, limit)
 			switch {
@@ -77,7 +77,7 @@ func FuzzParseFrame(f *testing.F) {
 
 // walkRequest decodes a request frame and its body, including all items and arguments. It returns
 // the number of items that it decoded.
-func walkRequest(frame []byte, lim *Limits) (seen int, err error) {
+func walkRequest(frame []byte, lim *Limits) (decoded int, err error) {
 	var r Request
 	if err := r.Decode(frame); err != nil {
 		return 0, err
@@ -90,9 +90,9 @@ func walkRequest(frame []byte, lim *Limits) (seen int, err error) {
 		}
 		for {
 			if _, ok, err := keys.Next(lim); !ok {
-				return seen, err
+				return decoded, err
 			}
-			seen++
+			decoded++
 		}
 	case OpWriteBatch:
 		var items WriteItems
@@ -102,12 +102,12 @@ func walkRequest(frame []byte, lim *Limits) (seen int, err error) {
 		var item WriteItem
 		for {
 			if ok, err := items.Next(&item); !ok {
-				return seen, err
+				return decoded, err
 			}
 			if err := walkBody(item.Op, item.OpFlags, item.Body, lim); err != nil {
-				return seen, err
+				return decoded, err
 			}
-			seen++
+			decoded++
 		}
 	case OpHistory:
 		return 1, new(HistoryBody).Decode(r.Body)
@@ -133,9 +133,9 @@ func walkRequest(frame []byte, lim *Limits) (seen int, err error) {
 		}
 		for {
 			if _, ok, err := args.Next(); !ok {
-				return seen, err
+				return decoded, err
 			}
-			seen++
+			decoded++
 		}
 	}
 	return 1, walkBody(r.Op, r.OpFlags, r.Body, lim)
@@ -167,17 +167,17 @@ func walkBody(op Op, flags uint8, body []byte, lim *Limits) error {
 // FuzzRequest checks that decoding an arbitrary request does not panic or allocate excessively,
 // that errors carry a specific status, and that valid requests round-trip.
 func FuzzRequest(f *testing.F) {
-	seed(f)
+	addSeedVectors(f)
 	lim := DefaultLimits()
 	f.Fuzz(func(t *testing.T, data []byte) {
-		within(t, noise, func() {
+		checkAllocLimit(t, allocSlack, func() {
 			frame, n, err := ParseFrame(data, lim.MaxFrame)
 			if err != nil || n == 0 {
 				return
 			}
-			seen, err := walkRequest(frame, &lim)
-			if seen > len(data) {
-				t.Fatalf("decoded %d items from %d bytes, want at most one item per byte", seen, len(data))
+			decoded, err := walkRequest(frame, &lim)
+			if decoded > len(data) {
+				t.Fatalf("decoded %d items from %d bytes, want at most one item per byte", decoded, len(data))
 			}
 			if err != nil {
 				if s := StatusOf(err); s == OK || s == Internal {
@@ -201,9 +201,9 @@ func FuzzRequest(f *testing.F) {
 // FuzzResponse checks that valid replies round-trip, and that none of the reply body decoders
 // panics or allocates excessively on arbitrary input.
 func FuzzResponse(f *testing.F) {
-	seed(f)
+	addSeedVectors(f)
 	f.Fuzz(func(t *testing.T, data []byte) {
-		within(t, noise, func() {
+		checkAllocLimit(t, allocSlack, func() {
 			frame, n, err := ParseFrame(data, 1<<20)
 			if err != nil || n == 0 {
 				return
@@ -252,7 +252,7 @@ func FuzzTopology(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		// Decoding expands the input. A node needs 56 bytes of memory for as few as 6 bytes on the
 		// wire, and a partition needs 40 bytes for as few as 3.
-		within(t, noise+uint64(len(data))*16, func() {
+		checkAllocLimit(t, allocSlack+uint64(len(data))*16, func() {
 			var got Topology
 			if got.Decode(data) != nil {
 				return
@@ -268,9 +268,9 @@ func FuzzTopology(f *testing.F) {
 // FuzzHello checks the messages that open a connection. It tries to decode each payload as both a
 // client hello and a server hello, and checks that it round-trips if it is valid.
 func FuzzHello(f *testing.F) {
-	seed(f)
+	addSeedVectors(f)
 	f.Fuzz(func(t *testing.T, data []byte) {
-		within(t, noise, func() {
+		checkAllocLimit(t, allocSlack, func() {
 			payload, n, err := ParseHello(data)
 			if err != nil || n == 0 {
 				return

@@ -184,7 +184,7 @@ func FormingText(voters int) string {
 
 // unknownOutcomePhrase appears in error messages for requests whose outcome is unknown. Clients
 // match it, so it must not change.
-const unknownWords = "may or may not have taken effect"
+const unknownOutcomePhrase = "may or may not have taken effect"
 
 // ReportsOutage reports whether a RESP error reply means that the cluster failed to serve the
 // request, because it had no leader or did not respond in time. Timeouts and unknown outcomes use
@@ -204,7 +204,7 @@ func ReportsOutage(reply string) bool {
 
 // ReportsUnknownOutcome reports whether a RESP error reply indicates that the request may have
 // taken effect.
-func ReportsUnknownOutcome(reply string) bool { return strings.Contains(reply, unknownWords) }
+func ReportsUnknownOutcome(reply string) bool { return strings.Contains(reply, unknownOutcomePhrase) }
 
 // UnknownText returns the error message for a write whose outcome is unknown. reason may be empty.
 // The message contains the phrase "may or may not have taken effect", which clients are allowed to
@@ -212,12 +212,12 @@ func ReportsUnknownOutcome(reply string) bool { return strings.Contains(reply, u
 // phrase, so it is returned unchanged.
 func UnknownText(reason string) string {
 	switch {
-	case strings.Contains(reason, unknownWords), strings.HasPrefix(reason, "executed, but "):
+	case strings.Contains(reason, unknownOutcomePhrase), strings.HasPrefix(reason, "executed, but "):
 		return reason
 	case reason == "":
 		return UnknownOutcome.Description()
 	}
-	return "The request " + unknownWords + ": " + reason
+	return "The request " + unknownOutcomePhrase + ": " + reason
 }
 
 // Description returns a short, human-readable explanation of the status.

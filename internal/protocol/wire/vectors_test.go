@@ -475,7 +475,7 @@ func (v *vectorReply) decodePage(body []byte) error {
 }
 
 // readVectors decodes the named JSON file in testdata. Unknown fields fail the test.
-func readVectors(t testing.TB, name string, into any) {
+func readVectors(t testing.TB, name string, dst any) {
 	t.Helper()
 	data, err := os.ReadFile(filepath.Join("testdata", name))
 	if err != nil {
@@ -483,7 +483,7 @@ func readVectors(t testing.TB, name string, into any) {
 	}
 	d := json.NewDecoder(bytes.NewReader(data))
 	d.DisallowUnknownFields()
-	if err := d.Decode(into); err != nil {
+	if err := d.Decode(dst); err != nil {
 		t.Fatalf("decoding testdata/%s: %v", name, err)
 	}
 }
@@ -531,7 +531,7 @@ func (v *vector) check(t *testing.T) {
 	if !bytes.Equal(encoded, want) {
 		t.Fatalf("encoded vector =\n%x\nwant\n%x", encoded, want)
 	}
-	got := v.decoded(t, want)
+	got := v.decode(t, want)
 	if !reflect.DeepEqual(got, *v) {
 		a, _ := json.Marshal(got)
 		b, _ := json.Marshal(v)
@@ -540,41 +540,41 @@ func (v *vector) check(t *testing.T) {
 }
 
 // decode decodes data as the same kind of message as v, and fails the test on any error.
-func (v *vector) decoded(t *testing.T, data []byte) (got vector) {
+func (v *vector) decode(t *testing.T, data []byte) (got vector) {
 	got = vector{Name: v.Name, Hex: v.Hex}
 	lim := DefaultLimits()
-	fail := func(err error) {
+	must := func(err error) {
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
 	if v.ClientHello != nil || v.ServerHello != nil {
 		payload, n, err := ParseHello(data)
-		fail(err)
+		must(err)
 		if n != len(data) {
 			t.Fatalf("ParseHello consumed %d bytes, want %d", n, len(data))
 		}
 		if v.ClientHello != nil {
 			got.ClientHello = new(ClientHello)
-			fail(got.ClientHello.Decode(payload))
+			must(got.ClientHello.Decode(payload))
 		} else {
 			got.ServerHello = new(ServerHello)
-			fail(got.ServerHello.Decode(payload))
+			must(got.ServerHello.Decode(payload))
 		}
 		return got
 	}
 	frame, n, err := ParseFrame(data, lim.MaxFrame)
-	fail(err)
+	must(err)
 	if n != len(data) {
 		t.Fatalf("ParseFrame consumed %d bytes, want %d", n, len(data))
 	}
 	if v.Request != nil {
 		r, err := decodeRequest(frame, &lim)
-		fail(err)
+		must(err)
 		got.Request = &r
 	} else {
 		r, err := v.Reply.decode(frame)
-		fail(err)
+		must(err)
 		got.Reply = &r
 	}
 	return got

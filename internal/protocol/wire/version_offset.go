@@ -24,7 +24,7 @@ const (
 	entriesPerMs = 1000
 	// maxAge caps the age passed to Next, so that a wrong clock or a missing timestamp cannot
 	// inflate the offset without bound.
-	longestAge = 365 * 24 * time.Hour
+	maxAge = 365 * 24 * time.Hour
 	// noIndex is an index that no log entry ever has.
 	noIndex = 1 << 61
 )
@@ -55,6 +55,6 @@ func (o VersionOffset) Index(version uint64) uint64 {
 // may have continued to write since then, so the safety margin grows with age. As a side effect,
 // restoring the same backup a second time yields higher versions than the first restore did.
 func (o VersionOffset) Next(index uint64, age time.Duration) VersionOffset {
-	since := min(max(age, 0), longestAge).Milliseconds() * entriesPerMs
-	return o + VersionOffset(index) + VersionMargin + VersionOffset(since)
+	unseenEntries := min(max(age, 0), maxAge).Milliseconds() * entriesPerMs
+	return o + VersionOffset(index) + VersionMargin + VersionOffset(unseenEntries)
 }

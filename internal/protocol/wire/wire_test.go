@@ -88,10 +88,10 @@ func TestDocs_QuoteTheVectors(t *testing.T) {
 	quotes := quotedBytes(string(page))
 	var vectors []vector
 	readVectors(t, "vectors.json", &vectors)
-	wanted := map[string]bool{"client hello without credentials": true, "GET": true, "reply to GET": true,
+	documented := map[string]bool{"client hello without credentials": true, "GET": true, "reply to GET": true,
 		"PUT with TTL": true, "reply to PUT": true, "reply to GET: no entry": true}
 	for _, v := range vectors {
-		if wanted[v.Name] && !slices.Contains(quotes, v.Hex) {
+		if documented[v.Name] && !slices.Contains(quotes, v.Hex) {
 			t.Errorf("docs/protocol.md does not show the bytes of vector %q, want %s", v.Name, v.Hex)
 		}
 	}
@@ -250,10 +250,10 @@ func TestLimits_AreInclusive(t *testing.T) {
 		t.Error(err)
 	}
 	// A SCAN limit that is 0 or too large is replaced with MaxScan instead of being rejected.
-	for asked, want := range map[uint32]uint32{0: 5, 1: 1, 5: 5, 6: 5, math.MaxUint32: 5} {
+	for requested, want := range map[uint32]uint32{0: 5, 1: 1, 5: 5, 6: 5, math.MaxUint32: 5} {
 		var s ScanBody
-		if err := s.Decode(AppendScan(nil, 0, asked, ""), &lim); err != nil || s.Limit != want {
-			t.Errorf("decoding SCAN with limit %d gave limit %d and error %v, want %d", asked, s.Limit, err, want)
+		if err := s.Decode(AppendScan(nil, 0, requested, ""), &lim); err != nil || s.Limit != want {
+			t.Errorf("decoding SCAN with limit %d gave limit %d and error %v, want %d", requested, s.Limit, err, want)
 		}
 	}
 }
@@ -346,16 +346,16 @@ func TestReplyHeaders_RoundTrip(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		r := Response{Flags: ReplyFlags(rapid.Uint8().Draw(t, "flags")), Status: NotLeader, ID: 5,
 			Body: rapid.SliceOfN(rapid.Byte(), 0, 20).Draw(t, "body")}
-		number := func(flag ReplyFlags, n *uint64) {
+		drawIfSet := func(flag ReplyFlags, n *uint64) {
 			if r.Flags&flag != 0 {
 				*n = rapid.Uint64().Draw(t, "number")
 			}
 		}
-		number(ReplyVersion, &r.Version)
-		number(ReplyReceipt, &r.Term)
-		number(ReplyTiming, &r.SyncNs)
-		number(ReplyEpoch, &r.Epoch)
-		number(ReplyIndex, &r.Index)
+		drawIfSet(ReplyVersion, &r.Version)
+		drawIfSet(ReplyReceipt, &r.Term)
+		drawIfSet(ReplyTiming, &r.SyncNs)
+		drawIfSet(ReplyEpoch, &r.Epoch)
+		drawIfSet(ReplyIndex, &r.Index)
 		if r.Flags&ReplyPartitions != 0 {
 			r.Partitions = rapid.Uint16().Draw(t, "partitions")
 		}
@@ -421,13 +421,13 @@ func TestTopology_MissingExtensionsUseDefaults(t *testing.T) {
 	encoded := full.Append(nil)
 	// The map is keyed by the number of bytes removed from the end. The first slots occupy 2 bytes,
 	// the terms 8 and the node states 2, so the section boundaries are at 2, 10 and 12.
-	for cut, want := range map[int]bool{0: true, 1: false, 2: true, 3: false, 10: true, 11: false, 12: true} {
+	for removed, want := range map[int]bool{0: true, 1: false, 2: true, 3: false, 10: true, 11: false, 12: true} {
 		var got Topology
-		err := got.Decode(encoded[:len(encoded)-cut])
+		err := got.Decode(encoded[:len(encoded)-removed])
 		if (err == nil) != want {
-			t.Errorf("Decode without the last %d bytes returned %v, want success: %v", cut, err, want)
+			t.Errorf("Decode without the last %d bytes returned %v, want success: %v", removed, err, want)
 		}
-		if cut == 12 && (got.Nodes[0].State != StateActive || got.Partitions[0].Term != 0 || got.Firsts != nil) {
+		if removed == 12 && (got.Nodes[0].State != StateActive || got.Partitions[0].Term != 0 || got.Firsts != nil) {
 			t.Errorf("the truncated topology decodes to %+v, want defaults for the missing fields", got)
 		}
 	}

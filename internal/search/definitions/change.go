@@ -65,8 +65,8 @@ var changes = map[string]func(s *Set, name string, args []string, check Check) e
 func (s *Set) create(name string, args []string, check Check) error {
 	// As in Redis, a new index may shadow an existing alias. The client must have access to the
 	// alias's index, because it could otherwise hijack another user's searches.
-	taken := s.Find(name)
-	if taken != nil && (taken.Name == name || taken.Check(check) != nil) {
+	existing := s.Find(name)
+	if existing != nil && (existing.Name == name || existing.Check(check) != nil) {
 		return ErrExists
 	}
 	if len(*s) >= MaxIndexes {
@@ -114,17 +114,17 @@ func (s Set) alter(name string, args []string, check Check) error {
 	case !a.Accept("SCHEMA") || !a.Accept("ADD") || !a.More():
 		return resp.Err("FT.ALTER requires SCHEMA ADD and at least one field")
 	}
-	start := []string{"SCHEMA"}
+	header := []string{"SCHEMA"}
 	if old, err := schema.Parse(x.Args); err == nil && old.JSON {
-		start = []string{"ON", "JSON", "SCHEMA"}
+		header = []string{"ON", "JSON", "SCHEMA"}
 	}
 	// Validate the added arguments as a schema of their own, behind a minimal header. Otherwise, a
 	// leading option such as NOINDEX would modify the index's last existing field.
-	added, err := schema.Normalize(slices.Concat(start, a.Unread))
+	added, err := schema.Normalize(slices.Concat(header, a.Unread))
 	if err != nil {
 		return err
 	}
-	x.Args = slices.Concat(x.Args, added[len(start):])
+	x.Args = slices.Concat(x.Args, added[len(header):])
 	return x.Check(check)
 }
 
@@ -143,13 +143,13 @@ func (s *Set) drop(name string, check Check) error {
 }
 
 func (s Set) addAlias(alias, name string, check Check) error {
-	x := s.named(name)
+	x := s.byName(name)
 	switch {
 	case x == nil:
 		return errUnknownTarget
-	case s.named(alias) != nil:
+	case s.byName(alias) != nil:
 		return errAliasIsName
-	case s.aliased(alias) != nil:
+	case s.byAlias(alias) != nil:
 		return errAliasExists
 	}
 	x.Aliases = append(x.Aliases, alias)
@@ -157,7 +157,7 @@ func (s Set) addAlias(alias, name string, check Check) error {
 }
 
 func (s Set) removeAlias(alias string, check Check) error {
-	x := s.aliased(alias)
+	x := s.byAlias(alias)
 	if x == nil {
 		return errUnknownAlias
 	}
@@ -169,7 +169,7 @@ func (s Set) removeAlias(alias string, check Check) error {
 // any alias that is already in use.
 func (s *Set) AddMissing(others Set) {
 	for _, x := range others {
-		if s.named(x.Name) == nil {
+		if s.byName(x.Name) == nil {
 			x.Aliases = slices.DeleteFunc(x.Aliases, func(alias string) bool { return s.Find(alias) != nil })
 			*s = append(*s, x)
 		}

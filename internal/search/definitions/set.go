@@ -55,17 +55,17 @@ func (x *Index) Append(dst []byte) []byte {
 // Find returns the index with the given name or, failing that, the index with that alias. It
 // returns nil if neither exists.
 func (s Set) Find(name string) *Index {
-	if x := s.named(name); x != nil {
+	if x := s.byName(name); x != nil {
 		return x
 	}
-	return s.aliased(name)
+	return s.byAlias(name)
 }
 
-func (s Set) named(name string) *Index {
+func (s Set) byName(name string) *Index {
 	return s.first(func(x Index) bool { return x.Name == name })
 }
 
-func (s Set) aliased(alias string) *Index {
+func (s Set) byAlias(alias string) *Index {
 	return s.first(func(x Index) bool { return slices.Contains(x.Aliases, alias) })
 }
 
@@ -90,6 +90,6 @@ func IsUnknown(err error) bool {
 // Unknown returns the error for a nonexistent index. The message combines several phrases because
 // different client libraries look for different ones.
 func Unknown(name string) error {
-	const shownBytes = 128
-	return resp.Errorf("Unknown", "index name: no such index (Index not found: %s)", name[:min(len(name), shownBytes)])
+	const maxNameBytes = 128
+	return resp.Errorf("Unknown", "index name: no such index (Index not found: %s)", name[:min(len(name), maxNameBytes)])
 }

@@ -37,8 +37,8 @@ func (s *search) termsOf(n *query.Node) []uint32 {
 	case query.Stem:
 		return slices.Sorted(slices.Values(s.x.stems[n.Text]))
 	}
-	terms, known := s.expanded[n]
-	if known {
+	terms, cached := s.expanded[n]
+	if cached {
 		return terms
 	}
 	if n.Op == query.Fuzzy {
@@ -65,31 +65,31 @@ func (s *search) termsOf(n *query.Node) []uint32 {
 // seeks to the next prefix that could still match, so it visits only a small fraction of the terms.
 func (s *search) similar(d *dictionary, word string, edits int) (terms []uint32) {
 	letters := []rune(word)
-	spelling := strings.Split(word, "")
+	letterStrings := strings.Split(word, "")
 	row := make([]int, len(letters)+1)
 	cursor := d.sorted.Iter()
 	for ok := cursor.First(); ok && s.Work(1+len(row)/4); {
 		text := cursor.Key()
-		viable := viablePrefix(text, letters, edits, row)
-		if viable == len(text) && row[len(letters)] <= edits {
+		viableLen := viablePrefix(text, letters, edits, row)
+		if viableLen == len(text) && row[len(letters)] <= edits {
 			terms = append(terms, cursor.Value())
 		}
 		ok = cursor.Next()
-		prefix := text[:viable]
-		if !ok || viable == len(text) || !strings.HasPrefix(cursor.Key(), prefix) || !utf8.ValidString(prefix) {
+		prefix := text[:viableLen]
+		if !ok || viableLen == len(text) || !strings.HasPrefix(cursor.Key(), prefix) || !utf8.ValidString(prefix) {
 			continue
 		}
 		// The prefix has used up all the allowed edits, so the next letter must match a letter of
 		// the word near this position. Seek to the smallest such letter that sorts after the
 		// current term. If there is none, "\xff" skips all remaining terms with this prefix.
 		next := "\xff"
-		place := utf8.RuneCountInString(prefix)
-		for i := max(0, place-edits); i <= place+edits && i < len(spelling); i++ {
-			if spelling[i] > text[viable:] {
-				next = min(next, spelling[i])
+		position := utf8.RuneCountInString(prefix)
+		for i := max(0, position-edits); i <= position+edits && i < len(letterStrings); i++ {
+			if letterStrings[i] > text[viableLen:] {
+				next = min(next, letterStrings[i])
 			}
 		}
-		if cursor.Key()[viable:] < next {
+		if cursor.Key()[viableLen:] < next {
 			ok = cursor.Seek(prefix + next)
 		}
 	}
@@ -108,12 +108,12 @@ func viablePrefix(text string, word []rune, edits int, row []int) int {
 		row[0]++
 		best := row[0]
 		for i, letter := range word {
-			replaced := diagonal
+			substitution := diagonal
 			if letter != c {
-				replaced++
+				substitution++
 			}
 			diagonal = row[i+1]
-			row[i+1] = min(replaced, row[i]+1, row[i+1]+1)
+			row[i+1] = min(substitution, row[i]+1, row[i+1]+1)
 			best = min(best, row[i+1])
 		}
 		if best > edits {

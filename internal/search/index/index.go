@@ -121,7 +121,7 @@ func (x *Index) Set(key string, slot int, d Document, available int64) bool {
 		x.docs.items[doc] = document{key: key, slot: int32(slot)}
 		x.ids[key] = doc
 		x.all.Add(doc)
-		x.count(slot, Totals{Documents: 1})
+		x.addTotals(slot, Totals{Documents: 1})
 		x.bytes += x.sizeOf(key)
 	}
 	// An invalid document is first added like any other and then deleted, which also removes any
@@ -151,7 +151,7 @@ func (x *Index) Delete(key string) {
 	}
 	// Reading a nil document removes all of doc's postings and column values.
 	x.reader.read(doc, nil, 0)
-	x.count(int(x.docs.items[doc].slot), Totals{Documents: -1})
+	x.addTotals(int(x.docs.items[doc].slot), Totals{Documents: -1})
 	x.bytes -= x.sizeOf(key)
 	x.all.Remove(doc)
 	x.docs.release(doc)
@@ -210,7 +210,7 @@ func (t Totals) plus(other Totals) Totals {
 }
 
 // addTotals adds change to the totals of both the hash slot and the whole index.
-func (x *Index) count(slot int, change Totals) {
+func (x *Index) addTotals(slot int, change Totals) {
 	x.total = x.total.plus(change)
 	x.bySlot[slot] = x.bySlot[slot].plus(change)
 }

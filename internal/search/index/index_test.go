@@ -86,7 +86,7 @@ func scoresOf(t tester, x *Index, q *query.Query, scope *Scope) map[string]float
 
 // checkKeys checks that the query text matches exactly the keys in want, which are sorted and
 // separated by spaces.
-func wantKeys(t tester, x *Index, text, want string) {
+func checkKeys(t tester, x *Index, text, want string) {
 	keys := slices.Sorted(maps.Keys(scoresOf(t, x, parseQuery(t, x, text), &Scope{})))
 	if got := strings.Join(keys, " "); got != want {
 		t.Fatalf("query %s matched %q, want %q", text, got, want)
@@ -98,12 +98,12 @@ func TestStems_AreUpdatedWhenDocumentsChange(t *testing.T) {
 	x.Set("a", 0, hash{"t": "running"}, math.MaxInt64)
 	x.Set("b", 0, hash{"t": "runs"}, math.MaxInt64)
 	x.Set("c", 0, hash{"code": "running"}, math.MaxInt64)
-	wantKeys(t, x, "run", "a b")
-	wantKeys(t, x, `"running"`, "a c")
+	checkKeys(t, x, "run", "a b")
+	checkKeys(t, x, `"running"`, "a c")
 	x.Set("a", 0, hash{"t": "walking"}, math.MaxInt64)
 	x.Delete("b")
-	wantKeys(t, x, "run", "")
-	wantKeys(t, x, "walked", "a")
+	checkKeys(t, x, "run", "")
+	checkKeys(t, x, "walked", "a")
 }
 
 // The document "unfit" is invalid because its NUMERIC field contains a string. A phrase must not
@@ -123,7 +123,7 @@ func TestJSON_IndexesArraysAndOmitsInvalidDocuments(t *testing.T) {
 		"fox": "arrays", `"fox blue"`: "", "@g:{true} @g:{a,b}": "arrays", "@g:{a}": "",
 		"@n:[6 8]": "arrays", "@n:[2 6]": "", "ismissing(@g)": "absent",
 	} {
-		wantKeys(t, x, text, want)
+		checkKeys(t, x, text, want)
 	}
 	summary := x.Summary(nil)
 	if summary.Documents != 3 || summary.Failures != 1 || summary.LastErrorKey != "unfit" {
@@ -223,16 +223,16 @@ var corpusQueries = map[string]string{
 
 func TestSpend_AbortsEveryKindOfSearch(t *testing.T) {
 	x := indexOf(t, corpus(3000))
-	limit := errors.New("too much work")
+	errLimit := errors.New("too much work")
 	for name, text := range corpusQueries {
 		q := parseQuery(t, x, text)
-		if _, err := x.Match(q, &Scope{Meter: Meter{Spend: func(int) error { return limit }}}); !errors.Is(err, limit) {
+		if _, err := x.Match(q, &Scope{Meter: Meter{Spend: func(int) error { return errLimit }}}); !errors.Is(err, errLimit) {
 			t.Errorf("%s: Match returned %v, want the error from Spend", name, err)
 		}
 	}
 	total := 0
-	count := &Scope{Meter: Meter{Spend: func(work int) error { total += work; return nil }}}
-	match(t, x, parseQuery(t, x, corpusQueries["suffix"]), count)
+	countingScope := &Scope{Meter: Meter{Spend: func(work int) error { total += work; return nil }}}
+	match(t, x, parseQuery(t, x, corpusQueries["suffix"]), countingScope)
 	if words := len(x.words.ids); total < words {
 		t.Errorf("scanning %d words counted %d units of work, want at least one per word", words, total)
 	}

@@ -237,7 +237,7 @@ func (s *search) matchNumbers(
 		return s.intersect(bitmapOf(docs), candidates)
 	}
 	return s.filter(candidates, func(doc uint32) bool {
-		s.Work(len(c.others[doc]) / stepsPerWork)
+		s.Work(len(c.extra[doc]) / stepsPerWork)
 		return c.has(doc, accepts)
 	})
 }
@@ -245,8 +245,8 @@ func (s *search) matchNumbers(
 // matchVector returns the candidates selected by a KNN or VECTOR_RANGE clause, and records their
 // distances.
 func (s *search) matchVector(v *query.Vector, candidates *roaring.Bitmap) *roaring.Bitmap {
-	components, fits := v.Field.Vector.Decode(v.Blob)
-	if !fits {
+	components, ok := v.Field.Vector.Decode(v.Blob)
+	if !ok {
 		s.Failf("the query vector has a component that is not a finite number")
 		return candidates
 	}

@@ -137,14 +137,14 @@ func globOf(pattern string) func(word string) bool {
 }
 
 // editDistance returns the Levenshtein distance between a and b.
-func distance(a, b []rune) int {
+func editDistance(a, b []rune) int {
 	switch {
 	case len(a) == 0 || len(b) == 0:
 		return len(a) + len(b)
 	case a[0] == b[0]:
-		return distance(a[1:], b[1:])
+		return editDistance(a[1:], b[1:])
 	}
-	return 1 + min(distance(a[1:], b), distance(a, b[1:]), distance(a[1:], b[1:]))
+	return 1 + min(editDistance(a[1:], b), editDistance(a, b[1:]), editDistance(a[1:], b[1:]))
 }
 
 // drawLeaf generates a random leaf clause: a word or affix pattern, a wildcard pattern, a fuzzy
@@ -162,7 +162,7 @@ func (m model) drawLeaf(t *rapid.T) clause {
 	case 2:
 		signs := strings.Repeat("%", rapid.IntRange(1, 2).Draw(t, "edits"))
 		return m.wordClause(fields, signs+word+signs, func(w string) bool {
-			return distance([]rune(w), []rune(word)) <= len(signs)
+			return editDistance([]rune(w), []rune(word)) <= len(signs)
 		})
 	case 3:
 		second := anyWord.Draw(t, "second")
@@ -310,16 +310,16 @@ func TestFuzzy_FindsExactlyTheWordsWithinTheDistance(t *testing.T) {
 	word := rapid.StringOfN(rapid.RuneFrom([]rune("bcdeé世")), 1, 5, -1)
 	rapid.Check(t, func(t *rapid.T) {
 		x := newIndex(t, "STOPWORDS 0 SCHEMA t TEXT")
-		wanted := word.Draw(t, "wanted")
+		target := word.Draw(t, "wanted")
 		signs := strings.Repeat("%", rapid.IntRange(1, 3).Draw(t, "edits"))
 		var want []string
 		for _, w := range rapid.SliceOfNDistinct(word, 40, 120, rapid.ID).Draw(t, "words") {
 			x.Set(w, 0, hash{"t": w}, math.MaxInt64)
-			if distance([]rune(w), []rune(wanted)) <= len(signs) {
+			if editDistance([]rune(w), []rune(target)) <= len(signs) {
 				want = append(want, w)
 			}
 		}
 		slices.Sort(want)
-		wantKeys(t, x, signs+wanted+signs, strings.Join(want, " "))
+		checkKeys(t, x, signs+target+signs, strings.Join(want, " "))
 	})
 }

@@ -13,7 +13,7 @@ import (
 // slice and the rest in a map.
 type numbers struct {
 	first  []float64            // each document's first value, or NaN if it has none
-	others map[uint32][]float64 // remaining values of a JSON array
+	extra  map[uint32][]float64 // remaining values of a JSON array
 	sorted *btree.BTreeG[number]
 }
 
@@ -26,7 +26,7 @@ type number struct {
 func newNumbers() *numbers {
 	less := func(a, b number) bool { return a.value < b.value || (a.value == b.value && a.doc < b.doc) }
 	return &numbers{
-		others: map[uint32][]float64{},
+		extra:  map[uint32][]float64{},
 		sorted: btree.NewBTreeGOptions(less, btree.Options{NoLocks: true}),
 	}
 }
@@ -39,7 +39,7 @@ func (c *numbers) set(doc uint32, values []float64) int {
 	}
 	old := make([]float64, 0, 1)
 	if !math.IsNaN(c.first[doc]) {
-		old = append(append(old, c.first[doc]), c.others[doc]...)
+		old = append(append(old, c.first[doc]), c.extra[doc]...)
 	}
 	if slices.Equal(old, values) {
 		return 0
@@ -51,12 +51,12 @@ func (c *numbers) set(doc uint32, values []float64) int {
 		c.sorted.Set(number{v, doc})
 	}
 	c.first[doc] = math.NaN()
-	delete(c.others, doc)
+	delete(c.extra, doc)
 	if len(values) > 0 {
 		c.first[doc] = values[0]
 	}
 	if len(values) > 1 {
-		c.others[doc] = slices.Clone(values[1:])
+		c.extra[doc] = slices.Clone(values[1:])
 	}
 	return len(values) - len(old)
 }
@@ -66,5 +66,5 @@ func (c *numbers) has(doc uint32, accepts func(float64) bool) bool {
 	if math.IsNaN(c.first[doc]) {
 		return false
 	}
-	return accepts(c.first[doc]) || slices.ContainsFunc(c.others[doc], accepts)
+	return accepts(c.first[doc]) || slices.ContainsFunc(c.extra[doc], accepts)
 }

@@ -126,7 +126,7 @@ func (s *fieldSet) has(field int) bool { return s == nil || s[field/64]&(1<<(fie
 // union returns the documents that contain any of the terms in any of the fields. The caller must
 // not modify the result.
 func (s *search) union(terms []uint32, fields *fieldSet) *roaring.Bitmap {
-	isWanted := func(list listID) bool { return list.level() == 0 && fields.has(list.field()) }
+	isSelected := func(list listID) bool { return list.level() == 0 && fields.has(list.field()) }
 	short := make([]uint32, 0, 2*maxShort)
 	var long []*roaring.Bitmap
 	for _, id := range terms {
@@ -135,13 +135,13 @@ func (s *search) union(terms []uint32, fields *fieldSet) *roaring.Bitmap {
 			break
 		}
 		for _, entry := range t.short {
-			if isWanted(entry.list()) {
+			if isSelected(entry.list()) {
 				short = append(short, entry.doc())
 			}
 		}
 		for i := range t.long {
 			list := &t.long[i]
-			if isWanted(list.id) && s.Work(size(&list.docs)/stepsPerWork) {
+			if isSelected(list.id) && s.Work(size(&list.docs)/stepsPerWork) {
 				long = append(long, &list.docs)
 			}
 		}

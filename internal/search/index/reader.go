@@ -28,7 +28,7 @@ type reader struct {
 
 	// These fields describe the current schema field.
 	field      *schema.Field
-	values     int
+	valueCount int
 	hasArray   bool
 	inElements bool
 	sortValue  []byte
@@ -60,7 +60,7 @@ func (r *reader) read(doc uint32, d Document, available int64) (failure string, 
 	}
 	x.replaceSequence(doc, r.sequence)
 	stored := &x.docs.items[doc]
-	x.count(int(stored.slot), Totals{Length: r.length - stored.length})
+	x.addTotals(int(stored.slot), Totals{Length: r.length - stored.length})
 	stored.length = r.length
 	stored.score = float32(x.schema.Score)
 	if d != nil && x.schema.ScoreField != "" {
@@ -73,15 +73,15 @@ func (r *reader) read(doc uint32, d Document, available int64) (failure string, 
 	failure = r.failure
 	fits = r.available >= 0
 	// Release the buffers if an unusually large document has grown them.
-	const maxKept = 1 << 16
-	if cap(r.sequence)+cap(r.numbers)+cap(r.sortValue)+cap(r.folded) > maxKept {
+	const maxRetained = 1 << 16
+	if cap(r.sequence)+cap(r.numbers)+cap(r.sortValue)+cap(r.folded) > maxRetained {
 		r.init(x)
 	}
 	return failure, fits
 }
 
 // reserve deducts bytes from the available memory and reports whether they fit.
-func (r *reader) take(bytes int) bool {
+func (r *reader) reserve(bytes int) bool {
 	r.available -= int64(bytes)
 	return r.available >= 0
 }
@@ -90,7 +90,7 @@ func (r *reader) take(bytes int) bool {
 // reads the array's elements.
 func (r *reader) readField(f *schema.Field, d Document) {
 	r.field = f
-	r.values = 0
+	r.valueCount = 0
 	r.hasArray = false
 	r.inElements = false
 	r.sortValue = r.sortValue[:0]
@@ -108,7 +108,7 @@ func (r *reader) readField(f *schema.Field, d Document) {
 	if f.Kind == schema.Vector && len(r.numbers) > 0 { // collected from a path such as $.embedding[*]
 		r.addVector(r.numbers, true)
 	}
-	if r.values == 0 && f.IndexMissing {
+	if r.valueCount == 0 && f.IndexMissing {
 		r.addMarker()
 		r.addTerm(r.x.missing, []byte(f.Name))
 	}
@@ -138,12 +138,12 @@ func (r *reader) storeField(doc uint32) {
 // add processes one value of the current field. A JSON null is not indexed, but it counts as a
 // value, so the field is not considered missing.
 func (r *reader) add(v Value) {
-	r.values++
+	r.valueCount++
 	kind := r.field.Kind
 	isJSON := r.x.schema.JSON
 	isNumber := v.Kind == Number || !isJSON
 	switch {
-	case !r.take(numberBytes + len(v.Bytes)), v.Kind == Null:
+	case !r.reserve(numberBytes + len(v.Bytes)), v.Kind == Null:
 	case kind == schema.Vector && !isJSON:
 		r.addVector(r.field.Vector.Decode(v.Bytes))
 	case kind == schema.Vector && v.Kind == Array:
@@ -173,10 +173,10 @@ func (r *reader) addMarker() { r.sequence = append(r.sequence, marker+uint32(r.f
 // if the field has INDEXEMPTY.
 func (r *reader) addTerm(d *dictionary, text []byte) {
 	isIndexed := !r.field.NoIndex && (len(text) > 0 || r.field.IndexEmpty)
-	if isIndexed && r.take(2*postingBytes) { // one sequence entry and one posting
+	if isIndexed && r.reserve(2*postingBytes) { // one sequence entry and one posting
 		before := r.x.bytes
 		r.sequence = append(r.sequence, r.x.intern(d, text))
-		r.take(r.x.bytes - before)
+		r.reserve(r.x.bytes - before)
 	}
 }
 
@@ -242,9 +242,9 @@ func (r *reader) addNumber(text []byte) {
 
 // addLocation adds a location given as a longitude and a latitude, such as "2.35,48.85".
 func (r *reader) addLocation(text []byte) {
-	at, ok := parseNumbers(text)
-	if ok && len(at) == 2 && math.Abs(at[0]) <= geohash.MaxLon && math.Abs(at[1]) <= geohash.MaxLat {
-		r.numbers = append(r.numbers, float64(geohash.Encode(at[0], at[1])))
+	coords, ok := parseNumbers(text)
+	if ok && len(coords) == 2 && math.Abs(coords[0]) <= geohash.MaxLon && math.Abs(coords[1]) <= geohash.MaxLat {
+		r.numbers = append(r.numbers, float64(geohash.Encode(coords[0], coords[1])))
 	} else {
 		r.fail(text)
 	}
@@ -255,7 +255,7 @@ func (r *reader) addLocation(text []byte) {
 func (r *reader) addVector(v []float64, ok bool) {
 	if ok && r.field.Vector.Fits(v) {
 		r.vectors = append(r.vectors, v)
-		r.take(vectorBytes + 8*len(v))
+		r.reserve(vectorBytes + 8*len(v))
 	} else {
 		r.failure = "Invalid vector in field " + r.field.Name + ": wrong dimension, or not finite"
 	}

@@ -71,18 +71,18 @@ func (s *scorer) score(n *query.Node, docs *roaring.Bitmap, weight float64) {
 	s.eachScoredTerm(n, func(name string, terms []uint32) {
 		// Compute the inverse document frequency, preferring the cluster-wide count if there is
 		// one.
-		having := s.union(terms, nil)
+		containing := s.union(terms, nil)
 		frequency, known := s.statistics.Frequencies[name]
 		if !known {
-			frequency = size(s.inScope(having))
+			frequency = size(s.inScope(containing))
 		}
-		others := max(0, s.statistics.Documents-frequency)
-		idf := math.Log(1 + (float64(others)+0.5)/(float64(frequency)+0.5))
+		notContaining := max(0, s.statistics.Documents-frequency)
+		idf := math.Log(1 + (float64(notContaining)+0.5)/(float64(frequency)+0.5))
 		// Tags have no frequencies, which add expects to be signaled by nil.
 		if s.dictionaryOf(n) != s.x.words {
 			terms = nil
 		}
-		s.add(s.intersect(having, docs), weight*idf, terms, n)
+		s.add(s.intersect(containing, docs), weight*idf, terms, n)
 	})
 	for _, child := range n.Children {
 		// A leaf automatically scores only the documents that contain its terms. An intersection or

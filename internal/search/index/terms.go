@@ -36,8 +36,8 @@ type term struct {
 }
 
 // without removes an ID from list in place, and returns the shortened slice.
-func without(list []uint32, unwanted uint32) []uint32 {
-	return slices.DeleteFunc(list, func(id uint32) bool { return id == unwanted })
+func without(list []uint32, target uint32) []uint32 {
+	return slices.DeleteFunc(list, func(id uint32) bool { return id == target })
 }
 
 // intern returns the ID of the term with the given text, creating the term if necessary.

@@ -145,7 +145,7 @@ func (p *parser) unary(op Op) *Node {
 }
 
 func (p *parser) atom() *Node {
-	start := p.at
+	start := p.pos
 	switch {
 	case p.take("("):
 		n := p.expression()
@@ -172,7 +172,7 @@ func (p *parser) takeWildcard() bool {
 	if !found {
 		return false
 	}
-	before := strings.TrimRight(p.text[:p.at], spaces)
+	before := strings.TrimRight(p.text[:p.pos], spaces)
 	after = strings.TrimLeft(after, spaces)
 	isFirst := before == "" || strings.HasSuffix(before, "(")
 	isLast := after == "" || after[0] == ')' || after[0] == '='
@@ -182,7 +182,7 @@ func (p *parser) takeWildcard() bool {
 // missing parses the rest of a clause that began with "ismissing(".
 func (p *parser) missing() *Node {
 	p.expect("@")
-	start := p.at
+	start := p.pos
 	f := p.schema.Field(p.name())
 	if f == nil || !f.IndexMissing {
 		p.failAt(start, "ismissing requires a field with INDEXMISSING")
@@ -266,16 +266,16 @@ func (p *parser) textClause(start int, names []string) *Node {
 // attributes parses an optional "=>{$name: value; …}" suffix and applies it to n.
 func (p *parser) attributes(n *Node) {
 	p.peek()
-	start := p.at
+	start := p.pos
 	if !p.take("=>") || !p.accept("{") {
-		p.at = start
+		p.pos = start
 		return
 	}
 	if n == nil {
 		n = p.node(Nothing)
 	}
 	for p.accept("$") {
-		start = p.at - 1
+		start = p.pos - 1
 		name := strings.ToUpper(p.name())
 		p.expect(":")
 		value := &schema.Arguments{Unread: []string{p.value()}}

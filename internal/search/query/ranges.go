@@ -139,7 +139,7 @@ func (v *Vector) readBlob(items *schema.Arguments) {
 
 // nearest parses "[KNN …]" and its attributes, and stores the result in p.query.KNN.
 func (p *parser) nearest() {
-	start := p.at
+	start := p.pos
 	p.expect("[")
 	items := &schema.Arguments{Unread: p.bracket()}
 	if p.dialect1 || !items.Accept("KNN") {

@@ -23,13 +23,13 @@ const (
 type scanner struct {
 	Options
 	text     string
-	at       int
+	pos      int
 	err      error
 	dialect1 bool
 	bytes    int // counted against MaxBytes
 }
 
-func (s *scanner) rest() string { return s.text[s.at:] }
+func (s *scanner) rest() string { return s.text[s.pos:] }
 
 // failAt records an error at the given offset. Client libraries expect the message to start with
 // "Syntax error", so "Syntax" is used as the error code.
@@ -37,7 +37,7 @@ func (s *scanner) failAt(offset int, reason string) {
 	if s.err == nil {
 		s.err = resp.Errorf("Syntax", "error at offset %d near %.20q: %.200s", offset, s.text[offset:], reason)
 	}
-	s.at = len(s.text)
+	s.pos = len(s.text)
 }
 
 // charge counts bytes against MaxBytes.
@@ -48,12 +48,12 @@ func (s *scanner) charge(offset, bytes int) {
 	}
 }
 
-func (s *scanner) fail(reason string) { s.failAt(s.at, reason) }
+func (s *scanner) fail(reason string) { s.failAt(s.pos, reason) }
 
 // peek skips spaces and insignificant punctuation, and returns the next byte without consuming it.
 func (s *scanner) peek() byte {
-	for ; s.at < len(s.text); s.at++ {
-		c := s.text[s.at]
+	for ; s.pos < len(s.text); s.pos++ {
+		c := s.text[s.pos]
 		isOperator := strings.IndexByte(operators, c) >= 0 || strings.HasPrefix(s.rest(), "=>")
 		if isOperator || s.atWord() || s.atSingleQuote() {
 			return c
@@ -65,15 +65,15 @@ func (s *scanner) peek() byte {
 // atSingleQuote reports whether a single-quoted string starts at the current position. An
 // apostrophe that directly follows a word does not count as a quote.
 func (s *scanner) atSingleQuote() bool {
-	isApostrophe := s.at > 0 && schema.IsWordByte(s.text[s.at-1])
-	return !s.dialect1 && !isApostrophe && s.text[s.at] == '\'' && strings.Contains(s.text[s.at+1:], "'")
+	isApostrophe := s.pos > 0 && schema.IsWordByte(s.text[s.pos-1])
+	return !s.dialect1 && !isApostrophe && s.text[s.pos] == '\'' && strings.Contains(s.text[s.pos+1:], "'")
 }
 
 // take consumes token if it starts exactly at the current position, and reports whether it did.
 func (s *scanner) take(token string) bool {
 	found := strings.HasPrefix(s.rest(), token)
 	if found {
-		s.at += len(token)
+		s.pos += len(token)
 	}
 	return found
 }
@@ -91,18 +91,18 @@ func (s *scanner) expect(token string) {
 }
 
 // skip advances past any bytes that are in set.
-func (s *scanner) skip(set string) { s.at = len(s.text) - len(strings.TrimLeft(s.rest(), set)) }
+func (s *scanner) skip(set string) { s.pos = len(s.text) - len(strings.TrimLeft(s.rest(), set)) }
 
 // numberPattern matches a numeric literal. In a query, a number is a single word, even though
 // document text is split at the sign and the decimal point.
-var number = regexp.MustCompile(`^-?\d*\.?\d+\b`)
+var numberPattern = regexp.MustCompile(`^-?\d*\.?\d+\b`)
 
 // numberLength returns the length of the number at the current position, or 0 if there is none.
 func (s *scanner) numberLength() int {
-	if s.at == len(s.text) || strings.IndexByte("-.0123456789", s.text[s.at]) < 0 {
+	if s.pos == len(s.text) || strings.IndexByte("-.0123456789", s.text[s.pos]) < 0 {
 		return 0
 	}
-	return len(number.FindString(s.rest()))
+	return len(numberPattern.FindString(s.rest()))
 }
 
 func (s *scanner) atWord() bool {
@@ -113,14 +113,14 @@ func (s *scanner) atWord() bool {
 // span consumes and returns the longest run of bytes that are escaped or for which in returns true.
 // It preserves backslashes.
 func (s *scanner) span(in func(c byte) bool) string {
-	start := s.at
-	for s.at < len(s.text) && (s.text[s.at] == '\\' || in(s.text[s.at])) {
-		if s.text[s.at] == '\\' && s.at+1 < len(s.text) {
-			s.at++
+	start := s.pos
+	for s.pos < len(s.text) && (s.text[s.pos] == '\\' || in(s.text[s.pos])) {
+		if s.text[s.pos] == '\\' && s.pos+1 < len(s.text) {
+			s.pos++
 		}
-		s.at++
+		s.pos++
 	}
-	return s.text[start:s.at]
+	return s.text[start:s.pos]
 }
 
 // name reads the name of a field, a parameter or an attribute.
@@ -138,15 +138,15 @@ func (s *scanner) word() string {
 		return unescape(s.parameter())
 	}
 	if n := s.numberLength(); n > 0 {
-		s.at += n
-		return s.text[s.at-n : s.at]
+		s.pos += n
+		return s.text[s.pos-n : s.pos]
 	}
 	return s.name()
 }
 
 // parameter reads the name that follows a dollar sign and returns the parameter's value.
 func (s *scanner) parameter() string {
-	start := s.at - 1
+	start := s.pos - 1
 	name := s.name()
 	value, found := s.Params[name]
 	if s.dialect1 {
@@ -161,7 +161,7 @@ func (s *scanner) parameter() string {
 // quoted consumes the rest of a quoted string, including the closing quote, and returns its
 // contents. It preserves backslashes.
 func (s *scanner) quoted(quote byte) string {
-	start := s.at - 1
+	start := s.pos - 1
 	text := s.span(func(c byte) bool { return c != quote })
 	if !s.take(string(quote)) {
 		s.failAt(start, "the quote is not closed")
@@ -173,9 +173,9 @@ func (s *scanner) quoted(quote byte) string {
 // may be preceded by a sign or a parenthesis, as in `[-$a ($b]`.
 func (s *scanner) value() string {
 	s.skip(spaces)
-	start := s.at
+	start := s.pos
 	s.skip("(+-" + spaces)
-	sign := strings.Join(strings.Fields(s.text[start:s.at]), "")
+	sign := strings.Join(strings.Fields(s.text[start:s.pos]), "")
 	if s.take("$") {
 		return sign + s.parameter()
 	}

@@ -14,7 +14,7 @@ import (
 // words parses a word, a pattern, a fuzzy word or a phrase. It returns nil for a stop word, unless
 // the word is the value of a parameter.
 func (p *parser) words() *Node {
-	start := p.at
+	start := p.pos
 	switch {
 	case p.take(`"`), p.take("'"):
 		return p.phrase(start, p.quoted(p.text[start]))
@@ -39,7 +39,7 @@ func (p *parser) isStopWord(word []byte) bool {
 // literal text, and fold normalizes its case.
 func (p *parser) term(fields []*schema.Field, read func() string, fold func(string) string) *Node {
 	n := p.node(Pattern, fields...)
-	start := p.at
+	start := p.pos
 	if !p.dialect1 && p.take("w'") {
 		if p.take("$") {
 			p.compile(start, n, fold(p.parameter()))
@@ -51,15 +51,15 @@ func (p *parser) term(fields []*schema.Field, read func() string, fold func(stri
 		}
 		return n
 	}
-	anyStart := p.take("*")
+	leadingStar := p.take("*")
 	text := fold(read())
-	anyEnd := p.take("*")
+	trailingStar := p.take("*")
 	switch {
-	case anyStart && anyEnd:
+	case leadingStar && trailingStar:
 		n.Accepts = func(term string) bool { return strings.Contains(term, text) }
-	case anyStart:
+	case leadingStar:
 		n.Accepts = func(term string) bool { return strings.HasSuffix(term, text) }
-	case anyEnd:
+	case trailingStar:
 		n.Text = text
 		n.Accepts = func(string) bool { return true }
 	default:
@@ -185,7 +185,7 @@ func (p *parser) tags(f *schema.Field) *Node {
 	}
 	n := p.union(func() *Node {
 		p.skip(spaces)
-		start := p.at
+		start := p.pos
 		tag := p.term(fields, p.tag, fold)
 		if f != nil && !strings.HasPrefix(p.text[start:], "$") {
 			p.checkEmpty(start, tag)
@@ -203,7 +203,7 @@ func (p *parser) tags(f *schema.Field) *Node {
 // has no meaning in a query is part of the tag, as is a minus sign before a digit, so `{a.b}` and
 // `{2024-01-15}` do not need escapes.
 func (p *parser) tag() string {
-	start := p.at
+	start := p.pos
 	if p.take("$") {
 		return unescape(p.parameter())
 	}

@@ -26,10 +26,10 @@ type detached struct {
 // parts holds one execution, or two for FT.HYBRID. They are all detached together, and from then on
 // the returned function does nothing.
 func newYield(scope *index.Scope, parts []*execution) func() {
-	const stringBytes = 16
+	const stringHeaderBytes = 16
 	bytes := 0
 	for _, e := range parts {
-		bytes += stringBytes * len(e.docs) * (1 + len(e.indexed))
+		bytes += stringHeaderBytes * len(e.docs) * (1 + len(e.indexed))
 	}
 	detach := func() {
 		for _, e := range parts {

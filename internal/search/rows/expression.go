@@ -27,7 +27,7 @@ func conditional(condition, ifTrue, ifFalse expression) expression {
 
 // functionCall returns an expression that evaluates args and passes them to f. Before the call, it
 // charges the command for the memory and work that f may need.
-func application(f function, args []expression) expression {
+func functionCall(f function, args []expression) expression {
 	return func(e *execution) value {
 		values := make([]value, len(args))
 		for i, arg := range args {
@@ -50,7 +50,7 @@ var arithmetic = map[string]func(a, b float64) float64{
 }
 
 // binaryOp returns an expression that applies a binary operator to left and right.
-func operation(operator string, left, right expression) expression {
+func binaryOp(operator string, left, right expression) expression {
 	if compute := arithmetic[operator]; compute != nil {
 		return func(e *execution) value { return numberOf(compute(e.number(left(e)), e.number(right(e)))) }
 	}

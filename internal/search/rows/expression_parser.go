@@ -95,9 +95,9 @@ func (x *expressionParser) parseLevel(level int) expression {
 			break
 		}
 		if operator := operators[level][i]; operator == "^" { // right-associative
-			left = operation(operator, left, x.parseNested(level))
+			left = binaryOp(operator, left, x.parseNested(level))
 		} else {
-			left = operation(operator, left, x.parseLevel(level+1))
+			left = binaryOp(operator, left, x.parseLevel(level+1))
 		}
 	}
 	return left
@@ -114,7 +114,7 @@ func (x *expressionParser) parseOperand() expression {
 		operand := x.parseNested(comparisonLevel)
 		return func(e *execution) value { return truthOf(!operand(e).isTrue()) }
 	case x.take("-"):
-		return operation("-", constant(numberOf(0)), x.parseNested(len(operators)))
+		return binaryOp("-", constant(numberOf(0)), x.parseNested(len(operators)))
 	case x.take("+"):
 		return x.parseNested(len(operators))
 	case x.take(`"`):
@@ -210,5 +210,5 @@ func (x *expressionParser) parseCall(name string) expression {
 	case name == "case":
 		return conditional(args[0], args[1], args[2])
 	}
-	return application(f, args)
+	return functionCall(f, args)
 }

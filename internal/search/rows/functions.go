@@ -22,18 +22,18 @@ type function struct {
 // functions maps each name to its implementation. Times are Unix timestamps in seconds, and are
 // interpreted in UTC. The results of dayofyear and monthofyear start at 0.
 var functions = map[string]function{
-	"abs":       ofNumber(math.Abs),
-	"ceil":      ofNumber(math.Ceil),
-	"floor":     ofNumber(math.Floor),
-	"exp":       ofNumber(math.Exp),
-	"log":       ofNumber(math.Log),
-	"log2":      ofNumber(math.Log2),
-	"sqrt":      ofNumber(math.Sqrt),
-	"to_number": ofNumber(func(n float64) float64 { return n }),
+	"abs":       numberFunc(math.Abs),
+	"ceil":      numberFunc(math.Ceil),
+	"floor":     numberFunc(math.Floor),
+	"exp":       numberFunc(math.Exp),
+	"log":       numberFunc(math.Log),
+	"log2":      numberFunc(math.Log2),
+	"sqrt":      numberFunc(math.Sqrt),
+	"to_number": numberFunc(func(n float64) float64 { return n }),
 
-	"upper":  ofText(strings.ToUpper),
-	"lower":  ofText(strings.ToLower),
-	"to_str": ofText(strings.Clone),
+	"upper":  textFunc(strings.ToUpper),
+	"lower":  textFunc(strings.ToLower),
+	"to_str": textFunc(strings.Clone),
 	"strlen": {1, 1, 0, func(_ *execution, args []value) value {
 		return numberOf(float64(len(args[0].String())))
 	}},
@@ -47,15 +47,15 @@ var functions = map[string]function{
 	"format": {1, maxExpressionBytes, 1, format},
 	"split":  {1, 3, valueBytes, split},
 
-	"minute":      ofTime(func(t time.Time) int64 { return t.Truncate(time.Minute).Unix() }),
-	"hour":        ofTime(func(t time.Time) int64 { return t.Truncate(time.Hour).Unix() }),
-	"day":         ofTime(startOfDay),
-	"month":       ofTime(func(t time.Time) int64 { return startOfDay(t.AddDate(0, 0, 1-t.Day())) }),
-	"year":        ofTime(time.Time.Year),
-	"dayofweek":   ofTime(time.Time.Weekday),
-	"dayofmonth":  ofTime(time.Time.Day),
-	"dayofyear":   ofTime(func(t time.Time) int { return t.YearDay() - 1 }),
-	"monthofyear": ofTime(func(t time.Time) time.Month { return t.Month() - 1 }),
+	"minute":      timeFunc(func(t time.Time) int64 { return t.Truncate(time.Minute).Unix() }),
+	"hour":        timeFunc(func(t time.Time) int64 { return t.Truncate(time.Hour).Unix() }),
+	"day":         timeFunc(startOfDay),
+	"month":       timeFunc(func(t time.Time) int64 { return startOfDay(t.AddDate(0, 0, 1-t.Day())) }),
+	"year":        timeFunc(time.Time.Year),
+	"dayofweek":   timeFunc(time.Time.Weekday),
+	"dayofmonth":  timeFunc(time.Time.Day),
+	"dayofyear":   timeFunc(func(t time.Time) int { return t.YearDay() - 1 }),
+	"monthofyear": timeFunc(func(t time.Time) time.Month { return t.Month() - 1 }),
 	"timefmt":     {1, 2, 16, formatTime},
 	"parsetime":   {2, 2, 16, parseTime},
 
@@ -64,13 +64,13 @@ var functions = map[string]function{
 }
 
 // numberFunc adapts f to a built-in function with one numeric argument.
-func ofNumber(f func(float64) float64) function {
+func numberFunc(f func(float64) float64) function {
 	return function{1, 1, 0, func(e *execution, args []value) value { return numberOf(f(e.number(args[0]))) }}
 }
 
 // textFunc adapts f to a built-in function with one string argument. A null or absent argument is
 // returned unchanged.
-func ofText(f func(string) string) function {
+func textFunc(f func(string) string) function {
 	return function{1, 1, 3, func(_ *execution, args []value) value {
 		if args[0].isEmpty() {
 			return args[0]
@@ -80,8 +80,8 @@ func ofText(f func(string) string) function {
 }
 
 // timeFunc adapts f to a built-in function whose argument is a Unix time in seconds.
-func ofTime[T ~int | ~int64](f func(time.Time) T) function {
-	return ofNumber(func(seconds float64) float64 { return float64(f(timeAt(seconds))) })
+func timeFunc[T ~int | ~int64](f func(time.Time) T) function {
+	return numberFunc(func(seconds float64) float64 { return float64(f(timeAt(seconds))) })
 }
 
 func timeAt(seconds float64) time.Time { return time.Unix(int64(seconds), 0).UTC() }

@@ -76,7 +76,7 @@ func (p *parser) planGroups(keys []string, reductions []reduction) {
 		p.visible[p.columns[key.to].name] = key.to
 	}
 	for i, r := range reductions {
-		formulas[i].column = p.show(r.name, column{})
+		formulas[i].column = p.addVisibleColumn(r.name, column{})
 	}
 	p.open = &stage{formulas: formulas}
 	p.isGrouped = true
@@ -131,7 +131,7 @@ func (p *parser) planReducer(r reduction) expression {
 		return p.addFold(asNumber, addNumber, nan)
 	case "AVG":
 		isNumber := func(e *execution) value { return truthOf(asNumber(e).kind == number) }
-		return operation("/", p.addFold(asNumber, addNumber, nan), p.addFold(isNumber, addNumber, nan))
+		return binaryOp("/", p.addFold(asNumber, addNumber, nan), p.addFold(isNumber, addNumber, nan))
 	case "MIN":
 		return p.addFold(asNumber, keepExtreme(-1), numberOf(math.Inf(1)))
 	case "MAX":
@@ -139,12 +139,12 @@ func (p *parser) planReducer(r reduction) expression {
 	case "STDDEV":
 		return collect(asNumber, standardDeviation)
 	case "QUANTILE":
-		share := a.Float("", 0, 1)
+		quantile := a.Float("", 0, 1)
 		return collect(asNumber, func(sorted []value) value {
 			if len(sorted) == 0 {
 				return nan
 			}
-			return sorted[max(0, int(math.Ceil(share*float64(len(sorted))))-1)]
+			return sorted[max(0, int(math.Ceil(quantile*float64(len(sorted))))-1)]
 		})
 	case "TOLIST":
 		return collect(asIs, func(sorted []value) value { return listOf(distinct(sorted)...) })

@@ -48,7 +48,7 @@ var (
 )
 
 // splitArgs splits a command line into arguments, honoring quotes.
-func words(t testing.TB, line string) [][]byte {
+func splitArgs(t testing.TB, line string) [][]byte {
 	t.Helper()
 	args, ok := resp.SplitWords([]byte(line))
 	if !ok {
@@ -59,7 +59,7 @@ func words(t testing.TB, line string) [][]byte {
 
 func newCluster(t testing.TB, nodes int, definition string) *cluster {
 	t.Helper()
-	s, err := schema.Parse(resp.Words(words(t, definition)))
+	s, err := schema.Parse(resp.Words(splitArgs(t, definition)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -123,11 +123,11 @@ func (c *cluster) execute(w *resp.Writer, args [][]byte) error {
 	if r.NeedsStatistics() && len(c.nodes) > 1 {
 		var sum index.Statistics
 		for _, x := range c.nodes {
-			share, err := x.Statistics(r.Query, scope)
+			encoded, err := x.Statistics(r.Query, scope)
 			if err != nil {
 				return err
 			}
-			sum.Merge(&varint.Reader{Unread: share})
+			sum.Merge(&varint.Reader{Unread: encoded})
 		}
 		scope.Statistics = &sum
 	}
@@ -154,7 +154,7 @@ func (c *cluster) execute(w *resp.Writer, args [][]byte) error {
 func (c *cluster) do(t testing.TB, line string) string {
 	t.Helper()
 	w := &resp.Writer{Proto: 2}
-	if err := c.execute(w, words(t, line)); err != nil {
+	if err := c.execute(w, splitArgs(t, line)); err != nil {
 		if len(w.Buf) > 0 {
 			t.Errorf("%s failed with %v, but also wrote %q", line, err, w.Buf)
 		}

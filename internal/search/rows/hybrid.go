@@ -167,16 +167,16 @@ func (p *parser) parseCombine() {
 }
 
 func (f *fusion) parseCombineOption(option string, a *schema.Arguments) bool {
-	const most = math.MaxFloat32
+	const maxValue = math.MaxFloat32
 	switch {
 	case option == "WINDOW":
 		f.window = a.Int(option, 1, maxLimit)
 	case option == "CONSTANT" && !f.isLinear:
-		f.constant = a.Float(option, 0, most)
+		f.constant = a.Float(option, 0, maxValue)
 	case option == "ALPHA" && f.isLinear:
-		f.text.weight = a.Float(option, -most, most)
+		f.text.weight = a.Float(option, -maxValue, maxValue)
 	case option == "BETA" && f.isLinear:
-		f.similar.weight = a.Float(option, -most, most)
+		f.similar.weight = a.Float(option, -maxValue, maxValue)
 	case option == yieldOption:
 		f.name = a.Next(option)
 	default:
@@ -225,7 +225,7 @@ func (p *parser) planFusion() {
 		if p.visible[name] != 0 || p.schema.Field(name) != nil {
 			p.Failf("Property `%.100s` already exists", name)
 		}
-		p.show(name, column{copyOf: f.columnOf(name)})
+		p.addVisibleColumn(name, column{copyOf: f.columnOf(name)})
 	}
 	if p.lastLimit == nil && !p.hasSort {
 		p.addLimit(0, defaultLimit)
@@ -298,13 +298,13 @@ func (e *execution) fuse(rows []row) (fused []row) {
 				byKey[r.key] = r.values
 				fused = append(fused, r)
 			}
-			share := 1 / (f.constant + float64(i+1))
+			contribution := 1 / (f.constant + float64(i+1))
 			if f.isLinear {
-				share = s.weight * r.values[s.score].number
+				contribution = s.weight * r.values[s.score].number
 			}
 			values := byKey[r.key]
 			values[s.score] = r.values[s.score]
-			values[f.score] = numberOf(values[f.score].number + share)
+			values[f.score] = numberOf(values[f.score].number + contribution)
 		}
 	}
 	for _, r := range fused {

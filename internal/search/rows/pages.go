@@ -62,7 +62,7 @@ func (p *parser) planPages() {
 	}
 	for i := range p.columns {
 		c := &p.columns[i]
-		c.merged = c.merged || c.ofQuery
+		c.merged = c.merged || c.fromQuery
 		c.early = c.early || c.merged
 	}
 	p.complete = p.addColumn(column{})
@@ -155,7 +155,7 @@ func (r *Request) isSaved(i int) bool {
 	if isGroup := r.complete == 0; isGroup {
 		return r.visible[r.columns[i].name] == i
 	}
-	return r.columns[i].ofQuery
+	return r.columns[i].fromQuery
 }
 
 // KeysOf returns the keys of saved rows.

@@ -144,9 +144,9 @@ func (p *parser) parseParameters() {
 	}
 }
 
-func (p *parser) parseLimit(most int) (offset, limit int) {
-	offset = p.Int("LIMIT", 0, most)
-	limit = p.Int("LIMIT", 0, most)
+func (p *parser) parseLimit(maxValue int) (offset, limit int) {
+	offset = p.Int("LIMIT", 0, maxValue)
+	limit = p.Int("LIMIT", 0, maxValue)
 	if offset > 0 && limit == 0 {
 		p.Failf("The `offset` of the LIMIT must be 0 when `num` is 0")
 	}
@@ -191,7 +191,7 @@ func (p *parser) parseSearchOption(option string) {
 // parseAggregateOption parses an option or a pipeline step of FT.AGGREGATE or FT.HYBRID. A step
 // cannot be planned until the query has been parsed, so it is queued as a function in p.steps.
 func (p *parser) parseAggregateOption(option string) {
-	later := func(step func()) { p.steps = append(p.steps, step) }
+	queueStep := func(step func()) { p.steps = append(p.steps, step) }
 	switch option {
 	case "NOSORT":
 		// NOSORT allows FT.HYBRID to return rows in any order, so it can be ignored.
@@ -209,7 +209,7 @@ func (p *parser) parseAggregateOption(option string) {
 		if !all {
 			names = p.Strings(option)
 		}
-		later(func() {
+		queueStep(func() {
 			if p.isGrouped {
 				p.Failf("LOAD cannot be applied after GROUPBY")
 			}
@@ -219,14 +219,14 @@ func (p *parser) parseAggregateOption(option string) {
 	case "APPLY":
 		source := p.Next(option)
 		name := p.parseAlias(source)
-		later(func() {
+		queueStep(func() {
 			f := p.parseFormula(source)
-			f.column = p.show(name, column{})
+			f.column = p.addVisibleColumn(name, column{})
 			p.open.formulas = append(p.open.formulas, f)
 		})
 	case "FILTER":
 		source := p.Next(option)
-		later(func() { p.open.formulas = append(p.open.formulas, p.parseFormula(source)) })
+		queueStep(func() { p.open.formulas = append(p.open.formulas, p.parseFormula(source)) })
 	case "SORTBY":
 		p.parseSort()
 	case "LIMIT":
@@ -239,7 +239,7 @@ func (p *parser) parseAggregateOption(option string) {
 		for p.Accept("REDUCE") {
 			reductions = append(reductions, p.parseReduction())
 		}
-		later(func() { p.planGroups(keys, reductions) })
+		queueStep(func() { p.planGroups(keys, reductions) })
 	default:
 		p.parseCommonOption(option)
 	}

@@ -51,15 +51,15 @@ type Request struct {
 
 // derive returns a request that has the same columns as r, but runs the query q and a single stage.
 // The columns for the original query's scores and distances are left absent.
-func (r *Request) derive(q *query.Query, only *stage) *Request {
+func (r *Request) derive(q *query.Query, onlyStage *stage) *Request {
 	columns := slices.Clone(r.columns)
 	for i := range columns {
-		if columns[i].ofQuery {
+		if columns[i].fromQuery {
 			columns[i] = column{}
 		}
 	}
 	return &Request{
-		Query: q, command: Aggregate, schema: r.schema, columns: columns, document: r.document, stages: []*stage{only},
+		Query: q, command: Aggregate, schema: r.schema, columns: columns, document: r.document, stages: []*stage{onlyStage},
 		indexed: r.indexed,
 	}
 }
@@ -74,9 +74,9 @@ type column struct {
 	field *schema.Field // the NUMERIC field that the value comes from, if any
 	early bool          // needed by the first stage, and so read for every match
 
-	ofQuery bool // a score or distance, which cannot be read from the document
-	merged  bool // needed by the client's node to select and order the rows
-	copyOf  int  // the FT.HYBRID score column that this column is an alias for
+	fromQuery bool // a score or distance, which cannot be read from the document
+	merged    bool // needed by the client's node to select and order the rows
+	copyOf    int  // the FT.HYBRID score column that this column is an alias for
 
 	isOperand bool // used by a stage to sort, group or compute
 }
@@ -146,7 +146,7 @@ func (p *parser) addColumn(c column) int {
 
 // addVisibleColumn adds a column that later steps can refer to by name, and returns its index. The
 // new column shadows any earlier column with the same name.
-func (p *parser) show(name string, c column) int {
+func (p *parser) addVisibleColumn(name string, c column) int {
 	c.name = name
 	p.visible[name] = p.addColumn(c)
 	return p.visible[name]
@@ -176,7 +176,7 @@ func (p *parser) source(name string, asStored bool) (c column, isKnown bool) {
 	case p.fusion != nil && p.fusion.columnOf(name) != 0:
 		c.copyOf = p.fusion.columnOf(name)
 	case slices.Contains(p.Query.Distances, name):
-		c.ofQuery = true
+		c.fromQuery = true
 		c.read = func(e *execution) value { return optional(e.matches.Distance(name, e.doc())) }
 	case f == nil && p.isHidden(name):
 		return c, false
@@ -233,7 +233,7 @@ func (p *parser) property(name string) int {
 		p.Failf("Property `%.100s` not loaded nor in pipeline", name)
 		return 0
 	}
-	return p.use(p.show(name, c))
+	return p.use(p.addVisibleColumn(name, c))
 }
 
 // load adds a visible column for each field listed in RETURN or LOAD. Each name may be followed by
@@ -250,7 +250,7 @@ func (p *parser) load(names []string) {
 			name = names[1]
 			names = names[2:]
 		}
-		p.show(name, c)
+		p.addVisibleColumn(name, c)
 	}
 }
 
@@ -262,7 +262,7 @@ func (p *parser) scoreColumn() column {
 		p.Fail(schema.Unsupported("SCORER " + p.scorer))
 	}
 	p.score = len(p.columns)
-	return column{ofQuery: true, read: func(e *execution) value { return numberOf(e.scores[e.row.match]) }}
+	return column{fromQuery: true, read: func(e *execution) value { return numberOf(e.scores[e.row.match]) }}
 }
 
 // endStage completes the open stage, which keeps the given range of rows, and opens the next one.
@@ -290,7 +290,7 @@ func (p *parser) plan() {
 	if p.command == Hybrid {
 		p.planFusion()
 	} else if p.addScores {
-		p.show("__score", p.scoreColumn())
+		p.addVisibleColumn("__score", p.scoreColumn())
 	}
 	p.load(p.Query.Distances)
 	for _, step := range p.steps {
@@ -343,7 +343,7 @@ func (p *parser) planSearch() {
 			if c.field != nil && c.field.Path == name {
 				c = column{path: name}
 			}
-			p.show(name, c)
+			p.addVisibleColumn(name, c)
 		}
 		p.document = p.addColumn(column{})
 	}

@@ -65,7 +65,7 @@ var examples = []struct{ command, want string }{
 	{"AGGREGATE * SORTBY 1 @price GROUPBY 0 REDUCE FIRST_VALUE 1 @name AS f", "[1 [f banana]]"},
 }
 
-func TestRequest_GivesTheExpectedRowsOnOneNodeAndOnThree(t *testing.T) {
+func TestRequest_ReturnsExpectedRows(t *testing.T) {
 	for _, c := range []*cluster{fruit(t, 1), fruit(t, 3)} {
 		for _, example := range examples {
 			if got := c.do(t, example.command); got != example.want {
@@ -292,7 +292,7 @@ func FuzzDecodeResult(f *testing.F) {
 	c := fruit(f, 1)
 	var requests []*Request
 	for i, example := range examples {
-		args := words(f, example.command)
+		args := splitArgs(f, example.command)
 		r, err := Parse(commands[string(args[0])], resp.Words(args[1:]), c.schema)
 		if err != nil {
 			f.Fatal(err)
@@ -326,7 +326,7 @@ func BenchmarkRequest(b *testing.B) {
 	} {
 		b.Run(command, func(b *testing.B) {
 			b.ReportAllocs()
-			args := words(b, command)
+			args := splitArgs(b, command)
 			w := &resp.Writer{Proto: 2}
 			for b.Loop() {
 				w.Buf = w.Buf[:0]

@@ -55,17 +55,17 @@ func (r *Request) Run(x *index.Index, scope *index.Scope) (*Result, error) {
 	}
 	// Find the matches for every part before running any stage, so that all parts can detach from
 	// the index at the same time.
-	all := make([]*execution, len(parts))
+	executions := make([]*execution, len(parts))
 	for i, part := range parts {
-		all[i] = &execution{Request: part, Scope: scope}
-		all[i].match(x)
+		executions[i] = &execution{Request: part, Scope: scope}
+		executions[i].match(x)
 		if scope.Err != nil {
 			return nil, scope.Err
 		}
 	}
-	yield := newYield(scope, all)
+	yield := newYield(scope, executions)
 	result := &Result{}
-	for _, e := range all {
+	for _, e := range executions {
 		e.yield = yield
 		total, rows := e.runFirstStage()
 		result.total += total

@@ -11,7 +11,7 @@ type rewrite struct {
 	count     int // number of arguments to replace
 	following int // number of arguments that follow them
 	// replacement holds the new arguments, or nil to remove the old ones.
-	with []string
+	replacement []string
 	// onlyJSON restricts the rewrite to indexes on JSON. It is checked at the end, because ON JSON
 	// may follow the rewritten option.
 	onlyJSON bool
@@ -38,7 +38,7 @@ func Normalize(args []string) ([]string, error) {
 		if s.JSON || !r.onlyJSON {
 			end := len(args) - r.following
 			stored = append(stored, args[next:end-r.count]...)
-			stored = append(stored, r.with...)
+			stored = append(stored, r.replacement...)
 			next = end
 		}
 	}

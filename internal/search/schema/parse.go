@@ -61,7 +61,7 @@ func (s *Schema) parseOption(a *Arguments) {
 		s.Score = a.Float(option, 0, 1)
 	case "SCORE_FIELD":
 		s.ScoreField = a.Next(option)
-		s.rewrite(a, rewrite{count: 1, with: []string{StandardPath(s.ScoreField)}, onlyJSON: true})
+		s.rewrite(a, rewrite{count: 1, replacement: []string{StandardPath(s.ScoreField)}, onlyJSON: true})
 	case "STOPWORDS":
 		s.StopWords = slices.Clone(a.Strings(option))
 		for i, word := range s.StopWords {
@@ -103,7 +103,7 @@ func (s *Schema) parseField(a *Arguments) {
 	}
 	if path := StandardPath(f.Path); path != f.Path {
 		with := []string{path, "AS", f.Name}
-		s.rewrite(a, rewrite{count: unread - len(a.Unread), with: with, onlyJSON: true})
+		s.rewrite(a, rewrite{count: unread - len(a.Unread), replacement: with, onlyJSON: true})
 	}
 	f.Kind = Kind(oneOf(a, "the type of field `"+f.Name+"`", "TEXT", "TAG", "NUMERIC", "GEO", "VECTOR"))
 	if f.Kind == Vector {

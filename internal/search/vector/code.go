@@ -9,25 +9,25 @@ import "math"
 // records its rounding error, which lets a search compute a lower bound on the true distance and
 // skip most vectors without loading them.
 type code struct {
-	bytes  []int8 // zero-padded to a multiple of 16 for the SIMD kernels
-	scale  float64
-	length float64 // Euclidean length of scale × bytes
-	err    float64 // upper bound on the Euclidean distance from the vector to scale × bytes
+	bytes    []int8 // zero-padded to a multiple of 16 for the SIMD kernels
+	scale    float64
+	length   float64 // Euclidean length of scale × bytes
+	maxError float64 // upper bound on the Euclidean distance from the vector to scale × bytes
 }
 
 // encode returns the code for v. It may scale v in place; see Options.enlarge.
 func (o *Options) encode(v []float64) code {
 	o.enlarge(v)
-	var largest, square float64
+	var largest, sumOfSquares float64
 	for _, c := range v {
 		largest = max(largest, math.Abs(c))
-		square += float64(c * c)
+		sumOfSquares += float64(c * c)
 	}
 	c := code{bytes: make([]int8, (len(v)+15)&^15)}
-	if square == 0 {
+	if sumOfSquares == 0 {
 		if o.Metric == Cosine {
-			c.length = 1 // makes it orthogonal to every other vector
-			c.err = 1e-6 // covers floating-point rounding errors
+			c.length = 1      // makes it orthogonal to every other vector
+			c.maxError = 1e-6 // covers floating-point rounding errors
 		}
 		return c
 	}
@@ -44,11 +44,11 @@ func (o *Options) encode(v []float64) code {
 	}
 	c.scale = step
 	if o.Metric == Cosine {
-		c.scale /= math.Sqrt(square)
+		c.scale /= math.Sqrt(sumOfSquares)
 	}
 	c.length = c.scale * math.Sqrt(squaredLength)
 	// Add a thousandth of a step per component to cover floating-point rounding errors.
-	c.err = c.scale * (math.Sqrt(squaredError) + 0.001*math.Sqrt(float64(len(v))))
+	c.maxError = c.scale * (math.Sqrt(squaredError) + 0.001*math.Sqrt(float64(len(v))))
 	return c
 }
 
@@ -66,9 +66,9 @@ func (x *Index) estimate(a, b *code, dot int32) float64 {
 func (x *Index) lowerBound(a, b *code, dot int32) float64 {
 	estimate := x.estimate(a, b, dot)
 	if x.innerProduct { // by the Cauchy-Schwarz inequality
-		return 1 + estimate - float64(a.err*b.length) - float64(b.err*(a.length+a.err))
+		return 1 + estimate - float64(a.maxError*b.length) - float64(b.maxError*(a.length+a.maxError))
 	}
-	gap := math.Sqrt(math.Abs(estimate)) - a.err - b.err // by the triangle inequality
+	gap := math.Sqrt(math.Abs(estimate)) - a.maxError - b.maxError // by the triangle inequality
 	if gap < 0 {
 		return 0
 	}

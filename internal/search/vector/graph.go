@@ -38,12 +38,12 @@ func newCandidate(estimate float64, slot uint32) candidate {
 func (c candidate) slot() uint32 { return uint32(c) >> 1 }
 
 // distanceKey returns an integer that sorts like the candidate's estimated distance.
-func (c candidate) rank() uint32 { return uint32(c >> 32) }
+func (c candidate) distanceKey() uint32 { return uint32(c >> 32) }
 
 // scratch holds reusable buffers for one goroutine. A slice taken from it is valid only until the
 // same buffer is used again.
 type scratch struct {
-	postponed []bounded // empty between searches
+	postponed []boundedSlot // empty between searches
 
 	work     int // number of comparisons performed
 	slots    []uint32
@@ -220,8 +220,8 @@ func (x *Index) chooseLinks(s *scratch, links []uint32, candidates []candidate) 
 // isCovered reports whether c is closer to one of the chosen neighbors than to the node that is
 // being linked.
 func (x *Index) isCovered(s *scratch, c candidate, chosen []uint32) bool {
-	for some := range slices.Chunk(chosen, 4) { // the kernel compares four codes at a time
-		if slices.Min(x.measure(s, &x.nodes[c.slot()].code, some)).rank() < c.rank() {
+	for chunk := range slices.Chunk(chosen, 4) { // the kernel compares four codes at a time
+		if slices.Min(x.measure(s, &x.nodes[c.slot()].code, chunk)).distanceKey() < c.distanceKey() {
 			return true
 		}
 	}

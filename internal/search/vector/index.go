@@ -66,11 +66,11 @@ func New(o Options) *Index {
 // Bytes returns an estimate of the memory used by the index. A deleted vector stops counting
 // immediately, because Link will free its remaining memory and its small empty slot will be reused.
 func (x *Index) Bytes() int64 {
-	each := int(unsafe.Sizeof(node{})+unsafe.Sizeof(extra{})) + x.Dimension + 16 + 4*x.degree
+	perVector := int(unsafe.Sizeof(node{})+unsafe.Sizeof(extra{})) + x.Dimension + 16 + 4*x.degree
 	if x.KeepVectors {
-		each += x.Dimension * x.copyType().Size()
+		perVector += x.Dimension * x.copyType().Size()
 	}
-	return int64(x.vectors*each + 4*len(x.first))
+	return int64(x.vectors*perVector + 4*len(x.first))
 }
 
 // Pending returns the number of vectors that Link has yet to add to the graph or remove from it.

@@ -78,8 +78,8 @@ func (o *Options) BlobBytes() int { return o.Dimension * o.Type.Size() }
 // Fits reports whether v has the right dimension and all of its components are finite and within
 // the range of a float32.
 func (o *Options) Fits(v []float64) bool {
-	unfit := func(c float64) bool { return math.IsNaN(c) || math.Abs(c) > math.MaxFloat32 }
-	return len(v) == o.Dimension && !slices.ContainsFunc(v, unfit)
+	invalid := func(c float64) bool { return math.IsNaN(c) || math.Abs(c) > math.MaxFloat32 }
+	return len(v) == o.Dimension && !slices.ContainsFunc(v, invalid)
 }
 
 // Decode returns the components of a binary vector and reports whether the vector is valid for the
@@ -155,15 +155,15 @@ func (o *Options) enlarge(v []float64) {
 // distance returns the exact distance between two vectors under o.Metric. The float64 conversions
 // prevent fused multiply-add, so that the result is the same on every processor.
 func (o *Options) distance(a, b []float64) float64 {
-	var difference, dot, aa, bb float64
+	var squaredDistance, dot, aa, bb float64
 	for i, c := range a {
-		difference += float64((c - b[i]) * (c - b[i]))
+		squaredDistance += float64((c - b[i]) * (c - b[i]))
 		dot += float64(c * b[i])
 		aa += float64(c * c)
 		bb += float64(b[i] * b[i])
 	}
 	if o.Metric == L2 {
-		return o.round(difference)
+		return o.round(squaredDistance)
 	}
 	if o.Metric == Cosine && aa*bb > 0 {
 		dot = min(dot/math.Sqrt(aa*bb), 1)

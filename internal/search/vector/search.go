@@ -85,11 +85,11 @@ type search struct {
 	// postponing makes flush collect candidates in scratch.postponed instead of re-ranking them
 	// immediately. It is set at the start of a scan, when there is no limit yet to rule out
 	// candidates; see rankPostponed.
-	postpones bool
+	postponing bool
 }
 
 // boundedSlot pairs a slot with a lower bound on its distance from the query.
-type bounded struct {
+type boundedSlot struct {
 	slot  uint32
 	bound float64
 }
@@ -124,7 +124,7 @@ func (s *search) useGraph() bool {
 	}
 
 	found := x.walk(s.scratch, &s.target, ef)
-	if len(found) < ef || !s.codesCanResolve(found[ef-1].slot()) || s.endsInCopies(found) {
+	if len(found) < ef || !s.codesCanResolve(found[ef-1].slot()) || s.endsInDuplicates(found) {
 		return false
 	}
 	offered := 0
@@ -143,15 +143,15 @@ func (s *search) useGraph() bool {
 		return false
 	}
 	x.pending.Iterate(offerIfAllowed)
-	enough := offered + s.k // zero vectors all tie, so k of them are enough
-	x.zeros.Iterate(func(slot uint32) bool { return offerIfAllowed(slot) && offered < enough })
+	maxOffered := offered + s.k // zero vectors all tie, so k of them are enough
+	x.zeros.Iterate(func(slot uint32) bool { return offerIfAllowed(slot) && offered < maxOffered })
 	return true
 }
 
 // endsInDuplicates reports whether the farther half of a walk's result consists of duplicates of a
 // single vector. If so, the duplicates have displaced candidates that might have led the walk to
 // nearer nodes.
-func (s *search) endsInCopies(found []candidate) bool {
+func (s *search) endsInDuplicates(found []candidate) bool {
 	last := s.x.nodes[found[len(found)-1].slot()].bytes
 	return !slices.ContainsFunc(found[len(found)/2:], func(c candidate) bool {
 		return !slices.Equal(s.x.nodes[c.slot()].bytes, last)
@@ -165,14 +165,14 @@ func (s *search) endsInCopies(found []candidate) bool {
 func (s *search) codesCanResolve(slot uint32) bool {
 	c := &s.x.nodes[slot].code
 	estimate := s.x.estimate(&s.target, c, i8.DotProduct(s.target.bytes, c.bytes))
-	resolution := 2 * (s.target.err + c.err)
+	resolution := 2 * (s.target.maxError + c.maxError)
 	return s.x.innerProduct || estimate > resolution*resolution
 }
 
 // scan offers every vector of every allowed document.
 func (s *search) scan() {
 	x := s.x
-	s.postpones = math.IsInf(s.limit, 1) && s.k < maxPostponed/16
+	s.postponing = math.IsInf(s.limit, 1) && s.k < maxPostponed/16
 	defer func() {
 		s.flush()
 		s.rankPostponed()
@@ -206,8 +206,8 @@ func (s *search) offer(slot uint32) {
 // be in the result.
 func (s *search) flush() {
 	for i, dot := range s.x.dots(s.scratch, &s.target, s.slots) {
-		c := bounded{s.slots[i], s.x.lowerBound(&s.target, &s.x.nodes[s.slots[i]].code, dot)}
-		if s.postpones {
+		c := boundedSlot{s.slots[i], s.x.lowerBound(&s.target, &s.x.nodes[s.slots[i]].code, dot)}
+		if s.postponing {
 			s.postponed = append(s.postponed, c)
 		} else if c.bound <= s.limit {
 			s.rank(c.slot)
@@ -243,7 +243,7 @@ func (s *search) rankPostponed() {
 		}
 	}
 	s.postponed = s.postponed[:0]
-	s.postpones = false
+	s.postponing = false
 }
 
 // rank computes the exact distance for the document in slot, and adds the document to the hits if

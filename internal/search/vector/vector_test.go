@@ -50,7 +50,7 @@ func plainQuery(v []float64) Query {
 }
 
 // bruteForce returns every allowed document, nearest first.
-func (m *model) all(q Query) (hits []Hit) {
+func (m *model) bruteForce(q Query) (hits []Hit) {
 	for doc, vectors := range m.docs {
 		if q.Allowed != nil && !q.Allowed.Contains(doc) {
 			continue
@@ -69,15 +69,15 @@ func (m *model) all(q Query) (hits []Hit) {
 
 // recall runs the queries and returns the fraction of the 10 nearest documents that Nearest found,
 // along with the mean work per query.
-func (m *model) recall(t *testing.T, queries [][]float64, allowed *roaring.Bitmap) (share float64, work int) {
+func (m *model) recall(t *testing.T, queries [][]float64, allowed *roaring.Bitmap) (fraction float64, work int) {
 	t.Helper()
 	found := 0
-	wanted := 0
+	total := 0
 	for _, v := range queries {
 		q := m.query(v, allowed)
 		q.EF = cmp.Or(m.EFRuntime, 40)
 		q.Spend = func(n int) bool { work += n; return true }
-		want := m.all(q)
+		want := m.bruteForce(q)
 		want = want[:min(10, len(want))]
 		got := m.Nearest(q, 10)
 		if len(got) != len(want) {
@@ -91,9 +91,9 @@ func (m *model) recall(t *testing.T, queries [][]float64, allowed *roaring.Bitma
 				found++
 			}
 		}
-		wanted += len(want)
+		total += len(want)
 	}
-	return float64(found) / float64(wanted), work / len(queries)
+	return float64(found) / float64(total), work / len(queries)
 }
 
 // around returns a random vector near center. Its components are exactly representable as float32.
@@ -149,7 +149,7 @@ func compareWithBruteForce(t *testing.T, r *rand.Rand, m *model, v []float64) {
 		q.Allowed = roaring.New()
 		q.Allowed.AddRange(r.Uint64N(200), 1000)
 	}
-	all := m.all(q)
+	all := m.bruteForce(q)
 	k := r.IntN(20)
 	if got := m.Nearest(q, k); !slices.Equal(got, all[:min(k, len(all))]) {
 		t.Fatalf("Nearest(%d) = %v, want %v", k, got, all[:min(k, len(all))])
@@ -235,20 +235,20 @@ func TestGraph_KeepsItsRecallOnHardData(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			r := rand.New(rand.NewPCG(1, 1))
 			m := newModel(Options{Dimension: 16, Metric: L2, M: 12, EFConstruction: 100, KeepVectors: true})
-			var centre []float64
+			var center []float64
 			var queries [][]float64
 			for doc := range 2 * live {
 				if doc%c.size == 0 {
-					centre = around(r, slices.Repeat([]float64{c.offset}, 16), 1)
+					center = around(r, slices.Repeat([]float64{c.offset}, 16), 1)
 				}
-				m.set(uint32(doc), around(r, centre, c.spread))
+				m.set(uint32(doc), around(r, center, c.spread))
 				m.Link(m.Pending() - 100)
 				if doc < live {
 					continue
 				}
 				m.set(uint32(doc - live))
 				if doc%80 == 0 {
-					queries = append(queries, around(r, centre, 0.1))
+					queries = append(queries, around(r, center, 0.1))
 				}
 			}
 			older := roaring.New()
@@ -275,20 +275,20 @@ func TestGraph_KeepsItsRecallAmongPlaceholders(t *testing.T) {
 		r := rand.New(rand.NewPCG(1, 1))
 		m := newModel(Options{Dimension: dimension, Metric: L2, M: 16, EFConstruction: 200, EFRuntime: 10})
 		placeholder := slices.Repeat([]float64{c.component}, dimension)
-		var centres [][]float64
+		var centers [][]float64
 		for range 61 {
-			centres = append(centres, around(r, make([]float64, dimension), 1))
+			centers = append(centers, around(r, make([]float64, dimension), 1))
 		}
 		for doc := range size {
 			if doc%c.every == 0 {
 				m.set(uint32(doc), placeholder)
 			} else {
-				m.set(uint32(doc), around(r, centres[r.IntN(len(centres))], 0.4))
+				m.set(uint32(doc), around(r, centers[r.IntN(len(centers))], 0.4))
 			}
 		}
 		m.Link(size)
 		m.set(20)
-		if recall, work := m.recall(t, centres, nil); recall < 0.95 || work > c.maxWork {
+		if recall, work := m.recall(t, centers, nil); recall < 0.95 || work > c.maxWork {
 			t.Errorf("%+v: recall %.3f with %d comparisons, want at least 0.95", c, recall, work)
 		}
 		if hit := m.Nearest(m.query(placeholder, nil), 1)[0]; hit.Distance != 0 {

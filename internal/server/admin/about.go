@@ -30,7 +30,7 @@ func About(f stats.Facts, now time.Time) (rows [][2]string) {
 		row("log", fmt.Sprintf("%s in %s", humanBytes(f.Log.DiskBytes), countOf(f.Log.Segments, "file")))
 		row("fsync p50, p99 (upper bounds)",
 			fmt.Sprintf("%s, %s", humanSeconds(f.Log.Fsync.Quantile(.5)), humanSeconds(f.Log.Fsync.Quantile(.99))))
-		row("last snapshot", lastSnapshot(f.Snapshot, now))
+		row("last snapshot", lastSnapshotText(f.Snapshot, now))
 		if f.Log.NoSpace {
 			row("disk", "full; writes are rejected until space is freed")
 		}
@@ -48,14 +48,14 @@ func durabilityText(f *stats.Facts) string {
 		return standaloneDurabilityText(f.Node.Durability)
 	}
 	replicas := min(f.Cluster.Replicas, len(f.Cluster.Members))
-	on := "have received it; on disk when the OS flushes it"
+	condition := "have received it; on disk when the OS flushes it"
 	switch f.Node.Durability {
 	case "always":
-		on = "have written it to disk"
+		condition = "have written it to disk"
 	case "everysec":
-		on = "have received it; on disk within a second"
+		condition = "have received it; on disk within a second"
 	}
-	return fmt.Sprintf("when %d of %s %s", replicas/2+1, countOf(replicas, "replica"), on)
+	return fmt.Sprintf("when %d of %s %s", replicas/2+1, countOf(replicas, "replica"), condition)
 }
 
 // groupsText summarizes the node's roles in its Raft groups. There is one group per partition, plus
@@ -96,7 +96,7 @@ func standaloneDurabilityText(durability string) string {
 }
 
 // lastSnapshotText describes the running or most recent snapshot, and the last error, if any.
-func lastSnapshot(s stats.Snapshot, now time.Time) string {
+func lastSnapshotText(s stats.Snapshot, now time.Time) string {
 	var text string
 	switch {
 	case s.Running:

@@ -98,7 +98,7 @@ func (s Scrape) walk(v reflect.Value, name, help string, labels []string) {
 			s.walk(element, name, help, append(labels, key.String()))
 		}
 	case name != "":
-		s.value(v, name, help, labels)
+		s.reportValue(v, name, help, labels)
 	case kind == reflect.Struct:
 		for field, value := range v.Fields() {
 			if label := field.Tag.Get("label"); label != "" {
@@ -114,7 +114,7 @@ func (s Scrape) walk(v reflect.Value, name, help string, labels []string) {
 
 // reportValue reports a single field. Histograms are recognized by their type. Any other field is a
 // counter if name ends in "_total", and a gauge otherwise.
-func (s Scrape) value(v reflect.Value, name, help string, labels []string) {
+func (s Scrape) reportValue(v reflect.Value, name, help string, labels []string) {
 	report := s.Gauge
 	if strings.HasSuffix(name, "_total") {
 		report = s.Counter
@@ -125,14 +125,14 @@ func (s Scrape) value(v reflect.Value, name, help string, labels []string) {
 	case time.Time:
 		report(name, help, timestamp(value), labels...)
 	case bool:
-		report(name, help, Truth(value), labels...)
+		report(name, help, BoolValue(value), labels...)
 	default:
 		report(name, help, v.Convert(reflect.TypeFor[float64]()).Float(), labels...)
 	}
 }
 
 // BoolValue converts b to a gauge value, 1 for true and 0 for false.
-func Truth(b bool) float64 {
+func BoolValue(b bool) float64 {
 	if b {
 		return 1
 	}
@@ -180,13 +180,13 @@ func reportCluster(s Scrape, c *stats.Cluster) {
 		s.Gauge("cluster_moves", "Number of partitions being moved to other nodes in the whole cluster, by step.",
 			steps[step], "step", step)
 	}
-	leads := slices.ContainsFunc(c.Members, func(m stats.Member) bool { return m.Self && m.ID == c.MetaLeader })
-	s.Gauge("cluster_meta_leader", "1 if this node is the leader of the meta group, otherwise 0.", Truth(leads))
-	leases := c.Reads.ByLevel["lease"]
+	isMetaLeader := slices.ContainsFunc(c.Members, func(m stats.Member) bool { return m.Self && m.ID == c.MetaLeader })
+	s.Gauge("cluster_meta_leader", "1 if this node is the leader of the meta group, otherwise 0.", BoolValue(isMetaLeader))
+	leaseReads := c.Reads.ByLevel["lease"]
 	hits := c.Reads.LeaseHits
 	s.Counter("lease_reads_total", "Reads at consistency level lease, by whether they needed a ReadIndex round.",
 		float64(hits), "result", "hit")
-	s.Counter("lease_reads_total", "", float64(leases-min(hits, leases)), "result", "round")
+	s.Counter("lease_reads_total", "", float64(leaseReads-min(hits, leaseReads)), "result", "round")
 	s.Counter("transaction_locked_seconds_total", "Total time for which transaction batches have held key "+
 		"locks on this node.",
 		float64(c.Transactions.Totals.LockedMicros)/1e6)

@@ -65,9 +65,9 @@ func TestMetrics_ReportTheNodeStatistics(t *testing.T) {
 }
 
 func TestMetrics_OmitClusterMetricsWithoutPeers(t *testing.T) {
-	alone := busyNode()
-	alone.facts.Cluster = nil
-	body := get(t, newHandler(options(alone)), "/metrics", "", "").Body.String()
+	standalone := busyNode()
+	standalone.facts.Cluster = nil
+	body := get(t, newHandler(options(standalone)), "/metrics", "", "").Body.String()
 	if found := regexp.MustCompile(`(?m)^vegadb_(cluster|raft|peer|reads|sessions).*$`).FindString(body); found != "" {
 		t.Errorf("a node without peers exports the cluster metric %s", found)
 	}
@@ -75,7 +75,7 @@ func TestMetrics_OmitClusterMetricsWithoutPeers(t *testing.T) {
 
 // A node that is still loading does not have any statistics yet, but a scrape must succeed anyway.
 func TestMetrics_WorkWithAnEmptySource(t *testing.T) {
-	w := get(t, newHandler(options(&fake{})), "/metrics", "", "")
+	w := get(t, newHandler(options(&fakeSource{})), "/metrics", "", "")
 	if w.Code != 200 {
 		t.Fatalf("GET /metrics = %d %s, want status 200", w.Code, w.Body)
 	}

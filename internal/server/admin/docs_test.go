@@ -34,11 +34,11 @@ func TestMetrics_ReferencedInDocsAndDashboardsExist(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		named := regexp.MustCompile(`vegadb_[a-z_]+`).FindAllString(string(text), -1)
-		if len(named) == 0 {
+		mentioned := regexp.MustCompile(`vegadb_[a-z_]+`).FindAllString(string(text), -1)
+		if len(mentioned) == 0 {
 			t.Errorf("%s does not mention any metric", file)
 		}
-		for _, name := range named {
+		for _, name := range mentioned {
 			histogram := strings.TrimSuffix(strings.TrimSuffix(name, "_bucket"), "_count")
 			if types[name] == "" && types[histogram] != "histogram" {
 				t.Errorf("%s refers to the metric %s, which does not exist", file, name)
@@ -83,13 +83,13 @@ func metricsTable(t *testing.T, text string) string {
 			name, kind, _ := strings.Cut(rest, " ")
 			metrics["vegadb_"+name].kind = kind
 		} else if m := sample.FindStringSubmatch(line); m != nil {
-			of := metrics[strings.TrimRight(line[:strings.IndexAny(line, "{ ")], " ")]
-			if of == nil {
-				of = metrics[m[1]] // a histogram series
+			family := metrics[strings.TrimRight(line[:strings.IndexAny(line, "{ ")], " ")]
+			if family == nil {
+				family = metrics[m[1]] // a histogram series
 			}
 			for _, l := range label.FindAllStringSubmatch(m[2], -1) {
-				if l[1] != "le" && !slices.Contains(of.labels, l[1]) {
-					of.labels = append(of.labels, l[1])
+				if l[1] != "le" && !slices.Contains(family.labels, l[1]) {
+					family.labels = append(family.labels, l[1])
 				}
 			}
 		}

@@ -16,15 +16,15 @@ import (
 )
 
 // fakeSource is a Source that returns statistics set by the test.
-type fake struct{ facts stats.Facts }
+type fakeSource struct{ facts stats.Facts }
 
-func (f *fake) Facts() stats.Facts { return f.facts }
-func (f *fake) State() stats.State { return f.facts.State }
+func (f *fakeSource) Facts() stats.Facts { return f.facts }
+func (f *fakeSource) State() stats.State { return f.facts.State }
 
 // busyNode returns a Source with realistic statistics for a cluster node under load.
-func busyNode() *fake {
+func busyNode() *fakeSource {
 	latency := stats.Histogram{BoundsSeconds: []float64{1e-6, 4e-6, 16e-6}, Counts: []uint64{900_000, 330_000, 4_560, 7}, SumSeconds: 2.5}
-	return &fake{stats.Facts{
+	return &fakeSource{stats.Facts{
 		State: stats.State{Ready: true},
 		Node: stats.Node{Version: "v1.2.3", Name: "db1", NodeID: "n-7f", ClusterID: "c-11", Addr: "127.0.0.1:8342", StartedAt: time.Now().Add(-90 * time.Minute),
 			Durability: "always", Partitions: 64, Keys: 1234567, Types: map[string]int64{"hash": 34567, "string": 1200000}, Expiring: 89, Expired: 12, ClockJumps: 3, StandbyLag: new(0.25), Unusable: map[string]int64{"undo": 0}, Evicted: 4},

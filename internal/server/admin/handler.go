@@ -39,13 +39,13 @@ func newHandler(o Options) *handler {
 
 	h.mux.HandleFunc("GET /healthz", h.health)
 	h.mux.HandleFunc("GET /readyz", h.ready)
-	h.mux.Handle("GET /metrics", h.guarded(auth.Statistics, metrics.ServeHTTP))
-	h.mux.Handle("GET /api/v1/stats", h.guarded(auth.Statistics, h.stats))
+	h.mux.Handle("GET /metrics", h.guard(auth.Statistics, metrics.ServeHTTP))
+	h.mux.Handle("GET /api/v1/stats", h.guard(auth.Statistics, h.stats))
 	if o.Console != nil {
-		h.mux.Handle("/{$}", h.guardedFor(auth.Statistics, o.Console.ServeUser))
-		h.mux.Handle("/console/", h.guardedFor(auth.Statistics, o.Console.ServeUser))
+		h.mux.Handle("/{$}", h.guardWithUser(auth.Statistics, o.Console.ServeUser))
+		h.mux.Handle("/console/", h.guardWithUser(auth.Statistics, o.Console.ServeUser))
 	} else {
-		h.mux.Handle("GET /{$}", h.guarded(auth.Statistics, h.stats))
+		h.mux.Handle("GET /{$}", h.guard(auth.Statistics, h.stats))
 	}
 	if o.DebugEndpoints {
 		for name, serve := range map[string]http.HandlerFunc{
@@ -55,7 +55,7 @@ func newHandler(o Options) *handler {
 			"symbol":  pprof.Symbol,
 			"trace":   pprof.Trace,
 		} {
-			h.mux.Handle("GET /debug/pprof/"+name, h.guarded(auth.Administer, serve))
+			h.mux.Handle("GET /debug/pprof/"+name, h.guard(auth.Administer, serve))
 		}
 	}
 	return h
@@ -72,12 +72,12 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // guard wraps next so that it serves only requests that use an allowed host name and come from a
 // user who may perform action.
-func (h *handler) guarded(action auth.Action, next http.HandlerFunc) http.Handler {
-	return h.guardedFor(action, func(w http.ResponseWriter, r *http.Request, _ *auth.User) { next(w, r) })
+func (h *handler) guard(action auth.Action, next http.HandlerFunc) http.Handler {
+	return h.guardWithUser(action, func(w http.ResponseWriter, r *http.Request, _ *auth.User) { next(w, r) })
 }
 
 // guardWithUser is like guard, but also passes the authenticated user to next.
-func (h *handler) guardedFor(
+func (h *handler) guardWithUser(
 	action auth.Action, next func(http.ResponseWriter, *http.Request, *auth.User),
 ) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

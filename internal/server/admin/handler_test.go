@@ -27,7 +27,7 @@ func TestReadyz_Returns503WithProgressUntilReady(t *testing.T) {
 		{stats.State{Reason: "no contact"}, 503, "not ready: no contact\n"},
 		{stats.State{Ready: true, Stopping: true}, 503, "stopping\n"},
 	} {
-		h := newHandler(options(&fake{stats.Facts{State: tc.state}}))
+		h := newHandler(options(&fakeSource{stats.Facts{State: tc.state}}))
 		w := get(t, h, "/readyz", "", "")
 		if w.Code != tc.code || w.Body.String() != tc.text {
 			t.Errorf("GET /readyz in state %+v = %d %q, want %d %q", tc.state, w.Code, w.Body, tc.code, tc.text)
@@ -38,14 +38,14 @@ func TestReadyz_Returns503WithProgressUntilReady(t *testing.T) {
 		}
 		// JSON can be requested in the URL or in the Accept header. Each pair holds a URL and a
 		// header value.
-		for _, ask := range [][2]string{{"/readyz?format=json", "*/*"}, {"/readyz", "application/json"}} {
-			w := get(t, h, ask[0], "", "", "Accept", ask[1])
+		for _, request := range [][2]string{{"/readyz?format=json", "*/*"}, {"/readyz", "application/json"}} {
+			w := get(t, h, request[0], "", "", "Accept", request[1])
 			var got struct {
 				stats.State
 				Percent float64
 			}
 			if err := json.Unmarshal(w.Body.Bytes(), &got); err != nil || got.State != tc.state || got.Percent != tc.state.Percent() || w.Code != tc.code {
-				t.Errorf("%s = %d %s, %v, want status %d and state %v", ask, w.Code, w.Body, err, tc.code, tc.state)
+				t.Errorf("%s = %d %s, %v, want status %d and state %v", request, w.Code, w.Body, err, tc.code, tc.state)
 			}
 		}
 	}
@@ -77,24 +77,24 @@ func TestAbout_DescribesANode(t *testing.T) {
 	wantContains(t, text(busyNode().facts), "1\u00a0234\u00a0567", "300.0 MiB of 2.0 GiB", "1h30m0s", "name: db1", "when 2 of 3 replicas have written it to disk",
 		"leader in 34 of 65 groups (partitions and meta group); follower in 31; 33 replicas on other nodes "+
 			"still catching up")
-	alone := busyNode()
-	alone.facts.Cluster = nil
-	if all := text(alone.facts); strings.Contains(all, "groups") || !strings.Contains(all, "when it is on disk") {
+	standalone := busyNode()
+	standalone.facts.Cluster = nil
+	if all := text(standalone.facts); strings.Contains(all, "groups") || !strings.Contains(all, "when it is on disk") {
 		t.Errorf("About describes a cluster for a node without peers:\n%s", all)
 	}
 	wantContains(t, text(stats.Facts{}), "none since startup")
 }
 
 // echoConsole is a Console that echoes the request's method, path and user name.
-type greeter struct{}
+type echoConsole struct{}
 
-func (greeter) ServeUser(w http.ResponseWriter, r *http.Request, user *auth.User) {
+func (echoConsole) ServeUser(w http.ResponseWriter, r *http.Request, user *auth.User) {
 	fmt.Fprint(w, r.Method, " ", r.URL.Path, " ", user.Name)
 }
 
 func TestConsole_ReceivesTheAuthenticatedUser(t *testing.T) {
 	o := options(busyNode())
-	o.Console = greeter{}
+	o.Console = echoConsole{}
 	if got := get(t, newHandler(o), "/", "", "").Body.String(); got != "GET / default" {
 		t.Errorf("GET / without users = %q, want the console to see the default user", got)
 	}
@@ -130,7 +130,7 @@ func TestHandler_RequiresAuthenticationExceptForHealthChecks(t *testing.T) {
 	o := options(busyNode())
 	o.Users = threeUsers(t)
 	o.DebugEndpoints = true
-	o.Console = greeter{}
+	o.Console = echoConsole{}
 	h := newHandler(o)
 	const none, wrong = "", "nobody"
 	for _, tc := range []struct {
@@ -193,7 +193,7 @@ func TestHandler_FailedLoginsAreLimited(t *testing.T) {
 func TestHandler_UnknownHostNamesAreRejected(t *testing.T) {
 	o := options(busyNode())
 	o.Hosts = []string{"db1.example.com"}
-	o.Console = greeter{}
+	o.Console = echoConsole{}
 	h := newHandler(o)
 	for host, known := range map[string]bool{
 		"127.0.0.1:8343": true, "10.1.2.3": true, "[::1]:8343": true, "[::1]": true, "localhost:8343": true, "LOCALHOST": true, "": true,

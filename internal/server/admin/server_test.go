@@ -67,7 +67,7 @@ func TestClose_DoesNotWaitForeverForASilentPeer(t *testing.T) {
 func TestServer_ConnectionsAboveTheLimitAreClosedAndOthersKeepWorking(t *testing.T) {
 	h, addr := serve(t, options(busyNode()))
 	defer h.Close(t.Context())
-	ask := func(c net.Conn) error {
+	checkHealth := func(c net.Conn) error {
 		if _, err := io.WriteString(c, "GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n"); err != nil {
 			return err
 		}
@@ -82,20 +82,20 @@ func TestServer_ConnectionsAboveTheLimitAreClosedAndOthersKeepWorking(t *testing
 			t.Fatal(err)
 		}
 		defer c.Close()
-		if err := ask(c); err != nil {
+		if err := checkHealth(c); err != nil {
 			t.Fatal(err)
 		}
 		conns = append(conns, c)
 	}
-	over, err := net.Dial("tcp", addr)
+	extra, err := net.Dial("tcp", addr)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer over.Close()
-	if ask(over) == nil {
+	defer extra.Close()
+	if checkHealth(extra) == nil {
 		t.Error("a connection over the limit was served, want it closed")
 	}
-	if err := ask(conns[0]); err != nil {
+	if err := checkHealth(conns[0]); err != nil {
 		t.Errorf("an existing connection failed after the limit was reached: %v", err)
 	}
 }

@@ -104,7 +104,7 @@ type Bus struct {
 	tables tables
 	// hasRouterSubs is set while some router has subscriptions, and for a while afterward. A
 	// standalone node records its messages only during that time.
-	followed atomic.Bool
+	hasRouterSubs atomic.Bool
 
 	mu       sync.Mutex
 	epoch    context.Context // the epoch in which the outbox's records were accepted
@@ -116,7 +116,7 @@ type Bus struct {
 	// listenSince until listenUntil.
 	activeUntil, listenSince, listenUntil time.Duration
 	// routerSubsAt is the last time that a router with subscriptions contacted this node.
-	followedAt time.Time
+	routerSubsAt time.Time
 	// open is set once a listening server is in sync for the first time, and is cleared if it may
 	// have missed a message or stops listening. Subscriptions are confirmed only while the server
 	// is open.
@@ -238,7 +238,7 @@ func (b *Bus) tick() {
 		b.resumedAt = b.now
 	}
 	if max(elapsed, wallElapsed) > maxPause && b.open {
-		b.lose()
+		b.handleLoss()
 	}
 	if b.epoch.Err() != nil {
 		b.epoch = b.o.Epoch()
@@ -296,7 +296,7 @@ func (b *Bus) step() (busy bool) {
 		b.complete()
 		b.contactPeers()
 	}
-	return b.active() || b.open || len(b.waiters) > 0 || len(b.history.records) > 0 || b.followed.Load() ||
+	return b.active() || b.open || len(b.waiters) > 0 || len(b.history.records) > 0 || b.hasRouterSubs.Load() ||
 		len(b.tables.byServer) > 0
 }
 
@@ -307,7 +307,7 @@ func (b *Bus) listening() bool { return b.now < b.listenUntil }
 // listen makes the server receive all messages for at least the next activeTime.
 func (b *Bus) listen() {
 	if !b.listening() {
-		b.reopen()
+		b.resync()
 	}
 	b.listenUntil = b.now + activeTime
 	b.activate()
@@ -326,16 +326,16 @@ func (b *Bus) mayHaveGap() bool {
 
 // handleLoss is called when the server may have missed a message. It disconnects the subscribers
 // and starts over.
-func (b *Bus) lose() {
+func (b *Bus) handleLoss() {
 	if len(b.own.counts) > 0 {
 		b.o.Disconnect()
 	}
-	b.reopen()
+	b.resync()
 }
 
 // resync clears b.open, so that the server must get back in sync before it confirms another
 // subscription.
-func (b *Bus) reopen() {
+func (b *Bus) resync() {
 	b.open = false
 	b.listenSince = b.now
 	clear(b.firstEntries)

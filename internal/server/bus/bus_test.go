@@ -119,11 +119,11 @@ func (c *cluster) travel(ctx context.Context, from, to int) error {
 }
 
 // isolate cuts the links between target and the others, waits for d, and then restores all links.
-func (c *cluster) isolate(d time.Duration, one int, others ...int) {
+func (c *cluster) isolate(d time.Duration, target int, others ...int) {
 	c.mu.Lock()
 	for _, other := range others {
-		c.cut[[2]int{one, other}] = true
-		c.cut[[2]int{other, one}] = true
+		c.cut[[2]int{target, other}] = true
+		c.cut[[2]int{other, target}] = true
 	}
 	c.mu.Unlock()
 	time.Sleep(d)
@@ -147,8 +147,8 @@ func message(payload string) wire.Message {
 	return wire.Message{Channel: []byte("c"), Payload: []byte(payload)}
 }
 
-func (c *cluster) publish(at int, payload string) (int64, error) {
-	return Wait(c.t.Context(), func(done Done) { c.server(at).Publish(message(payload), done) })
+func (c *cluster) publish(via int, payload string) (int64, error) {
+	return Wait(c.t.Context(), func(done Done) { c.server(via).Publish(message(payload), done) })
 }
 
 // apply applies a log entry with a single message on the given nodes. a.Token identifies the
@@ -198,7 +198,7 @@ func runFaults(t *testing.T, seed uint64) {
 	c.subscribe(all...)
 	subscribers := slices.Clone(c.servers)
 	restarted := map[int]bool{}
-	mayLose := map[int]bool{}
+	mayDisconnect := map[int]bool{}
 	var faults sync.WaitGroup
 	faults.Go(func() {
 		for range 3 {
@@ -213,22 +213,22 @@ func runFaults(t *testing.T, seed uint64) {
 			case 2:
 				c.isolate(2*time.Second, victim, all...)
 			default:
-				mayLose[victim] = true
+				mayDisconnect[victim] = true
 				c.isolate(time.Duration(4+c.intN(20))*time.Second, victim, all...)
 			}
 			time.Sleep(time.Second)
 		}
 	})
-	ended := make(chan struct{})
+	faultsDone := make(chan struct{})
 	go func() {
 		faults.Wait()
-		close(ended)
+		close(faultsDone)
 	}()
 
 	var confirmed []string
 	for n := 0; ; n++ {
 		select {
-		case <-ended:
+		case <-faultsDone:
 		case <-time.After(time.Duration(c.intN(60)) * time.Millisecond):
 			at := c.intN(len(all))
 			if c.server(at).Fence(t.Context()) != nil {
@@ -253,7 +253,7 @@ func runFaults(t *testing.T, seed uint64) {
 		if !slices.Equal(got, want) {
 			t.Errorf("server %d received %q, want %q", i, got, want)
 		}
-		if s.disconnected && !mayLose[i] {
+		if s.disconnected && !mayDisconnect[i] {
 			t.Errorf("server %d disconnected its subscriber even though it could have caught up", i)
 		}
 	}

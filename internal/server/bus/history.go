@@ -49,7 +49,7 @@ type history struct {
 	marks, oldMarks map[uint64]bool
 
 	// records holds the most recent records in delivery order. It is always empty on a router.
-	records []*stored
+	records []*storedRecord
 	bytes   int
 	// changed is closed when the next record is delivered. It is nil if nobody is waiting.
 	changed chan struct{}
@@ -66,7 +66,7 @@ type stream struct {
 }
 
 // storedRecord is a delivered record that is retained in the history.
-type stored struct {
+type storedRecord struct {
 	wire.Record
 	bytes int
 	at    time.Time
@@ -132,13 +132,13 @@ func (h *history) covers(positions ...wire.Position) bool {
 
 // hasDependencies reports whether all of r's dependencies have been delivered, including the
 // previous record in its own stream.
-func (h *history) precedes(r *wire.Record) bool {
+func (h *history) hasDependencies(r *wire.Record) bool {
 	return h.covers(wire.Position{Stream: r.Stream, Seq: r.Seq - 1}) && h.covers(r.After...)
 }
 
 // deliveredPositions returns the last delivered position of each stream that has advanced within
 // the given duration.
-func (b *Bus) have(within time.Duration) (positions []wire.Position) {
+func (b *Bus) deliveredPositions(within time.Duration) (positions []wire.Position) {
 	for id, s := range b.history.streams {
 		if age := b.lastTick.Sub(s.at); age < within {
 			positions = append(positions, wire.Position{Stream: id, Seq: s.last, Age: uint64(age / time.Second)})
@@ -190,7 +190,7 @@ func (b *Bus) accept(r *wire.Record, silently bool) {
 	}
 	// The sender discarded earlier messages because its queue overflowed.
 	if r.Flags&wire.RecordAfterLoss != 0 && !isDuplicate {
-		b.lose()
+		b.handleLoss()
 	}
 	isForOthers := r.Flags&wire.RecordForRouters != 0 && !b.o.Router
 	if !isDuplicate && !isForOthers && !silently {
@@ -205,7 +205,7 @@ func (b *Bus) accept(r *wire.Record, silently bool) {
 	if r.Server != 0 && r.Server != b.server {
 		b.tables.apply(r, b.now)
 	}
-	s := &stored{Record: *r, bytes: sizeOf(r), at: b.lastTick}
+	s := &storedRecord{Record: *r, bytes: sizeOf(r), at: b.lastTick}
 	for limit := int(min(maxHistoryBytes, b.o.Buffers.Capacity()/8)); len(h.records) > 0 && h.bytes > limit; {
 		b.dropOldest()
 	}
@@ -270,14 +270,14 @@ func (b *Bus) expire() {
 		}
 	}
 	b.tables.drop(func(t *table) bool { return b.now-t.heardAt > lossTimeout })
-	b.followed.Store(!b.followedAt.IsZero() && b.lastTick.Sub(b.followedAt) < listedAge)
+	b.hasRouterSubs.Store(!b.routerSubsAt.IsZero() && b.lastTick.Sub(b.routerSubsAt) < listedAge)
 }
 
 // Record stores a message that a standalone node has already delivered locally, so that the routers
 // in front of the node can pull it. It returns the number of subscribers on those routers. position
 // is the log position of the last write that the message may reveal. Record makes a copy of m.
 func (b *Bus) Record(m wire.Message, position uint64) (receivers int) {
-	if !b.followed.Load() {
+	if !b.hasRouterSubs.Load() {
 		return 0
 	}
 	b.lock()
@@ -309,7 +309,7 @@ func (b *Bus) Serve(ctx context.Context, body []byte) (reply []byte, position ui
 			r.After = nil
 			b.skip(wire.Position{Stream: r.Stream, Seq: seqOf(in.Have, r.Stream)})
 		}
-		if !b.waitFor(ctx, dependencyWait, func() bool { return b.history.precedes(r) && !b.mayHaveGap() }) {
+		if !b.waitFor(ctx, dependencyWait, func() bool { return b.history.hasDependencies(r) && !b.mayHaveGap() }) {
 			b.activate() // pull the missing records
 			break
 		}
@@ -321,12 +321,12 @@ func (b *Bus) Serve(ctx context.Context, body []byte) (reply []byte, position ui
 	}
 	if t := b.tables.heardFrom(&in, b.now); t != nil {
 		out.Flags |= wire.ExchangeHasTable
-		if t.ofRouter && len(t.topics) > 0 {
-			b.followedAt = b.lastTick
-			b.followed.Store(true)
+		if t.isRouter && len(t.topics) > 0 {
+			b.routerSubsAt = b.lastTick
+			b.hasRouterSubs.Store(true)
 		}
 	}
-	out.Have = b.have(listedAge)
+	out.Have = b.deliveredPositions(listedAge)
 	out.Queued = b.queuedEntries()
 	if in.Flags&wire.ExchangeStatus != 0 || out.Flags&wire.ExchangeGap != 0 {
 		out.Entries = b.history.entries.list()
@@ -338,8 +338,8 @@ func (b *Bus) Serve(ctx context.Context, body []byte) (reply []byte, position ui
 
 // waitFor waits up to limit for a condition on the history to become true, and reports whether it
 // did. It is called with b.mu held and releases the lock while it waits.
-func (b *Bus) waitFor(ctx context.Context, limit time.Duration, holds func() bool) bool {
-	if holds() {
+func (b *Bus) waitFor(ctx context.Context, limit time.Duration, cond func() bool) bool {
+	if cond() {
 		return true
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
@@ -355,7 +355,7 @@ func (b *Bus) waitFor(ctx context.Context, limit time.Duration, holds func() boo
 		case <-ctx.Done():
 		}
 		b.lock()
-		if holds() {
+		if cond() {
 			return true
 		}
 	}
@@ -405,7 +405,7 @@ func (b *Bus) servePull(ctx context.Context, in, out *wire.Exchange) (position u
 
 // since returns the part of the history that starts at the first record not covered by have.
 // complete is false if some of the missing records have already been discarded.
-func (b *Bus) since(have vector) (records []*stored, complete bool) {
+func (b *Bus) since(have vector) (records []*storedRecord, complete bool) {
 	h := &b.history
 	var missing uint64
 	for id, s := range h.streams {

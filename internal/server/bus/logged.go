@@ -38,11 +38,11 @@ const (
 // the Raft loop never waits for Bus.mu. Every step drains it.
 type inbox struct {
 	mu      sync.Mutex
-	entries []applied
+	entries []inboxEntry
 }
 
 // An inboxEntry is either the messages of an applied log entry or a notice of a partition split.
-type applied struct {
+type inboxEntry struct {
 	partition int
 	index     uint64
 	parent    *int // set instead of Announcement if a split created the partition
@@ -84,13 +84,13 @@ type chunk struct {
 	fence uint64
 	// ownMark and allMarks are set only on the first chunk of a cross-partition commit. They are
 	// the mark of this partition and the marks of all partitions in the commit.
-	ownMark  uint64
-	allMarks []uint64
-	gone     bool // moved to the outbox, or removed from its queue
+	ownMark    uint64
+	allMarks   []uint64
+	dispatched bool // moved to the outbox, or removed from its queue
 }
 
-func allGone(chunks []*chunk) bool {
-	return !slices.ContainsFunc(chunks, func(c *chunk) bool { return !c.gone })
+func allDispatched(chunks []*chunk) bool {
+	return !slices.ContainsFunc(chunks, func(c *chunk) bool { return !c.dispatched })
 }
 
 // Expect tells the bus that a commit with messages is about to start. Those messages will need a
@@ -104,15 +104,15 @@ func (b *Bus) Expect(token uint64) {
 	if len(b.queues.expected) == maxExpected {
 		clear(b.queues.expected)
 	}
-	b.outbox.wanted = b.outbox.fences + 1
-	b.queues.expected[token] = b.outbox.wanted
+	b.outbox.neededFence = b.outbox.fences + 1
+	b.queues.expected[token] = b.outbox.neededFence
 	b.activate()
 }
 
 // Applied queues the messages of a log entry that this node has just applied. announcement is an
 // encoded wire.Announcement. Applied copies it and does not block.
 func (b *Bus) Applied(partition int, index uint64, announcement []byte) error {
-	a := applied{partition: partition, index: index}
+	a := inboxEntry{partition: partition, index: index}
 	if err := a.Decode(bytes.Clone(announcement)); err != nil {
 		return err
 	}
@@ -123,9 +123,9 @@ func (b *Bus) Applied(partition int, index uint64, announcement []byte) error {
 
 // Split orders the messages of a new partition after the messages that its parent has queued so
 // far. It does not block.
-func (b *Bus) Split(parent, child int) { b.inbox.add(applied{partition: child, parent: &parent}) }
+func (b *Bus) Split(parent, child int) { b.inbox.add(inboxEntry{partition: child, parent: &parent}) }
 
-func (in *inbox) add(a applied) {
+func (in *inbox) add(a inboxEntry) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	in.entries = append(in.entries, a)
@@ -171,7 +171,7 @@ func (b *Bus) takeInbox() {
 // splitMessages splits a commit's messages into records of about pushBytes each. token is the
 // commit's unique ID, from which the records' marks are derived. The last record's mark is the
 // token itself, so seeing that mark means that the whole commit has been delivered.
-func divide(token uint64, messages []wire.Message) (records []wire.Record) {
+func splitMessages(token uint64, messages []wire.Message) (records []wire.Record) {
 	for len(messages) > 0 {
 		n := 1
 		for size := messages[0].Size(); n < len(messages) && size+messages[n].Size() <= pushBytes; n++ {
@@ -189,7 +189,7 @@ func divide(token uint64, messages []wire.Message) (records []wire.Record) {
 // enqueue splits a's messages into chunks and appends them to the partition's queue. If the queues
 // are full, it first discards that partition's oldest chunks. For a partition split, it only
 // records which of the parent's chunks must be sent first.
-func (b *Bus) enqueue(a *applied) {
+func (b *Bus) enqueue(a *inboxEntry) {
 	qs := &b.queues
 	q := qs.byPartition[a.partition]
 	if q == nil {
@@ -211,7 +211,7 @@ func (b *Bus) enqueue(a *applied) {
 		b.dequeue(q)
 	}
 	fence := cmp.Or(qs.expected[a.Token], b.outbox.fences+1)
-	for i, r := range divide(a.Token, a.Messages) {
+	for i, r := range splitMessages(a.Token, a.Messages) {
 		r.Entry = wire.Position{Stream: uint64(a.partition), Seq: a.index<<chunkBits + uint64(i)}
 		c := &chunk{record: r, bytes: sizeOf(&r), at: b.now, fence: fence}
 		if i == 0 && a.Parts > 1 {
@@ -232,7 +232,7 @@ func (b *Bus) dequeue(q *queue) {
 	c := q.chunks[0]
 	b.queues.bytes -= c.bytes
 	b.o.Buffers.Give(c.bytes)
-	*c = chunk{gone: true}
+	*c = chunk{dispatched: true}
 	q.chunks = q.chunks[1:]
 	q.sent = max(q.sent-1, 0)
 	q.progressAt = b.now
@@ -253,7 +253,7 @@ func (qs *queues) rewind() {
 	for _, q := range qs.byPartition {
 		q.sent = 0
 		for _, c := range q.chunks {
-			c.gone = false
+			c.dispatched = false
 		}
 	}
 }
@@ -269,11 +269,11 @@ func (b *Bus) sendLogged() {
 		before := b.outbox.last
 		for partition, q := range b.queues.byPartition {
 			for q.sent < len(q.chunks) && b.outbox.bytes <= b.limit() && b.sendChunk(partition, q) {
-				q.chunks[q.sent].gone = true
+				q.chunks[q.sent].dispatched = true
 				q.sent++
 			}
 		}
-		if b.outbox.wanted > b.outbox.fences {
+		if b.outbox.neededFence > b.outbox.fences {
 			b.fence()
 		}
 		// Repeat if anything was sent, because a new mark may have unblocked a partition that was
@@ -291,7 +291,7 @@ func (b *Bus) sendChunk(partition int, q *queue) bool {
 		return false
 	}
 	if o.fenced < c.fence { // the client's previous message may not have arrived here yet
-		o.wanted = max(o.wanted, c.fence)
+		o.neededFence = max(o.neededFence, c.fence)
 		return false
 	}
 	// If this replica has installed a snapshot, it never applied the entries that the snapshot
@@ -304,7 +304,7 @@ func (b *Bus) sendChunk(partition int, q *queue) bool {
 		return false
 	}
 	mayWait := b.now-c.at < orderTimeout
-	if mayWait && q.follows != nil && !q.follows.gone {
+	if mayWait && q.follows != nil && !q.follows.dispatched {
 		return false
 	}
 	if c.ownMark != 0 && !b.hasMark(c.ownMark) {
@@ -339,7 +339,7 @@ func (b *Bus) Announce(token uint64, messages []wire.Message) {
 		}
 		// The outbox limit is not checked here. The total size is bounded because clients wait for
 		// these messages.
-		for _, r := range divide(token, messages) {
+		for _, r := range splitMessages(token, messages) {
 			b.add(r)
 		}
 	}
@@ -360,7 +360,7 @@ func (b *Bus) Await(token uint64, done Done) {
 			return
 		}
 		newest := b.queues.newest()
-		w.ready = func() bool { return allGone(newest) }
+		w.ready = func() bool { return allDispatched(newest) }
 	}
 	b.await(w)
 	b.unlock()

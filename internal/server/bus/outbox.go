@@ -27,7 +27,7 @@ type outbox struct {
 	required vector
 	// listed holds the dependencies that earlier records in the stream have already listed, so that
 	// later records can omit them.
-	named vector
+	listed vector
 
 	records []*outgoing
 	bytes   int
@@ -40,7 +40,7 @@ type outbox struct {
 	// Fences (see Bus.fence) are numbered from 1. fences is the number of the newest fence, and
 	// fenced is the number of the last complete one. neededFence is the highest number that any
 	// queued message from a log entry is waiting for.
-	fences, fenced, wanted uint64
+	fences, fenced, neededFence uint64
 }
 
 // outgoing is a record in the outbox, along with the callbacks that are waiting for it to complete.
@@ -66,7 +66,7 @@ func (o *outbox) restart() {
 	o.stream = newID()
 	o.last = 0
 	o.required = vector{}
-	o.named = vector{}
+	o.listed = vector{}
 	o.marks = map[uint64]*outgoing{}
 	o.self = progress{}
 }
@@ -101,21 +101,21 @@ func (b *Bus) add(record wire.Record) *outgoing {
 	o := &b.outbox
 	r := &outgoing{Record: record, at: b.now}
 	r.Position = b.nextPosition()
-	follow := func(stream, seq uint64) {
-		if stream != o.stream && seq > o.named[stream] {
-			o.named[stream] = seq
+	addDependency := func(stream, seq uint64) {
+		if stream != o.stream && seq > o.listed[stream] {
+			o.listed[stream] = seq
 			r.After = append(r.After, wire.Position{Stream: stream, Seq: seq})
 		}
 	}
 	for id, s := range b.history.streams {
 		if b.lastTick.Sub(s.at) < retireAge {
-			follow(id, s.last)
+			addDependency(id, s.last)
 		} else {
-			delete(o.named, id)
+			delete(o.listed, id)
 		}
 	}
 	for id, seq := range o.required {
-		follow(id, seq)
+		addDependency(id, seq)
 	}
 	clear(o.required)
 
@@ -222,7 +222,7 @@ func (b *Bus) deliverOwn() {
 	}
 	for seq := max(o.self.acked, o.completed()) + 1; seq <= upTo; seq++ {
 		r := &o.records[seq-o.completed()-1].Record
-		if !b.history.precedes(r) || b.mayHaveGap() {
+		if !b.history.hasDependencies(r) || b.mayHaveGap() {
 			return
 		}
 		b.acknowledge(&o.self, seq, []wire.Count{wire.Count(b.receiversOf(r))})
@@ -238,7 +238,7 @@ func (b *Bus) complete() {
 	o := &b.outbox
 	for len(o.records) > 0 {
 		r := o.records[0]
-		var acks, awaited int
+		var acks, pending int
 		due := r.at + transferTime(r.bytes)
 		progressAt := due
 		// Each node has either acknowledged r, is lagging and can be skipped, or must still be
@@ -252,7 +252,7 @@ func (b *Bus) complete() {
 			case b.now-max(due, p.ackedAt) > lagTimeout:
 				p.lagging = true
 			default:
-				awaited++
+				pending++
 			}
 			progressAt = max(progressAt, p.ackedAt)
 		}
@@ -262,7 +262,7 @@ func (b *Bus) complete() {
 		if !b.o.Router {
 			check(&o.self)
 		}
-		if acks < b.majority() || awaited > 0 || !r.counted {
+		if acks < b.majority() || pending > 0 || !r.counted {
 			if b.now-progressAt > requestTimeout {
 				b.fail()
 			}
@@ -302,11 +302,11 @@ func (b *Bus) fail() {
 	// Do not list the records delivered so far as dependencies. All nodes may have restarted and
 	// lost them, and a router cannot supply them.
 	if b.o.Router {
-		o.named.merge(b.have(forgetAge)...)
+		o.listed.merge(b.deliveredPositions(forgetAge)...)
 	}
 	o.isolated = true
 	o.failedAt = b.now
-	o.wanted = o.fences + 1 // earlier fences will never complete
+	o.neededFence = o.fences + 1 // earlier fences will never complete
 	b.own.resend = true
 	b.own.unconfirmed = 0
 	b.queues.rewind()

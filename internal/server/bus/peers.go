@@ -32,8 +32,8 @@ type peers struct {
 	refreshedAt time.Duration
 
 	// home selects the node that a router pulls from. It is used modulo the number of nodes.
-	home      int
-	following bool // a pull from the home node is in flight
+	home        int
+	longPolling bool // a pull from the home node is in flight
 	// repairAt is the earliest time for the next repair pull, from any node. It prevents the same
 	// missing record from being fetched from several nodes.
 	repairAt time.Duration
@@ -79,21 +79,21 @@ type peer struct {
 }
 
 // nodeCount returns the number of nodes in the cluster.
-func (b *Bus) nodes() int {
+func (b *Bus) nodeCount() int {
 	if b.o.Router {
 		return len(b.peers.all)
 	}
 	return len(b.peers.all) + 1
 }
 
-func (b *Bus) majority() int { return b.nodes()/2 + 1 }
+func (b *Bus) majority() int { return b.nodeCount()/2 + 1 }
 
 // countNodes returns the number of nodes that satisfy a condition. If this server is a node, it is
 // always counted.
-func (b *Bus) countNodes(holds func(*peer) bool) int {
-	n := b.nodes()
+func (b *Bus) countNodes(cond func(*peer) bool) int {
+	n := b.nodeCount()
 	for _, p := range b.peers.all {
-		if !holds(p) {
+		if !cond(p) {
 			n--
 		}
 	}
@@ -176,7 +176,7 @@ func (b *Bus) checkSync() {
 		b.open = b.syncedAt >= b.listenSince
 		b.firstEntries.merge(b.appliedEntries()...)
 	case b.now-b.syncedAt > lossTimeout:
-		b.lose()
+		b.handleLoss()
 	}
 	if o := &b.outbox; o.isolated {
 		o.isolated = b.countNodes(func(p *peer) bool { return p.heardAt > o.failedAt }) < b.majority()
@@ -209,8 +209,8 @@ func (b *Bus) contactPeers() {
 			b.poll(p, wire.ExchangeStatus)
 		}
 	}
-	if b.o.Router && b.listening() && !b.mustSkip() && !ps.following {
-		b.follow()
+	if b.o.Router && b.listening() && !b.mustSkip() && !ps.longPolling {
+		b.startLongPoll()
 	}
 }
 
@@ -282,7 +282,7 @@ func (b *Bus) poll(p *peer, flags uint64) {
 }
 
 // startLongPoll starts the long poll through which a router receives its messages.
-func (b *Bus) follow() {
+func (b *Bus) startLongPoll() {
 	ps := &b.peers
 	for range ps.all {
 		p := ps.all[(ps.home+int(b.server>>48))%len(ps.all)] // spread routers across nodes
@@ -290,8 +290,8 @@ func (b *Bus) follow() {
 			ps.home++
 			continue
 		}
-		ps.following = true
-		b.pull(p, wire.ExchangePull|wire.ExchangeWait, func(bool) { ps.following = false })
+		ps.longPolling = true
+		b.pull(p, wire.ExchangePull|wire.ExchangeWait, func(bool) { ps.longPolling = false })
 		return
 	}
 }
@@ -301,7 +301,7 @@ func (b *Bus) follow() {
 func (b *Bus) pull(p *peer, flags uint64, done func(progressed bool)) {
 	request := wire.Exchange{Flags: flags}
 	if flags&wire.ExchangePull != 0 {
-		request.Have = b.have(2 * listedAge)
+		request.Have = b.deliveredPositions(2 * listedAge)
 	}
 	if b.o.Router {
 		request.Flags |= wire.ExchangeFilter

@@ -130,21 +130,21 @@ func (b *Bus) sendTable() {
 	if !b.open || b.outbox.isolated || b.outbox.bytes > b.limit() || (len(own.changed) == 0 && !own.resend) {
 		return
 	}
-	var common uint64
+	var baseFlags uint64
 	if b.o.Router {
-		common = wire.RecordOfRouter
+		baseFlags = wire.RecordOfRouter
 	}
-	r := wire.Record{Server: b.server, Flags: common}
+	r := wire.Record{Server: b.server, Flags: baseFlags}
 	size := 0
 	send := func() {
 		own.sent++
 		r.Table = own.sent
 		b.add(r)
 	}
-	list := func(t topic) {
+	addTopic := func(t topic) {
 		if size > pushBytes {
 			send()
-			r = wire.Record{Server: b.server, Flags: common}
+			r = wire.Record{Server: b.server, Flags: baseFlags}
 			size = 0
 		}
 		size += topicBytes + len(t.name)
@@ -154,13 +154,13 @@ func (b *Bus) sendTable() {
 	if own.resend {
 		r.Flags |= wire.RecordTableBegins
 		for t := range own.counts {
-			list(t)
+			addTopic(t)
 		}
 		r.Flags |= wire.RecordTableEnds
 		own.unconfirmed++
 	} else {
 		for t := range own.changed {
-			list(t)
+			addTopic(t)
 		}
 	}
 	send()
@@ -178,7 +178,7 @@ type tables struct {
 
 // A table holds the subscriptions of one other server.
 type table struct {
-	ofRouter bool
+	isRouter bool
 	version  uint64 // Record.Table of the last change
 	// complete is false while a full copy of the table is still arriving. Until then previous is
 	// used, if it is not nil.
@@ -253,7 +253,7 @@ func (ts *tables) apply(r *wire.Record, now time.Duration) {
 			ts.buffers.Pool.Give(t.bytes)
 		}
 		t = &table{
-			ofRouter: r.Flags&wire.RecordOfRouter != 0, previous: t.usable(), heardAt: now,
+			isRouter: r.Flags&wire.RecordOfRouter != 0, previous: t.usable(), heardAt: now,
 			topics: map[topic]uint64{}, patterns: map[string]*glob.Pattern{},
 		}
 		ts.byServer[r.Server] = t
@@ -282,11 +282,11 @@ func (ts *tables) free(t *table) {
 }
 
 // drop removes the tables for which shouldDrop returns true.
-func (ts *tables) drop(which func(*table) bool) {
+func (ts *tables) drop(shouldDrop func(*table) bool) {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	for server, t := range ts.byServer {
-		if which(t) {
+		if shouldDrop(t) {
 			ts.free(t)
 			delete(ts.byServer, server)
 		}
@@ -325,7 +325,7 @@ func (ts *tables) receivers(m *wire.Message, onlyRouters bool) (n int) {
 	ts.mu.RLock()
 	defer ts.mu.RUnlock()
 	for _, t := range ts.byServer {
-		if t = t.usable(); t != nil && (t.ofRouter || !onlyRouters) {
+		if t = t.usable(); t != nil && (t.isRouter || !onlyRouters) {
 			n += t.receivers(m)
 		}
 	}

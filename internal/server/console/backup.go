@@ -34,7 +34,7 @@ func (c *Console) backup(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/x-tar")
 	w.Header().Set("Content-Disposition", fmt.Sprintf("attachment; filename=%q", name+".tar"))
 	c.opts.Logger.Info("starting a backup from the console", "user", user.Name, "remote", r.RemoteAddr)
-	if err := c.opts.Backup(r.Context(), slowResponse{w}); err != nil {
+	if err := c.opts.Backup(r.Context(), streamingWriter{w}); err != nil {
 		c.opts.Logger.Warn("backup from the console failed", "error", err)
 		// Abort the response, so that the browser does not mistake the partial archive for a
 		// complete one.
@@ -44,9 +44,9 @@ func (c *Console) backup(w http.ResponseWriter, r *http.Request) {
 
 // streamingWriter is a writer for a response that may take arbitrarily long. It extends the write
 // deadline before every write, so the response continues as long as the browser keeps reading.
-type slowResponse struct{ w http.ResponseWriter }
+type streamingWriter struct{ w http.ResponseWriter }
 
-func (p slowResponse) Write(data []byte) (int, error) {
+func (p streamingWriter) Write(data []byte) (int, error) {
 	if err := http.NewResponseController(p.w).SetWriteDeadline(time.Now().Add(streamWriteTimeout)); err != nil {
 		return 0, err
 	}

@@ -19,8 +19,8 @@ import (
 
 // readAdmin decodes an admin request into request and authorizes it. If the request is invalid or
 // not allowed, readAdmin writes an error response and returns false.
-func (c *Console) readAdmin(w http.ResponseWriter, r *http.Request, to *wire.AdminRequest) bool {
-	if !readJSON(w, r, to, wire.MaxAdminRequest) {
+func (c *Console) readAdmin(w http.ResponseWriter, r *http.Request, request *wire.AdminRequest) bool {
+	if !readJSON(w, r, request, wire.MaxAdminRequest) {
 		return false
 	}
 	var denial error
@@ -29,7 +29,7 @@ func (c *Console) readAdmin(w http.ResponseWriter, r *http.Request, to *wire.Adm
 		denial = userOf(r).Deny(r.URL.Path, auth.Administer)
 	case access == config.ConsoleNone:
 		denial = errStatisticsOnly
-	case !to.Reads() && access != config.ConsoleWrite:
+	case !request.Reads() && access != config.ConsoleWrite:
 		denial = c.readOnlyError()
 	default:
 		return true

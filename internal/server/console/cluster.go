@@ -148,52 +148,52 @@ func describe(v *status.View) *Cluster {
 	for _, reason := range h.Reasons {
 		out.Reasons = append(out.Reasons, reason.Text)
 	}
-	place := map[string]int{}
+	nodeIndex := map[string]int{}
 	for _, n := range st.Nodes {
 		if n.State == wire.NodeRemoved {
 			continue
 		}
-		place[n.ID] = len(out.Nodes)
+		nodeIndex[n.ID] = len(out.Nodes)
 		out.Nodes = append(out.Nodes, Node{
 			NodeStatus: n,
 			Self:       n.ID == st.Node,
 			Leads:      n.ID == st.Meta.Leader,
-			Link:       link(&n),
+			Link:       consoleURL(&n),
 		})
 	}
-	rest := []Partition{} // listed last if the list must be truncated
+	healthy := []Partition{} // listed last if the list must be truncated
 	for _, partition := range st.Partitions {
 		out.Keys += partition.Keys
-		p := partitionOf(v, &partition, place)
+		p := partitionOf(v, &partition, nodeIndex)
 		if len(st.Partitions) > maxPartitions && p.Text == "" {
-			rest = append(rest, p)
+			healthy = append(healthy, p)
 		} else if len(out.Partitions) < maxPartitions {
 			out.Partitions = append(out.Partitions, p)
 		}
 	}
-	out.Partitions = append(out.Partitions, rest[:min(len(rest), maxPartitions-len(out.Partitions))]...)
+	out.Partitions = append(out.Partitions, healthy[:min(len(healthy), maxPartitions-len(out.Partitions))]...)
 	return out
 }
 
 // partitionOf converts a partition's status for the page. nodeIndex maps node IDs to indexes in
 // Cluster.Nodes. Replicas on removed nodes are omitted.
-func partitionOf(v *status.View, p *wire.PartitionStatus, place map[string]int) Partition {
+func partitionOf(v *status.View, p *wire.PartitionStatus, nodeIndex map[string]int) Partition {
 	text, verdict := v.PartitionState(p)
 	if text == "ok" {
 		text = ""
 	}
 	out := Partition{Number: p.Number, Leader: -1, Replicas: []int{}, Text: text, Verdict: int(verdict)}
-	if at, ok := place[p.Leader]; ok {
-		out.Leader = at
+	if i, ok := nodeIndex[p.Leader]; ok {
+		out.Leader = i
 	}
 	for _, replica := range p.Replicas {
-		at, ok := place[replica.Node]
+		i, ok := nodeIndex[replica.Node]
 		switch {
 		case !ok:
 		case replica.Role == wire.ReplicaLearner:
-			out.Learners = append(out.Learners, at)
+			out.Learners = append(out.Learners, i)
 		default:
-			out.Replicas = append(out.Replicas, at)
+			out.Replicas = append(out.Replicas, i)
 		}
 	}
 	return out
@@ -201,7 +201,7 @@ func partitionOf(v *status.View, p *wire.PartitionStatus, place map[string]int) 
 
 // consoleURL returns the URL of a node's console, or "" if the node's admin address is not usable
 // from other machines.
-func link(n *wire.NodeStatus) string {
+func consoleURL(n *wire.NodeStatus) string {
 	host, _, err := net.SplitHostPort(n.AdminAddr)
 	if err != nil || net.ParseIP(host).IsUnspecified() {
 		return ""

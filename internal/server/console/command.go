@@ -36,14 +36,14 @@ func (c *Console) readOnlyError() error {
 // needsSession reports whether a command is useful only on a long-lived connection, because it
 // affects later commands or subscribes to messages.
 func needsSession(spec *command.Spec) bool {
-	ofTransaction := spec.InCategory("transaction") && !spec.Has(command.Envelope)
-	return ofTransaction || spec.Tag == command.TagMonitor || spec.Has(command.Subscribes)
+	controlsTransaction := spec.InCategory("transaction") && !spec.Has(command.Envelope)
+	return controlsTransaction || spec.Tag == command.TagMonitor || spec.Has(command.Subscribes)
 }
 
 // checkCommand returns an error if the console must not execute a command. The node checks the
 // user's permissions again when it runs the command. pipelined is true if the command shares its
 // connection with other commands.
-func (c *Console) checkCommand(user *auth.User, db int, args [][]byte, withOthers bool) error {
+func (c *Console) checkCommand(user *auth.User, db int, args [][]byte, pipelined bool) error {
 	if c.opts.Access() == config.ConsoleNone {
 		return errStatisticsOnly
 	}
@@ -65,7 +65,7 @@ func (c *Console) checkCommand(user *auth.User, db int, args [][]byte, withOther
 		return err
 	}
 	// AUTH and RESET would change the user for the commands that follow.
-	if needsSession(spec) || (withOthers && spec.Flags&command.FlagNoAuth != 0) {
+	if needsSession(spec) || (pipelined && spec.Flags&command.FlagNoAuth != 0) {
 		return errNeedsSession
 	}
 	if spec.Access.Changes() && c.opts.Access() != config.ConsoleWrite {
@@ -82,7 +82,7 @@ type commandRequest struct {
 }
 
 // parse splits the line into arguments, using the quoting rules for inline RESP commands.
-func (r *commandRequest) words() ([][]byte, error) {
+func (r *commandRequest) parse() ([][]byte, error) {
 	parser := resp.Parser{Limits: resp.DefaultLimits()}
 	args, n, err := parser.Next([]byte(r.Line+"\n"), nil)
 	if err == nil && (n <= len(r.Line) || len(args) == 0) {
@@ -103,7 +103,7 @@ func (c *Console) command(w http.ResponseWriter, r *http.Request) {
 	if !readJSON(w, r, &request, maxRequestBytes) {
 		return
 	}
-	args, err := request.words()
+	args, err := request.parse()
 	if err == nil {
 		err = c.checkCommand(userOf(r), request.Database, args, false)
 	}
@@ -112,19 +112,19 @@ func (c *Console) command(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	c.respondWith(w, r, request.Database, func(cn *connection) (any, error) {
-		answer, err := cn.do(args...)
-		return commandReply{Text: replyText(&answer), Failed: answer.Kind == '-'}, err
+		result, err := cn.do(args...)
+		return commandReply{Text: replyText(&result), Failed: result.Kind == '-'}, err
 	})
 }
 
 // Limits on a request to /console/pipeline.
 const (
-	pipelineCommands = 2000
-	pipelineBytes    = 1 << 20
+	maxPipelineCommands = 2000
+	maxPipelineBytes    = 1 << 20
 )
 
 var errPipeline = fmt.Errorf("a pipeline must have at most %d commands, and none of them may be empty",
-	pipelineCommands)
+	maxPipelineCommands)
 
 // pipeline serves /console/pipeline. It executes the commands that the page uses to read and edit
 // values. If any command is not permitted, none are executed. See jsonValue for the format of the
@@ -134,11 +134,11 @@ func (c *Console) pipeline(w http.ResponseWriter, r *http.Request) {
 		Database int        `json:"database"`
 		Commands [][][]byte `json:"commands"`
 	}
-	if !c.mayRead(w) || !readJSON(w, r, &request, pipelineBytes) {
+	if !c.mayRead(w) || !readJSON(w, r, &request, maxPipelineBytes) {
 		return
 	}
 	for i, args := range request.Commands {
-		if i == pipelineCommands || len(args) == 0 {
+		if i == maxPipelineCommands || len(args) == 0 {
 			http.Error(w, errPipeline.Error(), http.StatusBadRequest)
 			return
 		}
@@ -148,11 +148,11 @@ func (c *Console) pipeline(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	c.respondWith(w, r, request.Database, func(cn *connection) (any, error) {
-		replies, err := cn.all(request.Commands)
+		replies, err := cn.pipeline(request.Commands)
 		if errors.Is(err, errLargeReply) {
 			return map[string]bool{"large": true}, nil // the page retries with fewer elements
 		}
 		all := reply{Reply: resp.Reply{Kind: '*'}, Elements: replies}
-		return map[string]any{"replies": plain(&all)}, err
+		return map[string]any{"replies": jsonValue(&all)}, err
 	})
 }

@@ -78,7 +78,7 @@ func (cn *connection) close() {
 // do executes a single command. If the command fails, its error is returned as the reply rather
 // than as the error result.
 func (cn *connection) do(args ...[]byte) (reply, error) {
-	replies, err := cn.all([][][]byte{args})
+	replies, err := cn.pipeline([][][]byte{args})
 	if err != nil {
 		return reply{}, err
 	}
@@ -87,12 +87,12 @@ func (cn *connection) do(args ...[]byte) (reply, error) {
 
 // call is like do, but also returns an error reply as an error.
 func (cn *connection) call(args ...[]byte) (reply, error) {
-	answer, err := cn.do(args...)
-	return answer, cmp.Or(err, answer.Err())
+	result, err := cn.do(args...)
+	return result, cmp.Or(err, result.Err())
 }
 
 // pipeline sends all commands at once and returns their replies in order.
-func (cn *connection) all(commands [][][]byte) ([]reply, error) {
+func (cn *connection) pipeline(commands [][][]byte) ([]reply, error) {
 	var request []byte
 	for _, args := range commands {
 		request = resp.AppendCommand(request, args)

@@ -50,7 +50,7 @@ type Options struct {
 	History func(ctx context.Context, database int, key []byte) (any, error)
 	// QueryPeers sends a request to [Console.Report] on every other node and returns the replies,
 	// keyed by node ID. It may be nil.
-	AskPeers func(ctx context.Context, request []byte) map[string][]byte
+	QueryPeers func(ctx context.Context, request []byte) map[string][]byte
 	// ScanMemory scans the keys that user may read. It calls send periodically with a partial
 	// report, and once more with the final report.
 	ScanMemory func(ctx context.Context, user *auth.User, wanted keystats.Request, send func(report any) error) error
@@ -241,14 +241,14 @@ func (c *Console) live(w http.ResponseWriter, r *http.Request) {
 // Requiring the JSON content type also defends against cross-site request forgery in browsers that
 // do not report a request's origin, because another site cannot send this content type without a
 // CORS preflight.
-func readJSON(w http.ResponseWriter, r *http.Request, to any, maxBytes int64) bool {
+func readJSON(w http.ResponseWriter, r *http.Request, dst any, maxBytes int64) bool {
 	if r.Header.Get("Content-Type") != "application/json" {
 		http.Error(w, "the body must be application/json", http.StatusUnsupportedMediaType)
 		return false
 	}
 	decoder := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxBytes))
 	decoder.DisallowUnknownFields()
-	if err := decoder.Decode(to); err != nil {
+	if err := decoder.Decode(dst); err != nil {
 		http.Error(w, "invalid JSON in the request body: "+err.Error(), http.StatusBadRequest)
 		return false
 	}

@@ -36,9 +36,9 @@ func seenByAll(e metrics.Event) bool {
 // ends between two samples goes unnoticed.
 type eventFinder struct {
 	metrics.Events
-	members    map[string]stats.Member // keyed by ID; nil until the node is a ready member
-	partitions int
-	won        uint64
+	members      map[string]stats.Member // keyed by ID; nil until the node is a ready member
+	partitions   int
+	electionsWon uint64
 }
 
 // detect records the events that have occurred since the previous call.
@@ -52,9 +52,9 @@ func (e *eventFinder) detect(f *stats.Facts, now time.Time) {
 	}
 	won := f.Cluster.Raft.ElectionsWon
 	members := map[string]stats.Member{}
-	if won > e.won {
+	if won > e.electionsWon {
 		add(eventElection, "won %s",
-			status.CountOf(won-e.won, "election"))
+			status.CountOf(won-e.electionsWon, "election"))
 	}
 	if e.members != nil && f.Node.Partitions > e.partitions {
 		add(eventSplit, "the cluster has %d partitions, after %s",
@@ -82,11 +82,11 @@ func (e *eventFinder) detect(f *stats.Facts, now time.Time) {
 		}
 	}
 	for id, m := range e.members {
-		if _, stays := members[id]; !stays {
+		if _, stillMember := members[id]; !stillMember {
 			add(eventMember, "node %s was removed", m.Name)
 		}
 	}
 	e.members = members
 	e.partitions = f.Node.Partitions
-	e.won = won
+	e.electionsWon = won
 }

@@ -33,11 +33,11 @@ func (c *Console) history(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, denial.Error(), http.StatusForbidden)
 		return
 	}
-	var asked historyRequest
-	if !c.mayRead(w) || !readJSON(w, r, &asked, 2*maxRequestBytes) { // enough for the longest key in base64
+	var query historyRequest
+	if !c.mayRead(w) || !readJSON(w, r, &query, 2*maxRequestBytes) { // enough for the longest key in base64
 		return
 	}
-	if asked.Database < 0 || asked.Database >= database.Count {
+	if query.Database < 0 || query.Database >= database.Count {
 		http.Error(w, "no such database", http.StatusBadRequest)
 		return
 	}
@@ -52,7 +52,7 @@ func (c *Console) history(w http.ResponseWriter, r *http.Request) {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), historyTimeout)
 	defer cancel()
-	history, err := c.opts.History(ctx, asked.Database, asked.Key)
+	history, err := c.opts.History(ctx, query.Database, query.Key)
 	if err != nil && ctx.Err() != nil {
 		err = fmt.Errorf("the search is taking too long for the console; use vega-client history instead (%w)", err)
 	}

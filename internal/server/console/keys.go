@@ -88,14 +88,14 @@ func (c *Console) search(cn *connection, r *keysRequest) (found [][]byte, cursor
 			args = append(args, resp.Args("TYPE", r.Type)...)
 		}
 		cn.reader.SetBudget(scanReplyBytes)
-		answer, err := cn.call(args...)
-		if err == nil && len(answer.Elements) != 2 {
+		scanReply, err := cn.call(args...)
+		if err == nil && len(scanReply.Elements) != 2 {
 			err = errReply
 		}
 		if err != nil {
 			return nil, "", err
 		}
-		batch := answer.Elements[1].Elements
+		batch := scanReply.Elements[1].Elements
 		if len(found)+len(batch) > maxKeys && count > minScanCount {
 			// Many keys match here, so scan this range again in smaller steps.
 			count = minScanCount
@@ -105,7 +105,7 @@ func (c *Console) search(cn *connection, r *keysRequest) (found [][]byte, cursor
 			found = append(found, item.Bulk)
 			foundBytes += len(item.Bulk)
 		}
-		cursor = string(answer.Elements[0].Bulk)
+		cursor = string(scanReply.Elements[0].Bulk)
 		enough := len(found) >= targetKeys || foundBytes >= maxReplyBytes
 		if cursor == "0" || enough || c.opts.Clock().Sub(began) > searchTimeLimit {
 			return found, cursor, nil
@@ -121,30 +121,30 @@ func (cn *connection) describe(found [][]byte) ([]Key, error) {
 	for _, key := range found {
 		commands = append(commands, [][]byte{[]byte("TYPE"), key}, [][]byte{[]byte("PTTL"), key})
 	}
-	replies, err := cn.all(commands)
+	replies, err := cn.pipeline(commands)
 	if err != nil {
 		return nil, err
 	}
 	keys := make([]Key, 0, len(found))
-	var sizes [][][]byte
+	var sizeCommands [][][]byte
 	for i, key := range found {
 		kind := &replies[2*i]
 		ttl := &replies[2*i+1]
 		if err := kind.Err(); err != nil {
 			return nil, err
 		}
-		k := Key{Key: key, Name: resp.OneLine(key), Type: string(kind.Bulk), TTL: number(ttl)}
+		k := Key{Key: key, Name: resp.OneLine(key), Type: string(kind.Bulk), TTL: intValue(ttl)}
 		// The type is "none" if the key has expired or been deleted since the SCAN.
 		if k.Type != "none" {
 			keys = append(keys, k)
-			sizes = append(sizes, append(bytes.Fields([]byte(cn.preview(k.Type).Size)), key))
+			sizeCommands = append(sizeCommands, append(bytes.Fields([]byte(cn.preview(k.Type).Size)), key))
 		}
 	}
-	if replies, err = cn.all(sizes); err != nil {
+	if replies, err = cn.pipeline(sizeCommands); err != nil {
 		return nil, err
 	}
 	for i := range keys {
-		keys[i].Size = number(&replies[i])
+		keys[i].Size = intValue(&replies[i])
 	}
 	return keys, nil
 }

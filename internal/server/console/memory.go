@@ -32,13 +32,13 @@ func (c *Console) memory(w http.ResponseWriter, r *http.Request) {
 	}
 	w.Header().Set("Content-Type", "application/x-ndjson")
 	send := func(report any) error {
-		if err := json.NewEncoder(slowResponse{w}).Encode(report); err != nil {
+		if err := json.NewEncoder(streamingWriter{w}).Encode(report); err != nil {
 			return err
 		}
 		return http.NewResponseController(w).Flush()
 	}
-	wanted := keystats.Request{Prefix: []byte(body.Prefix), Separators: body.Separators}
-	if err := c.opts.ScanMemory(r.Context(), userOf(r), wanted, send); err != nil {
+	scan := keystats.Request{Prefix: []byte(body.Prefix), Separators: body.Separators}
+	if err := c.opts.ScanMemory(r.Context(), userOf(r), scan, send); err != nil {
 		_ = send(map[string]string{"problem": err.Error()}) // the browser may have disconnected
 	}
 }

@@ -17,16 +17,16 @@ import (
 const (
 	// watchedInterval is the sampling interval while a console page is open in a browser, and
 	// idleInterval is the interval at other times.
-	watchedEvery = time.Second
-	idleEvery    = 5 * time.Second
+	watchedInterval = time.Second
+	idleInterval    = 5 * time.Second
 	// watchTimeout is how long a page is considered open after its last request.
-	watchedFor = 10 * time.Second
+	watchTimeout = 10 * time.Second
 	// maxOperations is the number of commands that a sample lists individually. Less frequent
 	// commands are summed under Others.
-	operationsKept = 12
+	maxOperations = 12
 	// maxSamples is the number of samples retained for the charts. It covers 15 minutes while a
 	// page is open, and 75 minutes otherwise.
-	samplesKept = 900
+	maxSamples = 900
 )
 
 // Others is the key in Sample.Operations for all commands that are not listed individually.
@@ -107,26 +107,26 @@ func (r *Recorder) run(ctx context.Context) {
 		case <-r.wake:
 		case <-timer.C:
 		}
-		r.take()
-		timer.Reset(r.pause())
+		r.takeSample()
+		timer.Reset(r.interval())
 	}
 }
 
 // interval returns the time until the next sample.
-func (r *Recorder) pause() time.Duration {
+func (r *Recorder) interval() time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.clock().Sub(r.watched) < watchedFor {
-		return watchedEvery
+	if r.clock().Sub(r.watched) < watchTimeout {
+		return watchedInterval
 	}
-	return idleEvery
+	return idleInterval
 }
 
 // watch records that a page is open, which switches to the shorter sampling interval.
 func (r *Recorder) watch() {
 	r.mu.Lock()
 	now := r.clock()
-	idle := now.Sub(r.watched) >= watchedFor
+	idle := now.Sub(r.watched) >= watchTimeout
 	r.watched = now
 	r.mu.Unlock()
 	if idle {
@@ -136,7 +136,7 @@ func (r *Recorder) watch() {
 
 // takeSample records a new sample. The first call only initializes the counters, because rates need
 // two readings.
-func (r *Recorder) take() {
+func (r *Recorder) takeSample() {
 	now := r.clock()
 	f := r.source.Facts()
 	user, system := metrics.CPUSeconds()
@@ -150,7 +150,7 @@ func (r *Recorder) take() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	seconds := now.Sub(r.at).Seconds()
-	if !r.at.IsZero() && seconds < watchedEvery.Seconds()/2 {
+	if !r.at.IsZero() && seconds < watchedInterval.Seconds()/2 {
 		return // too soon; a page was opened just after a sample
 	}
 	if !r.at.IsZero() {
@@ -159,7 +159,7 @@ func (r *Recorder) take() {
 		s.At = now.UnixMilli()
 		s.CPU = round((user + system - r.cpuSeconds) / seconds)
 		s.FreeDisk = free
-		if len(r.samples) == samplesKept {
+		if len(r.samples) == maxSamples {
 			r.samples = slices.Delete(r.samples, 0, 1)
 		}
 		r.samples = append(r.samples, s)
@@ -219,13 +219,13 @@ func compare(old, now *stats.Facts, seconds float64) (Sample, []Command) {
 	var all stats.Histogram
 	commands := make([]Command, 0, len(now.Commands))
 	for _, c := range now.Commands {
-		was := before[c.Name]
-		d := difference(was.Latency, c.Latency)
+		prev := before[c.Name]
+		d := difference(prev.Latency, c.Latency)
 		q := quantiles(d)
 		command := Command{
 			Name:   c.Name,
 			Rate:   round(float64(d.Count()) / seconds),
-			Errors: rate(was.Errors, c.Errors),
+			Errors: rate(prev.Errors, c.Errors),
 			P50:    q[0],
 			P99:    q[1],
 			Calls:  c.Latency.Count(),
@@ -237,20 +237,20 @@ func compare(old, now *stats.Facts, seconds float64) (Sample, []Command) {
 		}
 	}
 	s.Latency = quantiles(all)
-	s.Errors = largest(commands, func(c Command) float64 { return c.Errors })
-	s.Operations = largest(commands, func(c Command) float64 { return c.Rate })
+	s.Errors = topRates(commands, func(c Command) float64 { return c.Errors })
+	s.Operations = topRates(commands, func(c Command) float64 { return c.Rate })
 	return s, commands
 }
 
 // topRates sorts commands in place by rate and returns the highest rates, keyed by command name.
 // The remaining rates are summed under Others.
-func largest(commands []Command, rate func(Command) float64) map[string]float64 {
+func topRates(commands []Command, rate func(Command) float64) map[string]float64 {
 	slices.SortStableFunc(commands, func(a, b Command) int { return cmp.Compare(rate(b), rate(a)) })
 	rates := map[string]float64{}
 	for i, c := range commands {
 		switch {
 		case rate(c) == 0:
-		case i < operationsKept:
+		case i < maxOperations:
 			rates[c.Name] = rate(c)
 		default:
 			rates[Others] = round(rates[Others] + rate(c))

@@ -11,14 +11,14 @@ import (
 
 // fakeSource is a fake node whose statistics and clock are set by the test. Tests poll it by
 // calling takeSample directly instead of running the recorder's goroutine.
-type source struct {
+type fakeSource struct {
 	facts stats.Facts
 	now   time.Time
 }
 
-func (s *source) Facts() stats.Facts { return s.facts }
-func (s *source) State() stats.State { return s.facts.State }
-func (s *source) clock() time.Time   { return s.now }
+func (s *fakeSource) Facts() stats.Facts { return s.facts }
+func (s *fakeSource) State() stats.State { return s.facts.State }
+func (s *fakeSource) clock() time.Time   { return s.now }
 
 // latency returns a histogram with the given counts for the buckets up to 1, 4 and 16 µs, followed
 // by the overflow bucket.
@@ -27,10 +27,10 @@ func latency(counts ...uint64) stats.Histogram {
 }
 
 func TestRecorder_SamplesAreRatesSinceThePreviousPoll(t *testing.T) {
-	s := &source{now: time.UnixMilli(1_000_000)}
+	s := &fakeSource{now: time.UnixMilli(1_000_000)}
 	r := newRecorder(s, s.clock)
 	s.facts.Commands = []stats.Command{{Name: "get", Latency: latency(10, 0, 0, 0)}}
-	r.take()
+	r.takeSample()
 	if all, _ := r.since(0); len(all) != 0 {
 		t.Errorf("samples after the first poll = %+v, want none, because a rate requires two polls", all)
 	}
@@ -38,7 +38,7 @@ func TestRecorder_SamplesAreRatesSinceThePreviousPoll(t *testing.T) {
 	s.facts.Node.Evicted, s.facts.Node.Expired, s.facts.Memory.UsedBytes = 6, 8, 77
 	s.facts.Cluster = &stats.Cluster{Raft: stats.Raft{MaxLag: 5, ApplyLag: 6}}
 	s.facts.Commands = []stats.Command{{Name: "get", Latency: latency(10, 100, 0, 0)}, {Name: "set", Errors: 2, Latency: latency(0, 0, 4, 0)}}
-	r.take()
+	r.takeSample()
 	all, commands := r.since(0)
 	if len(all) != 1 {
 		t.Fatalf("got %d samples after two polls, want 1", len(all))
@@ -62,14 +62,14 @@ func TestRecorder_SamplesAreRatesSinceThePreviousPoll(t *testing.T) {
 }
 
 func TestRecorder_CounterResetDoesNotProduceNegativeRates(t *testing.T) {
-	s := &source{now: time.UnixMilli(1_000_000)}
+	s := &fakeSource{now: time.UnixMilli(1_000_000)}
 	r := newRecorder(s, s.clock)
 	s.facts.Commands = []stats.Command{{Name: "get", Latency: latency(10, 0, 0, 0)}}
 	s.facts.Node.Expired = 9
-	r.take()
+	r.takeSample()
 	s.now = s.now.Add(time.Second)
 	s.facts = stats.Facts{Commands: []stats.Command{{Name: "get", Latency: latency(3, 0, 0, 0)}}}
-	r.take()
+	r.takeSample()
 	all, _ := r.since(0)
 	if len(all) != 1 || all[0].Expired != 0 || all[0].Operations["get"] != 0 {
 		t.Errorf("since(0) = %+v, want one sample whose expiration and get rates are zero", all)
@@ -77,16 +77,16 @@ func TestRecorder_CounterResetDoesNotProduceNegativeRates(t *testing.T) {
 }
 
 func TestRecorder_HistoryIsLimitedAndInOrder(t *testing.T) {
-	s := &source{now: time.UnixMilli(1_000_000)}
+	s := &fakeSource{now: time.UnixMilli(1_000_000)}
 	r := newRecorder(s, s.clock)
-	for range samplesKept + 50 {
+	for range maxSamples + 50 {
 		s.now = s.now.Add(time.Second)
-		r.take()
+		r.takeSample()
 	}
 	all, _ := r.since(0)
-	if len(all) != samplesKept || all[len(all)-1].At != s.now.UnixMilli() {
+	if len(all) != maxSamples || all[len(all)-1].At != s.now.UnixMilli() {
 		t.Fatalf("got %d samples ending at %d, want %d ending at %d",
-			len(all), all[len(all)-1].At, samplesKept, s.now.UnixMilli())
+			len(all), all[len(all)-1].At, maxSamples, s.now.UnixMilli())
 	}
 	for i := 1; i < len(all); i++ {
 		if all[i].At != all[i-1].At+1000 {
@@ -97,19 +97,19 @@ func TestRecorder_HistoryIsLimitedAndInOrder(t *testing.T) {
 }
 
 func TestRecorder_PollsMoreOftenWhileAPageIsOpen(t *testing.T) {
-	s := &source{now: time.UnixMilli(1_000_000)}
+	s := &fakeSource{now: time.UnixMilli(1_000_000)}
 	r := newRecorder(s, s.clock)
-	if got := r.pause(); got != idleEvery {
-		t.Errorf("with no page open, the polling interval = %s, want %s", got, idleEvery)
+	if got := r.interval(); got != idleInterval {
+		t.Errorf("with no page open, the polling interval = %s, want %s", got, idleInterval)
 	}
 	r.watch()
-	if got := r.pause(); got != watchedEvery || len(r.wake) != 1 {
+	if got := r.interval(); got != watchedInterval || len(r.wake) != 1 {
 		t.Errorf("with a page open, the polling interval = %s with %d pending wakeups, want %s with 1",
-			got, len(r.wake), watchedEvery)
+			got, len(r.wake), watchedInterval)
 	}
-	s.now = s.now.Add(watchedFor)
-	if got := r.pause(); got != idleEvery {
-		t.Errorf("after the page was closed, the polling interval = %s, want %s", got, idleEvery)
+	s.now = s.now.Add(watchTimeout)
+	if got := r.interval(); got != idleInterval {
+		t.Errorf("after the page was closed, the polling interval = %s, want %s", got, idleInterval)
 	}
 }
 
@@ -135,18 +135,18 @@ func TestRecorder_QuantilesFallWithinTheirBucket(t *testing.T) {
 // Command "c0" is called once, "c1" twice, and so on. The three least frequent commands do not fit
 // in the sample, so their rates (1+2+3) are summed under Others.
 func TestRecorder_RareCommandsShareAnEntry(t *testing.T) {
-	s := &source{now: time.UnixMilli(1_000_000)}
+	s := &fakeSource{now: time.UnixMilli(1_000_000)}
 	r := newRecorder(s, s.clock)
-	r.take()
+	r.takeSample()
 	s.now = s.now.Add(time.Second)
-	for i := range uint64(operationsKept + 3) {
+	for i := range uint64(maxOperations + 3) {
 		s.facts.Commands = append(s.facts.Commands, stats.Command{Name: fmt.Sprint("c", i), Latency: latency(i+1, 0, 0, 0)})
 	}
-	r.take()
+	r.takeSample()
 	all, _ := r.since(0)
-	if got := all[0].Operations; len(got) != operationsKept+1 || got[Others] != 1+2+3 || got["c14"] != 15 {
+	if got := all[0].Operations; len(got) != maxOperations+1 || got[Others] != 1+2+3 || got["c14"] != 15 {
 		t.Errorf("Operations = %v, want the %d most frequent commands and one entry that sums up the rest",
-			got, operationsKept)
+			got, maxOperations)
 	}
 }
 
@@ -154,7 +154,7 @@ func TestRecorder_RareCommandsShareAnEntry(t *testing.T) {
 // and checks the resulting event, if there is one. Finally, the test checks that the event history
 // is bounded.
 func TestRecorder_ClusterChangesBecomeEvents(t *testing.T) {
-	s := &source{now: time.UnixMilli(1_000_000)}
+	s := &fakeSource{now: time.UnixMilli(1_000_000)}
 	c := &stats.Cluster{Member: true, Members: []stats.Member{{ID: nodeA, Self: true, State: "active"}}}
 	s.facts = stats.Facts{State: stats.State{Ready: true}, Node: stats.Node{Partitions: 4}, Cluster: c}
 	r := newRecorder(s, s.clock)
@@ -176,7 +176,7 @@ func TestRecorder_ClusterChangesBecomeEvents(t *testing.T) {
 	} {
 		s.now = s.now.Add(time.Second)
 		step.change()
-		r.take()
+		r.takeSample()
 		got := ""
 		for _, e := range r.events.Since(s.now.UnixMilli() - 1) {
 			got += e.Text
@@ -188,7 +188,7 @@ func TestRecorder_ClusterChangesBecomeEvents(t *testing.T) {
 	for range 500 {
 		s.now = s.now.Add(time.Second)
 		c.Raft.ElectionsWon++
-		r.take()
+		r.takeSample()
 	}
 	if all := r.events.Since(0); len(all) != 200 || all[199].At != s.now.UnixMilli() {
 		t.Errorf("got %d events, want the most recent 200", len(all))

@@ -24,7 +24,7 @@ var errReply = errors.New("unexpected reply format from the node")
 type reply = resp.Value
 
 // intValue returns the value of an integer reply, or -1 for any other kind of reply.
-func number(r *reply) int64 {
+func intValue(r *reply) int64 {
 	if r.Kind != ':' {
 		return -1
 	}
@@ -42,7 +42,7 @@ func readReply(in *resp.ReplyReader) (reply, error) {
 
 // jsonValue converts a reply to a value that encodes as JSON. The result is null, a number, a
 // base64 string, an array, or {"error": text}.
-func plain(r *reply) any {
+func jsonValue(r *reply) any {
 	switch {
 	case r.Null:
 		return nil
@@ -55,7 +55,7 @@ func plain(r *reply) any {
 	}
 	items := make([]any, len(r.Elements))
 	for i := range r.Elements {
-		items[i] = plain(&r.Elements[i])
+		items[i] = jsonValue(&r.Elements[i])
 	}
 	return items
 }

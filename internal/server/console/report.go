@@ -66,9 +66,9 @@ func (c *Console) report(request *reportRequest) *Report {
 // request's user may see.
 func (c *Console) reports(r *http.Request, request *reportRequest) map[string]*Report {
 	all := map[string]*Report{}
-	if c.opts.AskPeers != nil {
+	if c.opts.QueryPeers != nil {
 		body, _ := json.Marshal(request) // cannot fail with these field types
-		for id, reply := range c.opts.AskPeers(r.Context(), body) {
+		for id, reply := range c.opts.QueryPeers(r.Context(), body) {
 			var report Report
 			if json.Unmarshal(reply, &report) == nil {
 				report.Events = slices.DeleteFunc(report.Events, seenByAll)

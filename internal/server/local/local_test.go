@@ -23,16 +23,16 @@ func TestLocal_ErrorsMatchTheirCauseAndHaveAStatus(t *testing.T) {
 		t.Fatal(err)
 	}
 	l := New(n, n.PartitionSet().Reader, n.TopologyCache())
-	_, started := l.Snapshots.Start()
-	_, executed := l.Admin.Execute(t.Context(), (&wire.AdminRequest{Op: wire.AdminPause}).Append(nil))
+	_, startErr := l.Snapshots.Start()
+	_, executeErr := l.Admin.Execute(t.Context(), (&wire.AdminRequest{Op: wire.AdminPause}).Append(nil))
 	for _, c := range []struct{ got, want error }{
-		{started, nodeapi.ErrNotPersistent},
+		{startErr, nodeapi.ErrNotPersistent},
 		{l.Snapshots.Write(t.Context()), nodeapi.ErrNotPersistent},
-		{executed, nodeapi.ErrNotClustered},
+		{executeErr, nodeapi.ErrNotClustered},
 	} {
-		coded, ok := errors.AsType[*wire.Error](c.got)
-		if !errors.Is(c.got, c.want) || !ok || coded.Status != wire.Unsupported {
-			t.Errorf("got error %v (as a wire error: %v), want %v with status Unsupported", c.got, coded, c.want)
+		wireErr, ok := errors.AsType[*wire.Error](c.got)
+		if !errors.Is(c.got, c.want) || !ok || wireErr.Status != wire.Unsupported {
+			t.Errorf("got error %v (as a wire error: %v), want %v with status Unsupported", c.got, wireErr, c.want)
 		}
 	}
 	if st := l.Stats(); st.Node.Led != 2 || st.Node.Replicated != 2 || st.Cluster != nil {

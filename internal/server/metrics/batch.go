@@ -79,11 +79,11 @@ func (b *CommandTally) find(st *Calls) *Run {
 
 // flush moves the accumulated counts to the shared counters, recording the same latency for every
 // call.
-func (b *CommandTally) flush(each time.Duration) {
+func (b *CommandTally) flush(latency time.Duration) {
 	for i := range b.runs[:b.n] {
 		r := &b.runs[i]
 		if r.Calls > 0 {
-			r.Command.Add(r.Calls, each)
+			r.Command.Add(r.Calls, latency)
 		}
 		if r.Errors > 0 {
 			r.Command.Fail(r.Errors)
@@ -108,14 +108,14 @@ func (b *CommandTally) MarkLate() {
 func (b *CommandTally) Runs() []Run { return b.runs[:b.n] }
 
 // PerCommand returns the average time per command, given the elapsed time of the whole batch.
-func (b *CommandTally) PerCommand(took time.Duration) time.Duration {
-	return took / time.Duration(max(b.calls, 1))
+func (b *CommandTally) PerCommand(elapsed time.Duration) time.Duration {
+	return elapsed / time.Duration(max(b.calls, 1))
 }
 
 // End finishes the batch and adds its counts to the shared counters. Every call is recorded with
 // the given latency.
-func (b *CommandTally) End(c *Counters, each time.Duration) {
-	b.flush(each)
+func (b *CommandTally) End(c *Counters, latency time.Duration) {
+	b.flush(latency)
 	b.calls = 0
 	b.Began = time.Time{}
 	b.EndReads(c)

@@ -18,8 +18,8 @@ type Calls struct {
 }
 
 // Observe records one call. latency is the time between the request's arrival and its reply.
-func (c *Calls) Observe(took time.Duration, failed bool) {
-	c.Add(1, took)
+func (c *Calls) Observe(latency time.Duration, failed bool) {
+	c.Add(1, latency)
 	if failed {
 		c.Fail(1)
 	}
@@ -27,14 +27,14 @@ func (c *Calls) Observe(took time.Duration, failed bool) {
 
 // Add records several calls that all have the same latency. If latency is zero, the calls are
 // counted as untimed.
-func (c *Calls) Add(calls uint64, each time.Duration) {
+func (c *Calls) Add(calls uint64, latency time.Duration) {
 	c.calls.Add(calls)
-	if each == 0 {
+	if latency == 0 {
 		c.untimed.Add(calls)
 		return
 	}
-	c.nanos.Add(calls * uint64(max(each, 0)))
-	c.buckets[latencyBucket(each)].Add(calls)
+	c.nanos.Add(calls * uint64(max(latency, 0)))
+	c.buckets[latencyBucket(latency)].Add(calls)
 }
 
 // Fail adds to the error count without adding to the call count. It is used for calls that are

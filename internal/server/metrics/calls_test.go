@@ -36,23 +36,23 @@ func TestCalls_CountsCallsErrorsAndTime(t *testing.T) {
 	c.Observe(3*time.Microsecond, true)
 	c.Observe(-time.Second, false) // the clock went backward
 	c.Add(5, time.Second)
-	f, called := c.Stats()
+	st, called := c.Stats()
 	buckets := make([]uint64, latencyBuckets)
 	buckets[0] = 1
 	buckets[1] = 1
 	buckets[latencyBucket(time.Second)] = 5
-	if !called || f.Calls != 7 || f.Errors != 1 || !slices.Equal(f.Latency.Counts, buckets) ||
-		f.Latency.SumSeconds != (5*time.Second+3*time.Microsecond).Seconds() {
+	if !called || st.Calls != 7 || st.Errors != 1 || !slices.Equal(st.Latency.Counts, buckets) ||
+		st.Latency.SumSeconds != (5*time.Second+3*time.Microsecond).Seconds() {
 		t.Errorf("Stats() = %+v, %v, want 7 calls, 1 error, buckets %v and a total of 5.000003 s",
-			f, called, buckets)
+			st, called, buckets)
 	}
 	c.Reset()
-	if f, called := c.Stats(); called {
-		t.Errorf("after Reset, Stats() = %+v, true, want called = false", f)
+	if st, called := c.Stats(); called {
+		t.Errorf("after Reset, Stats() = %+v, true, want called = false", st)
 	}
 	c.Fail(1) // a request that was rejected before execution
-	if f, called := c.Stats(); !called || f.Calls != 0 || f.Errors != 1 {
-		t.Errorf("after Fail(1), Stats() = %+v, %v, want 0 calls, 1 error and called = true", f, called)
+	if st, called := c.Stats(); !called || st.Calls != 0 || st.Errors != 1 {
+		t.Errorf("after Fail(1), Stats() = %+v, %v, want 0 calls, 1 error and called = true", st, called)
 	}
 	if n := testing.AllocsPerRun(100, func() { c.Observe(1, true); c.Add(2, 3) }); n != 0 {
 		t.Errorf("Observe and Add allocate %v times, want 0", n)

@@ -29,15 +29,15 @@ type SlowLog struct {
 	Forwarded CommandLog
 	// LatencyResetID is the ID of the newest command that LATENCY RESET has cleared. LATENCY
 	// reports only later commands.
-	Forgotten atomic.Int64
+	LatencyResetID atomic.Int64
 }
 
 // CommandLog retains the most recent commands that exceeded a time or size threshold. It is safe
 // for concurrent use after Init.
 type CommandLog struct {
-	mu   sync.Mutex
-	id   int64           // most recently assigned ID; guarded by mu
-	kept []LoggedCommand // guarded by mu; oldest first
+	mu      sync.Mutex
+	id      int64           // most recently assigned ID; guarded by mu
+	entries []LoggedCommand // guarded by mu; oldest first
 	// account tracks the memory used by entries.
 	account budget.Account
 }
@@ -131,29 +131,29 @@ func (c *LoggedCommand) size() int {
 // Add adds a command to the log and returns its ID. It then evicts entries until the log holds at
 // most maxEntries commands and maxBytes bytes. Recent commands that were merely delayed by other
 // commands are evicted first (see blame), followed by the oldest commands.
-func (l *CommandLog) Keep(c LoggedCommand, maxEntries int, maxBytes int64) (id int64) {
+func (l *CommandLog) Add(c LoggedCommand, maxEntries int, maxBytes int64) (id int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.id++
 	c.ID = l.id
 	l.markVictims(&c)
-	l.kept = append(l.kept, c)
+	l.entries = append(l.entries, c)
 	l.account.Add(c.size())
-	for len(l.kept) > maxEntries || l.account.Held() > maxBytes {
-		l.evict(l.leastNotable())
+	for len(l.entries) > maxEntries || l.account.Held() > maxBytes {
+		l.evict(l.nextToEvict())
 	}
 	return c.ID
 }
 
 // evict removes the command at index i. The caller must hold l.mu.
 func (l *CommandLog) evict(i int) {
-	l.account.Give(l.kept[i].size())
+	l.account.Give(l.entries[i].size())
 	if i > 0 {
-		l.kept = slices.Delete(l.kept, i, i+1)
+		l.entries = slices.Delete(l.entries, i, i+1)
 		return
 	}
-	l.kept[0] = LoggedCommand{}
-	l.kept = l.kept[1:]
+	l.entries[0] = LoggedCommand{}
+	l.entries = l.entries[1:]
 }
 
 // Count returns the total number of commands logged since startup.
@@ -167,7 +167,7 @@ func (l *CommandLog) Count() uint64 {
 func (l *CommandLog) Reset() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.kept = nil
+	l.entries = nil
 	l.account.Give(int(l.account.Held()))
 }
 
@@ -175,7 +175,7 @@ func (l *CommandLog) Reset() {
 func (l *CommandLog) Commands() []LoggedCommand {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	all := append([]LoggedCommand{}, l.kept...)
+	all := append([]LoggedCommand{}, l.entries...)
 	slices.Reverse(all)
 	return all
 }
@@ -190,31 +190,31 @@ const (
 // SlowWords formats a request for SLOWLOG, truncating long arguments and argument lists. Admin and
 // login commands may contain passwords, so everything after their name is redacted.
 func SlowWords(spec *command.Spec, args [][]byte) []string {
-	secret := len(args)
+	firstSecret := len(args)
 	if spec.Flags&(command.FlagAdmin|command.FlagNoAuth) != 0 {
-		secret = 1
+		firstSecret = 1
 		if spec.Parent != nil {
-			secret = 2
+			firstSecret = 2
 		}
 	}
 	keys := spec.KeysOf(args)
-	args = WithoutLogin(spec, args)
-	place := 0
+	args = RedactCredentials(spec, args)
+	nextKey := 0
 	words := make([]string, 0, min(len(args), maxSlowWords))
 	for i, arg := range args {
 		if i == maxSlowWords-1 && len(args) > maxSlowWords {
 			return append(words, fmt.Sprintf("... (%d more arguments)", len(args)-i))
 		}
 		// Show keys as the client sent them, without the internal database prefix.
-		if place < keys.Len() && keys.Position(place) == i {
+		if nextKey < keys.Len() && keys.Position(nextKey) == i {
 			_, arg = database.Split(arg)
-			place++
+			nextKey++
 		}
-		switch more := len(arg) - slowWordBytes; {
-		case i >= secret:
+		switch excess := len(arg) - slowWordBytes; {
+		case i >= firstSecret:
 			words = append(words, redacted)
-		case more > 0:
-			words = append(words, fmt.Sprintf("%s... (%d more bytes)", arg[:slowWordBytes], more))
+		case excess > 0:
+			words = append(words, fmt.Sprintf("%s... (%d more bytes)", arg[:slowWordBytes], excess))
 		default:
 			words = append(words, string(arg))
 		}
@@ -227,23 +227,23 @@ const redacted = "(redacted)"
 
 // RedactCredentials returns args with any credentials for another server redacted. Only MIGRATE
 // carries such credentials, in its AUTH and AUTH2 options. The original slice is not modified.
-func WithoutLogin(spec *command.Spec, args [][]byte) [][]byte {
+func RedactCredentials(spec *command.Spec, args [][]byte) [][]byte {
 	if spec.Tag != command.TagMigrate {
 		return args
 	}
 	// The options follow "MIGRATE host port key db timeout".
 	const firstOption = 6
 	args = slices.Clone(args)
-	hide := 0
+	toRedact := 0
 	for i := firstOption; i < len(args); i++ {
 		switch {
-		case hide > 0:
+		case toRedact > 0:
 			args[i] = []byte(redacted)
-			hide--
+			toRedact--
 		case resp.EqualFold(args[i], "auth"):
-			hide = 1
+			toRedact = 1
 		case resp.EqualFold(args[i], "auth2"):
-			hide = 2
+			toRedact = 2
 		}
 	}
 	return args

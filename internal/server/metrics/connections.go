@@ -27,7 +27,7 @@ func (p Protocol) String() string { return [...]string{"unknown", "resp", "nativ
 type CloseReason uint8
 
 const (
-	ClosedNot CloseReason = iota
+	NotClosed CloseReason = iota
 	ClosedByPeer
 	ClosedRejected
 	ClosedTooMany

@@ -102,14 +102,14 @@ type Rates struct {
 }
 
 // rateInterval is the minimum interval over which a rate is measured.
-const ratesEvery = time.Second
+const rateInterval = time.Second
 
 // Update recomputes the rates from the change in c since the previous measurement. It does nothing
 // if that measurement is more recent than rateInterval. Update must not be called concurrently.
 func (r *Rates) Update(c *Counters) {
 	now := time.Now()
-	took := now.Sub(r.at).Seconds()
-	if took < ratesEvery.Seconds() {
+	seconds := now.Sub(r.at).Seconds()
+	if seconds < rateInterval.Seconds() {
 		return
 	}
 	var calls uint64
@@ -117,9 +117,9 @@ func (r *Rates) Update(c *Counters) {
 	in := c.BytesIn.Load()
 	out := c.BytesOut.Load()
 	if !r.at.IsZero() && calls >= r.calls { // the count drops after CONFIG RESETSTAT
-		r.Calls.Store(int64(float64(calls-r.calls) / took))
-		r.KBIn.Store(int64(float64(in-r.in) / 1024 / took))
-		r.KBOut.Store(int64(float64(out-r.out) / 1024 / took))
+		r.Calls.Store(int64(float64(calls-r.calls) / seconds))
+		r.KBIn.Store(int64(float64(in-r.in) / 1024 / seconds))
+		r.KBOut.Store(int64(float64(out-r.out) / 1024 / seconds))
 	}
 	r.at = now
 	r.calls = calls
@@ -136,15 +136,15 @@ type ErrorCodes struct {
 
 // Scripts can return arbitrary error codes, so the number and length of tracked codes are limited.
 const (
-	maxErrorCodes = 128
-	maxErrorCode  = 32
+	maxErrorCodes   = 128
+	maxErrorCodeLen = 32
 )
 
 // Count records an error reply, which must include its leading minus sign. A reply without a
 // recognizable code is counted as ERR.
 func (e *ErrorCodes) Count(reply []byte) {
 	code := []byte("ERR")
-	if end := bytes.IndexAny(reply[:min(len(reply), maxErrorCode)], " :\r"); end > 1 && reply[end] == ' ' {
+	if end := bytes.IndexAny(reply[:min(len(reply), maxErrorCodeLen)], " :\r"); end > 1 && reply[end] == ' ' {
 		code = reply[1:end]
 	}
 	e.mu.Lock()

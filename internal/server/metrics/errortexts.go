@@ -37,7 +37,7 @@ func (e *errorTexts) reset() {
 // RecordError records the message of a RESP error reply for display in the console. It does not
 // increment the error count; use Fail for that. It allocates only if the message is not already
 // recorded.
-func (c *Calls) NoteError(reply []byte) {
+func (c *Calls) RecordError(reply []byte) {
 	text := bytes.TrimPrefix(reply[:min(len(reply), maxErrorTextBytes)], []byte("-"))
 	text, _, _ = bytes.Cut(text, []byte("\r"))
 	e := &c.texts

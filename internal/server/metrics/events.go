@@ -6,7 +6,7 @@ import (
 )
 
 // maxEvents is the number of events that Events retains.
-const eventsKept = 200
+const maxEvents = 200
 
 // Event describes an infrequent occurrence that is of interest to operators, such as an election or
 // a flush.
@@ -22,18 +22,18 @@ type Event struct {
 // Events holds the 200 most recent events. Callers must limit the length of any text that comes
 // from a client. The zero value is ready to use, and it is safe for concurrent use.
 type Events struct {
-	mu   sync.Mutex
-	kept []Event // guarded by mu; oldest first
+	mu     sync.Mutex
+	events []Event // guarded by mu; oldest first
 }
 
 // Add records an event, discarding the oldest event if the history is full.
 func (e *Events) Add(event Event) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if len(e.kept) == eventsKept {
-		e.kept = slices.Delete(e.kept, 0, 1)
+	if len(e.events) == maxEvents {
+		e.events = slices.Delete(e.events, 0, 1)
 	}
-	e.kept = append(e.kept, event)
+	e.events = append(e.events, event)
 }
 
 // Since returns a copy of the events that occurred after the Unix time ms, in milliseconds, oldest
@@ -41,5 +41,5 @@ func (e *Events) Add(event Event) {
 func (e *Events) Since(ms int64) []Event {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(e.kept), func(event Event) bool { return event.At <= ms })
+	return slices.DeleteFunc(slices.Clone(e.events), func(event Event) bool { return event.At <= ms })
 }

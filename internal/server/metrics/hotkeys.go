@@ -12,12 +12,12 @@ import (
 
 const (
 	// hotSampleRatio is the sampling ratio. On average, one in hotSampleRatio commands is sampled.
-	hotEvery = 16
+	hotSampleRatio = 16
 	// hotWindow is the length of one counting window. Results cover the previous window and the
 	// current one.
 	hotWindow = 10 * time.Second
 	// hotIdleTimeout is how long sampling stays enabled after the last call to Top.
-	hotFor = 30 * time.Second
+	hotIdleTimeout = 30 * time.Second
 )
 
 // HotKeys estimates which keys are accessed most often by sampling commands. Sampling is enabled
@@ -41,27 +41,27 @@ func (h *HotKeys) Sampling() bool { return h.until.Load() != 0 }
 
 // SampleCommand considers a RESP command for sampling. If the command is selected, one of its keys
 // is chosen at random and counted with a weight equal to the number of keys.
-func (h *HotKeys) NoteCommand(spec *command.Spec, args [][]byte, now int64) {
-	if rand.Uint32()%hotEvery == 0 {
+func (h *HotKeys) SampleCommand(spec *command.Spec, args [][]byte, now int64) {
+	if rand.Uint32()%hotSampleRatio == 0 {
 		if keys := spec.KeysOf(args); keys.Len() > 0 {
-			h.note(keys.At(rand.IntN(keys.Len())), now, spec.Flags&command.FlagWrite != 0, float64(keys.Len()))
+			h.record(keys.At(rand.IntN(keys.Len())), now, spec.Flags&command.FlagWrite != 0, float64(keys.Len()))
 		}
 	}
 }
 
 // SampleRequest is like SampleCommand, but for single-key native requests. GETBATCH and WRITEBATCH
 // requests are not counted.
-func (h *HotKeys) NoteRequest(req *wire.Request, now int64) {
-	if rand.Uint32()%hotEvery == 0 {
+func (h *HotKeys) SampleRequest(req *wire.Request, now int64) {
+	if rand.Uint32()%hotSampleRatio == 0 {
 		if key := wire.KeyOf(req.Op, req.OpFlags, req.Body); len(key) > 0 {
-			h.note(key, now, req.Writes(), 1)
+			h.record(key, now, req.Writes(), 1)
 		}
 	}
 }
 
 // record counts one sampled access to key. If Top has not been called recently, it turns sampling
 // off instead.
-func (h *HotKeys) note(key []byte, now int64, write bool, uses float64) {
+func (h *HotKeys) record(key []byte, now int64, write bool, weight float64) {
 	if now > h.until.Load() {
 		h.until.Store(0)
 		return
@@ -69,7 +69,7 @@ func (h *HotKeys) note(key []byte, now int64, write bool, uses float64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.rotate(now)
-	h.current.keys.Add(key, write, uses)
+	h.current.keys.Add(key, write, weight)
 }
 
 // rotate starts a new window if the current one has ended. The caller must hold h.mu.
@@ -87,7 +87,7 @@ func (h *HotKeys) rotate(now int64) {
 // 30 seconds. The first call returns nothing, because no commands have been sampled yet. now is in
 // Unix milliseconds.
 func (h *HotKeys) Top(now int64) []HotKey {
-	h.until.Store(now + hotFor.Milliseconds())
+	h.until.Store(now + hotIdleTimeout.Milliseconds())
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.rotate(now)
@@ -96,16 +96,16 @@ func (h *HotKeys) Top(now int64) []HotKey {
 		began = h.previous.began
 	}
 	// Convert sample counts to estimated calls per second.
-	scale := hotEvery / max(float64(now-began)/1000, 1)
-	found := KeyCounts{}
-	for _, round := range []hotWindowCounts{h.previous, h.current} {
-		for name, k := range round.keys {
-			if found[name] == nil {
-				found[name] = &HotKey{Key: k.Key}
+	scale := hotSampleRatio / max(float64(now-began)/1000, 1)
+	merged := KeyCounts{}
+	for _, window := range []hotWindowCounts{h.previous, h.current} {
+		for name, k := range window.keys {
+			if merged[name] == nil {
+				merged[name] = &HotKey{Key: k.Key}
 			}
-			found[name].Reads += k.Reads * scale
-			found[name].Writes += k.Writes * scale
+			merged[name].Reads += k.Reads * scale
+			merged[name].Writes += k.Writes * scale
 		}
 	}
-	return found.Sorted()
+	return merged.Sorted()
 }

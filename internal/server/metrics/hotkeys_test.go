@@ -14,14 +14,14 @@ func TestHotKeys_MemoryIsBounded(t *testing.T) {
 	const now = 1_000_000
 	h.Top(now)
 	for i := range 10_000 {
-		h.note(fmt.Appendf(nil, "key:%d", i), now, false, 1)
-		h.note([]byte("hot"), now, true, 1)
+		h.record(fmt.Appendf(nil, "key:%d", i), now, false, 1)
+		h.record([]byte("hot"), now, true, 1)
 	}
-	h.note(make([]byte, hotKeyBytes+1), now, false, 1)
-	if n := len(h.current.keys); n != hotTracked {
-		t.Errorf("%d keys are tracked, want %d", n, hotTracked)
+	h.record(make([]byte, maxHotKeyBytes+1), now, false, 1)
+	if n := len(h.current.keys); n != maxTrackedKeys {
+		t.Errorf("%d keys are tracked, want %d", n, maxTrackedKeys)
 	}
-	if found := h.Top(now); string(found[0].Key) != "hot" || found[0].Writes < 10_000*hotEvery*.9 {
+	if found := h.Top(now); string(found[0].Key) != "hot" || found[0].Writes < 10_000*hotSampleRatio*.9 {
 		t.Errorf(`Top()[0] = %+v, want the key "hot" with at least 90%% of its writes`, found[0])
 	}
 }
@@ -31,7 +31,7 @@ func TestHotKeys_CountsNativeRequests(t *testing.T) {
 	const now = 1_000_000
 	h.Top(now)
 	for range 2000 {
-		h.NoteRequest(&wire.Request{Op: wire.OpGet, Body: []byte("k")}, now)
+		h.SampleRequest(&wire.Request{Op: wire.OpGet, Body: []byte("k")}, now)
 	}
 	if found := h.Top(now); len(found) != 1 || string(found[0].Key) != "k" || found[0].Reads == 0 {
 		t.Errorf(`Top() = %+v, want only the key "k", with a nonzero read rate`, found)

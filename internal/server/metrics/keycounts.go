@@ -7,12 +7,12 @@ import (
 
 const (
 	// maxTrackedKeys is the maximum number of keys tracked at a time.
-	hotTracked = 256
+	maxTrackedKeys = 256
 	// evictionSamples is the number of candidates examined when a key has to be evicted. The
 	// candidate with the lowest count is evicted.
-	hotCompared = 8
+	evictionSamples = 8
 	// maxHotKeyBytes is the maximum length of a tracked key, which bounds memory usage.
-	hotKeyBytes = 1 << 10
+	maxHotKeyBytes = 1 << 10
 )
 
 // HotKey is a frequently accessed key and its usage counts.
@@ -26,7 +26,7 @@ type HotKey struct {
 	inherited float64
 }
 
-func (k *HotKey) uses() float64 { return k.Reads + k.Writes + k.inherited }
+func (k *HotKey) score() float64 { return k.Reads + k.Writes + k.inherited }
 
 // KeyCounts tracks the keys with the highest counts in bounded memory, using the Space-Saving
 // algorithm (Metwally et al., 2005). When the table is full, a new key replaces a key with a low
@@ -36,16 +36,16 @@ type KeyCounts map[string]*HotKey
 
 // Add adds amount to the read or write count of key. Keys longer than 1 KiB are ignored.
 func (c KeyCounts) Add(key []byte, write bool, amount float64) {
-	if len(key) > hotKeyBytes {
+	if len(key) > maxHotKeyBytes {
 		return
 	}
 	k := c[string(key)]
 	if k == nil {
 		k = &HotKey{Key: slices.Clone(key)}
-		if len(c) == hotTracked {
+		if len(c) == maxTrackedKeys {
 			lowest := c.lowest()
 			delete(c, string(lowest.Key))
-			k.inherited = lowest.uses()
+			k.inherited = lowest.score()
 		}
 		c[string(key)] = k
 	}
@@ -61,11 +61,11 @@ func (c KeyCounts) Add(key []byte, write bool, amount float64) {
 func (c KeyCounts) lowest() (lowest *HotKey) {
 	seen := 0
 	for _, k := range c {
-		if lowest == nil || k.uses() < lowest.uses() {
+		if lowest == nil || k.score() < lowest.score() {
 			lowest = k
 		}
 		seen++
-		if seen == hotCompared {
+		if seen == evictionSamples {
 			break
 		}
 	}

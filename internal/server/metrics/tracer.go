@@ -38,16 +38,16 @@ type Traced struct {
 
 // ShouldTrace reports whether the caller should emit a span for a group of calls, given their
 // elapsed time. If the client supplied a trace context, its sampling decision takes precedence.
-func (t *Tracer) Wants(parent *otlp.Parent, calls uint64, took time.Duration) bool {
+func (t *Tracer) ShouldTrace(parent *otlp.Parent, calls uint64, elapsed time.Duration) bool {
 	if t == nil {
 		return false
 	}
-	if took > SlowAfter || parent != nil {
+	if elapsed > SlowAfter || parent != nil {
 		return parent == nil || parent.Sampled
 	}
 	// Sample the group if it takes the running total to or past a multiple of the ratio.
-	now := t.calls.Add(calls)
-	return t.every > 0 && now/t.every != (now-calls)/t.every
+	total := t.calls.Add(calls)
+	return t.every > 0 && total/t.every != (total-calls)/t.every
 }
 
 // Trace exports a span for commands that have just finished.

@@ -11,15 +11,15 @@ func TestTracer_SamplesAtTheConfiguredRatio(t *testing.T) {
 	traced := 0
 	for range 25 {
 		for _, calls := range []uint64{1, 3} {
-			if tr.Wants(nil, calls, 0) {
+			if tr.ShouldTrace(nil, calls, 0) {
 				traced++
 			}
 		}
 	}
-	if traced != 10 || !tr.Wants(nil, 1, 2*SlowAfter) {
+	if traced != 10 || !tr.ShouldTrace(nil, 1, 2*SlowAfter) {
 		t.Errorf("traced %d of 100 fast commands, want 10, and want every slow command traced", traced)
 	}
-	if off := (*Tracer)(nil); off.Wants(nil, 1, 2*SlowAfter) {
+	if off := (*Tracer)(nil); off.ShouldTrace(nil, 1, 2*SlowAfter) {
 		t.Error("ShouldTrace() on a nil Tracer = true, want false")
 	}
 }

@@ -30,14 +30,14 @@ const (
 const recentCommands = 256
 
 // recentStart returns the index of the oldest entry that Add examines. The caller must hold l.mu.
-func (l *CommandLog) recentStart() int { return max(0, len(l.kept)-recentCommands) }
+func (l *CommandLog) recentStart() int { return max(0, len(l.entries)-recentCommands) }
 
 // markVictims compares the new command c with each logged command that overlaps it in time, and
 // marks whichever began later as a possible victim. The caller must hold l.mu.
 func (l *CommandLog) markVictims(c *LoggedCommand) {
-	for i := len(l.kept) - 1; i >= l.recentStart() && l.kept[i].Ended.After(c.Began); i-- {
+	for i := len(l.entries) - 1; i >= l.recentStart() && l.entries[i].Ended.After(c.Began); i-- {
 		// A victim can finish before its cause, in which case it is logged first.
-		if other := &l.kept[i]; c.Began.Before(other.Began) {
+		if other := &l.entries[i]; c.Began.Before(other.Began) {
 			other.markBehind(c)
 		} else {
 			c.markBehind(other)
@@ -60,9 +60,9 @@ func (c *LoggedCommand) markBehind(first *LoggedCommand) {
 // nextToEvict returns the index of the next command to evict. This is the recent entry that is
 // least likely to have caused a stall, or the oldest entry if none is less likely than it. The
 // caller must hold l.mu.
-func (l *CommandLog) leastNotable() (index int) {
-	for i := l.recentStart(); i < len(l.kept); i++ {
-		if l.kept[i].blame > l.kept[index].blame {
+func (l *CommandLog) nextToEvict() (index int) {
+	for i := l.recentStart(); i < len(l.entries); i++ {
+		if l.entries[i].blame > l.entries[index].blame {
 			index = i
 		}
 	}
@@ -88,11 +88,11 @@ func (l *CommandLog) Extend(id int64, next *LoggedCommand) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	compareID := func(c LoggedCommand, id int64) int { return cmp.Compare(c.ID, id) }
-	i, found := slices.BinarySearchFunc(l.kept, id, compareID)
+	i, found := slices.BinarySearchFunc(l.entries, id, compareID)
 	if !found {
 		return
 	}
-	c := &l.kept[i]
+	c := &l.entries[i]
 	l.account.Give(c.size())
 	c.Command = "pipeline"
 	c.Args = nil

@@ -19,7 +19,7 @@ import (
 func TestSlowLog_KeepsTheCauseOfEveryStallInAnyOrder(t *testing.T) {
 	random := rand.New(rand.NewPCG(suite.Seed(t), 0))
 	const stalls, victims = 12, 200
-	for _, most := range []int{16, 128, 1000} {
+	for _, maxEntries := range []int{16, 128, 1000} {
 		var log CommandLog
 		log.Init(budget.New(func() int64 { return 1 << 30 }))
 		for stall := range int64(stalls) {
@@ -30,18 +30,18 @@ func TestSlowLog_KeepsTheCauseOfEveryStallInAnyOrder(t *testing.T) {
 			position := random.IntN(victims)
 			for i := range victims {
 				if i == position {
-					log.Keep(cause, most, 1<<30)
+					log.Add(cause, maxEntries, 1<<30)
 				}
 				c := LoggedCommand{Began: cause.Began.Add(time.Second + time.Duration(i)), Ended: cause.Ended, Waited: true}
 				c.Command = fmt.Sprint("victim", random.IntN(50))
-				log.Keep(c, most, 1<<30)
+				log.Add(c, maxEntries, 1<<30)
 			}
 		}
 		for stall := range stalls {
 			isCause := func(c LoggedCommand) bool { return c.Command == fmt.Sprint("cause", stall) }
 			if !slices.ContainsFunc(log.Notable(16), isCause) {
 				t.Errorf("with a limit of %d entries, Notable(16) omits the cause of stall %d, "+
-					"want it included", most, stall)
+					"want it included", maxEntries, stall)
 			}
 		}
 	}
@@ -52,7 +52,7 @@ func TestSlowLog_KeepsTheCauseOfEveryStallInAnyOrder(t *testing.T) {
 func TestSlowLog_NamesAScriptAtTheEndOfALongPipeline(t *testing.T) {
 	var log CommandLog
 	log.Init(budget.New(func() int64 { return 1 << 30 }))
-	id := log.Keep(LoggedCommand{}, 1, 1<<30)
+	id := log.Add(LoggedCommand{}, 1, 1<<30)
 	for i := range 100 {
 		var next LoggedCommand
 		next.Keys = []wire.SlowKey{{Name: fmt.Sprint(i), Stored: fmt.Append(nil, i)}}

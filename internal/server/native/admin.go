@@ -23,10 +23,10 @@ func serveAdmin(s *frontEnd, req *wire.Request) error {
 		return request.ErrUserRemoved
 	}
 	// The reply may contain key names, which are removed unless the user may list all keys.
-	seesKeys := user.MayOnPrefix(auth.Scan, nil)
+	maySeeKeys := user.MayOnPrefix(auth.Scan, nil)
 	s.async(func(ctx context.Context, w *resp.Writer) (err error) {
 		w.Buf, err = s.shared.Admin(ctx, user, body)
-		if err == nil && !seesKeys {
+		if err == nil && !maySeeKeys {
 			w.Buf, err = wire.AdminReplyWithoutKeys(body, w.Buf)
 		}
 		if err == nil && len(w.Buf) > int(s.limits.MaxFrame)/2 {
@@ -56,7 +56,7 @@ func serveRouter(s *frontEnd, req *wire.Request) error {
 		return wire.NewError(wire.InvalidArgument, "invalid body in ROUTER request: "+err.Error())
 	}
 	pending := s.async(func(ctx context.Context, w *resp.Writer) (err error) {
-		w.Buf, err = s.service.broadcaster.AnswerRouter(ctx, s.conn, &poll)
+		w.Buf, err = s.service.broadcaster.ServeRouterPoll(ctx, s.conn, &poll)
 		return err
 	})
 	pending.Reply.Waited = true // a long poll's duration does not count as latency

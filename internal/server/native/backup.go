@@ -13,7 +13,7 @@ import (
 
 const (
 	// maxBackupPiece is the maximum number of file bytes in one BACKUP reply.
-	backupPiece = 1 << 20
+	maxBackupPiece = 1 << 20
 	// backupsPerSession limits the concurrent BACKUP requests on a connection, because each of them
 	// buffers one piece in memory.
 	backupsPerSession = 4
@@ -23,7 +23,7 @@ var errNoPartition = wire.NewError(wire.InvalidArgument, "no partition with this
 
 // errPartitionUnknown is returned for a partition that a recent split may have created. Its status
 // tells the client to retry.
-var errNotHereYet = wire.NewError(wire.Unavailable, "this node has not learned about the partition yet")
+var errPartitionUnknown = wire.NewError(wire.Unavailable, "this node has not learned about the partition yet")
 
 // serveBackup handles a BACKUP request. A client backs up a partition with a series of these
 // requests, which share a token and each read one piece of the partition's backup file. The work
@@ -35,10 +35,10 @@ func serveBackup(s *frontEnd, req *wire.Request) error {
 		return err
 	}
 	// A number just past the last known partition may be the result of a recent split.
-	switch beyond := int(body.Partition) - s.shared.PartitionCount(); {
-	case beyond >= 0 && beyond < 2 && s.shared.HasProxy():
-		return errNotHereYet
-	case beyond >= 0:
+	switch excess := int(body.Partition) - s.shared.PartitionCount(); {
+	case excess >= 0 && excess < 2 && s.shared.HasProxy():
+		return errPartitionUnknown
+	case excess >= 0:
 		return errNoPartition
 	case s.backups >= backupsPerSession:
 		return wire.Errorf(wire.Busy, "a connection may have at most %d BACKUP requests in progress; "+
@@ -51,7 +51,7 @@ func serveBackup(s *frontEnd, req *wire.Request) error {
 		deadline = time.Duration(req.DeadlineMs) * time.Millisecond
 	}
 	s.backups++
-	gone := false
+	backupGone := false
 	pending := s.async(func(ctx context.Context, w *resp.Writer) error {
 		if deadline > 0 {
 			var cancel context.CancelFunc
@@ -59,9 +59,9 @@ func serveBackup(s *frontEnd, req *wire.Request) error {
 			defer cancel()
 		}
 		err := s.service.backUp(ctx, w, &body, flags)
-		gone = errors.Is(err, nodeapi.ErrBackupGone)
+		backupGone = errors.Is(err, nodeapi.ErrBackupGone)
 		switch {
-		case gone:
+		case backupGone:
 			return nil
 		case errors.Is(err, context.DeadlineExceeded):
 			return request.ErrDeadline
@@ -70,7 +70,7 @@ func serveBackup(s *frontEnd, req *wire.Request) error {
 	})
 	pending.Then = func() {
 		s.backups--
-		if gone { // an expected outcome, so there is no error message
+		if backupGone { // an expected outcome, so there is no error message
 			pending.Reply.Head.Status = wire.NotFound
 		}
 	}
@@ -104,7 +104,7 @@ func (s *Service) backUp(ctx context.Context, w *resp.Writer, body *wire.BackupB
 
 // readBackup writes one piece of a partition's backup file to w.
 func (s *Service) readBackup(ctx context.Context, w *resp.Writer, body *wire.BackupBody) error {
-	limit := int(min(s.Limits.MaxFrame-wire.BackupPieceOverhead, backupPiece))
+	limit := int(min(s.Limits.MaxFrame-wire.BackupPieceOverhead, maxBackupPiece))
 	if body.MaxBytes > 0 {
 		limit = int(min(uint32(limit), body.MaxBytes))
 	}

@@ -18,31 +18,31 @@ func (s *frontEnd) Consume(data []byte) int {
 	n := 0
 	for n < len(data) && !s.conn.Paused && !s.conn.Closing && !s.conn.PauseIfOutputFull() {
 		if !s.handshakeDone {
-			took := s.readHello(data[n:])
-			if took == 0 {
+			size := s.readHello(data[n:])
+			if size == 0 {
 				break
 			}
-			n += took
+			n += size
 			continue
 		}
 		if s.MustWait() {
 			s.conn.Paused = true
 			break
 		}
-		if took := s.runPrefetched(data[n:]); took > 0 || s.conn.Paused {
-			n += took
+		if size := s.runPrefetched(data[n:]); size > 0 || s.conn.Paused {
+			n += size
 			continue
 		}
-		frame, took, err := wire.ParseFrame(data[n:], s.limits.MaxFrame)
+		frame, size, err := wire.ParseFrame(data[n:], s.limits.MaxFrame)
 		if err != nil {
 			s.WriteFinalError(err)
 			s.conn.Fail(metrics.ClosedProtocolError, err)
 			return len(data)
 		}
-		if took == 0 || !s.executeFrame(frame) {
+		if size == 0 || !s.executeFrame(frame) {
 			break
 		}
-		n += took
+		n += size
 	}
 	return n
 }
@@ -90,7 +90,7 @@ func (s *frontEnd) executeFrame(frame []byte) (executed bool) {
 		s.writeFailure(&s.id, err)
 		s.countFailure()
 	}
-	if waits := conn.EndUnorderedReply(start, until); waits {
+	if held := conn.EndUnorderedReply(start, until); held {
 		conn.Meter.Batch.MarkLate()
 	}
 	if req.Op == wire.OpCommand && time.Since(conn.Meter.Batch.Began) > maxBatchTime {
@@ -119,7 +119,7 @@ func (s *frontEnd) admitHeader(req *wire.Request) error {
 	case !s.conn.Ready && req.Op != wire.OpPing && req.Op != wire.OpStats:
 		return session.ErrNativeLoading
 	case s.conn.Login.Early:
-		return s.shared.UnlessRemoved(s.authorizeGuest(req))
+		return s.shared.UnlessRemoved(s.authorizeDuringStartup(req))
 	case s.conn.Login.Permissions != nil:
 		return s.authorizeOp(req.Op)
 	}
@@ -136,8 +136,8 @@ func isForOperators(op wire.Op) bool {
 // serveOp dispatches a request to the handler for its operation. If the handler returns an error,
 // the caller writes the error reply.
 func (s *frontEnd) serveOp(req *wire.Request) error {
-	if s.shared.HotKeySampler.Sampling() && s.conn.Meter.OfClient() {
-		s.shared.HotKeySampler.NoteRequest(req, s.conn.Now)
+	if s.shared.HotKeySampler.Sampling() && s.conn.Meter.ServesClient() {
+		s.shared.HotKeySampler.SampleRequest(req, s.conn.Now)
 	}
 	s.auditOp(req)
 	switch req.Op {
@@ -206,12 +206,12 @@ var prefetchPool = sync.Pool{New: func() any { return new(prefetched) }}
 // runPrefetched prefetches the keys of the first few frames in data and then executes those frames.
 // It returns the number of bytes consumed. It does nothing and returns 0 unless data holds at least
 // two complete frames.
-func (s *frontEnd) runPrefetched(data []byte) (took int) {
+func (s *frontEnd) runPrefetched(data []byte) (consumed int) {
 	if !s.conn.Backend.WantsPrefetch() {
 		return 0
 	}
-	a := prefetchPool.Get().(*prefetched)
-	defer prefetchPool.Put(a)
+	group := prefetchPool.Get().(*prefetched)
+	defer prefetchPool.Put(group)
 	var frames [request.PrefetchCommands][]byte
 	n := 0
 	for off := 0; n < len(frames) && off < len(data); n++ {
@@ -221,25 +221,25 @@ func (s *frontEnd) runPrefetched(data []byte) (took int) {
 		}
 		off += size
 		frames[n] = frame
-		a.ends[n] = off
-		s.decodeForPrefetch(&a.ops[n], frame)
+		group.ends[n] = off
+		s.decodeForPrefetch(&group.ops[n], frame)
 	}
 	if n < 2 {
 		return 0
 	}
-	s.conn.Backend.Prefetch(nil, a.ops[:n])
+	s.conn.Backend.Prefetch(nil, group.ops[:n])
 	for i := range n {
 		if s.conn.Paused || s.conn.Closing || s.MustWait() || s.conn.PauseIfOutputFull() {
 			break
 		}
-		s.conn.Hint = a.ops[i].Hint
+		s.conn.Hint = group.ops[i].Hint
 		if !s.executeFrame(frames[i]) {
 			break
 		}
-		took = a.ends[i]
+		consumed = group.ends[i]
 	}
 	s.conn.Hint = request.Hint{}
-	return took
+	return consumed
 }
 
 // decodeForPrefetch decodes a GET or PUT frame into op. For any other frame, it sets op to the zero

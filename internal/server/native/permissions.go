@@ -66,7 +66,7 @@ func (s *frontEnd) authorizeOp(op wire.Op) error {
 // node was starting and had not yet learned the cluster's current users. It returns auth.ErrLoading
 // for almost everything. The exceptions are PING, STATS and TOPOLOGY and, if the node cannot reach
 // a majority, read-only admin requests and reads at the "local" consistency level.
-func (s *frontEnd) authorizeGuest(req *wire.Request) error {
+func (s *frontEnd) authorizeDuringStartup(req *wire.Request) error {
 	local := req.Flags&wire.FlagConsistency != 0 && req.Consistency == wire.Local
 	allowed := false
 	switch req.Op {

@@ -21,7 +21,7 @@ type frameID struct {
 	command, reads, retryable bool
 	// isHistory is set for a HISTORY request. The client tries several nodes until it finds one
 	// that holds the data, so a miss is not counted as a failure.
-	searches bool
+	isHistory bool
 	// withPartitions is set if the reply must include the partition count (wire.ReplyPartitions).
 	withPartitions bool
 }
@@ -41,7 +41,7 @@ func frameIDOf(w *session.PendingReply) *frameID {
 // client refreshes its topology. identify then clears wire.FlagEpoch.
 func (s *frontEnd) identify(frame *wire.Request) frameID {
 	id := frameID{id: frame.ID, command: frame.Op == wire.OpCommand, retryable: frame.Flags&wire.FlagSession != 0}
-	id.searches = frame.Op == wire.OpHistory
+	id.isHistory = frame.Op == wire.OpHistory
 	id.withPartitions = s.wantsPartitions && (frame.Op == wire.OpScan || frame.Op == wire.OpCount)
 	if frame.Flags&wire.FlagEpoch != 0 {
 		// A proxied client sees the cluster as a single server, so it never has to refresh its
@@ -123,13 +123,13 @@ func (s *frontEnd) FinishReply(w *session.PendingReply, start int) (failed bool)
 	if w.Reply.Err != nil {
 		s.writeFailure(id, w.Reply.Err)
 		status, _ := request.StatusOf(w.Reply.Err)
-		elsewhere := status == wire.Compacted || status == wire.NotLeader || status == wire.Unavailable
-		failed = !(id.searches && elsewhere)
+		tryAnotherNode := status == wire.Compacted || status == wire.NotLeader || status == wire.Unavailable
+		failed = !(id.isHistory && tryAnotherNode)
 	} else {
 		failed = s.finishFrame(id, &w.Reply.Head, start)
 	}
 	if failed && w.Counts != nil {
-		w.Counts.NoteError(s.lastFailure)
+		w.Counts.RecordError(s.lastFailure)
 	}
 	return failed
 }
@@ -138,7 +138,7 @@ func (s *frontEnd) FinishReply(w *session.PendingReply, start int) (failed bool)
 // request.
 func (s *frontEnd) countFailure() {
 	s.conn.Meter.Batch.Fail(s.calls)
-	s.calls.NoteError(s.lastFailure)
+	s.calls.RecordError(s.lastFailure)
 }
 
 // busyRetryMs is the retry delay suggested in a BUSY reply. It gives the log time to write much of
@@ -152,13 +152,13 @@ func (s *frontEnd) writeFailure(id *frameID, err error) {
 		err = wire.NewError(request.StatusOf(denial))
 	}
 	// A RESP error is the command's own reply, so it is sent as the body.
-	if own, ok := errors.AsType[*resp.Error](err); ok && id.command {
+	if respErr, ok := errors.AsType[*resp.Error](err); ok && id.command {
 		var reply request.Reply
 		if id.retryable {
 			reply.MarkUnrecorded()
 		}
 		start := len(s.out.Buf)
-		s.out.Error(own)
+		s.out.Error(respErr)
 		s.finishFrame(id, &reply.Head, start)
 		return
 	}

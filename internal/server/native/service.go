@@ -22,7 +22,7 @@ type Broadcaster interface {
 	Broadcast(ctx context.Context, w *resp.Writer, user *auth.User, spec *command.Spec, args [][]byte, toAll bool)
 	// ServeRouterPoll handles a ROUTER request received on conn. It blocks while it waits for a
 	// command to send to that router.
-	AnswerRouter(ctx context.Context, conn *session.Session, poll *wire.RouterPoll) ([]byte, error)
+	ServeRouterPoll(ctx context.Context, conn *session.Session, poll *wire.RouterPoll) ([]byte, error)
 }
 
 // Service holds the state that all of a server's native connections share, in addition to

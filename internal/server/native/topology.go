@@ -39,7 +39,7 @@ type push struct {
 }
 
 // enablePushes subscribes the session to topologies newer than version.
-func (s *frontEnd) wantPushes(version uint64) {
+func (s *frontEnd) enablePushes(version uint64) {
 	p := &push{}
 	p.w = s.conn.NewSignal(func() { s.pushTopology(p) })
 	p.version.Store(version)
@@ -47,7 +47,7 @@ func (s *frontEnd) wantPushes(version uint64) {
 }
 
 // pushInterval is the minimum interval between two pushes to the same client.
-const pushEvery = 100 * time.Millisecond
+const pushInterval = 100 * time.Millisecond
 
 // manyNodes is the cluster size above which pushes are spread out by pushDelay.
 const manyNodes = 12
@@ -55,11 +55,11 @@ const manyNodes = 12
 // pushDelay returns an additional delay between two pushes, on top of pushInterval. A client
 // receives pushes from every node that it is connected to, so the delay grows with the size of the
 // cluster. The delay is random, which makes it likely that at least one node pushes soon.
-func pushPause(nodes int) time.Duration {
+func pushDelay(nodes int) time.Duration {
 	if nodes <= manyNodes {
 		return 0
 	}
-	return rand.N(2 * pushEvery * time.Duration(nodes) / manyNodes)
+	return rand.N(2 * pushInterval * time.Duration(nodes) / manyNodes)
 }
 
 // RunPusher pushes topology changes to subscribed clients. It returns when the server's context is
@@ -84,10 +84,10 @@ func (s *Service) RunPusher() {
 			behind = s.PushToAll()
 			if behind {
 				t, _ := s.Local.Topology()
-				next = time.Now().Add(pushPause(len(t.Nodes)))
+				next = time.Now().Add(pushDelay(len(t.Nodes)))
 			}
 		}
-		if !timeutil.Sleep(s.Ctx, pushEvery) {
+		if !timeutil.Sleep(s.Ctx, pushInterval) {
 			return
 		}
 	}

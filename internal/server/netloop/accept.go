@@ -16,7 +16,7 @@ import (
 
 // acceptBackoff is the delay after a failed accept. The usual cause is that the process is out of
 // file descriptors, so an immediate retry would only waste CPU time.
-const acceptPause = 10 * time.Millisecond
+const acceptBackoff = 10 * time.Millisecond
 
 // acceptAll accepts connections from ln and passes them to serve, which must not block. It returns
 // when the listener is closed, or when an accept fails after ctx has been canceled.
@@ -29,7 +29,7 @@ func acceptAll(ctx context.Context, ln net.Listener, logger *slog.Logger,
 		}
 		if err != nil {
 			logger.Warn("cannot accept connections", "err", err)
-			if !timeutil.Sleep(ctx, acceptPause) {
+			if !timeutil.Sleep(ctx, acceptBackoff) {
 				return
 			}
 			continue
@@ -52,20 +52,20 @@ const StopTimeout = time.Second
 // closed. Every StopTimeout, it calls closeStalled to close the connections whose clients have read
 // nothing in that period. If ctx is canceled first, it calls closeAll to close every connection,
 // and returns the context's error.
-func waitEnded(ctx context.Context, running *sync.WaitGroup, closeStalled, closeAll func()) error {
-	ended := make(chan struct{})
-	go func() { running.Wait(); close(ended) }()
+func waitClosed(ctx context.Context, running *sync.WaitGroup, closeStalled, closeAll func()) error {
+	done := make(chan struct{})
+	go func() { running.Wait(); close(done) }()
 	timeout := time.NewTicker(StopTimeout)
 	defer timeout.Stop()
 	for {
 		select {
-		case <-ended:
+		case <-done:
 			return nil
 		case <-timeout.C:
 			closeStalled()
 		case <-ctx.Done():
 			closeAll()
-			<-ended
+			<-done
 			return ctx.Err()
 		}
 	}
@@ -115,7 +115,7 @@ func lingerUntilClosed(conn, raw net.Conn) {
 		return
 	}
 	// Keep waiting as long as the number of unacknowledged bytes is shrinking.
-	for left, before := unackedOf(raw), math.MaxInt; left < before; left, before = unackedOf(raw), left {
+	for left, prev := unackedOf(raw), math.MaxInt; left < prev; left, prev = unackedOf(raw), left {
 		raw.SetReadDeadline(time.Now().Add(lingerTime))
 		if _, err := io.Copy(io.Discard, raw); !errors.Is(err, os.ErrDeadlineExceeded) {
 			return

@@ -13,13 +13,13 @@ import (
 
 // fakeListener is a net.Listener whose Accept fails the given number of times, then returns conn
 // once, and after that reports that the listener is closed.
-type listener struct {
+type fakeListener struct {
 	net.Listener
 	failures int
 	conn     net.Conn
 }
 
-func (l *listener) Accept() (net.Conn, error) {
+func (l *fakeListener) Accept() (net.Conn, error) {
 	switch {
 	case l.failures > 0:
 		l.failures--
@@ -33,7 +33,7 @@ func (l *listener) Accept() (net.Conn, error) {
 }
 
 // fakeConn is a net.Conn with configurable addresses that records whether it was closed.
-type addressed struct {
+type fakeConn struct {
 	net.Conn
 	local, remote net.Addr
 	closed        bool
@@ -42,15 +42,15 @@ type addressed struct {
 // acceptAll must survive failed Accept calls, convert an IPv4-mapped IPv6 address to plain IPv4,
 // and close a connection that does not have TCP addresses.
 func TestAccept_ContinuesAfterAFailure(t *testing.T) {
-	conn := &addressed{
+	conn := &fakeConn{
 		local:  &net.TCPAddr{IP: net.ParseIP("::ffff:10.0.0.1"), Port: 1},
 		remote: &net.TCPAddr{IP: net.ParseIP("10.0.0.2"), Port: 2},
 	}
 	served := 0
-	acceptAll(t.Context(), &listener{failures: 2, conn: conn}, slog.New(slog.DiscardHandler),
+	acceptAll(t.Context(), &fakeListener{failures: 2, conn: conn}, slog.New(slog.DiscardHandler),
 		func(raw net.Conn, remote, local netip.AddrPort) {
 			served++
-			if raw != conn || remote != netip.AddrPortFrom(there, 2) || local != netip.AddrPortFrom(here, 1) {
+			if raw != conn || remote != netip.AddrPortFrom(remoteIP, 2) || local != netip.AddrPortFrom(localIP, 1) {
 				t.Errorf("served connection %v from %s to %s, want the accepted connection from "+
 					"10.0.0.2:2 to 10.0.0.1:1", raw, remote, local)
 			}
@@ -58,50 +58,50 @@ func TestAccept_ContinuesAfterAFailure(t *testing.T) {
 	if served != 1 {
 		t.Errorf("served %d connections, want 1", served)
 	}
-	odd := &addressed{local: &net.UDPAddr{}, remote: &net.UDPAddr{}}
-	acceptAll(t.Context(), &listener{conn: odd}, slog.New(slog.DiscardHandler),
+	nonTCP := &fakeConn{local: &net.UDPAddr{}, remote: &net.UDPAddr{}}
+	acceptAll(t.Context(), &fakeListener{conn: nonTCP}, slog.New(slog.DiscardHandler),
 		func(net.Conn, netip.AddrPort, netip.AddrPort) { served++ })
-	if served != 1 || !odd.closed {
-		t.Errorf("non-TCP connection: served = %v, closed = %v, want false, true", served != 1, odd.closed)
+	if served != 1 || !nonTCP.closed {
+		t.Errorf("non-TCP connection: served = %v, closed = %v, want false, true", served != 1, nonTCP.closed)
 	}
 }
 
 func TestAccept_StoppingServerWithoutDescriptorsDoesNotSpin(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	ln := &listener{failures: 1000}
+	ln := &fakeListener{failures: 1000}
 	if acceptAll(ctx, ln, slog.New(slog.DiscardHandler), nil); ln.failures == 0 {
 		t.Error("acceptAll retried 1000 times after its context was canceled, want it to return")
 	}
 }
 
-// waitEnded waits for a driver's connections during shutdown. It calls its first callback every
+// waitClosed waits for a driver's connections during shutdown. It calls its first callback every
 // StopTimeout to close stalled connections, and its second callback to close all connections if the
 // context is canceled. The WaitGroups represent the open connections.
 func TestStop_ClosesStalledConnectionsAndHonorsCancellation(t *testing.T) {
-	var none sync.WaitGroup
+	var noConns sync.WaitGroup
 	fail := func() { t.Error("waitEnded called a close function that should not have been needed") }
-	if err := waitEnded(t.Context(), &none, fail, fail); err != nil {
+	if err := waitClosed(t.Context(), &noConns, fail, fail); err != nil {
 		t.Errorf("waitEnded with no connections = %v, want nil", err)
 	}
 
 	var running sync.WaitGroup
 	running.Add(1)
 	began := time.Now()
-	if err := waitEnded(t.Context(), &running, running.Done, fail); err != nil || time.Since(began) < StopTimeout {
+	if err := waitClosed(t.Context(), &running, running.Done, fail); err != nil || time.Since(began) < StopTimeout {
 		t.Errorf("waitEnded returned %v after %v, want nil after at least %v", err, time.Since(began), StopTimeout)
 	}
 
 	running.Add(1)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := waitEnded(ctx, &running, func() {}, running.Done); !errors.Is(err, context.Canceled) {
+	if err := waitClosed(ctx, &running, func() {}, running.Done); !errors.Is(err, context.Canceled) {
 		t.Errorf("waitEnded with a canceled context = %v, want context.Canceled", err)
 	}
 }
 
-func (a *addressed) LocalAddr() net.Addr  { return a.local }
-func (a *addressed) RemoteAddr() net.Addr { return a.remote }
-func (a *addressed) Close() error         { a.closed = true; return nil }
+func (a *fakeConn) LocalAddr() net.Addr  { return a.local }
+func (a *fakeConn) RemoteAddr() net.Addr { return a.remote }
+func (a *fakeConn) Close() error         { a.closed = true; return nil }
 
-var here, there = netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")
+var localIP, remoteIP = netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")

@@ -21,9 +21,9 @@ import (
 // None of this applies if the whole pipeline fits into the session's input buffer. That client is
 // not blocked, and it may start reading at any time within write-timeout.
 type outputAllowance struct {
-	grown int           // current limit in bytes; 0 means PauseOutput
-	taken int64         // bytes the client had received at the last check
-	last  time.Duration // final grace period if the limit cannot grow, otherwise 0
+	limit    int           // current limit in bytes; 0 means PauseOutput
+	received int64         // bytes the client had received at the last check
+	grace    time.Duration // final grace period if the limit cannot grow, otherwise 0
 }
 
 const (
@@ -42,7 +42,7 @@ const (
 	StalledAfter = 5 * time.Second
 )
 
-func (r *outputAllowance) size() int { return max(r.grown, PauseOutput) }
+func (r *outputAllowance) size() int { return max(r.limit, PauseOutput) }
 
 // reachedBy reports whether the session must pause, given that waiting bytes are queued for the
 // client. While buffer memory is scarce, a much smaller limit applies. Otherwise, many slow clients
@@ -58,8 +58,8 @@ const scarcePercent = 75
 
 // nextCheck returns the delay before the next call to check.
 func (r *outputAllowance) nextCheck() time.Duration {
-	if r.last > 0 {
-		return r.last
+	if r.grace > 0 {
+		return r.grace
 	}
 	return firstCheckDelay * time.Duration(r.size()/PauseOutput)
 }
@@ -68,29 +68,29 @@ func (r *outputAllowance) nextCheck() time.Duration {
 // number of bytes that the client's kernel has received. If that number has not changed since the
 // previous check, check raises the limit or starts the grace period. It returns an error when the
 // grace period is over, and the caller must then close the connection.
-func (r *outputAllowance) check(o *Options, taken int64) (Failure, error) {
-	silent := taken == r.taken
-	r.taken = taken
-	if !silent {
-		r.last = 0
+func (r *outputAllowance) check(o *Options, received int64) (Failure, error) {
+	stalled := received == r.received
+	r.received = received
+	if !stalled {
+		r.grace = 0
 		return 0, nil
 	}
 	c := o.Settings.Current()
 	size := int64(r.size())
-	more := min(2*size, c.OutputLimit)
-	scarce := o.Buffers.Above(scarcePercent, int(more-size))
+	newSize := min(2*size, c.OutputLimit)
+	scarce := o.Buffers.Above(scarcePercent, int(newSize-size))
 	switch {
-	case more > size && !scarce:
-		r.grown = int(more)
-		r.last = 0
+	case newSize > size && !scarce:
+		r.limit = int(newSize)
+		r.grace = 0
 		return 0, nil
-	case r.last == 0 && more > size:
-		r.last = StalledAfter
+	case r.grace == 0 && newSize > size:
+		r.grace = StalledAfter
 		return 0, nil
-	case r.last == 0:
-		r.last = lastCheckDelay
+	case r.grace == 0:
+		r.grace = lastCheckDelay
 		return 0, nil
-	case more > size:
+	case newSize > size:
 		return FailedBufferLimit, fmt.Errorf(
 			"unread replies have used up buffer-limit or the memory budget (%d bytes)",
 			o.Buffers.Capacity())
@@ -118,7 +118,7 @@ func (b *backlog) overhead() int { return b.memory - b.size }
 
 // add appends p to the backlog. A large buffer is retained instead of copied, in which case add
 // returns true and the caller must not reuse p.
-func (b *backlog) add(p []byte) (kept bool) {
+func (b *backlog) add(p []byte) (retained bool) {
 	if len(p) == 0 {
 		return false
 	}
@@ -140,7 +140,7 @@ func (b *backlog) add(p []byte) (kept bool) {
 
 // addRest is like add, but skips the first sent bytes of p because they have already been sent. The
 // backlog must be empty.
-func (b *backlog) addRest(p []byte, sent int) (kept bool) {
+func (b *backlog) addRest(p []byte, sent int) (retained bool) {
 	if len(p)-sent < backlogChunk {
 		return b.add(p[sent:])
 	}

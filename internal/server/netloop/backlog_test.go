@@ -19,32 +19,32 @@ func TestOutput_AllowanceGrowsOnlyForAClientThatReadsNothing(t *testing.T) {
 	settings.OutputLimit = 8 << 20
 	settings.BufferLimit = 100 << 20
 	o := testOptions(settings)
-	var r outputAllowance
-	for taken := range int64(100) {
-		if _, err := r.check(&o, taken+1); err != nil || r.size() != PauseOutput {
-			t.Fatalf("slow reader: allowance = %d bytes, error = %v, want PauseOutput and no error", r.size(), err)
+	var allowance outputAllowance
+	for bytesRead := range int64(100) {
+		if _, err := allowance.check(&o, bytesRead+1); err != nil || allowance.size() != PauseOutput {
+			t.Fatalf("slow reader: allowance = %d bytes, error = %v, want PauseOutput and no error", allowance.size(), err)
 		}
 	}
 	waited := time.Duration(0)
 	for _, want := range []int{2 << 20, 4 << 20, 8 << 20, 8 << 20} {
-		waited += r.nextCheck()
-		if _, err := r.check(&o, 100); err != nil || r.size() != want {
+		waited += allowance.nextCheck()
+		if _, err := allowance.check(&o, 100); err != nil || allowance.size() != want {
 			t.Fatalf("after %v without reading: allowance = %d bytes, error = %v, want %d bytes and no error",
-				waited, r.size(), err, want)
+				waited, allowance.size(), err, want)
 		}
 	}
-	if r.nextCheck() != lastCheckDelay {
-		t.Errorf("at output-limit, nextCheck() = %v, want %v", r.nextCheck(), lastCheckDelay)
+	if allowance.nextCheck() != lastCheckDelay {
+		t.Errorf("at output-limit, nextCheck() = %v, want %v", allowance.nextCheck(), lastCheckDelay)
 	}
-	if why, err := r.check(&o, 100); err == nil || why != FailedOutputLimit {
-		t.Errorf("after the grace period, check() = %v, %v, want FailedOutputLimit and an error", why, err)
+	if failure, err := allowance.check(&o, 100); err == nil || failure != FailedOutputLimit {
+		t.Errorf("after the grace period, check() = %v, %v, want FailedOutputLimit and an error", failure, err)
 	}
-	r = outputAllowance{}
+	allowance = outputAllowance{}
 	o.Buffers.Add(90 << 20)
-	r.check(&o, 0)
-	if why, err := r.check(&o, 0); r.size() != PauseOutput || err == nil || why != FailedBufferLimit {
+	allowance.check(&o, 0)
+	if failure, err := allowance.check(&o, 0); allowance.size() != PauseOutput || err == nil || failure != FailedBufferLimit {
 		t.Errorf("with scarce buffers, allowance = %d bytes and check() = %v, %v, want PauseOutput and "+
 			"FailedBufferLimit",
-			r.size(), why, err)
+			allowance.size(), failure, err)
 	}
 }

@@ -54,33 +54,33 @@ type loop struct {
 
 	conns map[int32]*conn // keyed by descriptor
 	// lingering holds the sockets of finished connections, keyed by descriptor.
-	lingering map[int32]*lingeringSocket
-	touched   []*conn // connections to process at the end of this iteration
-	previous  []*conn // the previous iteration's list, kept for reuse
-	holding   []*conn // connections with replies that are waiting for the log
-	awaits    bool    // release is registered as a log callback
-	syncer    syncer
-	parker    *parker // nil if the loop waits in epoll_wait
-	yielder   yielder
-	started   time.Time
-	in        []byte // input buffer
-	records   []byte // input buffer for encrypted TLS records
-	spare     spareBuffers
-	results   []any // reusable argument slice for Session.Complete
+	lingering   map[int32]*lingeringSocket
+	touched     []*conn // connections to process at the end of this iteration
+	previous    []*conn // the previous iteration's list, kept for reuse
+	holding     []*conn // connections with replies that are waiting for the log
+	awaitingLog bool    // release is registered as a log callback
+	syncer      syncer
+	parker      *parker // nil if the loop waits in epoll_wait
+	yielder     yielder
+	started     time.Time
+	in          []byte // input buffer
+	records     []byte // input buffer for encrypted TLS records
+	spare       spareBuffers
+	results     []any // reusable argument slice for Session.Complete
 	// These fields let another goroutine take over the loop. See takeover_linux.go.
-	commands *watchdog.Watchdog
-	rest     iterationRest
-	detached int  // number of detached sessions
-	draining bool // stop reading, and close each connection after its last reply
-	ending   bool // close everything without waiting
+	watchdog   *watchdog.Watchdog
+	unfinished unfinishedWork
+	detached   int  // number of detached sessions
+	draining   bool // stop reading, and close each connection after its last reply
+	exiting    bool // close everything without waiting
 
 	mu        sync.Mutex
 	delivered []delivery // guarded by mu
 	posted    []func()   // guarded by mu
 	awake     bool       // guarded by mu; wakeup has been signaled
 	stopping  bool       // guarded by mu
-	ended     bool       // guarded by mu; the mailbox is closed
-	empty     []delivery // spare slice that is swapped with delivered
+	exited    bool       // guarded by mu; the mailbox is closed
+	spareMail []delivery // spare slice that is swapped with delivered
 }
 
 // Buffer sizes, and limits that prevent one connection from starving the others.
@@ -106,7 +106,7 @@ func newLoopDriver(o Options, threads int) Driver {
 		if o.TLS != nil {
 			l.records = make([]byte, tlsReadBytes)
 		}
-		l.commands = watchdog.New(commandTimeout, l.takeOver)
+		l.watchdog = watchdog.New(commandTimeout, l.takeOver)
 		l.syncer.disk = watchdog.New(syncTimeout, l.takeOverFromSync)
 		d.loops = append(d.loops, l)
 	}
@@ -202,10 +202,10 @@ func (d *loopDriver) Stop(ctx context.Context) error {
 	}
 	closeAll := func() { // quick, because an iteration blocks for at most one log write
 		for _, l := range d.loops {
-			l.end()
+			l.requestStop()
 		}
 	}
-	return waitEnded(ctx, &d.wg, closeStalled, closeAll)
+	return waitClosed(ctx, &d.wg, closeStalled, closeAll)
 }
 
 // drain begins a graceful shutdown of the loop.
@@ -232,7 +232,7 @@ func (l *loop) closeStalled() {
 
 // requestStop tells the loop to exit without waiting for clients. It may be called from any
 // goroutine.
-func (l *loop) end() {
+func (l *loop) requestStop() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.stopping = true
@@ -243,7 +243,7 @@ func (l *loop) end() {
 // responsible for shutting down the loop.
 func (l *loop) run() {
 	if l.serve() {
-		l.shut()
+		l.shutdown()
 		l.driver.wg.Done()
 	}
 }
@@ -280,7 +280,7 @@ func (l *loop) serve() (owner bool) {
 			return true
 		}
 		l.finishIteration()
-		if l.syncer.wanted && !l.sync(n == 0) {
+		if l.syncer.pending && !l.sync(n == 0) {
 			return false
 		}
 	}
@@ -297,9 +297,9 @@ func (l *loop) finishIteration() {
 	// Step 1: resume. If a session runs for so long that another goroutine takes over the loop,
 	// that goroutine finds the list in l.unfinished.
 	var needed uint64 // highest log position that any reply depends on
-	l.rest.touched = touched
+	l.unfinished.touched = touched
 	for _, c := range touched {
-		c.due = false
+		c.touched = false
 		if c.detached != nil {
 			continue
 		}
@@ -308,17 +308,17 @@ func (l *loop) finishIteration() {
 		c.streaming = st.Is(Streaming)
 		if c.gotInput {
 			c.gotInput = false
-			l.syncer.note(!log.Safe(dependsOn))
+			l.syncer.observe(!log.Safe(dependsOn))
 		}
 		needed = max(needed, dependsOn)
 	}
-	l.rest.touched = nil
+	l.unfinished.touched = nil
 
 	// Step 2: flush the log, unless the loop is going to sync it itself.
 	logFailed := false
 	if !log.Safe(needed) {
-		l.syncer.wanted = l.opts.SyncAlways && l.syncer.onLoop(log.SyncTime())
-		logFailed = !l.syncer.wanted && log.FlushLog(needed) != nil
+		l.syncer.pending = l.opts.SyncAlways && l.syncer.shouldSyncOnLoop(log.SyncTime())
+		logFailed = !l.syncer.pending && log.FlushLog(needed) != nil
 	}
 
 	// Step 3: send. A reply that is not safe yet stays in its session, and the connection is added
@@ -328,7 +328,7 @@ func (l *loop) finishIteration() {
 		switch {
 		case c.detached != nil:
 		case logFailed:
-			c.end()
+			c.abort()
 		default:
 			c.send()
 		}
@@ -342,27 +342,27 @@ func (l *loop) finishIteration() {
 // awaitLog registers a callback that runs release once the log has reached the lowest position that
 // a held reply is waiting for.
 func (l *loop) awaitLog() {
-	if l.awaits || l.syncer.wanted {
+	if l.awaitingLog || l.syncer.pending {
 		return
 	}
-	first := uint64(math.MaxUint64)
+	lowest := uint64(math.MaxUint64)
 	for _, c := range l.holding {
 		if c.detached == nil && c.heldUntil != 0 {
-			first = min(first, c.heldUntil)
+			lowest = min(lowest, c.heldUntil)
 		}
 	}
 	// Nothing is held. A connection can remain in l.holding after its last held reply has been
 	// sent.
-	if first == math.MaxUint64 {
+	if lowest == math.MaxUint64 {
 		return
 	}
-	l.awaits = true
-	l.opts.Log.NotifyDurable(first, func() { l.post(l.release) })
+	l.awaitingLog = true
+	l.opts.Log.NotifyDurable(lowest, func() { l.post(l.release) })
 }
 
 // release schedules all connections with held replies for another attempt to send.
 func (l *loop) release() {
-	l.awaits = false
+	l.awaitingLog = false
 	for i, c := range l.holding {
 		c.holding = false
 		c.touch()
@@ -373,13 +373,13 @@ func (l *loop) release() {
 
 // shutdown sends any output that is ready, and then closes all connections and the loop's own
 // descriptors.
-func (l *loop) shut() {
+func (l *loop) shutdown() {
 	l.draining = true
-	l.ending = true
+	l.exiting = true
 	l.awaitDetached()
 	l.readMail()
 	l.mu.Lock()
-	l.ended = true
+	l.exited = true
 	posted := l.posted
 	l.mu.Unlock()
 	for _, f := range posted { // connections still waiting to be adopted are rejected
@@ -387,7 +387,7 @@ func (l *loop) shut() {
 	}
 	l.finishIteration()
 	for _, c := range l.conns {
-		c.end()
+		c.abort()
 	}
 	for _, f := range l.lingering {
 		l.closeLingering(f)

@@ -19,7 +19,7 @@ func startLoop(t *testing.T) (l *loop, addr netip.AddrPort) {
 }
 
 // runOnLoop runs f on the loop's goroutine and waits for it to return.
-func on(l *loop, f func()) {
+func runOnLoop(l *loop, f func()) {
 	done := make(chan struct{})
 	l.post(func() {
 		f()
@@ -34,15 +34,15 @@ func on(l *loop, f func()) {
 // syncing. The loop must not register a log callback in that state.
 func TestEventLoop_DoesNotAwaitTheLogWithoutHeldReplies(t *testing.T) {
 	l, addr := startLoop(t)
-	echoes(t, dial(t, addr))
-	on(l, func() {
+	checkEcho(t, dial(t, addr))
+	runOnLoop(l, func() {
 		l.opts.Log = stuckLog{}
 		for _, c := range l.conns {
 			c.holding = true
 			l.holding = append(l.holding, c)
 		}
 		l.awaitLog()
-		if l.awaits {
+		if l.awaitingLog {
 			t.Error("awaitLog registered a callback although no reply is held, want none")
 		}
 	})
@@ -58,10 +58,10 @@ func (stuckLog) NotifyDurable(uint64, func()) {}
 func TestEventLoop_RunningOutOfDescriptorsPausesAccepting(t *testing.T) {
 	l, addr := startLoop(t)
 	began := time.Now()
-	on(l, func() { l.pauseAccepting(unix.EMFILE) })
-	echoes(t, dial(t, addr)) // waits in the kernel's accept queue
-	if waited := time.Since(began); waited < acceptAgain/4 {
-		t.Errorf("the connection was served after %v, want a pause of about %v", waited, acceptAgain)
+	runOnLoop(l, func() { l.pauseAccepting(unix.EMFILE) })
+	checkEcho(t, dial(t, addr)) // waits in the kernel's accept queue
+	if waited := time.Since(began); waited < loopAcceptBackoff/4 {
+		t.Errorf("the connection was served after %v, want a pause of about %v", waited, loopAcceptBackoff)
 	}
 }
 
@@ -70,9 +70,9 @@ func TestEventLoop_RunningOutOfDescriptorsPausesAccepting(t *testing.T) {
 func TestEventLoop_StoppedLoopIgnoresLateCalls(t *testing.T) {
 	l, addr := startLoop(t)
 	client := dial(t, addr)
-	echoes(t, client)
+	checkEcho(t, client)
 	var c *conn
-	on(l, func() { c = slices.Collect(maps.Values(l.conns))[0] })
+	runOnLoop(l, func() { c = slices.Collect(maps.Values(l.conns))[0] })
 	client.Close()
 	if err := l.driver.Stop(t.Context()); err != nil {
 		t.Fatal(err)
@@ -96,13 +96,13 @@ func TestEventLoop_StoppedLoopIgnoresLateCalls(t *testing.T) {
 func TestEventLoop_LeavesTheDescriptorOfAnEndedSessionAlone(t *testing.T) {
 	l, addr := startLoop(t)
 	client := dial(t, addr)
-	echoes(t, client)
+	checkEcho(t, client)
 	running := make(chan struct{})
 	release := make(chan struct{})
 	defer close(release)
-	on(l, func() {
+	runOnLoop(l, func() {
 		for fd := range l.conns { // simulate an earlier connection with the same descriptor
-			ended := &conn{loop: l, fd: fd, ended: true, ses: new(echo)}
+			ended := &conn{loop: l, fd: fd, closed: true, ses: new(echo)}
 			ended.Deliver(func() {
 				close(running)
 				<-release
@@ -110,5 +110,5 @@ func TestEventLoop_LeavesTheDescriptorOfAnEndedSessionAlone(t *testing.T) {
 		}
 	})
 	<-running
-	echoes(t, client)
+	checkEcho(t, client)
 }

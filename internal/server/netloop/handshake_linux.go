@@ -65,7 +65,7 @@ func (c *conn) handshaking() bool { return c.tls != nil && c.tls.handshake != ni
 // finishHandshake switches the connection over to its session, or closes it if err is not nil. If
 // err is nil, the handshake goroutine has finished using the tls.Conn.
 func (c *conn) finishHandshake(err error) {
-	if c.ended || !c.handshaking() {
+	if c.closed || !c.handshaking() {
 		return
 	}
 	if err != nil {
@@ -78,7 +78,7 @@ func (c *conn) finishHandshake(err error) {
 	// Requests may have arrived together with the last handshake message. Leave them for resume to
 	// decrypt. A posted function must not run the session, because if a slow command caused another
 	// goroutine to take over the loop, the remaining posted functions would be lost.
-	t.early = true
+	t.hasEarlyRecords = true
 	c.touch()
 }
 
@@ -92,7 +92,7 @@ func (c *conn) failHandshake(err error) {
 		c.ses.Fail(FailedHandshake, err)
 	}
 	if !isPlaintext(err) {
-		c.end()
+		c.abort()
 		return
 	}
 	c.writeSocket([]byte(tlsRequired))
@@ -105,7 +105,7 @@ func (c *conn) failHandshake(err error) {
 // records, because the session's output must not be sent yet.
 func (c *conn) continueHandshake() {
 	if !c.flush() || c.loop.draining || c.ses.State().Is(Closing) {
-		c.end()
+		c.abort()
 		return
 	}
 	var want uint32

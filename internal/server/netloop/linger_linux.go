@@ -21,50 +21,50 @@ type lingeringSocket struct {
 // with epoll, and EPOLL_CTL_ADD otherwise.
 func (l *loop) linger(fd int32, op int) {
 	tooMany := len(l.lingering) >= max(1, l.opts.MaxLingering/len(l.driver.loops)) && !l.draining
-	if tooMany || l.ending || unix.Shutdown(int(fd), unix.SHUT_WR) != nil || l.control(op, fd, unix.EPOLLIN) != nil {
+	if tooMany || l.exiting || unix.Shutdown(int(fd), unix.SHUT_WR) != nil || l.control(op, fd, unix.EPOLLIN) != nil {
 		unix.Close(int(fd))
 		return
 	}
-	f := &lingeringSocket{fd: fd, unacked: unacked(int(fd))}
-	l.lingering[fd] = f
-	l.closeLater(f)
+	socket := &lingeringSocket{fd: fd, unacked: unacked(int(fd))}
+	l.lingering[fd] = socket
+	l.closeLater(socket)
 }
 
 // closeLater closes the socket after lingerTime. It extends the wait if the client is still in the
 // process of receiving data.
-func (l *loop) closeLater(f *lingeringSocket) {
+func (l *loop) closeLater(socket *lingeringSocket) {
 	time.AfterFunc(lingerTime, func() {
 		l.post(func() {
-			if f.closed {
+			if socket.closed {
 				return
 			}
-			left := unacked(int(f.fd))
-			if left == f.unacked || left == 0 {
-				l.closeLingering(f)
+			remaining := unacked(int(socket.fd))
+			if remaining == socket.unacked || remaining == 0 {
+				l.closeLingering(socket)
 				return
 			}
-			f.unacked = left
-			l.closeLater(f)
+			socket.unacked = remaining
+			l.closeLater(socket)
 		})
 	})
 }
 
 // discard reads and discards input from a lingering socket, and closes the socket at EOF or on an
 // error.
-func (l *loop) discard(f *lingeringSocket) {
-	n, err := rawIO(unix.SYS_READ, f.fd, l.in, 0)
+func (l *loop) discard(socket *lingeringSocket) {
+	n, err := rawIO(unix.SYS_READ, socket.fd, l.in, 0)
 	stillOpen := (err == 0 && n > 0) || err == unix.EAGAIN || err == unix.EINTR
 	if !stillOpen {
-		l.closeLingering(f)
+		l.closeLingering(socket)
 	}
 }
 
 // closeLingering closes a lingering socket, unless it is already closed.
-func (l *loop) closeLingering(f *lingeringSocket) {
-	if f.closed {
+func (l *loop) closeLingering(socket *lingeringSocket) {
+	if socket.closed {
 		return
 	}
-	f.closed = true
-	delete(l.lingering, f.fd)
-	unix.Close(int(f.fd))
+	socket.closed = true
+	delete(l.lingering, socket.fd)
+	unix.Close(int(socket.fd))
 }

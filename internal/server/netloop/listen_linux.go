@@ -41,8 +41,8 @@ func (l *loop) copyListener(ln syscall.Conn) error {
 	if err != nil {
 		return err
 	}
-	controlErr := raw.Control(func(own uintptr) {
-		l.listener, err = unix.FcntlInt(own, unix.F_DUPFD_CLOEXEC, 0)
+	controlErr := raw.Control(func(fd uintptr) {
+		l.listener, err = unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, 0)
 	})
 	return errors.Join(err, controlErr)
 }
@@ -74,24 +74,24 @@ func (l *loop) accept() {
 			l.pauseAccepting(err)
 			return
 		}
-		other := d.loops[int(d.next.Add(1))%len(d.loops)]
-		if other == l {
+		target := d.loops[int(d.next.Add(1))%len(d.loops)]
+		if target == l {
 			l.adopt(fd)
-		} else if !other.post(func() { other.adopt(fd) }) {
+		} else if !target.post(func() { target.adopt(fd) }) {
 			unix.Close(fd)
 		}
 	}
 }
 
 // loopAcceptBackoff is how long a loop stops accepting after a failed accept.
-const acceptAgain = 100 * time.Millisecond
+const loopAcceptBackoff = 100 * time.Millisecond
 
 // pauseAccepting stops accepting for a short time, leaving new connections in the kernel's queue.
 // An accept usually fails because the process is out of file descriptors, so an immediate retry
 // would only waste CPU time.
 func (l *loop) pauseAccepting(err error) {
 	l.opts.Logger.Warn("cannot accept connections", "err", os.NewSyscallError("accept4", err))
-	listen := func(events uint32) {
+	setEvents := func(events uint32) {
 		if l.draining {
 			return
 		}
@@ -99,8 +99,8 @@ func (l *loop) pauseAccepting(err error) {
 			l.opts.Logger.Error("listener", "err", err)
 		}
 	}
-	listen(0)
-	time.AfterFunc(acceptAgain, func() { l.post(func() { listen(unix.EPOLLIN) }) })
+	setEvents(0)
+	time.AfterFunc(loopAcceptBackoff, func() { l.post(func() { setEvents(unix.EPOLLIN) }) })
 }
 
 // maxUnsentInKernel returns the number of unsent bytes that the kernel may buffer for one socket.
@@ -139,7 +139,7 @@ func (l *loop) adopt(fd int) {
 	c.ses = ses
 	if err := l.control(unix.EPOLL_CTL_ADD, c.fd, c.events); err != nil {
 		l.opts.Logger.Warn("connection dropped", "err", err)
-		c.end()
+		c.abort()
 		return
 	}
 	l.conns[c.fd] = c

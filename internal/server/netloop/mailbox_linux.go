@@ -16,7 +16,7 @@ type delivery struct {
 func (l *loop) post(f func()) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.ended {
+	if l.exited {
 		return false
 	}
 	l.posted = append(l.posted, f)
@@ -27,7 +27,7 @@ func (l *loop) post(f func()) bool {
 // wake signals the loop to read its mailbox, unless a signal is already pending. The caller must
 // hold l.mu.
 func (l *loop) wake() {
-	if l.awake || l.ended {
+	if l.awake || l.exited {
 		return
 	}
 	l.awake = true
@@ -45,14 +45,14 @@ func (l *loop) readMail() (stop bool) {
 	l.mu.Lock()
 	delivered := l.delivered
 	posted := l.posted
-	l.delivered = l.empty[:0]
+	l.delivered = l.spareMail[:0]
 	l.posted = nil
 	l.awake = false
 	stop = l.stopping
 	l.mu.Unlock()
 	// Consecutive results for one connection are passed in a single call. The remaining work is
 	// recorded first, in case the call is so slow that another goroutine takes over the loop.
-	l.rest.posted = posted
+	l.unfinished.posted = posted
 	for rest := delivered; len(rest) > 0; {
 		c := rest[0].to
 		results := l.results[:0]
@@ -60,15 +60,15 @@ func (l *loop) readMail() (stop bool) {
 			results = append(results, rest[0].result)
 			rest = rest[1:]
 		}
-		l.rest.delivered = rest
+		l.unfinished.delivered = rest
 		c.complete(results)
 		clear(results)
 		l.results = results
 	}
-	l.rest.delivered = nil
-	l.rest.posted = nil
+	l.unfinished.delivered = nil
+	l.unfinished.posted = nil
 	clear(delivered)
-	l.empty = delivered[:0]
+	l.spareMail = delivered[:0]
 	for _, f := range posted {
 		f()
 	}

@@ -77,7 +77,7 @@ func rawEpoll(epoll int, events []unix.EpollEvent) (int, unix.Errno) {
 // shouldPark reports whether the loop should wait in Go's poller. If there are several loops, they
 // park only during startup. Such a server has processors to spare, and a long command on one parked
 // loop would delay the other loops (docs/decisions/0044).
-func (l *loop) parks() bool {
+func (l *loop) shouldPark() bool {
 	loading, perRequest := l.opts.Host.Background()
 	return loading || (perRequest && len(l.driver.loops) == 1)
 }
@@ -105,7 +105,7 @@ func (l *loop) await(events []unix.EpollEvent) (int, error) {
 // chooseWait switches between parking and blocking in epoll_wait. A loop that does not park has to
 // yield periodically instead (see yielder).
 func (l *loop) chooseWait() {
-	if !l.parks() {
+	if !l.shouldPark() {
 		l.unpark()
 		if l.yielder.due(time.Since(l.started)) {
 			runtime.Gosched()

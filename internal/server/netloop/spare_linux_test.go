@@ -10,10 +10,10 @@ func TestEventLoop_KeepsTheLargeBuffersOfSeveralConnectionsWithinALimit(t *testi
 	var spare spareBuffers
 	for range 2 { // the second pass checks that take frees up capacity
 		for range 1000 {
-			spare.keep(make([]byte, 1, size))
+			spare.put(make([]byte, 1, size))
 		}
 		kept := 0
-		for b := spare.take(); b != nil; b = spare.take() {
+		for b := spare.get(); b != nil; b = spare.get() {
 			if kept += cap(b); len(b) != 0 {
 				t.Fatalf("take() returned a buffer of length %d, want 0", len(b))
 			}

@@ -49,9 +49,9 @@ func NewStreams(o Options) *Streams {
 // require Start. The session is created by open instead of Host.Accept. If open returns nil, the
 // connection is closed.
 func (d *Streams) Serve(conn net.Conn, open func(Socket) Session) {
-	l := d.newConn(conn)
-	if ses := open(l); ses != nil {
-		d.begin(l, ses)
+	c := d.newConn(conn)
+	if ses := open(c); ses != nil {
+		d.begin(c, ses)
 	} else {
 		conn.Close()
 	}
@@ -86,31 +86,31 @@ func (d *Streams) serve(raw net.Conn, remote, local netip.AddrPort) {
 			Enable: idle > 0, Idle: idle, Interval: keepaliveInterval(idle), Count: keepaliveProbes,
 		})
 	}
-	l := d.newConn(raw)
-	l.undetected = d.opts.TLS != nil && d.opts.TLSOptional
-	if d.opts.TLS != nil && !l.undetected {
-		l.conn = tls.Server(raw, d.opts.TLS)
+	c := d.newConn(raw)
+	c.undetected = d.opts.TLS != nil && d.opts.TLSOptional
+	if d.opts.TLS != nil && !c.undetected {
+		c.conn = tls.Server(raw, d.opts.TLS)
 	}
-	ses, rejection := d.opts.Host.Accept(l, remote, local)
+	ses, rejection := d.opts.Host.Accept(c, remote, local)
 	if ses == nil {
 		d.reject(raw, rejection)
 		return
 	}
-	d.begin(l, ses)
+	d.begin(c, ses)
 }
 
 func (d *Streams) newConn(raw net.Conn) *streamConn {
 	return &streamConn{
 		driver: d, raw: raw, conn: raw,
-		wake: make(chan struct{}, 1), more: make(chan struct{}, 1), gone: make(chan struct{}),
+		wakeWriter: make(chan struct{}, 1), wakeReader: make(chan struct{}, 1), readerDone: make(chan struct{}),
 	}
 }
 
 // begin starts the connection's reader and writer, or closes the connection if the driver has been
 // stopped.
-func (d *Streams) begin(l *streamConn, ses Session) {
-	l.ses = ses
-	raw := l.raw
+func (d *Streams) begin(c *streamConn, ses Session) {
+	c.ses = ses
+	raw := c.raw
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.done {
@@ -119,10 +119,10 @@ func (d *Streams) begin(l *streamConn, ses Session) {
 		raw.Close()
 		return
 	}
-	d.conns[l] = struct{}{}
+	d.conns[c] = struct{}{}
 	d.wg.Add(2)
-	go l.read()
-	go l.write()
+	go c.read()
+	go c.write()
 }
 
 // reject sends text to a rejected client and closes the connection. If TLS is enabled, it closes
@@ -162,7 +162,7 @@ func (d *Streams) Stop(ctx context.Context) error {
 	d.each((*streamConn).drain)
 	closeStalled := func() { d.each((*streamConn).closeStalled) }
 	closeAll := func() { d.each((*streamConn).Close) }
-	return errors.Join(err, waitEnded(ctx, &d.wg, closeStalled, closeAll))
+	return errors.Join(err, waitClosed(ctx, &d.wg, closeStalled, closeAll))
 }
 
 // each calls f for every connection, without holding d.mu.
@@ -170,7 +170,7 @@ func (d *Streams) each(f func(*streamConn)) {
 	d.mu.Lock()
 	all := slices.Collect(maps.Keys(d.conns))
 	d.mu.Unlock()
-	for _, l := range all {
-		f(l)
+	for _, c := range all {
+		f(c)
 	}
 }

@@ -22,7 +22,7 @@ func (s completingSession) Complete(results ...any) {
 // caller may be a lane, a worker goroutine that executes requests for all connections, so a
 // deadlock would stall other clients too.
 func TestStream_SessionOfAClosedConnectionMayDeliverWhileItCompletes(t *testing.T) {
-	conn := &streamConn{ended: true}
+	conn := &streamConn{writerDone: true}
 	done := make(chan struct{})
 	conn.ses = completingSession{complete: func(result any) {
 		if result == "first" {

@@ -17,16 +17,16 @@ import (
 // there is none left.
 func (l *streamConn) write() {
 	defer l.driver.wg.Done()
-	defer l.end()
+	defer l.teardown()
 	var spare []byte
-	gone := l.gone
+	readerDone := l.readerDone
 	for {
 		select {
-		case <-l.wake:
-		case <-gone:
-			gone = nil // from now on, wait only for the remaining results
+		case <-l.wakeWriter:
+		case <-readerDone:
+			readerDone = nil // from now on, wait only for the remaining results
 		}
-		out, last := l.take(spare, gone == nil)
+		out, last := l.nextOutput(spare, readerDone == nil)
 		if len(out) > 0 && !l.send(out) {
 			l.fail()
 			return
@@ -47,12 +47,12 @@ func (l *streamConn) linger() {
 	l.mu.Lock()
 	l.stopping = true // makes the reader exit
 	allRead := l.draining && l.driver.opts.Host.IdleFor(l.ses) > lingerTime
-	lingers := !l.broken && !l.ses.State().Is(Abrupt) && !allRead
+	mustLinger := !l.broken && !l.ses.State().Is(Abrupt) && !allRead
 	l.raw.SetReadDeadline(time.Unix(1, 0))
-	timeutil.Signal(l.more)
+	timeutil.Signal(l.wakeReader)
 	l.mu.Unlock()
-	<-l.gone
-	if lingers {
+	<-l.readerDone
+	if mustLinger {
 		lingerUntilClosed(l.conn, l.raw)
 	}
 }
@@ -60,7 +60,7 @@ func (l *streamConn) linger() {
 // nextOutput passes delivered results to the session, resumes it, and returns the next output to
 // send. If that output is the session's own buffer, the session receives spare as a replacement.
 // last is true if no more output will follow.
-func (l *streamConn) take(spare []byte, readerGone bool) (out []byte, last bool) {
+func (l *streamConn) nextOutput(spare []byte, readerGone bool) (out []byte, last bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.completeDelivered()
@@ -73,7 +73,7 @@ func (l *streamConn) take(spare []byte, readerGone bool) (out []byte, last bool)
 	if l.unsent.len() == 0 {
 		out, _ = l.output(true)
 		l.ses.Lend(spare[:0])
-		l.allowance = outputAllowance{taken: l.allowance.taken}
+		l.allowance = outputAllowance{received: l.allowance.received}
 	}
 	st := l.stash()
 	if out == nil {
@@ -87,17 +87,17 @@ func (l *streamConn) take(spare []byte, readerGone bool) (out []byte, last bool)
 	if st.Is(Abrupt) {
 		return nil, true
 	}
-	hasNextPiece := st.Is(Streaming) && !l.awaits.Load()
+	hasNextPiece := st.Is(Streaming) && !l.awaitingLog.Load()
 	if l.unsent.len() > 0 || hasNextPiece || (st.Is(CanResume) && !l.exceedsAllowance(st.Held)) {
-		timeutil.Signal(l.wake) // more output is ready, or the session can now resume
+		timeutil.Signal(l.wakeWriter) // more output is ready, or the session can now resume
 	}
 	// Wake the reader only if it may be able to make progress. It wakes the writer every time it
 	// runs, so needless wakeups would make both goroutines spin.
 	readerWaits := !st.Is(CanResume|Closing) && (st.Is(InputFull) || (l.outputIsFull(st) && !st.buffersInput()))
 	if len(out) > 0 || !readerWaits {
-		timeutil.Signal(l.more)
+		timeutil.Signal(l.wakeReader)
 	}
-	finished := st.Over() || (readerGone && st.Idle())
+	finished := st.Finished() || (readerGone && st.Idle())
 	return out, l.broken || (finished && l.unsent.len() == 0)
 }
 
@@ -109,7 +109,7 @@ func (l *streamConn) send(out []byte) bool {
 			l.raw.SetWriteDeadline(time.Now().Add(c.WriteTimeout))
 		}
 		n, err := l.currentConn().Write(out[:min(len(out), streamWriteBytes)])
-		if closedHere(err) || errors.Is(err, os.ErrDeadlineExceeded) {
+		if closedLocally(err) || errors.Is(err, os.ErrDeadlineExceeded) {
 			return false
 		}
 		// The client has disconnected, but the input that already arrived is still executed.
@@ -141,22 +141,22 @@ func (l *streamConn) fail() {
 	defer l.mu.Unlock()
 	l.ses.Fail(FailedWrite, errors.New("the client did not read its replies in time, or has disconnected"))
 	l.broken = true
-	timeutil.Signal(l.more)
+	timeutil.Signal(l.wakeReader)
 }
 
 // teardown closes the connection, waits for the reader to exit, and then removes the session from
 // the host and closes it.
-func (l *streamConn) end() {
+func (l *streamConn) teardown() {
 	l.currentConn().Close()
 	l.markBroken()
-	<-l.gone
+	<-l.readerDone
 	d := l.driver
 	d.mu.Lock()
 	delete(d.conns, l)
 	d.mu.Unlock()
 	d.opts.Host.Remove(l.ses)
 	l.mail.Lock()
-	l.ended = true
+	l.writerDone = true
 	l.mail.Unlock()
 	l.mu.Lock()
 	l.completeDelivered()

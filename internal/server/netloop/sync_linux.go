@@ -24,11 +24,11 @@ import (
 // more than a few milliseconds, another goroutine takes over the loop (see package watchdog). The
 // original goroutine exits when its sync finally returns.
 type syncer struct {
-	wanted bool // held replies are waiting for the loop to sync
+	pending bool // held replies are waiting for the loop to sync
 
 	// heldRatio is a moving average of the fraction of connections whose replies had to wait for
 	// the log.
-	held         float64
+	heldRatio    float64
 	usualClients int // decaying peak of the number of connections per sync
 	waiting      int // number of connections waiting now
 	// first is when the wait for clients began, and last is when waiting last changed.
@@ -47,21 +47,23 @@ const (
 )
 
 // observe records that a connection was served, and whether its reply had to wait for the log.
-func (s *syncer) note(held bool) {
-	now := 0.0
+func (s *syncer) observe(held bool) {
+	sample := 0.0
 	if held {
-		now = 1
+		sample = 1
 	}
-	s.held += (now - s.held) / 64
+	s.heldRatio += (sample - s.heldRatio) / 64
 }
 
 // shouldSyncOnLoop reports whether the loop should sync the log itself. syncTime is the typical
 // duration of a sync.
-func (s *syncer) onLoop(usual time.Duration) bool { return s.held > 0.9 && usual < syncShort }
+func (s *syncer) shouldSyncOnLoop(syncTime time.Duration) bool {
+	return s.heldRatio > 0.9 && syncTime < syncShort
+}
 
 // shouldWait reports whether the loop should wait for more clients before it syncs. waiting is the
 // number of connections that are already waiting for the sync.
-func (s *syncer) more(waiting int) bool {
+func (s *syncer) shouldWait(waiting int) bool {
 	if waiting*10 >= s.usualClients*9 {
 		return false
 	}
@@ -79,7 +81,7 @@ func (s *syncer) more(waiting int) bool {
 // begin records that a sync is starting on behalf of waiting connections, and updates the estimate
 // of the usual number.
 func (s *syncer) begin(waiting int) {
-	s.wanted = false
+	s.pending = false
 	s.waiting = 0
 	if waiting >= s.usualClients {
 		s.usualClients = waiting
@@ -93,7 +95,7 @@ func (s *syncer) begin(waiting int) {
 // returns false if another goroutine has taken over the loop.
 func (l *loop) sync(idle bool) (owner bool) {
 	s := &l.syncer
-	if !idle && s.more(len(l.holding)) {
+	if !idle && s.shouldWait(len(l.holding)) {
 		return true
 	}
 	s.begin(len(l.holding))
@@ -121,7 +123,7 @@ func (l *loop) takeOverFromSync() {
 // poll fetches the next events. It does not block if connections are waiting to be processed,
 // blocks for at most syncQuiet if a sync is pending, and otherwise blocks indefinitely.
 func (l *loop) poll(events []unix.EpollEvent) (int, error) {
-	if len(l.touched) == 0 && l.syncer.wanted {
+	if len(l.touched) == 0 && l.syncer.pending {
 		ts := unix.NsecToTimespec(syncQuiet.Nanoseconds())
 		n, _, err := unix.Syscall6(unix.SYS_EPOLL_PWAIT2, uintptr(l.epoll), uintptr(unsafe.Pointer(&events[0])),
 			uintptr(len(events)), uintptr(unsafe.Pointer(&ts)), 0, 0)

@@ -9,40 +9,40 @@ import (
 //
 // The first is how long to postpone a log sync. begin(n) records a sync that served n clients, and
 // more(n) reports whether to wait for more clients when n are already waiting. The second is
-// whether the loop should perform the sync itself, which blocks all of its clients. onLoop allows
+// whether the loop should perform the sync itself, which blocks all of its clients. shouldSyncOnLoop allows
 // that only if syncs are short and nearly all recent clients were writers.
 func TestEventLoop_WaitsForItsUsualClientsBeforeItSyncs(t *testing.T) {
 	var s syncer
-	if s.more(1) {
+	if s.shouldWait(1) {
 		t.Error("more(1) before the first sync = true, want false")
 	}
 	s.begin(10)
-	if !s.more(1) || !s.more(8) || s.more(9) {
+	if !s.shouldWait(1) || !s.shouldWait(8) || s.shouldWait(9) {
 		t.Error("after a sync for 10 clients, want more(1) and more(8) to be true and more(9) to be false")
 	}
 	for range 100 {
 		s.begin(1)
 	}
-	if s.more(1) {
+	if s.shouldWait(1) {
 		t.Error("more(1) after 100 syncs for a single client = true, want false")
 	}
 	s.begin(10)
-	s.more(5)
-	for deadline := time.Now().Add(timeout); s.more(5); {
+	s.shouldWait(5)
+	for deadline := time.Now().Add(timeout); s.shouldWait(5); {
 		if time.Now().After(deadline) {
 			t.Fatal("more(5) stays true although no clients arrive, want it to time out")
 		}
 	}
 	for range 1000 {
-		s.note(true)
+		s.observe(true)
 	}
-	if !s.onLoop(syncShort-1) || s.onLoop(syncShort) {
+	if !s.shouldSyncOnLoop(syncShort-1) || s.shouldSyncOnLoop(syncShort) {
 		t.Error("with only writers, want onLoop to be true below syncShort and false at syncShort")
 	}
 	for range 20 {
-		s.note(false)
+		s.observe(false)
 	}
-	if s.onLoop(0) {
+	if s.shouldSyncOnLoop(0) {
 		t.Error("onLoop(0) after serving 20 readers = true, want false")
 	}
 }

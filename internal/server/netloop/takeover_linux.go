@@ -36,7 +36,7 @@ type detachment struct {
 
 // unfinishedWork records the remaining work of the current iteration, so that a goroutine that
 // takes over can complete it. Socket events are not recorded, because epoll will report them again.
-type iterationRest struct {
+type unfinishedWork struct {
 	running   *conn
 	delivered []delivery
 	posted    []func()
@@ -49,17 +49,17 @@ type iterationRest struct {
 func (c *conn) enter() (step uint64) {
 	l := c.loop
 	c.lend()
-	if l.ending || l.detached == maxDetached {
+	if l.exiting || l.detached == maxDetached {
 		return 0
 	}
-	l.rest.running = c
-	return l.commands.Begin()
+	l.unfinished.running = c
+	return l.watchdog.Begin()
 }
 
 // exit stops the watchdog. If another goroutine has taken over the loop since enter, exit returns
 // the session to the loop and terminates the calling goroutine.
 func (c *conn) exit(step uint64) {
-	if l := c.loop; step != 0 && !l.commands.End(step) {
+	if l := c.loop; step != 0 && !l.watchdog.End(step) {
 		l.post(c.reattach)
 		runtime.Goexit()
 	}
@@ -67,23 +67,23 @@ func (c *conn) exit(step uint64) {
 
 // takeOver detaches the running session and continues the loop on the calling goroutine.
 func (l *loop) takeOver() {
-	rest := l.rest
+	rest := l.unfinished
 	c := rest.running
 	// The old goroutine may still be reading these slices, so they cannot be reused.
-	l.rest = iterationRest{}
+	l.unfinished = unfinishedWork{}
 	l.previous = nil
-	l.empty = nil
+	l.spareMail = nil
 	l.results = nil
 	l.in = make([]byte, loopReadBytes)
 	l.opts.Buffers.Add(loopReadBytes)
 	c.detached = new(detachment)
 	l.detached++
-	l.commands.SetTimeout(detachTimeout)
+	l.watchdog.SetTimeout(detachTimeout)
 	if err := c.controlIfOpen(unix.EPOLL_CTL_DEL); err != nil {
 		l.opts.Logger.Error("detach a connection", "err", err)
 	}
 	for _, other := range rest.touched {
-		other.due = false
+		other.touched = false
 		other.touch()
 	}
 	l.postFirst(rest.delivered, rest.posted)
@@ -94,23 +94,23 @@ func (l *loop) takeOver() {
 // queued for it.
 func (c *conn) reattach() {
 	l := c.loop
-	arrived := c.detached
+	queued := c.detached
 	c.detached = nil
 	l.opts.Buffers.Give(loopReadBytes)
 	l.detached--
 	if l.detached == 0 {
-		l.commands.SetTimeout(commandTimeout)
+		l.watchdog.SetTimeout(commandTimeout)
 	}
 	c.touch()
-	delivered := make([]delivery, len(arrived.results))
-	for i, result := range arrived.results {
+	delivered := make([]delivery, len(queued.results))
+	for i, result := range queued.results {
 		delivered[i] = delivery{c, result}
 	}
 	l.postFirst(delivered, nil)
 	if err := c.controlIfOpen(unix.EPOLL_CTL_ADD); err != nil {
-		c.end()
+		c.abort()
 	}
-	for _, f := range arrived.calls {
+	for _, f := range queued.calls {
 		f()
 	}
 }
@@ -119,7 +119,7 @@ func (c *conn) reattach() {
 // can be detached even after that, because it still receives results, but its descriptor number may
 // have been reused by another connection.
 func (c *conn) controlIfOpen(op int) error {
-	if c.ended {
+	if c.closed {
 		return nil
 	}
 	return c.loop.control(op, c.fd, c.events)

@@ -25,7 +25,7 @@ type tlsLayer struct {
 	handshake *handshake // nil once the handshake has finished
 	// hasEarlyRecords is set if records that arrived during the handshake have not been decrypted
 	// yet.
-	early bool
+	hasEarlyRecords bool
 
 	received []byte // records that crypto/tls has not read yet
 	sealed   []byte // encrypted records that the socket has not accepted yet
@@ -50,7 +50,7 @@ const (
 func (c *conn) readTLS() {
 	t := c.tls
 	l := c.loop
-	if t.early || (t.handshake != nil && !t.handshake.needsInput) {
+	if t.hasEarlyRecords || (t.handshake != nil && !t.handshake.needsInput) {
 		c.touch() // not ready for input; epoll will report it again
 		return
 	}
@@ -70,7 +70,7 @@ func (c *conn) readTLS() {
 func (c *conn) decrypt() {
 	t := c.tls
 	plain := c.loop.in
-	t.early = false
+	t.hasEarlyRecords = false
 	n, err := t.readAll(plain)
 	switch {
 	case err == io.EOF:
@@ -78,7 +78,7 @@ func (c *conn) decrypt() {
 		// this goroutine may lose the loop during Input.
 		c.post(c.hangUp)
 	case err != nil || len(t.sealed) > maxSealed:
-		c.end()
+		c.abort()
 		return
 	}
 	c.touch() // a key update may have produced a response
@@ -90,9 +90,9 @@ func (c *conn) decrypt() {
 // readAll decrypts the received records into plain.
 func (t *tlsLayer) readAll(plain []byte) (n int, err error) {
 	for n < len(plain) {
-		var more int
-		more, err = t.tls.Read(plain[n:])
-		n += more
+		var m int
+		m, err = t.tls.Read(plain[n:])
+		n += m
 		if err == os.ErrDeadlineExceeded {
 			return n, nil
 		}
@@ -120,7 +120,7 @@ func (c *conn) writeTLS(p []byte) (n int, ok bool) {
 		if n == len(p) || n >= loopWriteBytes {
 			return n, true
 		}
-		t.sealed = c.loop.spare.take()
+		t.sealed = c.loop.spare.get()
 		covered, err := t.tls.Write(p[n:min(len(p), n+tlsWriteBytes)])
 		if err != nil {
 			return n, false
@@ -141,10 +141,10 @@ func (c *conn) flush() bool {
 	switch {
 	case n == len(sealed):
 		t.sealed = nil
-		c.loop.spare.keep(sealed)
+		c.loop.spare.put(sealed)
 	case cap(sealed) > maxSealed: // do not let a slow client pin a large pooled buffer
 		t.sealed = bytes.Clone(sealed[n:])
-		c.loop.spare.keep(sealed)
+		c.loop.spare.put(sealed)
 	default:
 		t.sealed = sealed[:copy(sealed, sealed[n:])]
 	}

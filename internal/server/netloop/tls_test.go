@@ -47,7 +47,7 @@ func selfSigned(t *testing.T) (tls.Certificate, *x509.CertPool) {
 
 // runWithTLS runs test against both drivers with TLS enabled. If configure is not nil, it is called
 // to adjust the options.
-func onTLS(t *testing.T, change func(*Options), test func(*testing.T, Driver, netip.AddrPort)) {
+func runWithTLS(t *testing.T, configure func(*Options), test func(*testing.T, Driver, netip.AddrPort)) {
 	cert, _ := selfSigned(t)
 	for name, driver := range map[string]func(Options) Driver{
 		"loop":    func(o Options) Driver { return New(o, 1) },
@@ -58,8 +58,8 @@ func onTLS(t *testing.T, change func(*Options), test func(*testing.T, Driver, ne
 			settings.HandshakeTimeout = 2 * timeout
 			o := testOptions(settings)
 			o.TLS = &tls.Config{Certificates: []tls.Certificate{cert}}
-			if change != nil {
-				change(&o)
+			if configure != nil {
+				configure(&o)
 			}
 			d := driver(o)
 			test(t, d, start(t, d))
@@ -68,16 +68,16 @@ func onTLS(t *testing.T, change func(*Options), test func(*testing.T, Driver, ne
 }
 
 // insecureConfig returns a client configuration that accepts any server certificate.
-func trusting() *tls.Config { return &tls.Config{InsecureSkipVerify: true} }
+func insecureConfig() *tls.Config { return &tls.Config{InsecureSkipVerify: true} }
 
 // bufferingConn is a net.Conn that buffers writes instead of sending them while hold is set.
-type heldBack struct {
+type bufferingConn struct {
 	net.Conn
 	hold bool
 	held []byte
 }
 
-func (h *heldBack) Write(p []byte) (int, error) {
+func (h *bufferingConn) Write(p []byte) (int, error) {
 	if !h.hold {
 		return h.Conn.Write(p)
 	}
@@ -105,17 +105,17 @@ func random(n int) []byte {
 // byte makes the server read the bytes separately.
 func TestTLS_RecordsMayArriveInPieces(t *testing.T) {
 	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
-		onTLS(t, nil, func(t *testing.T, _ Driver, addr netip.AddrPort) {
-			socket := &heldBack{Conn: dial(t, addr)}
+		runWithTLS(t, nil, func(t *testing.T, _ Driver, addr netip.AddrPort) {
+			socket := &bufferingConn{Conn: dial(t, addr)}
 			conn := tls.Client(socket, &tls.Config{InsecureSkipVerify: true, MaxVersion: version})
-			other := tls.Client(dial(t, addr), trusting())
-			echoes(t, conn)
+			other := tls.Client(dial(t, addr), insecureConfig())
+			checkEcho(t, conn)
 			socket.hold = true
 			io.WriteString(conn, "one")
 			io.WriteString(conn, "two")
 			for _, b := range socket.held {
 				socket.Conn.Write([]byte{b})
-				echoes(t, other)
+				checkEcho(t, other)
 			}
 			expect(t, conn, []byte("onetwo"))
 		})
@@ -123,10 +123,10 @@ func TestTLS_RecordsMayArriveInPieces(t *testing.T) {
 }
 
 func TestTLS_RequestsMayArriveWithTheEndOfTheHandshake(t *testing.T) {
-	onTLS(t, nil, func(t *testing.T, _ Driver, addr netip.AddrPort) {
+	runWithTLS(t, nil, func(t *testing.T, _ Driver, addr netip.AddrPort) {
 		for _, size := range []int{1, 200_000} {
-			socket := &heldBack{Conn: dial(t, addr)}
-			settings := trusting()
+			socket := &bufferingConn{Conn: dial(t, addr)}
+			settings := insecureConfig()
 			settings.VerifyConnection = func(tls.ConnectionState) error {
 				socket.hold = true // hold back the client's last handshake message
 				return nil
@@ -143,9 +143,9 @@ func TestTLS_RequestsMayArriveWithTheEndOfTheHandshake(t *testing.T) {
 // The output is larger than the buffers of both sockets, which forces the server to handle partial
 // writes.
 func TestTLS_SlowReaderGetsEverythingAndThenCloseNotify(t *testing.T) {
-	onTLS(t, nil, func(t *testing.T, _ Driver, addr netip.AddrPort) {
+	runWithTLS(t, nil, func(t *testing.T, _ Driver, addr netip.AddrPort) {
 		socket := dial(t, addr)
-		conn := tls.Client(socket, trusting())
+		conn := tls.Client(socket, insecureConfig())
 		data := random(12 << 20)
 		if _, err := conn.Write(data); err != nil {
 			t.Fatal(err)
@@ -162,10 +162,10 @@ func TestTLS_SlowReaderGetsEverythingAndThenCloseNotify(t *testing.T) {
 // crypto/tls returns io.EOF both for close_notify and for a socket that is closed between two
 // records. To tell them apart, the test counts the raw bytes.
 func TestTLS_StopSendsCloseNotifyAndAbortsHandshakes(t *testing.T) {
-	onTLS(t, nil, func(t *testing.T, d Driver, addr netip.AddrPort) {
+	runWithTLS(t, nil, func(t *testing.T, d Driver, addr netip.AddrPort) {
 		dial(t, addr).Write([]byte{22}) // the first byte of a handshake
 		socket := dial(t, addr)
-		echoes(t, tls.Client(socket, trusting()))
+		checkEcho(t, tls.Client(socket, insecureConfig()))
 		stopped := make(chan error)
 		go func() { stopped <- d.Stop(t.Context()) }()
 		const alertRecord = 5 + 2 + 1 + 16 // header, alert, content type, tag
@@ -181,10 +181,10 @@ func TestTLS_StopSendsCloseNotifyAndAbortsHandshakes(t *testing.T) {
 }
 
 func TestTLS_CorruptRecordClosesTheConnection(t *testing.T) {
-	onTLS(t, nil, func(t *testing.T, _ Driver, addr netip.AddrPort) {
-		socket := &heldBack{Conn: dial(t, addr)}
-		conn := tls.Client(socket, trusting())
-		echoes(t, conn)
+	runWithTLS(t, nil, func(t *testing.T, _ Driver, addr netip.AddrPort) {
+		socket := &bufferingConn{Conn: dial(t, addr)}
+		conn := tls.Client(socket, insecureConfig())
+		checkEcho(t, conn)
 		socket.hold = true
 		io.WriteString(conn, "hello")
 		socket.held[len(socket.held)-1]++
@@ -201,7 +201,7 @@ func TestTLS_HandshakeHasATimeLimit(t *testing.T) {
 		settings.HandshakeTimeout = 10 * time.Millisecond
 		o.Settings = config.NewLive(settings)
 	}
-	onTLS(t, shortTimeout, func(t *testing.T, _ Driver, addr netip.AddrPort) {
+	runWithTLS(t, shortTimeout, func(t *testing.T, _ Driver, addr netip.AddrPort) {
 		socket := dial(t, addr)
 		socket.Write([]byte{22})
 		if out, err := io.ReadAll(socket); len(out) > 0 || errors.Is(err, os.ErrDeadlineExceeded) {
@@ -212,11 +212,11 @@ func TestTLS_HandshakeHasATimeLimit(t *testing.T) {
 
 func TestTLS_RequiresATrustedClientCertificate(t *testing.T) {
 	cert, pool := selfSigned(t)
-	outsider, _ := selfSigned(t)
+	untrusted, _ := selfSigned(t)
 	require := func(o *Options) { o.TLS.ClientAuth, o.TLS.ClientCAs = tls.RequireAndVerifyClientCert, pool }
-	onTLS(t, require, func(t *testing.T, _ Driver, addr netip.AddrPort) {
-		settings := trusting()
-		for _, settings.Certificates = range [][]tls.Certificate{nil, {outsider}} {
+	runWithTLS(t, require, func(t *testing.T, _ Driver, addr netip.AddrPort) {
+		settings := insecureConfig()
+		for _, settings.Certificates = range [][]tls.Certificate{nil, {untrusted}} {
 			conn := tls.Client(dial(t, addr), settings)
 			io.WriteString(conn, "hello")
 			if out, err := io.ReadAll(conn); len(out) > 0 || err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
@@ -224,7 +224,7 @@ func TestTLS_RequiresATrustedClientCertificate(t *testing.T) {
 			}
 		}
 		settings.Certificates = []tls.Certificate{cert}
-		echoes(t, tls.Client(dial(t, addr), settings))
+		checkEcho(t, tls.Client(dial(t, addr), settings))
 	})
 }
 
@@ -263,10 +263,10 @@ func TestTLS_ClientMayUpdateItsKeys(t *testing.T) {
 			return nil, nil
 		}
 	}
-	onTLS(t, onlyAES, func(t *testing.T, _ Driver, addr netip.AddrPort) {
+	runWithTLS(t, onlyAES, func(t *testing.T, _ Driver, addr netip.AddrPort) {
 		var secrets strings.Builder
 		socket := dial(t, addr)
-		other := tls.Client(dial(t, addr), trusting())
+		other := tls.Client(dial(t, addr), insecureConfig())
 		conn := tls.Client(socket, &tls.Config{InsecureSkipVerify: true, KeyLogWriter: &secrets})
 		if err := conn.Handshake(); err != nil {
 			t.Fatal(err)
@@ -279,7 +279,7 @@ func TestTLS_ClientMayUpdateItsKeys(t *testing.T) {
 			// Send a KeyUpdate with update_requested, split into two records that the server reads
 			// separately.
 			socket.Write(s.seal(handshake, "\x18\x00"))
-			echoes(t, other)
+			checkEcho(t, other)
 			socket.Write(s.seal(handshake, "\x00\x01\x01"))
 			s = sealer{secret: s.expand("traffic upd", sha256.Size)}
 			socket.Write(s.seal(data, "hello"))
@@ -292,7 +292,7 @@ func TestTLS_ClientMayUpdateItsKeys(t *testing.T) {
 // the server replies, so closing the socket immediately would reset the connection and lose the
 // reply.
 func TestTLS_PlaintextClientReceivesAnError(t *testing.T) {
-	onTLS(t, nil, func(t *testing.T, _ Driver, addr netip.AddrPort) {
+	runWithTLS(t, nil, func(t *testing.T, _ Driver, addr netip.AddrPort) {
 		for _, request := range []string{"PING\r\n", "\xd6VDB\x01", strings.Repeat("GET k\r\n", 50_000)} {
 			socket := dial(t, addr)
 			if _, err := io.WriteString(socket, request); err != nil {
@@ -312,14 +312,14 @@ func TestTLS_OptionalServesBothKindsOfClientsAndCountsThePlainOnes(t *testing.T)
 		o.TLSOptional = true
 		o.PlainClients = &plainClients
 	}
-	onTLS(t, optional, func(t *testing.T, d Driver, addr netip.AddrPort) {
+	runWithTLS(t, optional, func(t *testing.T, d Driver, addr netip.AddrPort) {
 		dial(t, addr).Close() // a health check
 		dial(t, addr)         // a silent client must not delay other clients or Stop
 		plain := dial(t, addr)
-		secure := tls.Client(dial(t, addr), trusting())
+		secure := tls.Client(dial(t, addr), insecureConfig())
 		for range 2 {
-			echoes(t, plain)
-			echoes(t, secure)
+			checkEcho(t, plain)
+			checkEcho(t, secure)
 		}
 		io.WriteString(plain, "\x16") // only the first byte can start TLS
 		expect(t, plain, []byte("\x16"))
@@ -362,7 +362,7 @@ func TestTLS_ProbeIsNotAFailedHandshake(t *testing.T) {
 	accepted := make(chan struct{}, 1)
 	ended := make(chan error, 1)
 	logFailures := func(o *Options) { o.Host = failureLog{o.Host, accepted, ended} }
-	onTLS(t, logFailures, func(t *testing.T, _ Driver, addr netip.AddrPort) {
+	runWithTLS(t, logFailures, func(t *testing.T, _ Driver, addr netip.AddrPort) {
 		for _, test := range []struct {
 			name, sends  string
 			reset, fails bool

@@ -17,7 +17,7 @@ type yielder struct {
 const (
 	// yieldInterval is the target interval between yields. It stays well below the runtime's 10 ms,
 	// even if skipped checks add busyWaits × busyTime.
-	yieldEvery = 4 * time.Millisecond
+	yieldInterval = 4 * time.Millisecond
 	// A loop is considered busy if it waits again within busyTime. A busy loop reads the clock only
 	// once every busyWaits waits.
 	busyTime  = time.Millisecond
@@ -30,7 +30,7 @@ func (y *yielder) due(now time.Duration) bool {
 		y.skip = busyWaits - 1
 	}
 	y.checked = now
-	if now-y.yielded < yieldEvery {
+	if now-y.yielded < yieldInterval {
 		return false
 	}
 	y.yielded = now

@@ -38,7 +38,7 @@ type Options struct {
 
 // Exporter sends spans to one collector. It is safe for concurrent use.
 type Exporter struct {
-	o        Options
+	opts     Options
 	endpoint *url.URL
 	client   http.Client
 	queue    chan Span
@@ -60,7 +60,7 @@ func New(o Options) (*Exporter, error) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	e := &Exporter{
-		o: o, endpoint: u.JoinPath("v1/traces"), client: http.Client{Timeout: sendTimeout},
+		opts: o, endpoint: u.JoinPath("v1/traces"), client: http.Client{Timeout: sendTimeout},
 		queue: make(chan Span, queueLength), stop: cancel, closing: make(chan struct{}), done: make(chan struct{}),
 	}
 	go e.run(ctx)
@@ -96,16 +96,16 @@ func (e *Exporter) run(ctx context.Context) {
 	ticker := time.NewTicker(sendEvery)
 	defer ticker.Stop()
 	var spans []Span
-	var warned time.Time
+	var lastWarning time.Time
 	send := func() {
 		if len(spans) == 0 {
 			return
 		}
 		if err := e.send(ctx, spans); err != nil {
 			e.dropped.Add(uint64(len(spans)))
-			if time.Since(warned) > warnEvery {
-				warned = time.Now()
-				e.o.Logger.Warn("cannot send traces to the OpenTelemetry collector",
+			if time.Since(lastWarning) > warnEvery {
+				lastWarning = time.Now()
+				e.opts.Logger.Warn("cannot send traces to the OpenTelemetry collector",
 					"endpoint", e.endpoint.Redacted(), "error", err, "spans_lost", e.dropped.Swap(0))
 			}
 		}
@@ -136,7 +136,7 @@ func (e *Exporter) run(ctx context.Context) {
 // send posts spans to the collector in one HTTP request. Any status other than 2xx is an error.
 func (e *Exporter) send(ctx context.Context, spans []Span) error {
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost,
-		e.endpoint.String(), bytes.NewReader(encode(&e.o, spans)))
+		e.endpoint.String(), bytes.NewReader(encode(&e.opts, spans)))
 	if err != nil {
 		return err
 	}

@@ -14,7 +14,7 @@ import (
 
 // sampledContext is a valid W3C traceparent value: the version, trace ID, parent span ID and flags.
 // Flag 01 means that the trace is sampled.
-const context1 = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"
+const sampledContext = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"
 
 // request holds the fields of an OTLP message that the tests check. Most fields can omit a tag,
 // because encoding/json matches names case-insensitively.
@@ -57,9 +57,9 @@ func TestExporter_SpansReachTheCollector(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	parent, err := ParseParent(context1)
+	parent, err := ParseParent(sampledContext)
 	if err != nil || !parent.Sampled {
-		t.Fatalf("ParseParent(%q) = %+v, %v, want a sampled parent", context1, parent, err)
+		t.Fatalf("ParseParent(%q) = %+v, %v, want a sampled parent", sampledContext, parent, err)
 	}
 	start := time.Unix(1, 5)
 	e.Add(Span{Name: "SET", Parent: parent, Start: start, End: start.Add(time.Millisecond), Attributes: []Attribute{{"client.address", "::1"}}, Error: "OOM"})
@@ -82,12 +82,12 @@ func TestExporter_SpansReachTheCollector(t *testing.T) {
 }
 
 func TestExporter_UnresponsiveCollectorDoesNotBlockCallers(t *testing.T) {
-	hangs := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+	collector := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		io.Copy(io.Discard, r.Body)
 		<-r.Context().Done()
 	}))
-	defer hangs.Close()
-	e, err := New(Options{Endpoint: hangs.URL, Logger: slog.New(slog.DiscardHandler)})
+	defer collector.Close()
+	e, err := New(Options{Endpoint: collector.URL, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -106,14 +106,14 @@ func TestExporter_UnresponsiveCollectorDoesNotBlockCallers(t *testing.T) {
 // non-hexadecimal digit, the reserved version ff, a zero parent ID and a zero trace ID.
 func TestExporter_ValidatesTraceContextsAndEndpoints(t *testing.T) {
 	for _, text := range []string{
-		"", "00", context1 + "-", strings.ToUpper(context1[:3]) + "x" + context1[4:], "ff" + context1[2:], strings.Replace(context1, "00f067aa0ba902b7", "0000000000000000", 1),
+		"", "00", sampledContext + "-", strings.ToUpper(sampledContext[:3]) + "x" + sampledContext[4:], "ff" + sampledContext[2:], strings.Replace(sampledContext, "00f067aa0ba902b7", "0000000000000000", 1),
 		"00-00000000000000000000000000000000-00f067aa0ba902b7-01",
 	} {
 		if p, err := ParseParent(text); err == nil {
 			t.Errorf("ParseParent(%q) = %+v, want an error", text, p)
 		}
 	}
-	if p, err := ParseParent("01" + context1[2:] + "-later"); err != nil || !p.Sampled {
+	if p, err := ParseParent("01" + sampledContext[2:] + "-later"); err != nil || !p.Sampled {
 		t.Errorf("ParseParent with version 01 and an extra field = %+v, %v, want a sampled parent", p, err)
 	}
 	if _, err := New(Options{Endpoint: "127.0.0.1:4318"}); err == nil {

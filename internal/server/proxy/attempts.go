@@ -433,9 +433,9 @@ func (p *partitionRequest) chargeReply() {
 	f := p.parent
 	size := len(p.reply.Body)
 	isLargeRead := size > request.PromptReplyBytes && p.mayLimitReply() && len(f.members) == 0
-	isPaid := p.charged >= size // already charged by the local engine or by Run
+	isCharged := p.charged >= size // already charged by the local engine or by Run
 	switch {
-	case isLargeRead && !isPaid && f.conn.client.ReplyMustWait(size):
+	case isLargeRead && !isCharged && f.conn.client.ReplyMustWait(size):
 		p.dropReply()
 		p.err = request.ErrBuffersShort
 		p.droppedBytes = size
@@ -495,8 +495,8 @@ func (p *partitionRequest) finish() {
 	cluster.stats.countStatus(statusOf(&p.reply, p.err))
 	f.passKeyToNext()
 	cluster.sessions.release(&p.key)
-	f.missing--
-	if f.missing == 0 {
+	f.unfinished--
+	if f.unfinished == 0 {
 		f.conn.ended = append(f.conn.ended, f)
 	}
 }

@@ -115,7 +115,7 @@ func (f *forwardedRequest) retryIfTooLarge() bool {
 	for i := range f.parts {
 		f.parts[i].dropReply()
 	}
-	f.missing = len(f.parts)
+	f.unfinished = len(f.parts)
 	f.awaitTurn()
 	return true
 }
@@ -125,18 +125,18 @@ func (f *forwardedRequest) retryIfTooLarge() bool {
 // waits, because the partition stores its reply for only a few seconds.
 func (p *partitionRequest) needsTurn() bool {
 	f := p.parent
-	outgrown := f.share > 0 && !f.onlyShortWrites && f.conn.window.Largest > f.share
-	return outgrown && !f.hasTurn && !p.mayHaveExecuted && !f.conn.closed()
+	exceedsShare := f.share > 0 && !f.onlyShortWrites && f.conn.window.Largest > f.share
+	return exceedsShare && !f.hasTurn && !p.mayHaveExecuted && !f.conn.closed()
 }
 
 // awaitTurn arranges for run to be called once all replies that precede reply are in the output
 // buffer and the client can accept more. It does not block.
-func (c *ConnBackend) awaitTurn(later *request.Reply, run func()) {
+func (c *ConnBackend) awaitTurn(reply *request.Reply, run func()) {
 	// From here on, the connection is waiting for its client rather than for the cluster. Release
 	// its slots, so that a few clients that do not read cannot exhaust max-requests.
 	c.cluster.Release(c.acquired)
 	c.acquired = 0
-	c.client.AwaitTurn(later, run)
+	c.client.AwaitTurn(reply, run)
 }
 
 // awaitTurn postpones the request until its turn, and then sends it with a fresh request-timeout.

@@ -94,7 +94,7 @@ func (b *dividedBatch) complete(f *forwardedRequest) {
 			err = b.decode(s, p.reply.Body)
 		}
 		if err == nil {
-			joinHead(&head, &p.reply, succeeded == 0)
+			mergeReceipt(&head, &p.reply, succeeded == 0)
 			succeeded++
 			continue
 		}
@@ -157,19 +157,19 @@ func (b *dividedBatch) appendBody(dst []byte) []byte {
 // header that reports the guarantees and timings of a request. The result keeps the weaker of each
 // pair of guarantees (the larger enum value) and the longer of each pair of times. It does not
 // include a log index, because each partition has its own log.
-func joinHead(all, one *wire.Response, first bool) {
+func mergeReceipt(merged, reply *wire.Response, first bool) {
 	if first {
-		all.Flags = wire.ReplyReceipt | wire.ReplyTiming
-		all.Term = one.Term
+		merged.Flags = wire.ReplyReceipt | wire.ReplyTiming
+		merged.Term = reply.Term
 	}
-	all.Flags &= one.Flags
-	if all.Term != one.Term {
-		all.Term = 0 // terms of different partitions are unrelated
+	merged.Flags &= reply.Flags
+	if merged.Term != reply.Term {
+		merged.Term = 0 // terms of different partitions are unrelated
 	}
-	all.Consistency = max(all.Consistency, one.Consistency)
-	all.Acks = max(all.Acks, one.Acks)
-	all.Durability = max(all.Durability, one.Durability)
-	all.QueueNs = max(all.QueueNs, one.QueueNs)
-	all.ApplyNs = max(all.ApplyNs, one.ApplyNs)
-	all.SyncNs = max(all.SyncNs, one.SyncNs)
+	merged.Consistency = max(merged.Consistency, reply.Consistency)
+	merged.Acks = max(merged.Acks, reply.Acks)
+	merged.Durability = max(merged.Durability, reply.Durability)
+	merged.QueueNs = max(merged.QueueNs, reply.QueueNs)
+	merged.ApplyNs = max(merged.ApplyNs, reply.ApplyNs)
+	merged.SyncNs = max(merged.SyncNs, reply.SyncNs)
 }

@@ -46,14 +46,14 @@ import (
 const (
 	// maxPollTime is the maximum duration of one long poll. The poll is then resent, in case the
 	// leader has failed without closing the connection.
-	awaitTime = 30 * time.Second
+	maxPollTime = 30 * time.Second
 	// pollBackoff is the delay after a failed long poll.
-	awaitPause = 50 * time.Millisecond
+	pollBackoff = 50 * time.Millisecond
 	// pollGrace is how long after a command's timeout the proxy keeps waiting for the replies to
 	// its polls.
 	pollGrace = request.MaxTimeoutSlack + 100*time.Millisecond
 	// cancelPollTimeout is the timeout for the request that cancels a long poll.
-	withdrawTime = time.Second
+	cancelPollTimeout = time.Second
 	// forever is used as the timeout of a command that blocks indefinitely.
 	forever = 100 * 365 * 24 * time.Hour
 )
@@ -88,7 +88,7 @@ type waiter struct {
 	// partition. partitionCount is the number of partitions at the time they were grouped.
 	sources        []*source
 	partitionCount int
-	dropSources    context.CancelFunc
+	cancelSources  context.CancelFunc
 	// fastPath is the command reduced to the leading keys that share a partition, such as BLPOP a
 	// for BLPOP a b. It is tried first, because it does not need the coordinator. It is nil if no
 	// such reduction applies.
@@ -203,23 +203,23 @@ func (w *waiter) Next(now int64) (args [][]byte, errReply []byte) {
 // isForThisNode reports whether all of the command's keys are in a single partition that this node
 // leads.
 func (w *waiter) isForThisNode() bool {
-	own := w.conn.nodeBackend
-	if own == nil {
+	local := w.conn.nodeBackend
+	if local == nil {
 		return false
 	}
 	r := request.Request{Commands: []request.Command{w.cmd}}
-	partition, spans := r.Locate(own.Slots())
-	return partition != AnyPartition && !spans && own.Leads(partition)
+	partition, spans := r.Locate(local.Slots())
+	return partition != AnyPartition && !spans && local.Leads(partition)
 }
 
 // findSources groups the command's keys by partition. It runs before the first attempt, and again
 // after a partition split.
 func (w *waiter) findSources(slots *ring.Table) {
-	if w.dropSources != nil {
-		w.dropSources()
+	if w.cancelSources != nil {
+		w.cancelSources()
 	}
 	var ctx context.Context
-	ctx, w.dropSources = context.WithCancel(w.ctx)
+	ctx, w.cancelSources = context.WithCancel(w.ctx)
 	w.partitionCount = slots.Len()
 	w.sources = nil
 	spec := w.cmd.Spec
@@ -284,7 +284,7 @@ func (w *waiter) pollSources() {
 			s.attempted = make(chan struct{})
 		}
 		s.polls++
-		s.endsAtTimeout = s.polls == 1 && time.Until(w.until) < awaitTime
+		s.endsAtTimeout = s.polls == 1 && time.Until(w.until) < maxPollTime
 		w.conn.cluster.Start(s)
 	}
 }
@@ -411,7 +411,7 @@ func (s *source) Run() {
 	if s.polls == 1 { // later polls follow an attempt, which would have reported any error
 		req.Flags |= wire.FlagProbe
 	}
-	timeout := awaitTime
+	timeout := maxPollTime
 	if endsAtTimeout {
 		left := max(time.Until(w.until), 0)
 		// FlagTimeLimit prevents the Go client from replacing the deadline.
@@ -422,7 +422,7 @@ func (s *source) Run() {
 	reply, err := w.send(s.ctx, timeout, s.key, req)
 	abandoned := err != nil && (endsAtTimeout || s.ctx.Err() != nil)
 	if err != nil && !abandoned {
-		time.Sleep(awaitPause) // the partition may be between leaders
+		time.Sleep(pollBackoff) // the partition may be between leaders
 	}
 	hasElement := err == nil && string(reply) == ":1\r\n"
 	if hasElement {
@@ -453,7 +453,7 @@ func (s *source) Run() {
 	spec := w.cmd.Spec
 	// One key is enough to route the request to the leader.
 	req.Body = CommandBody(2, spec.Wait.Group(spec.KeysOf(s.args), 0, 1))
-	_, _ = w.send(w.conn.cluster.ctx, withdrawTime, s.key, req)
+	_, _ = w.send(w.conn.cluster.ctx, cancelPollTimeout, s.key, req)
 }
 
 func newCommandRequest(flags uint8, args [][]byte) wire.Request {

@@ -18,7 +18,7 @@ import (
 // returns 0 if no bulk job is known to be running.
 func (c *ConnBackend) bulkWait() (wait time.Duration) {
 	if client := c.cluster.client.Load(); client != nil {
-		if d, ok := (*client).(dialed); ok {
+		if d, ok := (*client).(goClient); ok {
 			wait = d.BulkWait()
 		}
 	}

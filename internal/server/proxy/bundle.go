@@ -90,7 +90,7 @@ func (c *ConnBackend) mayBundle(in *arrival) bool {
 
 // readCost returns the number of keys that a read command would access within a log entry. For a
 // command that is too expensive to run there, it returns more than request.MaxReadsInEntry.
-func readsOf(cmd *request.Command) int {
+func readCost(cmd *request.Command) int {
 	switch {
 	case cmd.Spec.IsLongRead():
 		return request.MaxReadsInEntry + 1
@@ -109,7 +109,7 @@ func (in *arrival) reads() int {
 	case in.serial, in.shape > longRead: // a job does not limit the number of keys
 		return 1
 	}
-	return readsOf(&in.Commands[0])
+	return readCost(&in.Commands[0])
 }
 
 // accepts reports whether in can be added to the bundle f, which must be at the tail of its queue.
@@ -186,7 +186,7 @@ func (c *ConnBackend) addToBundle(in *arrival) bool {
 	if len(c.atRisk) > 0 {
 		f.marked = append(f.marked, len(f.members))
 	}
-	c.order.note(f, in)
+	c.order.record(f, in)
 	return true
 }
 
@@ -196,9 +196,9 @@ func (f *forwardedRequest) extend(in *arrival) {
 		f.partition = in.partition
 		f.parts[0].partition = in.partition
 	}
-	elsewhere := in.partition != AnyPartition && in.partition != f.partition
-	f.crossPartition = f.crossPartition || in.crossPartition || elsewhere
-	f.onePartition = f.onePartition && in.onePartition && !elsewhere
+	otherPartition := in.partition != AnyPartition && in.partition != f.partition
+	f.crossPartition = f.crossPartition || in.crossPartition || otherPartition
+	f.onePartition = f.onePartition && in.onePartition && !otherPartition
 	f.ownDeadline = f.ownDeadline || in.shape == program
 	if (f.streamable && !in.isShortWrite()) || in.shape == program {
 		f.conn.window.Widen() // safe, because the node limits the bundle's total reply size
@@ -314,7 +314,7 @@ func (f *forwardedRequest) unbundle() {
 	r.Caller = request.Caller{User: f.user, Level: f.level, LevelArg: p.req.ConsistencyArg}
 	commands := r.Commands
 	// Go backward, because each piece is inserted directly behind f.
-	for i, later := range slices.Backward(slices.Insert(f.members, 0, f.clientReply)) {
+	for i, reply := range slices.Backward(slices.Insert(f.members, 0, f.clientReply)) {
 		r.Form = request.Single
 		if f.transactions[i] != nil {
 			r.Form = request.Transaction
@@ -326,7 +326,7 @@ func (f *forwardedRequest) unbundle() {
 		to := routeOf(&r, c.Slots())
 		to.onePartition = to.scope >= 0
 		to.scope = f.scope
-		piece := c.encode(&r, to, c.Slots(), later)
+		piece := c.encode(&r, to, c.Slots(), reply)
 		// If the pieces were streamed, their large replies could together exhaust the leader's
 		// buffers.
 		piece.streamable = false

@@ -13,7 +13,7 @@ import (
 // compared with the previous one, and want is a fragment of the expected log line.
 func TestCluster_LogsOnlyChangesThatAnOperatorCanSee(t *testing.T) {
 	var log strings.Builder
-	c := &Cluster{o: Options{Logger: slog.New(slog.NewTextHandler(&log, nil))}}
+	c := &Cluster{opts: Options{Logger: slog.New(slog.NewTextHandler(&log, nil))}}
 	c.storeView(&View{Epoch: 1, Nodes: 3, Slots: ring.Even(1)}, nil)
 	for _, step := range []struct {
 		view View

@@ -27,15 +27,15 @@ func (c *ConnBackend) forwardCommands(r *request.Request, to route, slots *ring.
 	followsFailure := failed.includes(to.scope) || (to.scope >= 0 && failed.writes.hasOther(r.FirstSpec().Pushes))
 	in := arrival{Request: r, route: to, shape: shapeOf(r), writes: r.MayWrite()}
 	in.streams = in.writes || (to.serial && c.streamsRead(r))
-	bundles := !followsFailure && c.mayBundle(&in)
-	if bundles && in.isShortWrite() {
+	canBundle := !followsFailure && c.mayBundle(&in)
+	if canBundle && in.isShortWrite() {
 		// The reply is known to be short, so do not let the write count against the window.
 		c.window.Widen()
 	}
-	if bundles && c.addToBundle(&in) {
+	if canBundle && c.addToBundle(&in) {
 		return true
 	}
-	if c.stalls(r, to, in.shape) {
+	if c.wouldStall(r, to, in.shape) {
 		return false
 	}
 
@@ -64,7 +64,7 @@ func (c *ConnBackend) forwardCommands(r *request.Request, to route, slots *ring.
 
 	// Add the request to its queue.
 	f.skipped = followsFailure && f.parts[0].req.Writes()
-	if to.serial && (in.streams || bundles) {
+	if to.serial && (in.streams || canBundle) {
 		f.streamable = in.streams
 	}
 	f.protectKeys(c.atRisk)
@@ -73,13 +73,13 @@ func (c *ConnBackend) forwardCommands(r *request.Request, to route, slots *ring.
 		c.order.hasJobs = false
 	}
 	f.plain = true
-	f.onlyShortWrites = bundles
-	c.order.note(f, &in)
+	f.onlyShortWrites = canBundle
+	c.order.record(f, &in)
 
 	// Send it now, unless later commands might join its bundle or stream. In that case, Flush sends
 	// it at the end of the input.
-	f.open = bundles && !pinned
-	if bundles || f.program != nil {
+	f.open = canBundle && !pinned
+	if canBundle || f.program != nil {
 		c.unsent = append(c.unsent, f)
 	} else {
 		f.sendIfAllowed()
@@ -101,7 +101,7 @@ func (in *arrival) isShortWrite() bool { return in.writes && in.shape < longRead
 
 // record updates f and the connection's ordering state after the request in has either become f or
 // joined f's bundle.
-func (o *order) note(f *forwardedRequest, in *arrival) {
+func (o *order) record(f *forwardedRequest, in *arrival) {
 	f.plain = f.plain && in.shape == plain
 	f.onlyShortWrites = f.onlyShortWrites && in.isShortWrite()
 	f.reads += in.reads()
@@ -118,7 +118,7 @@ func (o *order) note(f *forwardedRequest, in *arrival) {
 	f.writes |= 1 << kind
 	o.serial.wrote = o.serial.wrote || !f.skipped
 	if f.scope >= 0 {
-		o.noteWrite(kind, f.scope)
+		o.recordWrite(kind, f.scope)
 	} else if f.scope == allPartitions {
 		o.serial.lastWrite = f
 	}
@@ -126,12 +126,12 @@ func (o *order) note(f *forwardedRequest, in *arrival) {
 
 // encode builds the forwardedRequest for a RESP client's request. The result will be written to the
 // deferred reply out.
-func (c *ConnBackend) encode(r *request.Request, to route, slots *ring.Table, later *request.Reply) *forwardedRequest {
+func (c *ConnBackend) encode(r *request.Request, to route, slots *ring.Table, out *request.Reply) *forwardedRequest {
 	var f *forwardedRequest
 	if r.Form == request.Single && !r.FirstSpec().IsScript() && !r.FirstSpec().Has(command.Publishes) {
-		f = c.newCommand(r, to, slots, later)
+		f = c.newCommand(r, to, slots, out)
 	} else {
-		f = c.newProgram(r, to, later)
+		f = c.newProgram(r, to, out)
 	}
 	for i := range f.parts {
 		setConsistency(r, &f.parts[i].req)
@@ -146,19 +146,19 @@ func (c *ConnBackend) encode(r *request.Request, to route, slots *ring.Table, la
 
 // newCommand builds the forwardedRequest for a single command.
 func (c *ConnBackend) newCommand(
-	r *request.Request, to route, slots *ring.Table, later *request.Reply,
+	r *request.Request, to route, slots *ring.Table, out *request.Reply,
 ) *forwardedRequest {
 	if to.crossPartition && r.AtLeader { // WATCH asks each key's own leader for its version
-		return c.newDivided(r, slots, later)
+		return c.newDivided(r, slots, out)
 	}
 	spec := r.FirstSpec()
 	args := r.Commands[0].Args
 	if spec.IsSearch() {
 		args = r.WrapSearch(c.address)
 	}
-	f := c.newForwardedRequest(later, 1)
+	f := c.newForwardedRequest(out, 1)
 	f.parts[0].setCommand(r, max(to.partition, 0), args)
-	f.complete = hidingArguments(r, completeWithReply)
+	f.complete = withRedaction(r, completeWithReply)
 	if spec.Has(command.QueriesIndex) {
 		f.complete = completeQuery
 	}
@@ -211,8 +211,8 @@ func completeQuery(f *forwardedRequest) {
 }
 
 // newProgram builds the forwardedRequest for a script, a transaction or a PUBLISH.
-func (c *ConnBackend) newProgram(r *request.Request, to route, later *request.Reply) *forwardedRequest {
-	f := c.newForwardedRequest(later, 1)
+func (c *ConnBackend) newProgram(r *request.Request, to route, out *request.Reply) *forwardedRequest {
+	f := c.newForwardedRequest(out, 1)
 	f.program = f.spareProgram
 	if f.program == nil {
 		f.program = new(request.Copy)
@@ -378,8 +378,8 @@ func (c *ConnBackend) addSources(commands []request.Command) (changed bool) {
 		if !cmd.Spec.Has(command.ScriptByDigest) || sent[string(cmd.Args[1])] {
 			continue
 		}
-		known := c.proxy.Scripts.Find(cmd.Args[1])
-		if known == nil || c.proxy.isStored(known) {
+		cached := c.proxy.Scripts.Find(cmd.Args[1])
+		if cached == nil || c.proxy.isStored(cached) {
 			continue
 		}
 		sent[string(cmd.Args[1])] = true
@@ -387,7 +387,7 @@ func (c *ConnBackend) addSources(commands []request.Command) (changed bool) {
 		if cmd.Spec.MayWrite() {
 			name = "eval"
 		}
-		args := slices.Concat(resp.Args(name, known.Source()), cmd.Args[2:])
+		args := slices.Concat(resp.Args(name, cached.Source()), cmd.Args[2:])
 		commands[i] = request.Command{Spec: c.proxy.Commands.Find(name), Args: args}
 		changed = true
 	}

@@ -116,16 +116,16 @@ const (
 // engine is this node's engine and local is the client's backend in that engine. Both are nil in a
 // router. Once ctx is canceled, requests are no longer retried.
 func (p *Proxy) Connect(
-	ctx context.Context, client request.Client, address string, engine request.Engine, own request.LocalBackend,
+	ctx context.Context, client request.Client, address string, engine request.Engine, local request.LocalBackend,
 ) *ConnBackend {
-	c := &ConnBackend{proxy: p, cluster: p.Cluster, client: client, engine: engine, nodeBackend: own, address: address}
+	c := &ConnBackend{proxy: p, cluster: p.Cluster, client: client, engine: engine, nodeBackend: local, address: address}
 	c.clientLane = p.Cluster.lanes.Add(1)
-	c.maxDepth = firstMaxDepth
+	c.maxDepth = initialMaxDepth
 	c.wake = client.Signal(c.receive)
 	c.ctx, c.cancel = context.WithCancel(ctx)
 	settings := p.Live.Current()
-	fitting := settings.OutputLimit / (2 * max(settings.MaxValueBytes, 1))
-	c.window.Allowed = int(max(minWindow, min(firstWindow, fitting)))
+	maxValues := settings.OutputLimit / (2 * max(settings.MaxValueBytes, 1))
+	c.window.Allowed = int(max(minWindow, min(firstWindow, maxValues)))
 	return c
 }
 

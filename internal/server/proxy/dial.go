@@ -13,7 +13,7 @@ import (
 )
 
 // goClient implements Client on top of the Go client.
-type dialed struct {
+type goClient struct {
 	*client.Client
 	rawclient.API
 }
@@ -24,33 +24,35 @@ func Dial(ctx context.Context, o client.Options) (Client, error) {
 	if err != nil {
 		return nil, err // avoid wrapping a nil *client.Client in the interface
 	}
-	return dialed{c, rawclient.Of(c)}, nil
+	return goClient{c, rawclient.Of(c)}, nil
 }
 
 // Send implements Client. It ignores the context, so an attempt is limited only by the Go client's
 // timeout.
-func (d dialed) Send(
+func (d goClient) Send(
 	_ context.Context, partition int, lane uint32, req *wire.Request, reply *wire.Response, to Receiver,
 ) {
 	d.API.Send(partition, lane, req, reply, to)
 }
 
 // Count implements Client.
-func (d dialed) Count(ctx context.Context, db int, level wire.Consistency) (int64, error) {
-	return d.Client.Count(ctx, append(within(db), client.WithConsistency(client.Consistency(level)))...)
+func (d goClient) Count(ctx context.Context, db int, level wire.Consistency) (int64, error) {
+	return d.Client.Count(ctx, append(databaseOptions(db), client.WithConsistency(client.Consistency(level)))...)
 }
 
 // CountByDatabase implements Client.
-func (d dialed) CountByDatabase(ctx context.Context, level wire.Consistency) ([]wire.DatabaseCount, error) {
+func (d goClient) CountByDatabase(ctx context.Context, level wire.Consistency) ([]wire.DatabaseCount, error) {
 	return d.Client.CountByDatabase(ctx, client.WithConsistency(client.Consistency(level)))
 }
 
 // Flush implements Client.
-func (d dialed) Flush(ctx context.Context, db int) error { return d.Client.Flush(ctx, within(db)...) }
+func (d goClient) Flush(ctx context.Context, db int) error {
+	return d.Client.Flush(ctx, databaseOptions(db)...)
+}
 
 // databaseOptions returns the options that restrict a call to database db, or no options for
 // database.All.
-func within(db int) []client.Option {
+func databaseOptions(db int) []client.Option {
 	if db == database.All {
 		return nil
 	}
@@ -59,7 +61,7 @@ func within(db int) []client.Option {
 
 // View implements Client. It combines the Go client's current topology with the limits reported by
 // a connected node.
-func (d dialed) View(ctx context.Context) (*View, error) {
+func (d goClient) View(ctx context.Context) (*View, error) {
 	if err := d.Ping(ctx); err != nil {
 		return nil, err
 	}
@@ -76,14 +78,14 @@ func (d dialed) View(ctx context.Context) (*View, error) {
 	}
 	// Rebuild the slot table from each partition's first slot. An inverted range means that the
 	// partition has no slots.
-	firsts := make([]uint16, len(t.Partitions))
+	firstSlots := make([]uint16, len(t.Partitions))
 	for p, part := range t.Partitions {
-		firsts[p] = uint16(part.FirstSlot)
+		firstSlots[p] = uint16(part.FirstSlot)
 		if part.FirstSlot > part.LastSlot {
-			firsts[p] = ring.NoSlots
+			firstSlots[p] = ring.NoSlots
 		}
 	}
-	slots, err := ring.FromFirsts(len(firsts), firsts)
+	slots, err := ring.FromFirsts(len(firstSlots), firstSlots)
 	if err != nil {
 		return nil, err
 	}

@@ -13,7 +13,7 @@ import (
 // later that they have not changed. A key's version must come from its own leader, so the request
 // has one part per partition. The replies are merged back into the original key order and written
 // to out. If any part fails, the client receives its error instead.
-func (c *ConnBackend) newDivided(r *request.Request, slots *ring.Table, later *request.Reply) *forwardedRequest {
+func (c *ConnBackend) newDivided(r *request.Request, slots *ring.Table, out *request.Reply) *forwardedRequest {
 	cmd := &r.Commands[0]
 	name := cmd.Args[:cmd.Spec.FirstKey]
 	keys := cmd.Args[cmd.Spec.FirstKey:]
@@ -22,11 +22,11 @@ func (c *ConnBackend) newDivided(r *request.Request, slots *ring.Table, later *r
 		partition := slots.Of(key)
 		indexes[partition] = append(indexes[partition], i)
 	}
-	f := c.newForwardedRequest(later, len(indexes))
+	f := c.newForwardedRequest(out, len(indexes))
 	for i, partition := range slices.Sorted(maps.Keys(indexes)) {
 		args := slices.Clone(name)
-		for _, at := range indexes[partition] {
-			args = append(args, keys[at])
+		for _, pos := range indexes[partition] {
+			args = append(args, keys[pos])
 		}
 		f.parts[i].setCommand(r, partition, args)
 	}
@@ -35,13 +35,13 @@ func (c *ConnBackend) newDivided(r *request.Request, slots *ring.Table, later *r
 		for i := range f.parts {
 			p := &f.parts[i]
 			reply := p.replyInRESP()
-			own, ok := request.Elements(reply, len(indexes[p.partition]))
+			partVersions, ok := request.Elements(reply, len(indexes[p.partition]))
 			if !ok { // the reply is an error
 				setReply(f.clientReply.W, reply)
 				return
 			}
-			for n, at := range indexes[p.partition] {
-				versions[at] = own[n]
+			for n, pos := range indexes[p.partition] {
+				versions[pos] = partVersions[n]
 			}
 		}
 		setReply(f.clientReply.W, request.Array(versions))

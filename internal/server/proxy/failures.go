@@ -68,8 +68,8 @@ func (c *ConnBackend) CheckEarlierWrites() error {
 // the serial state if the connection is idle.
 func (c *ConnBackend) resetOldPipeline() {
 	state := c.client.State()
-	if now := state.Pipelines.Load(); c.order.failed.pipeline != now {
-		c.order.failed = failedScopes{pipeline: now}
+	if current := state.Pipelines.Load(); c.order.failed.pipeline != current {
+		c.order.failed = failedScopes{pipeline: current}
 	}
 	if c.pending == 0 && state.Unread.Load() == 0 {
 		c.order.serial = serialState{}

@@ -11,7 +11,7 @@ import (
 // withRedaction wraps complete so that it redacts the reply to FUNCTION STATS for a user who is not
 // an administrator. The node trusts this process, so its reply includes the arguments of another
 // client's function call. For any other request, complete is returned unchanged.
-func hidingArguments(r *request.Request, complete func(*forwardedRequest)) func(*forwardedRequest) {
+func withRedaction(r *request.Request, complete func(*forwardedRequest)) func(*forwardedRequest) {
 	spec := r.FirstSpec()
 	if spec.Tag != command.TagFunctionStats || r.Permissions().MayAdmin() {
 		return complete
@@ -27,9 +27,9 @@ func hidingArguments(r *request.Request, complete func(*forwardedRequest)) func(
 //
 //	{running_script: {name: f, command: [FCALL, f, 1, key, argument], ...}, ...}
 func withoutArguments(stats []byte) []byte {
-	const before, shown = 6, 2 // two map headers and four strings precede the command
+	const skip, keep = 6, 2 // two map headers and four strings precede the command
 	rest := stats
-	for range before {
+	for range skip {
 		part, after, ok := resp.CutReply(rest)
 		if !ok || part.Null { // an error, or no function is running
 			return stats
@@ -38,8 +38,8 @@ func withoutArguments(stats []byte) []byte {
 	}
 	command, after, _ := resp.CutValue(rest)
 	words, ok := request.Elements(command, -1)
-	if !ok || len(words) <= shown {
+	if !ok || len(words) <= keep {
 		return stats
 	}
-	return slices.Concat(stats[:len(stats)-len(rest)], request.Array(words[:shown]), after)
+	return slices.Concat(stats[:len(stats)-len(rest)], request.Array(words[:keep]), after)
 }

@@ -19,10 +19,10 @@ func AnyOK(replies [][]byte) []byte {
 
 // MergeKillReplies merges the replies to SCRIPT KILL. It returns OK if any node killed a script.
 // Otherwise it prefers the error from a node that is running a script over NOTBUSY.
-func Killed(replies [][]byte) []byte {
+func MergeKillReplies(replies [][]byte) []byte {
 	isIdle := func(r []byte) bool { return request.ErrorCode(r) == "NOTBUSY" }
-	if others := slices.DeleteFunc(slices.Clone(replies), isIdle); len(others) > 0 {
-		return AnyOK(others)
+	if busy := slices.DeleteFunc(slices.Clone(replies), isIdle); len(busy) > 0 {
+		return AnyOK(busy)
 	}
 	return replies[0]
 }

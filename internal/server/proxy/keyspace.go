@@ -70,7 +70,7 @@ type background struct {
 	discarded bool // the result was discarded; see Resume
 
 	conn    *ConnBackend
-	later   *request.Reply
+	reply   *request.Reply
 	forRESP bool
 	isScan  bool
 	atRisk  [][]byte      // see awaitHandover
@@ -83,13 +83,13 @@ type background struct {
 func (c *ConnBackend) inBackground(
 	r *request.Request, timeout time.Duration, work func(context.Context, *resp.Writer) error,
 ) {
-	b := &background{conn: c, later: c.client.Defer(), forRESP: r.Ordered(), timeout: timeout, work: work}
+	b := &background{conn: c, reply: c.client.Defer(), forRESP: r.Ordered(), timeout: timeout, work: work}
 	b.atRisk = c.atRisk
 	b.isScan = r.IsScan()
 	if b.forRESP && ReadsWholeCluster(r.FirstSpec()) {
 		b.replyAllowance = c.newAllowance()
 	}
-	b.later.Step = b
+	b.reply.Step = b
 	c.cluster.Start(b)
 }
 
@@ -102,30 +102,30 @@ func (b *background) Run() {
 		ctx, cancel = context.WithTimeout(ctx, b.timeout)
 		defer cancel()
 	}
-	err := b.work(ctx, b.later.W)
-	b.discarded = b.discards(len(b.later.W.Buf), err != nil)
+	err := b.work(ctx, b.reply.W)
+	b.discarded = b.discards(len(b.reply.W.Buf), err != nil)
 	if b.discarded {
-		b.later.W.Buf = nil
+		b.reply.W.Buf = nil
 	} else if err != nil {
-		b.later.W.Buf = nil
-		b.later.Err = clientError(err, b.forRESP)
+		b.reply.W.Buf = nil
+		b.reply.Err = clientError(err, b.forRESP)
 	}
-	b.later.ChargeListing(b.conn.client, b.isScan)
-	b.later.Done()
+	b.reply.ChargeListing(b.conn.client, b.isScan)
+	b.reply.Done()
 }
 
 // Resume implements request.Step. It runs on the connection's goroutine after Run has finished. If
 // the result was discarded, it schedules the work to run again on its turn.
 func (b *background) Resume(*request.Reply, int64) (complete bool) {
 	if b.discarded {
-		b.conn.awaitTurn(b.later, func() {
+		b.conn.awaitTurn(b.reply, func() {
 			b.hasTurn = true
 			b.conn.cluster.Start(b)
 		})
 		return false
 	}
 	if b.share > 0 {
-		b.conn.window.Record(len(b.later.W.Buf))
+		b.conn.window.Record(len(b.reply.W.Buf))
 	}
 	b.conn.releasePending(1)
 	return true
@@ -179,7 +179,7 @@ func (k *clusterKeys) Failure() error { return k.err }
 // large cluster, it queries only a random sample of the partitions. The count is 0 for a partition
 // that was not queried or did not reply quickly.
 func (k *clusterKeys) KeyCounts(db int) []int64 {
-	const maxAsked, timeout = 64, 500 * time.Millisecond
+	const maxSampled, timeout = 64, 500 * time.Millisecond
 	counts := make([]int64, k.lister.Slots().Len())
 	if len(counts) == 1 {
 		return counts
@@ -187,7 +187,7 @@ func (k *clusterKeys) KeyCounts(db int) []int64 {
 	ctx, cancel := context.WithTimeout(k.ctx, timeout)
 	defer cancel()
 	var requests sync.WaitGroup
-	for _, partition := range rand.Perm(len(counts))[:min(len(counts), maxAsked)] {
+	for _, partition := range rand.Perm(len(counts))[:min(len(counts), maxSampled)] {
 		requests.Go(func() {
 			p := partitionRequest{partition: partition}
 			p.req.Op = wire.OpCount

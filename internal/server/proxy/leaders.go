@@ -43,7 +43,7 @@ func (c *Cluster) SinceLastProbe() time.Duration {
 // partition. It returns when the Cluster is closed.
 func (c *Cluster) probeLeaders(db *client.Client) {
 	var failingSince map[string]time.Time // keyed by address
-	for timeutil.Sleep(c.ctx, c.o.Poll) {
+	for timeutil.Sleep(c.ctx, c.opts.Poll) {
 		started := time.Now()
 		// Assume an outage until a ping succeeds, which clears outageSince again.
 		c.outageSince.CompareAndSwap(nil, &started)
@@ -63,7 +63,7 @@ func (c *Cluster) probeLeaders(db *client.Client) {
 
 // failingLeaders pings the leaders that are marked as up, and returns the addresses of those that
 // do not respond in time.
-func (c *Cluster) failingLeaders(db *client.Client) (silent []string) {
+func (c *Cluster) failingLeaders(db *client.Client) (failing []string) {
 	ctx, cancel := context.WithTimeout(c.ctx, pollTimeout)
 	defer cancel()
 	var mu sync.Mutex
@@ -80,12 +80,12 @@ func (c *Cluster) failingLeaders(db *client.Client) (silent []string) {
 			if failed && liveLeaders(ctx, db)[address] {
 				mu.Lock()
 				defer mu.Unlock()
-				silent = append(silent, address)
+				failing = append(failing, address)
 			}
 		})
 	}
 	pings.Wait()
-	return silent
+	return failing
 }
 
 // liveLeaders returns the addresses of the leaders that are not marked as down in the Go client's

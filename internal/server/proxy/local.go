@@ -29,7 +29,7 @@ type localEngine struct {
 	request.Client
 	backend request.LocalBackend
 	state   request.ClientState
-	present *partitionRequest // the request that execute is submitting, for Defer
+	current *partitionRequest // the request that execute is submitting, for Defer
 
 	request request.Request
 	command [1]request.Command
@@ -43,7 +43,7 @@ type localAttempt struct {
 }
 
 // Defer implements request.Client.
-func (e *localEngine) Defer() *request.Reply { return &e.present.local.out }
+func (e *localEngine) Defer() *request.Reply { return &e.current.local.out }
 
 // State implements request.Client. The returned state is never marked as closed. As on a remote
 // node, a script is therefore aborted only by its deadline, and not when the client disconnects.
@@ -62,15 +62,15 @@ func (p *partitionRequest) Deliver() { p.parent.conn.post(p) }
 
 // isForThisNode reports whether the local node, if this process has one, can execute the request.
 func (p *partitionRequest) isForThisNode() bool {
-	switch own := p.parent.conn.nodeBackend; {
-	case own == nil:
+	switch node := p.parent.conn.nodeBackend; {
+	case node == nil:
 		return false
 	case p.goesToCoordinator():
-		return own.Leads(0)
+		return node.Leads(0)
 	case p.parent.crossPartition && len(p.parent.parts) == 1:
-		return own.InCluster()
+		return node.InCluster()
 	default:
-		return own.Leads(p.partition) || (p.suitsFollower() && own.Follows(p.partition))
+		return node.Leads(p.partition) || (p.suitsFollower() && node.Follows(p.partition))
 	}
 }
 
@@ -134,7 +134,7 @@ func (e *localEngine) execute(p *partitionRequest) (pending bool) {
 	}
 	out.Err = err
 	if err == nil {
-		e.present = p
+		e.current = p
 		pending = e.backend.Execute(r, out)
 	}
 
@@ -180,9 +180,9 @@ func (p *partitionRequest) resumeLocally() (complete bool) {
 // it.
 func (p *partitionRequest) setLocalError(err error) {
 	p.dropReply()
-	if own, ok := errors.AsType[*resp.Error](err); ok {
+	if respErr, ok := errors.AsType[*resp.Error](err); ok {
 		var w resp.Writer
-		w.Error(own)
+		w.Error(respErr)
 		p.reply.Body = w.Buf
 		if p.req.Writes() {
 			p.reply.Flags = wire.ReplyRetryAfter // see request.Reply.MarkUnrecorded

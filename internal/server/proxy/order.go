@@ -80,17 +80,17 @@ func routeOf(r *request.Request, slots *ring.Table) (to route) {
 	}
 	spec := r.FirstSpec()
 	args := r.Commands[0].Args
-	onData := spec.Kind == command.KindRead || spec.Kind == command.KindWrite
-	if onData && spec.OneKey() {
+	accessesKeys := spec.Kind == command.KindRead || spec.Kind == command.KindWrite
+	if accessesKeys && spec.OneKey() {
 		to.partition = slots.Of(args[1])
 		to.scope = scope(to.partition)
 		return to
 	}
 	to.partition, to.crossPartition = r.Locate(slots)
 	switch {
-	case onData && !to.crossPartition && to.partition != AnyPartition && len(spec.PatternsOf(args)) == 0:
+	case accessesKeys && !to.crossPartition && to.partition != AnyPartition && len(spec.PatternsOf(args)) == 0:
 		to.scope = scope(to.partition)
-	case onData, spec.IsScript(), spec.Has(command.Publishes):
+	case accessesKeys, spec.IsScript(), spec.Has(command.Publishes):
 		to.scope = allPartitions
 	case ReadsWholeCluster(spec):
 		to.scope = unordered
@@ -125,7 +125,7 @@ type order struct {
 const severalPartitions scope = -1
 
 // recordWrite records that a write of the given kind was added to the queue of partition s.
-func (o *order) noteWrite(kind command.PushKind, s scope) {
+func (o *order) recordWrite(kind command.PushKind, s scope) {
 	if w := &o.written[kind]; *w == 0 {
 		*w = s + 1
 	} else if *w != s+1 {

@@ -54,8 +54,8 @@ const (
 // serialState tracks whether a connection is serial. It is reset when the connection becomes idle
 // and after a failure.
 type serialState struct {
-	left  int   // commands of this shape left before serial mode ends
-	shape shape // shape of the last serial command, or plain
+	remaining int   // commands of this shape left before serial mode ends
+	shape     shape // shape of the last serial command, or plain
 	// wrote is set once a write has been sent. The first write always goes to its own partition. If
 	// the cluster cannot commit, the connection finds out before it has made any reads depend on
 	// writes.
@@ -70,7 +70,7 @@ type serialState struct {
 }
 
 // begin makes the connection serial for at least the next n commands.
-func (s *serialState) begin(n int) { s.left = max(s.left, n) }
+func (s *serialState) begin(n int) { s.remaining = max(s.remaining, n) }
 
 // shape classifies commands by how they can be pipelined. Any number of consecutive commands with
 // the same shape can be in flight together without the connection being serial. The shape of a
@@ -90,7 +90,7 @@ func shapeOf(r *request.Request) shape {
 		return program
 	}
 	switch cmd := &r.Commands[0]; {
-	case cmd.Spec.Kind == command.KindRead && readsOf(cmd) <= request.MaxReadsInEntry:
+	case cmd.Spec.Kind == command.KindRead && readCost(cmd) <= request.MaxReadsInEntry:
 		return plain
 	case cmd.Spec.Kind == command.KindRead:
 		return longRead
@@ -109,7 +109,7 @@ func shapeOf(r *request.Request) shape {
 // the cross-partition queue if the connection is serial.
 func (c *ConnBackend) serialize(r *request.Request, to *route) {
 	s := &c.order.serial
-	if to.scope <= exclusive || (to.scope >= 0 && s.left == 0) {
+	if to.scope <= exclusive || (to.scope >= 0 && s.remaining == 0) {
 		s.shape = plain
 		return
 	}
@@ -120,7 +120,7 @@ func (c *ConnBackend) serialize(r *request.Request, to *route) {
 		s.begin(serialCommands)
 	}
 	s.shape = current
-	s.left = max(s.left-1, 0)
+	s.remaining = max(s.remaining-1, 0)
 	if c.maySerialize(r, *to) {
 		to.scope = allPartitions
 		to.serial = true
@@ -161,7 +161,7 @@ func differsInJob(cmd request.Command) bool {
 // wouldStall reports whether a new request for a partition's queue would have to wait behind a
 // request that is itself waiting. If so, it also makes the connection serial, and the request must
 // be resubmitted after the pending requests have completed.
-func (c *ConnBackend) stalls(r *request.Request, to route, current shape) bool {
+func (c *ConnBackend) wouldStall(r *request.Request, to route, current shape) bool {
 	last := c.order.last[to.scope]
 	if to.scope < 0 || last == nil || last.prev == nil || last.continuesStream() {
 		return false
@@ -221,7 +221,7 @@ func (c *ConnBackend) SerializesMessage() bool {
 	if c.pending > 0 && s.shape != message {
 		s.begin(1) // keeps the result stable if the caller has to wait and ask again
 	}
-	return s.left > 0 && c.mixedJobsEnabled()
+	return s.remaining > 0 && c.mixedJobsEnabled()
 }
 
 // publishIfRejected handles a PUBLISH whose job was rejected by the log, for example because the
@@ -234,7 +234,7 @@ func (f *forwardedRequest) publishIfRejected() bool {
 	}
 	f.isMessage = false
 	f.complete = completeWithReply
-	f.missing = 1
+	f.unfinished = 1
 	p.phase = retrying
 	p.dropReply()
 	f.conn.cluster.Start(rejectedMessage{p})

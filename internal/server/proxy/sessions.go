@@ -28,31 +28,31 @@ type writeKey struct {
 // take allocates a new key from session. It returns the zero key if that session is full or too
 // old. If session is nil, take uses the current session, and starts a new one if necessary. It also
 // returns the sequence number up to which all of the session's writes have finished.
-func (s *sessions) take(in *retry.Session, view *View, now time.Time) (key writeKey, acknowledged uint64) {
+func (s *sessions) take(session *retry.Session, view *View, now time.Time) (key writeKey, acknowledged uint64) {
 	usable := func(s *retry.Session) bool { return s != nil && !s.Full() && s.AcceptsWrites(retry.DefaultAges(), now) }
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
-	case in == nil && !usable(s.current):
+	case session == nil && !usable(s.current):
 		s.current = new(retry.Session)
 		clock := retry.Clock{Ms: uint64(now.UnixMilli() + view.ClockAheadMs), At: now}
 		s.current.Begin(clock, now, rand.Uint64())
-		in = s.current
-	case in == nil:
-		in = s.current
-	case !usable(in):
+		session = s.current
+	case session == nil:
+		session = s.current
+	case !usable(session):
 		return writeKey{}, 0
 	}
-	sequence, acknowledged := in.Number()
-	return writeKey{in, sequence}, acknowledged
+	sequence, acknowledged := session.Number()
+	return writeKey{session, sequence}, acknowledged
 }
 
 // acknowledged returns the sequence number up to which all writes in a session have finished. Every
 // request carries this number, so that partitions can discard the stored results.
-func (s *sessions) acknowledged(of *retry.Session) uint64 {
+func (s *sessions) acknowledged(session *retry.Session) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return of.Acked()
+	return session.Acked()
 }
 
 // release marks a write as finished, which allows its partition to discard the stored result, and

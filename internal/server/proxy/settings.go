@@ -31,24 +31,24 @@ func (c *Cluster) Admin(ctx context.Context, r wire.AdminRequest) ([]byte, error
 // Member is a node in the cluster.
 type Member struct {
 	client.TopologyNode
-	via Client
+	conn Client
 }
 
 // Forward sends a request to the node, without retries, and returns the reply body.
 func (m Member) Forward(ctx context.Context, req *wire.Request) ([]byte, error) {
-	return m.via.ForwardTo(ctx, m.ID, req)
+	return m.conn.ForwardTo(ctx, m.ID, req)
 }
 
 // Members returns all nodes, including those that are down. It connects to the cluster if
 // necessary.
 func (c *Cluster) Members(ctx context.Context) (members []Member, err error) {
-	to := c.awaitClient()
-	if to == nil {
+	cl := c.awaitClient()
+	if cl == nil {
 		return nil, c.notConnected()
 	}
-	topology, err := (*to).Topology(ctx)
+	topology, err := (*cl).Topology(ctx)
 	for _, node := range topology.Nodes {
-		members = append(members, Member{node, *to})
+		members = append(members, Member{node, *cl})
 	}
 	return members, err
 }

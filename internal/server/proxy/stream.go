@@ -36,12 +36,12 @@ type streamLink struct {
 }
 
 // initialMaxDepth is the initial value of ConnBackend.maxDepth, which then grows with each reply.
-const firstMaxDepth = maxForwards
+const initialMaxDepth = maxForwards
 
 // shortenStreams reduces maxDepth to a quarter when a stream has to be resent. Each failure causes
 // all later writes to be resent, so without this limit a stream of n failing writes would take n²/2
 // attempts.
-func (c *ConnBackend) shortenStreams() { c.maxDepth = min(c.maxDepth, firstMaxDepth)/4 + 1 }
+func (c *ConnBackend) shortenStreams() { c.maxDepth = min(c.maxDepth, initialMaxDepth)/4 + 1 }
 
 // mayStream reports whether the request can be part of a stream.
 func (f *forwardedRequest) mayStream() bool {
@@ -81,33 +81,33 @@ func (f *forwardedRequest) sendBehindPredecessor() bool {
 	if !prev.firstRejected.IsZero() { // the predecessor is waiting for a handover
 		return false
 	}
-	before := &prev.parts[0]
+	prevPart := &prev.parts[0]
 	needsAttempt := p.phase == unsent || (p.phase == replied && !p.hasFinalResult())
 	// The predecessor must be in flight and have an idempotency key by which it can be named. The
 	// request follows each of the predecessor's attempts at most once.
-	mayFollow := before.phase == sent && before.key.session != nil && before.count != f.prevAttempt
+	mayFollow := prevPart.phase == sent && prevPart.key.session != nil && prevPart.count != f.prevAttempt
 	if !needsAttempt || !mayFollow {
 		return false
 	}
 	// All requests in a stream must go to the same node, because order can be enforced only there.
 	destination := p.destination()
-	streamAtCoordinator := before.goesToCoordinator()
+	streamAtCoordinator := prevPart.goesToCoordinator()
 	followsStream := streamAtCoordinator && prev.depth < maxDepthViaCoordinator && p.mayGoViaCoordinator()
 	toCoordinator := destination == atCoordinator || followsStream
-	sameNode := toCoordinator == streamAtCoordinator && (toCoordinator || destination == before.partition)
+	sameNode := toCoordinator == streamAtCoordinator && (toCoordinator || destination == prevPart.partition)
 	if !sameNode {
 		return false
 	}
 
 	p.chooseNode(toCoordinator)
 	p.chooseJobOrDirect()
-	if !p.setIdempotencyKey(before.key) {
+	if !p.setIdempotencyKey(prevPart.key) {
 		return false
 	}
 	p.req.Flags |= wire.FlagAfter
-	p.req.After = before.key.sequence
-	p.req.AfterPartition = uint16(before.partition)
-	f.prevAttempt = before.count
+	p.req.After = prevPart.key.sequence
+	p.req.AfterPartition = uint16(prevPart.partition)
+	f.prevAttempt = prevPart.count
 	f.depth = prev.depth + 1
 	p.attempt()
 	return true

@@ -71,8 +71,8 @@ func TestReply_SizeOfEveryReplyIsMeasuredCorrectly(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		w := resp.Writer{Proto: rapid.IntRange(2, 3).Draw(t, "proto")}
 		drawValue(t, &w, 3)
-		behind := rapid.SliceOfN(rapid.Byte(), 0, 5).Draw(t, "behind")
-		if n, ok := valueBytes(append(bytes.Clone(w.Buf), behind...)); !ok || n != len(w.Buf) {
+		trailing := rapid.SliceOfN(rapid.Byte(), 0, 5).Draw(t, "behind")
+		if n, ok := valueBytes(append(bytes.Clone(w.Buf), trailing...)); !ok || n != len(w.Buf) {
 			t.Fatalf("valueBytes(%q + trailing bytes) = %d, %v; want %d, true", w.Buf, n, ok, len(w.Buf))
 		}
 		cut := rapid.IntRange(0, len(w.Buf)-1).Draw(t, "cut")
@@ -116,8 +116,8 @@ func FuzzReplyValue(f *testing.F) {
 			t.Fatalf("valueBytes(%q) = %d, want between 3 and %d", data, n, len(data))
 		}
 		// TotalAlloc covers the whole process, so leave some slack for other goroutines.
-		if spent := after.TotalAlloc - before.TotalAlloc; spent > 64<<10 {
-			t.Fatalf("valueBytes allocated %d bytes, want at most 64 KiB", spent)
+		if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 64<<10 {
+			t.Fatalf("valueBytes allocated %d bytes, want at most 64 KiB", allocated)
 		}
 		intReply(data)
 		if elements, ok := request.Elements(data, -1); ok && 3*len(elements) >= len(data) {

@@ -17,10 +17,10 @@ import (
 // It polls the cluster's status until the upgrade is complete. If the router's user is not
 // permitted to read the status, it gives up and leaves it to the leaders to reject such commands.
 func (c *Cluster) followVersion(cluster *client.Client) {
-	request := (&wire.AdminRequest{Op: wire.AdminStatus}).Append(nil)
+	statusRequest := (&wire.AdminRequest{Op: wire.AdminStatus}).Append(nil)
 	for {
 		var status wire.ClusterStatus
-		reply, err := cluster.Admin(c.ctx, request)
+		reply, err := cluster.Admin(c.ctx, statusRequest)
 		if err == nil {
 			err = json.Unmarshal(reply, &status)
 		}
@@ -32,7 +32,7 @@ func (c *Cluster) followVersion(cluster *client.Client) {
 			c.version.Store(nil)
 			return
 		}
-		if !timeutil.Sleep(c.ctx, c.o.Poll) {
+		if !timeutil.Sleep(c.ctx, c.opts.Poll) {
 			return
 		}
 	}

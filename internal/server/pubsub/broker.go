@@ -17,10 +17,10 @@ type Kind uint8
 // The kinds of subscription. Sharded channels have their own namespace, separate from ordinary
 // channels.
 const (
-	Channel Kind = wire.KindChannel // SUBSCRIBE
-	Pattern Kind = wire.KindPattern // PSUBSCRIBE
-	Sharded Kind = wire.KindSharded // SSUBSCRIBE
-	kinds        = Sharded + 1
+	Channel  Kind = wire.KindChannel // SUBSCRIBE
+	Pattern  Kind = wire.KindPattern // PSUBSCRIBE
+	Sharded  Kind = wire.KindSharded // SSUBSCRIBE
+	numKinds      = Sharded + 1
 )
 
 // action returns the ACL action that a user must be permitted in order to hold a subscription of
@@ -44,7 +44,7 @@ type Message struct {
 	// slices. original points to the first of these messages, which is charged for the slices. It
 	// is nil in the first message.
 	original *Message
-	holders  int32 // number of queues and messages that refer to this one; accessed atomically
+	refs     int32 // number of queues and messages that refer to this one; accessed atomically
 }
 
 // A Subscriber receives messages from a Broker.
@@ -64,7 +64,7 @@ type topic struct {
 // for concurrent use.
 type Broker struct {
 	mu     sync.RWMutex
-	topics [kinds]map[string]*topic
+	topics [numKinds]map[string]*topic
 }
 
 // New returns an empty Broker.
@@ -127,14 +127,14 @@ func (b *Broker) Subscribers() map[uint64]bool {
 
 // subscribersWhere returns the IDs of the connections that have a subscription for which match
 // returns true.
-func (b *Broker) subscribersWhere(holds func(c *Client, kind Kind, name string) bool) map[uint64]bool {
+func (b *Broker) subscribersWhere(match func(c *Client, kind Kind, name string) bool) map[uint64]bool {
 	ids := map[uint64]bool{}
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	for kind, topics := range b.topics {
 		for name, t := range topics {
 			for _, s := range t.subscribers {
-				if c, ok := s.(*Client); ok && holds(c, Kind(kind), name) {
+				if c, ok := s.(*Client); ok && match(c, Kind(kind), name) {
 					ids[c.conn.ID()] = true
 				}
 			}

@@ -54,8 +54,8 @@ func TestBroker_EachSubscriptionGetsItsMessage(t *testing.T) {
 // is most useful under the race detector.
 func TestBroker_SubscribersChangeWhileMessagesArePublished(t *testing.T) {
 	b := New()
-	stays := &recorder{}
-	if err := b.Subscribe(Channel, "a", stays); err != nil {
+	permanent := &recorder{}
+	if err := b.Subscribe(Channel, "a", permanent); err != nil {
 		t.Fatal(err)
 	}
 	const messages = 1000
@@ -77,7 +77,7 @@ func TestBroker_SubscribersChangeWhileMessagesArePublished(t *testing.T) {
 		})
 	}
 	work.Wait()
-	if len(stays.got) != messages {
-		t.Errorf("permanent subscriber received %d messages, want %d", len(stays.got), messages)
+	if len(permanent.got) != messages {
+		t.Errorf("permanent subscriber received %d messages, want %d", len(permanent.got), messages)
 	}
 }

@@ -51,13 +51,13 @@ type feed struct {
 	recording atomic.Bool // written only with mu held
 	used      atomic.Bool // whether the feed has ever recorded
 
-	mu      sync.Mutex
-	events  []byte
-	start   uint64        // position of events[0]
-	arrived chan struct{} // closed on the next event; nil if no reader is waiting
-	readers int
-	whole   bool // whether events starts with the partition's first event
-	expiry  *time.Timer
+	mu       sync.Mutex
+	events   []byte
+	start    uint64        // position of events[0]
+	arrived  chan struct{} // closed on the next event; nil if no reader is waiting
+	readers  int
+	complete bool // whether events starts with the partition's first event
+	expiry   *time.Timer
 }
 
 func (fs *feeds) init(node Node, buffers *budget.Budget) {
@@ -95,7 +95,7 @@ func (f *feed) end() uint64 { return f.start + uint64(len(f.events)) }
 // possible.
 func (f *feed) await(ctx context.Context, from uint64) uint64 {
 	f.mu.Lock()
-	if from == fromSplit && f.whole {
+	if from == fromSplit && f.complete {
 		from = f.start
 	}
 	if from != f.end() {
@@ -126,7 +126,7 @@ func (fs *feeds) enter(partition int) {
 	if fs.active.Load() == 0 {
 		fs.firstNew.Store(int64(fs.node.PartitionCount()))
 	}
-	f.whole = fs.isNew(partition)
+	f.complete = fs.isNew(partition)
 	f.start = fromSplit + 1 + rand.Uint64N(1<<62)
 	f.expiry = time.AfterFunc(feedLifetime, func() { fs.stopUnused(f) })
 	f.recording.Store(true)
@@ -216,7 +216,7 @@ func (fs *feeds) record(f *feed, e *wire.Event) {
 		// reader's position is always at an event boundary.
 		dropped := len(f.events) - limit/2
 		f.start += uint64(dropped)
-		f.whole = false
+		f.complete = false
 		f.events = append(make([]byte, 0, limit), f.events[dropped:]...)
 	}
 	fs.buffers.Add(cap(f.events) - charged)

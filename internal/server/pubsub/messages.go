@@ -43,8 +43,8 @@ func (m *Message) unreadBytes() int {
 
 // addRef adjusts m's reference count by delta, which must be 1 or -1. The message's memory is
 // charged to buffers for as long as the count is positive.
-func (m *Message) addHolder(delta int32, buffers *budget.Budget) {
-	isFirstOrLast := atomic.AddInt32(&m.holders, delta) == max(delta, 0)
+func (m *Message) addRef(delta int32, buffers *budget.Budget) {
+	isFirstOrLast := atomic.AddInt32(&m.refs, delta) == max(delta, 0)
 	if !isFirstOrLast {
 		return
 	}
@@ -52,7 +52,7 @@ func (m *Message) addHolder(delta int32, buffers *budget.Budget) {
 	if m.original == nil {
 		size += len(m.Name) + len(m.Channel) + len(m.Payload) + len(m.Key)
 	} else {
-		m.original.addHolder(delta, buffers)
+		m.original.addRef(delta, buffers)
 	}
 	buffers.Add(int(delta) * size)
 }
@@ -72,7 +72,7 @@ func (c *Client) Receive(m *Message) {
 		c.mu.Unlock()
 		return
 	}
-	m.addHolder(1, c.hub.buffers)
+	m.addRef(1, c.hub.buffers)
 	c.messages = append(c.messages, m)
 	c.after = max(c.after, m.After)
 	first := n == c.scheduled
@@ -139,7 +139,7 @@ func (c *Client) DropMessages(count int) {
 // unreadBytes.
 func (c *Client) releaseMessages(messages []*Message) (size int) {
 	for _, m := range messages {
-		m.addHolder(-1, c.hub.buffers)
+		m.addRef(-1, c.hub.buffers)
 		size += m.unreadBytes()
 	}
 	return size
@@ -181,7 +181,7 @@ func (c *Client) writeMessages(w *resp.Writer, messages []*Message, limit int, r
 		case len(*rest) > 0:
 		case sameSubscription && m.Kind != Pattern && m.Key == nil:
 			w.Raw(head)
-		case user.MayReceive(m.Kind.action(), m.Channel) && (m.Key == nil || seesEvent(user, m)):
+		case user.MayReceive(m.Kind.action(), m.Channel) && (m.Key == nil || maySeeEvent(user, m)):
 			start := len(w.Buf)
 			writeMessageHead(w, m)
 			last = m

@@ -195,7 +195,7 @@ func (r *relay) dispatch(partition int, events *wire.Events) {
 			h.proxied.invalidateAll()
 			continue
 		}
-		if invalidates(e.Class) && h.proxied.concerns(e.Key) {
+		if invalidates(e.Class) && h.proxied.mayBeTracked(e.Key) {
 			h.proxied.invalidate(invalidation{key: string(e.Key), version: e.Version})
 		}
 		if publishes(letters, e.Class) && !r.generatedLocally(partition, e.Class) {

@@ -31,7 +31,7 @@ var (
 
 // subscriptions holds the channels and patterns that a client is subscribed to.
 type subscriptions struct {
-	names [kinds]map[string]struct{}
+	names [numKinds]map[string]struct{}
 	count int
 	peak  int // highest count since the maps were allocated
 	bytes int // memory charged to the client state pool
@@ -66,32 +66,32 @@ func IsEventChannel(kind Kind, name []byte) bool {
 // Subscribe subscribes the client to a channel or pattern, unless it is already subscribed. The
 // caller must have checked the user's permissions.
 func (c *Client) Subscribe(kind Kind, name []byte) error {
-	u := &c.subscriptions
+	subs := &c.subscriptions
 	size := subscriptionBytes(kind, name)
-	switch _, known := u.names[kind][string(name)]; {
+	switch _, known := subs.names[kind][string(name)]; {
 	case c.hub.node == nil && !c.hub.usesBus() && !reachesRouter(kind, name):
 		return errRouter
 	case known:
 		return nil
-	case size > maxSubscriptionBytes-u.bytes:
+	case size > maxSubscriptionBytes-subs.bytes:
 		return errTooManySubscriptions
 	case !c.reserve(size):
 		return errBufferLimit
 	}
-	own := string(name)
-	if err := c.hub.Subscribe(kind, own, c); err != nil {
+	nameCopy := string(name)
+	if err := c.hub.Subscribe(kind, nameCopy, c); err != nil {
 		c.release(size)
 		return err
 	}
 	if c.hub.Bus != nil {
-		c.hub.Bus.Subscribe(uint64(kind), own)
+		c.hub.Bus.Subscribe(uint64(kind), nameCopy)
 	}
-	if u.names[kind] == nil {
-		u.names[kind] = map[string]struct{}{}
+	if subs.names[kind] == nil {
+		subs.names[kind] = map[string]struct{}{}
 	}
-	u.names[kind][own] = struct{}{}
-	u.count++
-	u.peak = max(u.peak, u.count)
+	subs.names[kind][nameCopy] = struct{}{}
+	subs.count++
+	subs.peak = max(subs.peak, subs.count)
 	return nil
 }
 
@@ -104,18 +104,18 @@ func reachesRouter(kind Kind, name []byte) bool {
 // Unsubscribe removes a subscription, if it exists. Messages that have already arrived stay in the
 // queue, so the caller must call WriteMessages before it writes the confirmation.
 func (c *Client) Unsubscribe(kind Kind, name []byte) {
-	u := &c.subscriptions
-	if _, known := u.names[kind][string(name)]; !known {
+	subs := &c.subscriptions
+	if _, known := subs.names[kind][string(name)]; !known {
 		return
 	}
 	c.hub.Unsubscribe(kind, string(name), c)
 	if c.hub.Bus != nil {
 		c.hub.Bus.Unsubscribe(uint64(kind), string(name))
 	}
-	delete(u.names[kind], string(name))
+	delete(subs.names[kind], string(name))
 	c.release(subscriptionBytes(kind, name))
-	u.count--
-	u.shrink()
+	subs.count--
+	subs.shrink()
 	c.releaseRelay()
 }
 
@@ -137,7 +137,7 @@ func (c *Client) Confirm(w *resp.Writer, command string, kind Kind, name []byte)
 }
 
 func (c *Client) unsubscribeFromAll() {
-	for kind := range kinds {
+	for kind := range numKinds {
 		for _, name := range c.Names(kind) {
 			c.Unsubscribe(kind, name)
 		}
@@ -172,13 +172,13 @@ func (c *Client) release(size int) {
 
 // shrink reallocates the maps once half or more of the subscriptions are gone, because Go maps
 // never release memory.
-func (u *subscriptions) shrink() {
+func (s *subscriptions) shrink() {
 	const small = 8
-	if u.peak <= max(2*u.count, small) {
+	if s.peak <= max(2*s.count, small) {
 		return
 	}
-	for kind, names := range u.names {
-		u.names[kind] = maps.Collect(maps.All(names))
+	for kind, names := range s.names {
+		s.names[kind] = maps.Collect(maps.All(names))
 	}
-	u.peak = u.count
+	s.peak = s.count
 }

@@ -68,7 +68,7 @@ func (t *table) counter(hash uint64) *atomic.Int32 { return &t.filled[hash%uint6
 // The order of the loads matters. A request registers its keys before it decrements t.requests.
 // Loading t.requests first therefore guarantees that we see either the open request or its
 // registered keys.
-func (t *table) concerns(key []byte) bool {
+func (t *table) mayBeTracked(key []byte) bool {
 	if t.clients.Load() == 0 {
 		return false
 	}
@@ -185,18 +185,18 @@ func (t *table) invalidateChanged(reader *Tracker, keys []string, since uint64) 
 
 // add registers reader for a key, and evicts other keys if the table is full. t.mu must be held.
 func (t *table) add(key string, reader *Tracker) {
-	known := t.readers[key]
-	if slices.Contains(known, reader) {
+	readers := t.readers[key]
+	if slices.Contains(readers, reader) {
 		return
 	}
 	if t.readers == nil {
 		t.readers = map[string][]*Tracker{}
 	}
-	if known == nil {
+	if readers == nil {
 		t.counter(t.hash(key)).Add(1)
 		t.charge(len(key) + trackedKeyOverhead)
 	}
-	t.readers[key] = append(known, reader)
+	t.readers[key] = append(readers, reader)
 	t.charge(readerOverhead)
 	t.shrink(key)
 	if t.mustShrink() { // this key's readers alone exceed the limit
@@ -280,7 +280,7 @@ func (t *table) join(tracker *Tracker, prefixes []string) {
 	if len(prefixes) > 0 {
 		t.prefixes[tracker] = prefixes
 	}
-	t.count()
+	t.updateCounts()
 }
 
 // leave removes a client from the table. Its registrations remain until the keys change or are
@@ -290,7 +290,7 @@ func (t *table) leave(tracker *Tracker) {
 	defer t.mu.Unlock()
 	delete(t.trackers, tracker)
 	delete(t.prefixes, tracker)
-	t.count()
+	t.updateCounts()
 	if len(t.trackers) == 0 {
 		t.clear()
 		t.recent = nil
@@ -298,7 +298,7 @@ func (t *table) leave(tracker *Tracker) {
 }
 
 // updateCounts updates t.clients and t.broadcasts. t.mu must be held.
-func (t *table) count() {
+func (t *table) updateCounts() {
 	t.clients.Store(int64(len(t.trackers)))
 	t.broadcasts.Store(int64(len(t.prefixes)))
 }

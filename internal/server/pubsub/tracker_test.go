@@ -217,21 +217,21 @@ func TestRelay_InvalidatesAllKeysWhenChangesMayBeMissing(t *testing.T) {
 		cluster := &testCluster{}
 		cluster.leader.Store(first)
 		c := track(t, testHub(t, nil, cluster), TrackingOptions{})
-		after := func(fault func(), want string) {
+		check := func(disturb func(), want string) {
 			t.Helper()
 			c.finish(c.Tracker().Begin(), "k")
-			fault()
+			disturb()
 			time.Sleep(pollWait + pollTimeout + time.Millisecond)
 			c.expect(strings.TrimSpace("value-of-k " + want))
 		}
-		after(func() { time.Sleep(time.Minute) }, "")
-		after(func() { change(first, "k", 1) }, "k")
-		after(func() { cluster.leader.Store(second) }, "_")
-		after(func() { cluster.leader.Store(nil) }, "_")
-		after(func() {}, "_") // repeated for as long as no leader responds
-		after(func() { cluster.leader.Store(second) }, "_")
+		check(func() { time.Sleep(time.Minute) }, "")
+		check(func() { change(first, "k", 1) }, "k")
+		check(func() { cluster.leader.Store(second) }, "_")
+		check(func() { cluster.leader.Store(nil) }, "_")
+		check(func() {}, "_") // repeated for as long as no leader responds
+		check(func() { cluster.leader.Store(second) }, "_")
 		cluster.delay.Store(int64(time.Second))
-		after(func() {
+		check(func() {
 			change(second, "other", 2)
 			synctest.Wait() // the next poll is now in flight
 			for i := range maxFeedBytes / 1000 {

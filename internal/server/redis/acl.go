@@ -125,11 +125,11 @@ func handleACLDryRun(s *frontEnd, cmd call) {
 		s.out.Errf("User '%s' not found", cmd.args[2])
 		return
 	}
-	asked := slices.Clone(cmd.args[3:])
-	spec, err := s.shared.Commands.Resolve(asked)
-	switch known := s.shared.Commands.Lookup(asked[0]); {
-	case known == nil, len(known.Subs) > 0 && len(asked) > 1 && known.Sub(asked[1]) == nil:
-		s.out.Errf("Command '%s' not found", asked[0])
+	args := slices.Clone(cmd.args[3:])
+	spec, err := s.shared.Commands.Resolve(args)
+	switch topLevel := s.shared.Commands.Lookup(args[0]); {
+	case topLevel == nil, len(topLevel.Subs) > 0 && len(args) > 1 && topLevel.Sub(args[1]) == nil:
+		s.out.Errf("Command '%s' not found", args[0])
 		return
 	case err != nil:
 		request.WriteError(s.out, err)
@@ -138,8 +138,8 @@ func handleACLDryRun(s *frontEnd, cmd call) {
 	// Convert the keys to their stored form, as if the command had been sent in the current
 	// database.
 	keyspace := request.Keyspace{Database: s.Database}
-	keyspace.StoreKeys(spec, asked)
-	if denial, ok := errors.AsType[*auth.Denial](u.Authorize(spec, asked, s.Database)); ok {
+	keyspace.StoreKeys(spec, args)
+	if denial, ok := errors.AsType[*auth.Denial](u.Authorize(spec, args, s.Database)); ok {
 		s.out.BulkString(denial.Explain())
 		return
 	}

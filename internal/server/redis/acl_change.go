@@ -69,17 +69,17 @@ func setRequirePass(s *frontEnd, spec *command.Spec, pairs []config.Pair) {
 	changeUsers(s, spec, func(ctx context.Context, w *resp.Writer, users *auth.Manager, by *auth.User) error {
 		s.service.requirePassMu.Lock()
 		defer s.service.requirePassMu.Unlock()
-		var before []config.Pair
+		var previous []config.Pair
 		for _, p := range pairs {
 			if setting := config.Lookup(p.Name); setting != nil {
-				before = append(before, config.Pair{Name: setting.Name, Value: setting.Get(s.settings())})
+				previous = append(previous, config.Pair{Name: setting.Name, Value: setting.Get(s.settings())})
 			}
 		}
 		if err := s.service.changeSettings(pairs); err != nil {
 			return err
 		}
 		if err := users.RequirePass(ctx, by, s.settings().RequirePass); err != nil {
-			s.service.changeSettings(before)
+			s.service.changeSettings(previous)
 			return err
 		}
 		if toAll {
@@ -121,8 +121,8 @@ func runWithUsers(s *frontEnd, spec *command.Spec, change usersChange) {
 	s.async(spec, func(ctx context.Context, w *resp.Writer) error {
 		err := change(ctx, w, users, by)
 		revoked = s.shared.CloseRevoked(s.conn)
-		if coded, ok := errors.AsType[*wire.Error](err); ok {
-			return coded
+		if wireErr, ok := errors.AsType[*wire.Error](err); ok {
+			return wireErr
 		}
 		if _, isReply := errors.AsType[*resp.Error](err); err != nil && !isReply {
 			return resp.Err(err.Error())

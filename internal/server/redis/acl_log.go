@@ -22,8 +22,8 @@ func recordDenial(s *frontEnd, err error, spec *command.Spec) {
 	}
 	// The entry includes the client's CLIENT LIST line, which must show the denied command. IDs are
 	// stored plus one, so that zero means no command.
-	s.last = spec.ID + 1
-	s.publishWork()
+	s.lastCommand = spec.ID + 1
+	s.publishActivity()
 	s.conn.Login.NoteDenial(denial, context)
 }
 
@@ -45,9 +45,9 @@ func handleACLLog(s *frontEnd, cmd call) {
 		s.out.Error(err)
 		return
 	}
-	shown := s.shared.ACLLog.Newest(max(count, 0))
-	s.out.Array(len(shown))
-	for _, r := range shown {
+	entries := s.shared.ACLLog.Newest(max(count, 0))
+	s.out.Array(len(entries))
+	for _, r := range entries {
 		s.out.Pairs(
 			"count", r.Count,
 			"reason", r.Reason,

@@ -30,11 +30,11 @@ type blocked struct {
 
 	deadline time.Time   // zero if there is no timeout
 	timer    *time.Timer // nil until the command waits with a deadline
-	waits    bool        // whether it is counted as a blocked client
+	waiting  bool        // whether it is counted as a blocked client
 	done     bool
 
 	attempting bool   // whether an attempt is in flight
-	postponed  uint32 // events deferred until that attempt completes
+	deferred   uint32 // events deferred until that attempt completes
 	// attempted holds the arguments of the latest attempt, and retry is set if they must be
 	// executed again. For example, an attempt that finds the backend busy has not examined the
 	// keys. Until it has been retried, the timeout must not report the keys as empty.
@@ -148,8 +148,8 @@ func (s *Service) keysOfBlockedClients() (all, streams int) {
 // timeout can take effect now, must be deferred, or needs a last attempt. It then acts on the most
 // important remaining event.
 func (b *blocked) handleEvents() {
-	events := b.events.Swap(0) | b.postponed
-	b.postponed = 0
+	events := b.events.Swap(0) | b.deferred
+	b.deferred = 0
 	b.pending.Began = time.Now() // time spent blocked is not command latency
 	if b.retry && !b.done && events&eventTimeout != 0 {
 		events &^= eventTimeout
@@ -163,7 +163,7 @@ func (b *blocked) handleEvents() {
 			// CLIENT UNBLOCK signals the timeout before it is due, and must not be deferred.
 			isDue := !b.deadline.IsZero() && !time.Now().Before(b.deadline)
 			if isDue && events&^eventWoken == eventTimeout {
-				b.postponed = eventTimeout
+				b.deferred = eventTimeout
 				return
 			}
 		}
@@ -177,7 +177,7 @@ func (b *blocked) handleEvents() {
 	switch {
 	case b.done:
 	case b.attempting:
-		b.postponed = events
+		b.deferred = events
 		if events&^eventWoken != 0 {
 			b.waiter.StopRetrying()
 		}
@@ -284,14 +284,14 @@ func (b *blocked) attempt() (again bool) {
 	pending := s.conn.Execute(&s.conn.Request, &s.scratch)
 	b.waiter.Attempted()
 	if pending == nil {
-		return b.takeReply(&s.conn.Reply)
+		return b.handleReply(&s.conn.Reply)
 	}
 	b.attempting = true
 	pending.Detached = true
 	pending.Then = func() {
 		b.attempting = false
 		s.conn.NoteReply(&pending.Reply)
-		if b.takeReply(&pending.Reply) || b.postponed != 0 {
+		if b.handleReply(&pending.Reply) || b.deferred != 0 {
 			b.signal(eventWoken)
 		}
 	}
@@ -300,7 +300,7 @@ func (b *blocked) attempt() (again bool) {
 
 // handleReply handles the reply to an attempt, and finishes the command if the reply is final. It
 // returns true if the attempt found nothing and another one may follow.
-func (b *blocked) takeReply(reply *request.Reply) (again bool) {
+func (b *blocked) handleReply(reply *request.Reply) (again bool) {
 	body := reply.W.Buf
 	isNull := request.IsNull(body)
 	if tracked := noteOf(b.pending).tracked; tracked != nil && (reply.Err != nil || isNull) {
@@ -335,10 +335,10 @@ func (b *blocked) takeReply(reply *request.Reply) (again bool) {
 // time that the keys turn out to be empty.
 func (b *blocked) beginWaiting() {
 	s := b.s
-	if b.waits || !b.waiter.Waits() {
+	if b.waiting || !b.waiter.Waits() {
 		return
 	}
-	b.waits = true
+	b.waiting = true
 	s.shared.BlockedClients.Add(1)
 	if !b.deadline.IsZero() {
 		b.timer = time.AfterFunc(time.Until(b.deadline), func() { b.signal(eventTimeout) })
@@ -393,7 +393,7 @@ func (b *blocked) finish(served bool) {
 	if b.timer != nil {
 		b.timer.Stop()
 	}
-	if b.waits {
+	if b.waiting {
 		s.shared.BlockedClients.Add(-1)
 	}
 	s.conn.MarkDone(b.pending)

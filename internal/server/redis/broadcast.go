@@ -32,7 +32,7 @@ import (
 type broadcastCommand struct {
 	// local executes the command in this process only. In a cluster, it may block for commands such
 	// as SCRIPT KILL.
-	here func(s *Service, w *resp.Writer, args [][]byte)
+	local func(s *Service, w *resp.Writer, args [][]byte)
 
 	// join merges the replies of all processes into the client's reply.
 	join func(replies [][]byte) []byte
@@ -50,7 +50,7 @@ type broadcastCommand struct {
 	oneClient bool
 	// listsChannels is set if the reply is a list of channels, which must be filtered by the user's
 	// permissions.
-	lists bool
+	listsChannels bool
 }
 
 // reach is a set of flags that determine which processes receive a broadcast and which of them must
@@ -75,28 +75,28 @@ const (
 // broadcastCommands returns the broadcast commands, keyed by full name.
 func broadcastCommands() map[string]*broadcastCommand {
 	findScripts := &broadcastCommand{
-		here: findScriptsHere, everywhere: findScriptsEverywhere, anyPort: true, idempotent: true,
+		local: findScriptsHere, everywhere: findScriptsEverywhere, anyPort: true, idempotent: true,
 	}
 	return map[string]*broadcastCommand{
-		"client|list":          {here: listClients, join: proxy.Concat, reach: untilDown},
-		"client|unblock":       {here: unblockClient, join: proxy.Sum, oneClient: true},
-		"client|kill":          {here: killClients, join: proxy.Sum, reach: evenIfDown},
-		"client|pause":         {here: pauseClients, join: proxy.AnyOK, reach: evenIfDown},
-		"client|unpause":       {here: unpauseClients, join: proxy.AnyOK, reach: evenIfDown},
-		"script|kill":          {here: killScript(false), join: proxy.Killed, reach: nodesOnly, anyPort: true},
-		"function|kill":        {here: killScript(true), join: proxy.Killed, reach: nodesOnly, anyPort: true},
-		"script|load":          {here: loadScript, everywhere: loadEverywhere, anyPort: true, idempotent: true},
-		"script|flush":         {here: flushScripts, everywhere: flushEverywhere, anyPort: true},
+		"client|list":          {local: listClients, join: proxy.Concat, reach: untilDown},
+		"client|unblock":       {local: unblockClient, join: proxy.Sum, oneClient: true},
+		"client|kill":          {local: killClients, join: proxy.Sum, reach: evenIfDown},
+		"client|pause":         {local: pauseClients, join: proxy.AnyOK, reach: evenIfDown},
+		"client|unpause":       {local: unpauseClients, join: proxy.AnyOK, reach: evenIfDown},
+		"script|kill":          {local: killScript(false), join: proxy.MergeKillReplies, reach: nodesOnly, anyPort: true},
+		"function|kill":        {local: killScript(true), join: proxy.MergeKillReplies, reach: nodesOnly, anyPort: true},
+		"script|load":          {local: loadScript, everywhere: loadEverywhere, anyPort: true, idempotent: true},
+		"script|flush":         {local: flushScripts, everywhere: flushEverywhere, anyPort: true},
 		"script|exists":        findScripts,
 		"script|show":          findScripts,
-		"config|set":           {here: setHere, everywhere: setEverywhere, reach: nodesOnly},
-		"config|get":           {here: getHere, everywhere: getWithNodes, reach: nodesOnly, idempotent: true},
-		"config|rewrite":       {here: rewriteHere, join: proxy.AnyOK, reach: nodesOnly | evenIfDown},
-		"pubsub|channels":      {here: listChannels, join: proxy.Union, lists: true, reach: untilDown},
-		"pubsub|shardchannels": {here: listChannels, join: proxy.Union, lists: true, reach: untilDown},
-		"pubsub|numsub":        {here: countSubscribers, join: proxy.Sum, reach: untilDown},
-		"pubsub|shardnumsub":   {here: countSubscribers, join: proxy.Sum, reach: untilDown},
-		"pubsub|numpat":        {here: countPatterns, join: proxy.Sum, reach: untilDown},
+		"config|set":           {local: setHere, everywhere: setEverywhere, reach: nodesOnly},
+		"config|get":           {local: getHere, everywhere: getWithNodes, reach: nodesOnly, idempotent: true},
+		"config|rewrite":       {local: rewriteHere, join: proxy.AnyOK, reach: nodesOnly | evenIfDown},
+		"pubsub|channels":      {local: listChannels, join: proxy.Union, listsChannels: true, reach: untilDown},
+		"pubsub|shardchannels": {local: listChannels, join: proxy.Union, listsChannels: true, reach: untilDown},
+		"pubsub|numsub":        {local: countSubscribers, join: proxy.Sum, reach: untilDown},
+		"pubsub|shardnumsub":   {local: countSubscribers, join: proxy.Sum, reach: untilDown},
+		"pubsub|numpat":        {local: countPatterns, join: proxy.Sum, reach: untilDown},
 	}
 }
 
@@ -162,12 +162,12 @@ func (s *Service) Broadcast(ctx context.Context, w *resp.Writer, user *auth.User
 	case user != auth.Everybody() && setsRequirePass(spec, args):
 		// Only a node that has already stored the password may forward this setting.
 		w.Error(errRequirePassForwarded)
-	case c.lists && !user.Unrestricted():
+	case c.listsChannels && !user.Unrestricted():
 		all := resp.Writer{Proto: w.Proto}
 		s.Broadcast(ctx, &all, auth.Everybody(), spec, args, toAll)
 		w.Raw(proxy.Filter(all.Buf, user.SeesChannel))
 	case !toAll:
-		c.here(s, w, args)
+		c.local(s, w, args)
 	case c.oneClient && s.succeedsHere(ctx, args):
 		w.Int(1)
 	case !s.HasNode() && c.reach&nodesOnly == 0:
@@ -270,7 +270,7 @@ func (s *Service) executeHere(_ context.Context, proto int, args [][]byte) ([]by
 		return []byte("-ERR this version does not support the command\r\n"), nil
 	}
 	w := resp.Writer{Proto: proto}
-	s.broadcasts[spec.FullName()].here(s, &w, args)
+	s.broadcasts[spec.FullName()].local(s, &w, args)
 	return w.Buf, nil
 }
 
@@ -323,17 +323,17 @@ func (s *Service) sendToAll(ctx context.Context, proto int, args [][]byte, to re
 	recipients := len(all) + len(problems)
 	wg.Wait()
 
-	var arrived [][]byte
+	var received [][]byte
 	confirmed := 0
 	for i, r := range all {
-		excused := to&bestEffort != 0 || (errs[i] == errDown && to&evenIfDown == 0)
+		optional := to&bestEffort != 0 || (errs[i] == errDown && to&evenIfDown == 0)
 		if errs[i] != nil {
-			if !excused {
+			if !optional {
 				problems = append(problems, r.name+": "+proxy.RESPError(errs[i]).Text)
 			}
 			continue
 		}
-		arrived = append(arrived, replies[i])
+		received = append(received, replies[i])
 		if request.ErrorCode(replies[i]) == "ERR" {
 			problems = append(problems, r.name+": "+errorOfReply(replies[i]).Text)
 		} else {
@@ -341,20 +341,20 @@ func (s *Service) sendToAll(ctx context.Context, proto int, args [][]byte, to re
 		}
 	}
 	switch {
-	case len(arrived) == 0:
+	case len(received) == 0:
 		return nil, proxy.RESPError(errors.Join(errs...))
 	case confirmed == 0: // for example, a syntax error
-		return arrived, errorOfReply(arrived[0])
+		return received, errorOfReply(received[0])
 	case len(problems) > 0:
-		return arrived, resp.Errf("only %d of %d %s: %s",
-			confirmed, recipients, confirmedWords, strings.Join(problems, "; "))
+		return received, resp.Errf("only %d of %d %s: %s",
+			confirmed, recipients, partialErrorText, strings.Join(problems, "; "))
 	}
-	return arrived, nil
+	return received, nil
 }
 
 // partialErrorText is the phrase that identifies the error for a command that reached only some of
 // the servers.
-const confirmedWords = "servers have confirmed the command"
+const partialErrorText = "servers have confirmed the command"
 
 // commandRequest wraps a RESP command in a native request for another node, which will reply in
 // RESP version proto.

@@ -36,7 +36,7 @@ func (s *frontEnd) publishInfo() {
 
 // publishActivity publishes the client's command and transaction statistics for CLIENT LIST. It is
 // called after every batch of commands, so it writes only the values that have changed.
-func (s *frontEnd) publishWork() {
+func (s *frontEnd) publishActivity() {
 	m := &s.conn.Status.Activity
 	t := &s.transaction
 	queued := int64(-1)
@@ -46,19 +46,19 @@ func (s *frontEnd) publishWork() {
 	m.Queued.Set(queued)
 	m.Watched.Set(int64(len(t.watched)))
 	m.Transaction.Set(int64(t.bytes))
-	m.Command.Set(int64(s.last))
+	m.Command.Set(int64(s.lastCommand))
 	m.Calls.Set(s.calls)
 }
 
 // Describe returns a session's CLIENT LIST entry. It is safe for concurrent use.
 func Describe(conn *session.Session) clients.Entry {
-	meta := &conn.Status
+	status := &conn.Status
 	c := clients.Entry{
 		Table: conn.Shared.Commands,
 		ID:    conn.ID, Remote: conn.RemoteAddr, Local: conn.LocalAddr,
-		OpenedAt: meta.OpenedAt, LastActive: meta.LastActive.Load(),
-		Protocol: metrics.Protocol(meta.Protocol.Load()), Listening: meta.Subscribed.Load(),
-		ClientInfo: meta.Info.Load(), ClientActivity: &meta.Activity,
+		OpenedAt: status.OpenedAt, LastActive: status.LastActive.Load(),
+		Protocol: metrics.Protocol(status.Protocol.Load()), Subscribed: status.Subscribed.Load(),
+		ClientInfo: status.Info.Load(), ClientActivity: &status.Activity,
 	}
 	if front := frontEndOf(conn); front != nil {
 		c.Blocked = front.blocked.Load() != nil || front.copyWait.Load() != nil
@@ -82,7 +82,7 @@ func (s *frontEnd) exceptCaller(args [][]byte) [][]byte {
 // handleClientList executes CLIENT LIST as a broadcast to all servers. It evaluates the filter for
 // the calling client itself, because only this server knows which client that is.
 func handleClientList(s *frontEnd, cmd call) {
-	s.publishWork()
+	s.publishActivity()
 	filter, err := clients.ParseList(cmd.args[2:], s.service.clientScope(s.conn.ID))
 	if err != nil {
 		s.out.Error(err)
@@ -121,8 +121,8 @@ func unblockClient(s *Service, w *resp.Writer, args [][]byte) {
 		return
 	}
 	var n int64
-	for _, other := range s.Clients() {
-		if front := frontEndOf(other); other.ID == uint64(id) && front != nil && front.signalBlocked(event) {
+	for _, conn := range s.Clients() {
+		if front := frontEndOf(conn); conn.ID == uint64(id) && front != nil && front.signalBlocked(event) {
 			n = 1
 		}
 	}

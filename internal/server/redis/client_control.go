@@ -86,8 +86,8 @@ func handleClientKill(s *frontEnd, cmd call) {
 		return
 	}
 	killsItself := filter.Matches(new(Describe(s.conn)))
-	old := len(cmd.args) == 3 // the old syntax: CLIENT KILL 127.0.0.1:4000
-	if old {
+	oldSyntax := len(cmd.args) == 3 // the old syntax: CLIENT KILL 127.0.0.1:4000
+	if oldSyntax {
 		cmd.args = resp.Args("client", "kill", "addr", string(cmd.args[2]))
 	}
 	cmd.args = s.exceptCaller(cmd.args)
@@ -101,7 +101,7 @@ func handleClientKill(s *frontEnd, cmd call) {
 		}
 		s.out.Truncate(start)
 		switch killed := reply.N + int64(boolToInt(killsItself)); {
-		case !old:
+		case !oldSyntax:
 			s.out.Int(killed)
 		case killed == 0:
 			s.out.Errf("No such client")
@@ -159,20 +159,20 @@ func handleClientReply(s *frontEnd, cmd call) {
 // executeSilently executes a command and suppresses its reply. Messages and the confirmations of
 // the subscribe and unsubscribe commands are still sent.
 func (s *frontEnd) executeSilently(spec *command.Spec, args [][]byte, err error) {
-	before := s.replyMode
+	prevMode := s.replyMode
 	s.conn.Muted = spec == nil || !spec.Has(command.Subscribes)
 	// The reply can be truncated from the output only if no earlier replies are pending. Otherwise,
 	// they could be appended after mark, and this command gets a muted pending reply instead.
 	mark := len(s.out.Buf)
-	alone := !s.hasPending()
-	if before == replySkip {
+	nonePending := !s.hasPending()
+	if prevMode == replySkip {
 		s.replyMode = replyOn
 	}
 	s.dispatch(spec, args, err)
 	switch {
 	case s.conn.Postponed: // it will be executed later
-		s.replyMode = before
-	case s.conn.Muted && alone:
+		s.replyMode = prevMode
+	case s.conn.Muted && nonePending:
 		s.out.Truncate(mark)
 	}
 	s.conn.Muted = false

@@ -30,14 +30,14 @@ func TestClusterShards_CoverEachSlotOnceAndShareNoNodes(t *testing.T) {
 		}
 		topology.Firsts = rapid.Permutation(topology.Firsts).Draw(t, "firsts")
 		var covered [ring.Slots]bool
-		in := map[uint16]bool{}
+		seenNodes := map[uint16]bool{}
 		slots := slotsOf(&topology)
 		for _, s := range shardsOf(&topology).shards {
 			for _, n := range s.nodes() {
-				if in[n] {
+				if seenNodes[n] {
 					t.Fatalf("node %d is in two shards", n)
 				}
-				in[n] = true
+				seenNodes[n] = true
 			}
 			for _, r := range s.ranges {
 				for slot := int(r.first); slot <= int(r.last); slot++ {

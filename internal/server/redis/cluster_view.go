@@ -84,11 +84,11 @@ func (v clusterView) nodeLine(m *shardMap, n uint16) string {
 	}
 	master := "-"
 	link := "connected"
-	if of := m.masterOf(n); of == n {
+	if masterIndex := m.masterOf(n); masterIndex == n {
 		flags = append(flags, "master")
 	} else {
 		flags = append(flags, "slave")
-		master = redisNodeID(t.Nodes[of].ID)
+		master = redisNodeID(t.Nodes[masterIndex].ID)
 	}
 	if node.State == wire.StateDown {
 		flags = append(flags, "fail")
@@ -120,8 +120,8 @@ func (v clusterView) WriteNodes(w *resp.Writer) {
 func (v clusterView) WriteMyShardID(w *resp.Writer) {
 	t := v.Topology
 	id := v.Self
-	if me := v.indexOf(redisNodeID(id)); me >= 0 {
-		id = t.Nodes[shardsOf(t).masterOf(uint16(me))].ID
+	if self := v.indexOf(redisNodeID(id)); self >= 0 {
+		id = t.Nodes[shardsOf(t).masterOf(uint16(self))].ID
 	}
 	w.BulkString(redisNodeID(id))
 }
@@ -129,18 +129,18 @@ func (v clusterView) WriteMyShardID(w *resp.Writer) {
 // WriteReplicas writes the reply to CLUSTER REPLICAS for the given master.
 func (v clusterView) WriteReplicas(w *resp.Writer, master []byte) {
 	t := v.Topology
-	at := v.indexOf(string(master))
-	if at < 0 {
+	index := v.indexOf(string(master))
+	if index < 0 {
 		w.Errf("Unknown node %.100s", master)
 		return
 	}
 	m := shardsOf(t)
-	if m.masterOf(uint16(at)) != uint16(at) {
+	if m.masterOf(uint16(index)) != uint16(index) {
 		w.Errf("The specified node is not a master")
 		return
 	}
 	var replicas []uint16
-	if i, ok := m.byNode[uint16(at)]; ok {
+	if i, ok := m.byNode[uint16(index)]; ok {
 		replicas = m.shards[i].replicas
 	}
 	w.Array(len(replicas))

@@ -57,7 +57,7 @@ func TestHello_ParsesProtocolUserAndName(t *testing.T) {
 	}
 }
 
-func TestAuth_LimitedLoginIsToldWhenToTryAgain(t *testing.T) {
+func TestAuth_RateLimitErrorIncludesRetryDelay(t *testing.T) {
 	limited := fmt.Errorf("login: %w", &auth.LimitedError{RetryAfter: 1500 * time.Millisecond})
 	if got := loginError(limited).Error(); !strings.HasSuffix(got, "try again in 2 s") {
 		t.Errorf("loginError(rate limited) = %q, want a hint to try again in 2 s", got)
@@ -91,9 +91,9 @@ func TestScan_ChecksItsArguments(t *testing.T) {
 			t.Errorf("ParseScan(%q) = %q, want %q", line, got, want)
 		}
 	}
-	for line, good := range map[string]bool{"FLUSHALL": true, "FLUSHALL async": true, "FLUSHALL SYNC": true, "FLUSHALL now": false, "FLUSHALL sync sync": false} {
-		if err := request.CheckFlush(argsOf(line)); (err == nil) != good {
-			t.Errorf("CheckFlush(%q) = %v, want success: %v", line, err, good)
+	for line, wantOK := range map[string]bool{"FLUSHALL": true, "FLUSHALL async": true, "FLUSHALL SYNC": true, "FLUSHALL now": false, "FLUSHALL sync sync": false} {
+		if err := request.CheckFlush(argsOf(line)); (err == nil) != wantOK {
+			t.Errorf("CheckFlush(%q) = %v, want success: %v", line, err, wantOK)
 		}
 	}
 }

@@ -40,10 +40,10 @@ func handleConfigSet(s *frontEnd, cmd call) {
 		setRequirePass(s, cmd.spec, pairs)
 		return
 	default:
-		measured := s.conn.Meter.TimesEach()
+		wasTimed := s.conn.Meter.TimesEach()
 		began := time.Now()
 		err = s.service.acceptSettings(pairs)
-		if !measured && s.conn.Meter.TimesEach() { // apply the new slow log threshold to this command too
+		if !wasTimed && s.conn.Meter.TimesEach() { // apply the new slow log threshold to this command too
 			logIfSlow(s, cmd.spec, cmd.args, time.Since(began))
 		}
 	}
@@ -79,17 +79,17 @@ func rewriteHere(s *Service, w *resp.Writer, _ [][]byte) {
 
 // applySettings propagates changed settings to the components that need to be notified. All other
 // settings are read each time they are used.
-func (s *Service) applySettings(old, now *config.Server) error {
-	s.Local.Memory.SetMemoryLimit(now.MemoryLimit)
-	s.Local.Memory.SetEviction(now.Eviction)
-	s.Hub.SetKeyspaceEvents(now.KeyspaceEvents)
-	s.UserManager.Configure(now)
-	s.Hooks.timeEach(now.MeasuresEach())
-	if now.MaxConnections != old.MaxConnections {
-		s.CheckConnections(now)
+func (s *Service) applySettings(old, updated *config.Server) error {
+	s.Local.Memory.SetMemoryLimit(updated.MemoryLimit)
+	s.Local.Memory.SetEviction(updated.Eviction)
+	s.Hub.SetKeyspaceEvents(updated.KeyspaceEvents)
+	s.UserManager.Configure(updated)
+	s.Hooks.timeEach(updated.MeasuresEach())
+	if updated.MaxConnections != old.MaxConnections {
+		s.CheckConnections(updated)
 	}
 	if s.SettingsChanged != nil {
-		return s.SettingsChanged(old, now)
+		return s.SettingsChanged(old, updated)
 	}
 	return nil
 }

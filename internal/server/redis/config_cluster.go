@@ -34,7 +34,7 @@ func (s *Service) acceptSettings(pairs []config.Pair) *resp.Error {
 // isRouterSetting reports whether name is one of the router's own settings, which shadow the node
 // settings of the same name.
 func (s *Service) isRouterSetting(name string) bool {
-	return name == "requirepass" || len(s.Parameters(func(own string) bool { return own == name })) > 0
+	return name == "requirepass" || len(s.Parameters(func(setting string) bool { return setting == name })) > 0
 }
 
 // setHere executes a CONFIG SET that was broadcast by another process.
@@ -87,12 +87,12 @@ func (s *Service) nodeParameters(args [][]byte) (names [][]byte) {
 func getWithNodes(ctx context.Context, s *Service, w *resp.Writer, args [][]byte) {
 	pairs := s.Parameters(matchSettings(args))
 	if names := s.nodeParameters(args); !s.HasNode() && len(names) > 0 {
-		ofNode, err := s.sender.Get(ctx, slices.Concat(args[:2], names))
+		nodePairs, err := s.sender.Get(ctx, slices.Concat(args[:2], names))
 		if err != nil && len(pairs) == 0 {
 			w.Error(err)
 			return
 		}
-		pairs = append(pairs, ofNode...)
+		pairs = append(pairs, nodePairs...)
 	}
 	writeSettings(w, pairs)
 }

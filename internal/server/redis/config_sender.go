@@ -55,8 +55,8 @@ func (x *settingsSender) Send(ctx context.Context, pairs []config.Pair) *resp.Er
 		// the setting itself only for CONFIG REWRITE and ACL LOAD.
 		return x.execute(ctx, args, bestEffort)
 	}
-	events := slices.IndexFunc(pairs, isEventsSetting)
-	if events < 0 {
+	eventsIndex := slices.IndexFunc(pairs, isEventsSetting)
+	if eventsIndex < 0 {
 		return x.setUntilEqual(ctx, args, pairs)
 	}
 	// Send the other settings first. If the nodes reject one of them, nothing must be stored in the
@@ -66,10 +66,10 @@ func (x *settingsSender) Send(ctx context.Context, pairs []config.Pair) *resp.Er
 			return err
 		}
 	}
-	if err := x.service.Cluster.StoreSetting(ctx, "keyspace-events", pairs[events].Value); err != nil {
+	if err := x.service.Cluster.StoreSetting(ctx, "keyspace-events", pairs[eventsIndex].Value); err != nil {
 		return x.sendError(proxy.RESPError(err))
 	}
-	return x.execute(ctx, resp.Args("config", "set", eventsSetting, pairs[events].Value), bestEffort)
+	return x.execute(ctx, resp.Args("config", "set", eventsSetting, pairs[eventsIndex].Value), bestEffort)
 }
 
 // maxRounds is the maximum number of times that setUntilEqual sends a change.

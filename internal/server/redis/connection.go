@@ -77,7 +77,7 @@ func authenticate(s *frontEnd, spec *command.Spec, name, password string, succes
 		success(s.out)
 		return
 	}
-	s.publishWork() // in case a failure is added to the ACL LOG
+	s.publishActivity() // in case a failure is added to the ACL LOG
 	var reply *session.PendingReply
 	reply = s.async(spec, func(context.Context, *resp.Writer) (err error) {
 		if user, err = s.conn.Login.Authenticate(strings.ToUpper(spec.Name), name, password); err != nil {

@@ -39,7 +39,7 @@ func discoveryLimits() resp.Limits {
 
 // newDiscoveryHandlers returns the handlers for the discovery port, keyed by Spec.ID. regular holds
 // the handlers for the other ports, some of which are reused.
-func newDiscoveryHandlers(table *command.Table, usual []handler) map[uint16]handler {
+func newDiscoveryHandlers(table *command.Table, regular []handler) map[uint16]handler {
 	handlers := map[uint16]handler{
 		table.Find("auth").ID:       handleDiscoveryAuth,
 		table.Find("hello").ID:      handleDiscoveryHello,
@@ -57,7 +57,7 @@ func newDiscoveryHandlers(table *command.Table, usual []handler) map[uint16]hand
 		"sentinel|slaves", "sentinel|sentinels", "sentinel|ckquorum", "sentinel|myid",
 	} {
 		id := table.Find(name).ID
-		handlers[id] = usual[id]
+		handlers[id] = regular[id]
 	}
 	return handlers
 }

@@ -85,7 +85,7 @@ func basicHandlers() map[string]handler {
 		"client|getname": handleGetName,
 		"client|id":      func(s *frontEnd, _ call) { s.out.Int(int64(s.conn.ID)) },
 		"client|info": func(s *frontEnd, _ call) {
-			s.publishWork()
+			s.publishActivity()
 			own := Describe(s.conn)
 			s.out.Verbatim("txt", own.Line(s.shared.NowMs()))
 		},

@@ -20,7 +20,7 @@ type commandHooks struct {
 }
 
 // modify calls edit with mu held, and then updates Active.
-func (x *commandHooks) change(edit func()) {
+func (x *commandHooks) modify(edit func()) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	edit()
@@ -41,9 +41,9 @@ func (x *commandHooks) currentMonitors() []*monitor {
 }
 
 // timeEach sets whether commands are timed individually instead of in batches.
-func (x *commandHooks) timeEach(each bool) { x.change(func() { x.timed = each }) }
+func (x *commandHooks) timeEach(each bool) { x.modify(func() { x.timed = each }) }
 
 // followProfiler enables or disables the HOTKEYS hook, depending on whether p is collecting.
 func (x *commandHooks) followProfiler(p *hotkeys.Profiler) {
-	x.change(func() { x.profiled = p.Active() })
+	x.modify(func() { x.profiled = p.Active() })
 }

@@ -69,21 +69,21 @@ func handleInfo(s *frontEnd, cmd call) {
 		s.conn.DependOn(s.shared.Local.Partitions.Latest()) // the key counts can reveal writes
 	}
 	view := infoView{Service: s.service, asCluster: s.conn.RedisCluster, viaProxy: s.conn.UsesProxy()}
-	withSizes := asksForKeySizes(cmd.args) && s.shared.Engine != nil && s.shared.Local.Ready()
-	ofCluster := s.conn.UsesProxy() && wantedSections(cmd.args).include(infoSection{Name: "Keyspace"})
-	if !withSizes && !ofCluster {
+	withSizes := requestsKeySizes(cmd.args) && s.shared.Engine != nil && s.shared.Local.Ready()
+	countCluster := s.conn.UsesProxy() && requestedSections(cmd.args).include(infoSection{Name: "Keyspace"})
+	if !withSizes && !countCluster {
 		writeInfo(s.out, cmd.args, view, infoSections(s.service))
 		return
 	}
-	own := request.CloneArgs(cmd.args)
+	args := request.CloneArgs(cmd.args)
 	s.async(cmd.spec, func(ctx context.Context, w *resp.Writer) error {
-		if ofCluster {
+		if countCluster {
 			view.databases = view.countInCluster(ctx)
 		}
 		if withSizes {
-			return writeInfoWithKeySizes(w, own, view)
+			return writeInfoWithKeySizes(w, args, view)
 		}
-		writeInfo(w, own, view, infoSections(s.service))
+		writeInfo(w, args, view, infoSections(s.service))
 		return nil
 	}, nil)
 }
@@ -390,7 +390,7 @@ func infoMemory(s infoView, b *infoText) {
 func infoNodeMemory(s infoView, b *infoText) {
 	budgetBytes, footprintBytes := s.Budget.Report()
 	st := s.Local.Stats().Memory
-	m := s.memoryFigures()
+	m := s.memoryUsage()
 	resident := s.Resident(st)
 	b.Add(
 		"used_memory", st.UsedBytes,
@@ -448,16 +448,16 @@ func humanSize(n int64) string {
 }
 
 // memoryUsage describes the memory usage of the process, in bytes.
-type memoryFigures struct {
+type memoryUsage struct {
 	heap     int64 // Go heap, including connections, buffers and indexes
 	resident int64 // resident set size
 	peak     int64 // peak resident set size
 }
 
-func (s *Service) memoryFigures() memoryFigures {
+func (s *Service) memoryUsage() memoryUsage {
 	var rt runtime.MemStats
 	runtime.ReadMemStats(&rt)
-	m := memoryFigures{heap: int64(rt.HeapAlloc)}
+	m := memoryUsage{heap: int64(rt.HeapAlloc)}
 	m.resident = max(footprint.Measure().Resident(), s.Local.Stats().Memory.UsedBytes)
 	m.peak = max(metrics.PeakBytes(), m.resident)
 	return m

@@ -12,7 +12,7 @@ import (
 // which monitoring systems call every few seconds.
 
 // requestsKeySizes reports whether the arguments of INFO include "keysizes" or "everything".
-func asksForKeySizes(args [][]byte) bool {
+func requestsKeySizes(args [][]byte) bool {
 	return slices.ContainsFunc(args[1:], func(section []byte) bool {
 		return resp.EqualFold(section, "keysizes") || resp.EqualFold(section, "everything")
 	})

@@ -42,12 +42,12 @@ type infoSection struct {
 type sectionNames map[string]bool
 
 // requestedSections returns the section names in an INFO command.
-func wantedSections(args [][]byte) sectionNames {
-	wanted := sectionNames{}
+func requestedSections(args [][]byte) sectionNames {
+	names := sectionNames{}
 	for _, arg := range args[1:] {
-		wanted[strings.ToLower(string(arg))] = true
+		names[strings.ToLower(string(arg))] = true
 	}
-	return wanted
+	return names
 }
 
 // include reports whether the section belongs in the reply. No arguments, or "default", selects
@@ -58,18 +58,18 @@ func (n sectionNames) include(section infoSection) bool {
 }
 
 // writeInfo writes the reply to INFO [section …].
-func writeInfo(w *resp.Writer, args [][]byte, of infoView, sections []infoSection) {
-	wanted := wantedSections(args)
+func writeInfo(w *resp.Writer, args [][]byte, view infoView, sections []infoSection) {
+	requested := requestedSections(args)
 	var b infoText
 	for _, section := range sections {
-		if !wanted.include(section) {
+		if !requested.include(section) {
 			continue
 		}
 		if b.Len() > 0 {
 			b.WriteString("\r\n")
 		}
 		fmt.Fprintf(&b, "# %s\r\n", section.Name)
-		section.Write(of, &b)
+		section.Write(view, &b)
 	}
 	w.Verbatim("txt", b.String())
 }

@@ -41,7 +41,7 @@ func (s *Service) isIsolated() bool {
 // disconnected. That is not true of Redis Cluster clients, which know the other nodes, or of the
 // console, which is tied to this node. It is safe for concurrent use.
 func needsDisconnect(conn *session.Session) bool {
-	return (conn.Status.Proxied.Load() || conn.Discovery) && conn.Meter.OfClient()
+	return (conn.Status.Proxied.Load() || conn.Discovery) && conn.Meter.ServesClient()
 }
 
 // hasEffect reports whether executing the command twice could differ from executing it once.
@@ -78,7 +78,7 @@ func (s *frontEnd) closeIfIsolated(spec *command.Spec, start int) {
 		return
 	}
 	text := string(reply)
-	unconfirmed := strings.Contains(text, confirmedWords)
+	unconfirmed := strings.Contains(text, partialErrorText)
 	if !unconfirmed && !wire.ReportsOutage(text) {
 		return
 	}

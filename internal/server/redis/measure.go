@@ -17,12 +17,12 @@ import (
 
 // serveMeasured calls serve and records the command's duration and sizes.
 func serveMeasured(s *frontEnd, spec *command.Spec, args [][]byte) {
-	each := s.conn.Meter.TimesEach()
+	timed := s.conn.Meter.TimesEach()
 	use := keyUse(s, spec, args)
-	if each {
+	if timed {
 		s.conn.Meter.Subject.Reset()
 	}
-	last := s.conn.Queue.Tail
+	prevTail := s.conn.Queue.Tail
 	mark := len(s.out.Buf)
 	began := time.Now()
 	s.serve(spec, args)
@@ -32,10 +32,10 @@ func serveMeasured(s *frontEnd, spec *command.Spec, args [][]byte) {
 		return // the command is measured when it is retried
 	}
 	var deferred *session.PendingReply // see measureDeferred
-	if w := s.conn.Queue.Tail; w != last {
+	if w := s.conn.Queue.Tail; w != prevTail {
 		deferred = w
 	}
-	if each {
+	if timed {
 		logSizes(s, spec, args, replyBytes)
 		if deferred != nil {
 			deferred.SlowArgs = metrics.SlowWords(spec, args)
@@ -62,7 +62,7 @@ func measureDeferred(s *frontEnd, w *session.PendingReply, replyBytes int) {
 		recordUse(s, note.use, replyBytes)
 	}
 	c := s.settings()
-	if note.spec == nil || !reaches(replyBytes, c.LargeReplyBytes) {
+	if note.spec == nil || !reachesThreshold(replyBytes, c.LargeReplyBytes) {
 		return
 	}
 	logged := w.Subject.Describe(note.spec.FullName())
@@ -93,17 +93,17 @@ func logLarge(s *frontEnd, spec *command.Spec, args [][]byte, replyBytes int) {
 func logSizes(s *frontEnd, spec *command.Spec, args [][]byte, replyBytes int) {
 	shared := s.shared
 	c := s.settings()
-	if size := requestBytes(args); reaches(size, c.LargeRequestBytes) {
+	if size := requestBytes(args); reachesThreshold(size, c.LargeRequestBytes) {
 		shared.NoteLarge(s.conn, &shared.LargeRequests, c.LargeRequestsKept, metrics.SlowWords(spec, args), size)
 	}
-	if reaches(replyBytes, c.LargeReplyBytes) {
+	if reachesThreshold(replyBytes, c.LargeReplyBytes) {
 		shared.NoteLarge(s.conn, &shared.LargeReplies, c.LargeRepliesKept, metrics.SlowWords(spec, args), replyBytes)
 	}
 }
 
 // reachesThreshold reports whether a size reaches a COMMANDLOG threshold. A threshold of -1
 // disables the log.
-func reaches(bytes, limit int) bool { return bytes > 0 && limit >= 0 && bytes >= limit }
+func reachesThreshold(bytes, limit int) bool { return bytes > 0 && limit >= 0 && bytes >= limit }
 
 // requestBytes returns the size of a command's RESP encoding.
 func requestBytes(args [][]byte) int {
@@ -119,7 +119,7 @@ func requestBytes(args [][]byte) int {
 // keyUse returns the HOTKEYS record for a command, with copies of its keys, or nil if HOTKEYS is
 // not collecting. The record for EXEC includes the keys and sizes of all queued commands.
 func keyUse(s *frontEnd, spec *command.Spec, args [][]byte) *hotkeys.Use {
-	if !s.service.hotKeys.Active() || !s.conn.Meter.OfClient() {
+	if !s.service.hotKeys.Active() || !s.conn.Meter.ServesClient() {
 		return nil
 	}
 	use := new(hotkeys.Use)

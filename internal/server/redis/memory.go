@@ -25,14 +25,14 @@ func (s *frontEnd) reserveForCommand(spec *command.Spec, args [][]byte) bool {
 	if memory.Request <= session.SmallRequest && !queued && spec.Tag != command.TagWatch && !s.hasPending() {
 		return true
 	}
-	more := 0
+	extra := 0
 	switch {
 	case queued || spec.Tag == command.TagWatch: // transaction.cost will exceed RequestCost
-		more = memory.Request / 2
+		extra = memory.Request / 2
 	case spec.Wait != nil: // block charges the request twice
-		more = memory.Request
+		extra = memory.Request
 	}
-	err := memory.Charge(more)
+	err := memory.Charge(extra)
 	switch {
 	case err == nil:
 		return true
@@ -49,4 +49,4 @@ func (s *frontEnd) reserveForCommand(spec *command.Spec, args [][]byte) bool {
 }
 
 // fail marks the transaction as broken, so that EXEC will abort, and frees its queued commands.
-func (t *transaction) fail() { *t = transaction{open: true, broken: true, database: t.database} }
+func (t *transaction) fail() { *t = transaction{open: true, aborted: true, database: t.database} }

@@ -23,20 +23,20 @@ import (
 
 // A monitor is a client that has sent MONITOR and receives a line for every command.
 type monitor struct {
-	s       *frontEnd
-	arrived session.PendingReply // runs deliver on the session's goroutine
-	mu      sync.Mutex
-	lines   []byte // guarded by mu
+	s     *frontEnd
+	wake  session.PendingReply // runs deliver on the session's goroutine
+	mu    sync.Mutex
+	lines []byte // guarded by mu
 }
 
 func handleMonitor(s *frontEnd, _ call) {
 	if s.monitor == nil {
 		m := &monitor{s: s}
-		m.arrived = s.conn.NewSignal(m.deliver)
+		m.wake = s.conn.NewSignal(m.deliver)
 		s.monitor = m
 		s.monitoring.Store(true)
 		x := &s.service.Hooks
-		x.change(func() { x.monitors = append(slices.Clone(x.monitors), m) })
+		x.modify(func() { x.monitors = append(slices.Clone(x.monitors), m) })
 	}
 	s.out.OK()
 }
@@ -47,7 +47,7 @@ func stopMonitor(s *frontEnd) {
 		return
 	}
 	x := &s.service.Hooks
-	x.change(func() {
+	x.modify(func() {
 		x.monitors = slices.DeleteFunc(slices.Clone(x.monitors), func(m *monitor) bool { return m == s.monitor })
 	})
 	s.monitor = nil
@@ -58,9 +58,9 @@ func stopMonitor(s *frontEnd) {
 // request.MonitorLines.
 type shownCommand struct {
 	// command is the line for the command itself.
-	own    string
-	queued string // the commands run by EXEC, with request.EndOfScript after each script
-	calls  string // see request.Caller.ScriptCalls
+	command string
+	queued  string // the commands run by EXEC, with request.EndOfScript after each script
+	calls   string // see request.Caller.ScriptCalls
 }
 
 // monitorCommand shows a command that is about to run to the monitors. If it must not be shown
@@ -70,9 +70,9 @@ func (s *frontEnd) monitorCommand(spec *command.Spec, args [][]byte) {
 		return
 	}
 	from := session.FormatAddr(s.conn.RemoteAddr)
-	own := request.MonitorLines{Database: s.Database}
-	own.Add(from, request.Command{Spec: spec, Args: metrics.WithoutLogin(spec, args)}, math.MaxInt)
-	shown := &shownCommand{own: string(own.Text)}
+	lines := request.MonitorLines{Database: s.Database}
+	lines.Add(from, request.Command{Spec: spec, Args: metrics.RedactCredentials(spec, args)}, math.MaxInt)
+	shown := &shownCommand{command: string(lines.Text)}
 	if spec.Tag == command.TagExec {
 		queued := request.MonitorLines{Database: s.transaction.database}
 		for _, c := range s.transaction.queue {
@@ -95,18 +95,18 @@ func (s *frontEnd) monitorCommand(spec *command.Spec, args [][]byte) {
 // show sends a command to all monitors. For EXEC, reply determines whether the queued commands ran
 // and should be shown too.
 func (x *commandHooks) show(c *shownCommand, reply []byte) {
-	text := c.own
+	text := c.command
 	calls := c.calls
 	if request.CountError(reply) == 0 && !request.IsNull(reply) {
-		text = c.queued + c.own
+		text = c.queued + c.command
 	}
 	now := time.Now()
 	var lines []byte
 	// Insert the commands that each script called directly after that script's line.
 	for upToScript := range strings.SplitSeq(text, request.EndOfScript) {
-		var ofScript string
-		ofScript, calls, _ = strings.Cut(calls, request.EndOfScript)
-		for line := range strings.Lines(upToScript + ofScript) {
+		var scriptCalls string
+		scriptCalls, calls, _ = strings.Cut(calls, request.EndOfScript)
+		for line := range strings.Lines(upToScript + scriptCalls) {
 			lines = fmt.Appendf(lines, "+%d.%06d %s", now.Unix(), now.Nanosecond()/1000, line)
 		}
 	}
@@ -125,7 +125,7 @@ func (m *monitor) receive(lines []byte) {
 	m.lines = append(m.lines, lines...)
 	m.mu.Unlock()
 	if first {
-		m.arrived.Deliver()
+		m.wake.Deliver()
 	}
 }
 

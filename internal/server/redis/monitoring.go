@@ -53,20 +53,20 @@ func (s *Service) logOffset() int64 { return int64(s.Local.Stats().Log.RecordByt
 // so the LATENCY subcommands report the entries of the slow log as events of this type.
 const latencyEvent = "command"
 
-func slowMs(c metrics.LoggedCommand) int64 { return int64(c.Seconds * 1000) }
+func durationMs(c metrics.LoggedCommand) int64 { return int64(c.Seconds * 1000) }
 
 // latencies returns the slow commands since the last LATENCY RESET, oldest first.
 func (s *Service) latencies() []metrics.LoggedCommand {
-	since := s.SlowLog.Forgotten.Load()
+	since := s.SlowLog.LatencyResetID.Load()
 	all := slices.DeleteFunc(s.SlowLog.Commands(), func(c metrics.LoggedCommand) bool { return c.ID <= since })
 	slices.Reverse(all)
 	return all
 }
 
 // maxLatencyMs returns the duration of the slowest command, in milliseconds.
-func longest(all []metrics.LoggedCommand) (ms int64) {
+func maxLatencyMs(all []metrics.LoggedCommand) (ms int64) {
 	for _, c := range all {
-		ms = max(ms, slowMs(c))
+		ms = max(ms, durationMs(c))
 	}
 	return ms
 }
@@ -79,7 +79,7 @@ func handleLatencyLatest(s *frontEnd, _ call) {
 	}
 	last := all[len(all)-1]
 	s.out.Array(1)
-	s.out.List(latencyEvent, last.At/1000, slowMs(last), longest(all))
+	s.out.List(latencyEvent, last.At/1000, durationMs(last), maxLatencyMs(all))
 }
 
 func handleLatencyHistory(s *frontEnd, cmd call) {
@@ -89,7 +89,7 @@ func handleLatencyHistory(s *frontEnd, cmd call) {
 	}
 	s.out.Array(len(all))
 	for _, c := range all {
-		s.out.List(c.At/1000, slowMs(c))
+		s.out.List(c.At/1000, durationMs(c))
 	}
 }
 
@@ -102,7 +102,7 @@ func handleLatencyReset(s *frontEnd, cmd call) {
 		s.out.Int(0)
 		return
 	}
-	s.shared.SlowLog.Forgotten.Store(all[len(all)-1].ID)
+	s.shared.SlowLog.LatencyResetID.Store(all[len(all)-1].ID)
 	s.out.Int(1)
 }
 
@@ -116,7 +116,7 @@ func handleLatencyDoctor(s *frontEnd, _ call) {
 	s.out.Verbatim("txt", fmt.Sprintf(
 		"Commands that took 100 ms or more: %d. The longest took %d ms. The most recent was %s at %s. "+
 			"Check SLOWLOG GET and the log's fsync metrics, and see docs/monitoring.md.",
-		len(all), longest(all), last.Command, time.UnixMilli(last.At).UTC().Format(time.RFC3339)))
+		len(all), maxLatencyMs(all), last.Command, time.UnixMilli(last.At).UTC().Format(time.RFC3339)))
 }
 
 func handleLatencyHistogram(s *frontEnd, cmd call) {
@@ -127,8 +127,8 @@ func handleLatencyHistogram(s *frontEnd, cmd call) {
 		matches := func(name string) bool {
 			return strings.EqualFold(name, c.Name) || strings.EqualFold(name, container)
 		}
-		wanted := len(names) == 0 || slices.ContainsFunc(names, matches)
-		if wanted && c.Calls > 0 && !strings.HasPrefix(c.Name, "native.") {
+		selected := len(names) == 0 || slices.ContainsFunc(names, matches)
+		if selected && c.Calls > 0 && !strings.HasPrefix(c.Name, "native.") {
 			all = append(all, c)
 		}
 	}
@@ -158,7 +158,7 @@ func writeHistogram(w *resp.Writer, buckets []uint64) {
 
 func replyMemoryStats(s *Service, w *resp.Writer, _ statelessCall) {
 	all := s.Local.Stats()
-	m := s.memoryFigures()
+	m := s.memoryUsage()
 	st := all.Memory
 	w.Pairs(
 		"peak.allocated", m.peak,

@@ -104,12 +104,12 @@ func (s *Service) declaresNoWrites(ctx context.Context, c request.Command) bool 
 	}
 	var reply wire.Response // a router has no libraries, so query a node
 	err := s.Cluster.Forward(ctx, proxy.AnyPartition, commandRequest(2, resp.Args("function", "list")), &reply)
-	return err == nil && listsNoWrites(reply.Body, c.Args[1])
+	return err == nil && hasNoWritesFlag(reply.Body, c.Args[1])
 }
 
 // hasNoWritesFlag reports whether the named function has the no-writes flag, according to a RESP2
 // reply to FUNCTION LIST.
-func listsNoWrites(reply, name []byte) bool {
+func hasNoWritesFlag(reply, name []byte) bool {
 	libraries, _ := request.Elements(reply, -1)
 	for _, library := range libraries {
 		functions, _ := request.Elements(fieldOf(library, "functions"), -1)

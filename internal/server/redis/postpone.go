@@ -30,10 +30,10 @@ func (s *frontEnd) RunPostponed() bool {
 		s.download.Continue(conn)
 		return false
 	}
-	h := &s.postponed
+	saved := &s.postponed
 	conn.Postponed = false
-	args := h.args
-	h.args = nil // the command may be postponed again
+	args := saved.args
+	saved.args = nil // the command may be postponed again
 	conn.Meter.BeginBatch()
 	if s.awaitsReadBarrier {
 		s.awaitsReadBarrier = false
@@ -50,13 +50,13 @@ func (s *frontEnd) RunPostponed() bool {
 		s.awaitReadBarriers(conn.RestOfInput())
 	}
 	conn.Meter.EndBatch()
-	s.publishWork()
+	s.publishActivity()
 	if !conn.Postponed && len(args) <= session.KeepArgs {
 		clear(args) // the slices would keep the buffer alive
-		h.args = args[:0]
+		saved.args = args[:0]
 	}
-	if cap(h.buf) > session.KeepBufferBytes && !conn.Postponed {
-		h.buf = nil
+	if cap(saved.buf) > session.KeepBufferBytes && !conn.Postponed {
+		saved.buf = nil
 	}
 	return !conn.Paused && !conn.Closing
 }
@@ -72,11 +72,11 @@ const maxLookAhead = 256
 func (s *frontEnd) awaitReadBarriers(rest []byte) {
 	conn := s.conn
 	for i, more := 0, true; more && i < maxLookAhead && len(rest) > 0 && rest[0] == '*'; i++ { // see parseForPrefetch
-		args, took, err := s.parser.Next(rest, conn.Args[:0])
+		args, size, err := s.parser.Next(rest, conn.Args[:0])
 		if err != nil || len(args) == 0 {
 			break
 		}
-		rest = rest[took:]
+		rest = rest[size:]
 		conn.Args = args
 		spec, err := s.shared.Commands.Resolve(args)
 		if err != nil || spec.Kind != command.KindRead || spec.FirstKey == 0 {

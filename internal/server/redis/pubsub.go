@@ -238,9 +238,9 @@ func kindOfChannels(subcommand []byte) pubsub.Kind {
 func listChannels(s *Service, w *resp.Writer, args [][]byte) {
 	var pattern *glob.Pattern
 	if len(args) > 2 {
-		var bad *resp.Error
-		if pattern, bad = glob.Compile(args[2]); bad != nil {
-			w.Error(bad)
+		var err *resp.Error
+		if pattern, err = glob.Compile(args[2]); err != nil {
+			w.Error(err)
 			return
 		}
 	}

@@ -80,7 +80,7 @@ func flushEverywhere(ctx context.Context, s *Service, w *resp.Writer, args [][]b
 
 // findScriptsHere executes SCRIPT EXISTS or SCRIPT SHOW in this process.
 func findScriptsHere(s *Service, w *resp.Writer, args [][]byte) {
-	s.writeScripts(s.Ctx, w, args, s.ownScript)
+	s.writeScripts(s.Ctx, w, args, s.localScript)
 }
 
 // findScriptsEverywhere executes SCRIPT EXISTS or SCRIPT SHOW for the cluster. A script exists if
@@ -105,7 +105,7 @@ func findScriptsEverywhere(ctx context.Context, s *Service, w *resp.Writer, args
 		}
 	}
 	s.writeScripts(ctx, w, args, func(digest []byte) ([]byte, bool) {
-		_, found := s.ownScript(digest)
+		_, found := s.localScript(digest)
 		return nil, found || elsewhere[string(digest)]
 	})
 }
@@ -137,7 +137,7 @@ func (s *Service) writeScripts(
 
 // localScript looks up a script in this process's cache, and then in its replica of the stored
 // scripts.
-func (s *Service) ownScript(digest []byte) (source []byte, found bool) {
+func (s *Service) localScript(digest []byte) (source []byte, found bool) {
 	if cached := s.Scripts.Find(digest); cached != nil {
 		return []byte(cached.Source()), true
 	}
@@ -162,13 +162,13 @@ const findTimeout = time.Second
 // commands in a pipeline share one search.
 func (s *Service) FindScript(ctx context.Context, digest []byte, arrived int64) (source []byte, found bool, err error) {
 	key := script.Digest(string(digest)) // hashed, because the argument may be arbitrarily long
-	if source, found = s.ownScript(digest); found || !s.HasProxy() || s.lookups.timeOf(key) > arrived {
+	if source, found = s.localScript(digest); found || !s.HasProxy() || s.lookups.timeOf(key) > arrived {
 		return source, found, nil
 	}
 	began := s.NowMs()
-	syncing, cancel := context.WithTimeout(ctx, findTimeout)
+	syncCtx, cancel := context.WithTimeout(ctx, findTimeout)
 	defer cancel()
-	err = s.Local.Scripts.Sync(syncing)
+	err = s.Local.Scripts.Sync(syncCtx)
 	if err != nil {
 		if cluster := s.Local.Stats().Cluster; cluster.HearsMetaLeader && cluster.Detached == "" {
 			return nil, false, err
@@ -183,7 +183,7 @@ func (s *Service) FindScript(ctx context.Context, digest []byte, arrived int64) 
 
 // searchScript looks up a script in this process, and then in all other processes.
 func (s *Service) searchScript(ctx context.Context, digest []byte) (source []byte, found bool) {
-	source, found = s.ownScript(digest)
+	source, found = s.localScript(digest)
 	if found || !s.HasProxy() {
 		return source, found
 	}
@@ -191,11 +191,11 @@ func (s *Service) searchScript(ctx context.Context, digest []byte) (source []byt
 	defer cancel()
 	flushes := s.ScriptFlushes()
 	replies, _ := s.sendToAll(ctx, 2, resp.Args("script", "show", string(digest)), bestEffort)
-	at := slices.IndexFunc(replies, func(reply []byte) bool { return reply[0] == '$' })
-	if at < 0 || s.ScriptFlushes() != flushes {
-		return s.ownScript(digest) // it may have been loaded again in the meantime
+	i := slices.IndexFunc(replies, func(reply []byte) bool { return reply[0] == '$' })
+	if i < 0 || s.ScriptFlushes() != flushes {
+		return s.localScript(digest) // it may have been loaded again in the meantime
 	}
-	return proxy.BulkText(replies[at]), true
+	return proxy.BulkText(replies[i]), true
 }
 
 // killScript returns a function that executes SCRIPT KILL, or FUNCTION KILL if function is set, in

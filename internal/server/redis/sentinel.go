@@ -41,9 +41,9 @@ var (
 func sentinelHandlers() map[string]handler {
 	handlers := map[string]handler{
 		"sentinel|failover":                forKnownMaster(handleFailover),
-		"sentinel|get-master-addr-by-name": aboutMaster(writeMasterAddr),
-		"sentinel|masters":                 aboutMaster(writeMasters),
-		"sentinel|master":                  aboutMaster(writeMaster),
+		"sentinel|get-master-addr-by-name": masterQueryHandler(writeMasterAddr),
+		"sentinel|masters":                 masterQueryHandler(writeMasters),
+		"sentinel|master":                  masterQueryHandler(writeMaster),
 		"sentinel|replicas":                forKnownMaster(handleSentinelReplicas),
 		"sentinel|slaves":                  forKnownMaster(handleSentinelReplicas),
 		"sentinel|sentinels":               forKnownMaster(handleSentinels),
@@ -127,7 +127,7 @@ func ownClientAddr(s *frontEnd) string {
 // masterQueryHandler returns the handler for a subcommand whose reply contains the master's
 // address. While the master is shutting down, the reply is delayed until a successor is known.
 // Otherwise, the client could exhaust its retries on the old address, or never leave it.
-func aboutMaster(write func(w *resp.Writer, v sentinelView, name string)) handler {
+func masterQueryHandler(write func(w *resp.Writer, v sentinelView, name string)) handler {
 	return func(s *frontEnd, cmd call) {
 		name := string(cmd.args[len(cmd.args)-1])
 		v := sentinelViewOf(s)
@@ -176,19 +176,19 @@ func writeMaster(w *resp.Writer, v sentinelView, name string) {
 
 // writeInstance writes the fields that masters, replicas and sentinels have in common, followed by
 // the names and values in extra. Fields that have no equivalent in VegaDB are constants.
-func writeInstance(w *resp.Writer, name, role string, n nodeapi.SentinelNode, more ...any) {
+func writeInstance(w *resp.Writer, name, role string, n nodeapi.SentinelNode, extra ...any) {
 	host, port := request.SplitAddress(n.Addr)
 	flags := role
 	if n.Down {
 		flags = "s_down," + role + ",disconnected"
-		more = append(more, "s-down-time", "0")
+		extra = append(extra, "s-down-time", "0")
 	}
 	fields := []any{
 		"name", name, "ip", host, "port", port, "runid", redisNodeID(n.ID), "flags", flags,
 		"link-pending-commands", "0", "link-refcount", "1", "last-ping-sent", "0",
 		"last-ok-ping-reply", "0", "last-ping-reply", "0", "down-after-milliseconds", downAfter,
 	}
-	w.Pairs(append(fields, more...)...)
+	w.Pairs(append(fields, extra...)...)
 }
 
 // replicasOf returns all nodes except the master.

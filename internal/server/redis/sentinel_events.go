@@ -57,11 +57,11 @@ func (s *Service) refreshSentinelView() *nodeapi.SentinelView {
 // Unlike Redis, it publishes +sdown for a master only once the successor is known. The reason is
 // that node-redis 6.4 never receives +switch-master, and instead queries the master after each of
 // the other events.
-func (s *Service) publishChanges(name string, before, now *nodeapi.SentinelView) {
-	oldMaster := hostAndPort(before.Master.Addr)
-	master := hostAndPort(now.Master.Addr)
+func (s *Service) publishChanges(name string, prev, next *nodeapi.SentinelView) {
+	oldMaster := hostAndPort(prev.Master.Addr)
+	master := hostAndPort(next.Master.Addr)
 	switched := master != oldMaster
-	if switched && now.AfterFailure {
+	if switched && next.AfterFailure {
 		s.publishEvent("+sdown", "master %s %s", name, oldMaster)
 	}
 	if switched {
@@ -69,10 +69,10 @@ func (s *Service) publishChanges(name string, before, now *nodeapi.SentinelView)
 	}
 
 	wasUp := map[string]bool{}
-	for _, n := range before.Nodes {
+	for _, n := range prev.Nodes {
 		wasUp[n.ID] = !n.Down
 	}
-	for _, n := range replicasOf(now) {
+	for _, n := range replicasOf(next) {
 		var channel string
 		switch up, known := wasUp[n.ID]; {
 		case switched || !known:

@@ -70,17 +70,17 @@ func (s *Service) checkShutdown(options map[string]bool) *resp.Error {
 func partitionsNeeding(t *wire.Topology, nodeID string) (n int) {
 	for _, p := range t.Partitions {
 		voters := p.Voters()
-		here := false
-		others := 0
+		isVoter := false
+		liveOthers := 0
 		for _, replica := range voters {
 			switch node := &t.Nodes[replica]; {
 			case node.ID == nodeID:
-				here = true
+				isVoter = true
 			case node.State != wire.StateDown:
-				others++
+				liveOthers++
 			}
 		}
-		if here && others <= len(voters)/2 {
+		if isVoter && liveOthers <= len(voters)/2 {
 			n++
 		}
 	}

@@ -32,7 +32,7 @@ type statelessFunc func(s *Service, w *resp.Writer, q statelessCall)
 // Some of these commands, such as WAIT, also have a regular handler, which is used when the command
 // arrives directly on a connection and can therefore block or report more.
 func newStatelessFuncs(table *command.Table) []statelessFunc {
-	named := map[string]statelessFunc{
+	byName := map[string]statelessFunc{
 		"ping":     func(_ *Service, w *resp.Writer, q statelessCall) { writePing(w, q.Args) },
 		"echo":     func(_ *Service, w *resp.Writer, q statelessCall) { w.Bulk(q.Args[1]) },
 		"time":     func(_ *Service, w *resp.Writer, q statelessCall) { writeTime(w, q.now) },
@@ -60,24 +60,24 @@ func newStatelessFuncs(table *command.Table) []statelessFunc {
 	}
 	// Broadcast commands are sent to every node, so they need no connection state either.
 	for name := range broadcastCommands() {
-		named[name] = func(s *Service, w *resp.Writer, q statelessCall) {
+		byName[name] = func(s *Service, w *resp.Writer, q statelessCall) {
 			s.Broadcast(s.Ctx, w, q.user, q.Spec, q.Args, s.HasProxy())
 		}
 	}
-	all := make([]statelessFunc, table.MaxID()+1)
-	for name, a := range named {
-		all[table.Find(name).ID] = a
+	funcs := make([]statelessFunc, table.MaxID()+1)
+	for name, fn := range byName {
+		funcs[table.Find(name).ID] = fn
 	}
 	// The HELP subcommands and the COMMAND family are served from the command catalog.
-	for id := range all {
+	for id := range funcs {
 		switch spec := table.ByID(uint16(id)); {
 		case spec.Tag == command.TagHelp:
-			all[id] = func(_ *Service, w *resp.Writer, _ statelessCall) { catalog.WriteHelp(w, spec.Parent) }
+			funcs[id] = func(_ *Service, w *resp.Writer, _ statelessCall) { catalog.WriteHelp(w, spec.Parent) }
 		case cmp.Or(spec.Parent, spec).Tag == command.TagCommand:
-			all[id] = replyCommand
+			funcs[id] = replyCommand
 		}
 	}
-	return all
+	return funcs
 }
 
 // handleStateless is the handler for commands that are implemented only by a statelessFunc.

@@ -59,18 +59,18 @@ func handleTracking(s *frontEnd, cmd call) {
 // connections are never eligible, because invalidations would corrupt their framing.
 func (s *frontEnd) redirectTarget(id uint64) *pubsub.Client {
 	user := s.conn.Login.User
-	for _, other := range s.shared.Sessions.Open() {
-		front := frontEndOf(other)
-		if other.ID != id || front == nil || other.Discovery {
+	for _, conn := range s.shared.Sessions.Open() {
+		front := frontEndOf(conn)
+		if conn.ID != id || front == nil || conn.Discovery {
 			continue
 		}
-		if owner := other.Login.LoadUser(); !user.MayAdmin() && (owner == nil || owner.Name != user.Name) {
+		if owner := conn.Login.LoadUser(); !user.MayAdmin() && (owner == nil || owner.Name != user.Name) {
 			continue
 		}
 		target := front.pubsub()
 		// Check for a closed connection only after the call above has created its pubsub.Client,
 		// because frontEnd.Close cleans up only a Client that already exists.
-		if !other.Closed() {
+		if !conn.Closed() {
 			return target
 		}
 	}
@@ -89,7 +89,7 @@ func (s *frontEnd) serveTracked(spec *command.Spec, args [][]byte) {
 		s.tracked.UsedUnknown()
 	}
 	start := len(s.out.Buf)
-	alone := !s.hasPending()
+	nonePending := !s.hasPending()
 	s.serveNow(spec, args)
 	// CLIENT CACHING applies only to the next command or transaction.
 	if !s.conn.Postponed && !s.transaction.open && spec.Tag != command.TagClientCaching {
@@ -99,7 +99,7 @@ func (s *frontEnd) serveTracked(spec *command.Spec, args [][]byte) {
 	case s.tracked == nil: // the command's pending reply now owns the request
 	// If the reply is already in the output, write the invalidations around it. Otherwise (the
 	// default case), they are queued and sent later.
-	case alone && !s.conn.Muted && !s.conn.Postponed:
+	case nonePending && !s.conn.Muted && !s.conn.Postponed:
 		s.tracked.Finish(s.out, start)
 	default:
 		s.tracked.Finish(nil, 0)

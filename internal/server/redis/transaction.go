@@ -24,11 +24,11 @@ import (
 // executed afterward by the front end (the RESP protocol handler), and their replies are merged
 // into the reply to EXEC at the right positions.
 type transaction struct {
-	open     bool
-	broken   bool // a command was rejected, so EXEC will abort
-	lost     bool // the leader of the watched keys changed, so EXEC will reply with nil
-	database int  // selected at MULTI, and restored if the transaction does not execute
-	bytes    int  // memory used by the queued commands and watched keys
+	open      bool
+	aborted   bool // a command was rejected, so EXEC will abort
+	watchLost bool // the leader of the watched keys changed, so EXEC will reply with nil
+	database  int  // selected at MULTI, and restored if the transaction does not execute
+	bytes     int  // memory used by the queued commands and watched keys
 
 	queue   []request.Command
 	buffers *transactionBuffers
@@ -39,9 +39,9 @@ type transaction struct {
 
 	watched []request.Check
 	// watchSlots is the slot-to-partition table at the time of the first WATCH.
-	watchedBy *ring.Table
+	watchSlots *ring.Table
 	// watchedPartitions lists the distinct partitions of the watched keys, according to watchSlots.
-	watchedIn []int
+	watchedPartitions []int
 }
 
 // transactionBuffers holds the reusable memory of a transaction. It is pooled because allocating it
@@ -59,7 +59,7 @@ const (
 	argOverhead       = 32 // memory used by an argument in addition to its bytes
 	// maxPooledTransactionBytes is the size of the largest transaction whose buffers are returned
 	// to the pool.
-	keepTransactionBytes = 8 << 10
+	maxPooledTransactionBytes = 8 << 10
 )
 
 var (
@@ -93,7 +93,7 @@ func (t *transaction) reset() { *t = transaction{} }
 // recycle is like reset, but also returns the buffers to the pool. The queued commands must no
 // longer be in use.
 func (t *transaction) recycle() {
-	if b := t.buffers; b != nil && t.bytes <= keepTransactionBytes {
+	if b := t.buffers; b != nil && t.bytes <= maxPooledTransactionBytes {
 		b.arena.Reset()
 		clear(t.queue)
 		b.queue = t.queue[:0]
@@ -121,11 +121,11 @@ func (s *frontEnd) queueCommand(spec *command.Spec, args [][]byte, err error) {
 		err = s.addToTransaction(spec, args)
 	}
 	if err != nil && len(t.watched) > 0 && redirects(request.RESPError(err).Code) {
-		t.lost = true // reply QUEUED anyway, since EXEC will reply with nil
+		t.watchLost = true // reply QUEUED anyway, since EXEC will reply with nil
 		err = nil
 	}
 	if err != nil {
-		t.broken = true
+		t.aborted = true
 		recordDenial(s, err, spec)
 		s.replyError(spec, err)
 		return
@@ -234,11 +234,11 @@ func handleExec(s *frontEnd, cmd call) {
 	case !t.open:
 		s.out.Error(errExecWithoutMulti)
 		return
-	case t.broken:
+	case t.aborted:
 		s.dropTransaction()
 		s.replyInOrder(cmd.spec, func(int) { s.out.Error(errExecAbort) })
 		return
-	case t.lost || watchedKeysMoved(s):
+	case t.watchLost || watchedKeysMoved(s):
 		s.dropTransaction()
 		s.out.NullArray()
 		return
@@ -249,10 +249,10 @@ func handleExec(s *frontEnd, cmd call) {
 	r.Database = t.database
 	r.Checks = t.watched
 	r.Commands = t.queue
-	var here []bool // for each command, whether the front end executes it
+	var inFrontEnd []bool // for each command, whether the front end executes it
 	var err error
 	if t.keyless > 0 {
-		r.Commands, here, err = t.divide(r, s.settings().MaxValueBytes)
+		r.Commands, inFrontEnd, err = t.splitQueue(r, s.settings().MaxValueBytes)
 	}
 	if err == nil {
 		err = s.conn.Admit(r, false) // permissions, memory or the leader may have changed by now
@@ -271,9 +271,9 @@ func handleExec(s *frontEnd, cmd call) {
 	t.stateful = t.affectsConnection(s.Database)
 	// The backend's reply needs further work. Give finishExec a copy of the transaction, because t
 	// is reset before the reply arrives.
-	if here != nil || len(t.watched) > 0 {
-		ended := new(*t)
-		finish = func(start int) { finishExec(s, ended, here, start) }
+	if inFrontEnd != nil || len(t.watched) > 0 {
+		saved := new(*t)
+		finish = func(start int) { finishExec(s, saved, inFrontEnd, start) }
 	}
 	// If there is nothing to send to the backend, act as if it had returned an empty array.
 	if len(r.Commands)+len(r.Checks) == 0 {
@@ -323,26 +323,26 @@ func submitExec(s *frontEnd, spec *command.Spec, args [][]byte, finish func(star
 // splitQueue divides the queue between the backend and the front end. It returns the backend's
 // commands in forBackend, and sets inFrontEnd[i] if the front end executes the i'th command. It
 // rechecks the permissions for the front end's commands.
-func (t *transaction) divide(
+func (t *transaction) splitQueue(
 	r *request.Request, maxValue int64,
-) (onData []request.Command, here []bool, err error) {
+) (forBackend []request.Command, inFrontEnd []bool, err error) {
 	// A command that applies to all keys depends on the database chosen by an earlier SELECT, so in
 	// that case the backend must see the SELECT too.
 	needsSelect := slices.ContainsFunc(t.queue, func(c request.Command) bool {
 		return c.Spec.Kind == command.KindServer && c.Spec.Role == command.RoleOnData
 	})
-	here = make([]bool, len(t.queue))
+	inFrontEnd = make([]bool, len(t.queue))
 	for i, c := range t.queue {
 		if c.Spec.Role == command.RoleOnData || (needsSelect && c.Spec.Tag == command.TagSelect) {
-			onData = append(onData, c)
+			forBackend = append(forBackend, c)
 			continue
 		}
 		if err := r.Check(c.Spec, c.Args, maxValue); err != nil {
 			return nil, nil, err
 		}
-		here[i] = true
+		inFrontEnd[i] = true
 	}
-	return onData, here, nil
+	return forBackend, inFrontEnd, nil
 }
 
 // rejectExec discards a transaction that the backend did not accept, and writes the reply to EXEC.

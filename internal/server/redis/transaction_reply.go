@@ -15,7 +15,7 @@ import (
 // finishExec turns the backend's reply, which begins at offset start in the output, into the reply
 // to EXEC. inFrontEnd marks the commands that the front end must execute, and is nil if there are
 // none.
-func finishExec(s *frontEnd, t *transaction, here []bool, start int) {
+func finishExec(s *frontEnd, t *transaction, inFrontEnd []bool, start int) {
 	reply := s.out.Buf[start:]
 	// A client that followed a redirection would lose its WATCH, so report a conflict instead.
 	if len(t.watched) > 0 && redirects(request.ErrorCode(reply)) {
@@ -23,7 +23,7 @@ func finishExec(s *frontEnd, t *transaction, here []bool, start int) {
 		s.out.NullArray()
 		reply = s.out.Buf[start:]
 	}
-	if here == nil {
+	if inFrontEnd == nil {
 		return
 	}
 	if t.stateful {
@@ -40,7 +40,7 @@ func finishExec(s *frontEnd, t *transaction, here []bool, start int) {
 	}
 	s.out.Truncate(start)
 	s.out.Array(len(t.queue))
-	e := execReply{s: s, queue: t.queue, here: here, fromBackend: replies}
+	e := execReply{s: s, queue: t.queue, inFrontEnd: inFrontEnd, fromBackend: replies}
 	e.proceed(start)
 }
 
@@ -49,12 +49,12 @@ func finishExec(s *frontEnd, t *transaction, here []bool, start int) {
 type execReply struct {
 	s           *frontEnd
 	queue       []request.Command
-	here        []bool
+	inFrontEnd  []bool
 	fromBackend [][]byte // backend replies that have not been merged yet
 	next        int      // index in queue
 	// prefix is the part of the reply that was built before a command went into the background. It
 	// is kept out of the output so that a pushed message cannot end up in the middle of the array.
-	held []byte
+	prefix []byte
 }
 
 // proceed appends the replies to the remaining commands, stopping early if one of them goes into
@@ -63,7 +63,7 @@ func (e *execReply) proceed(start int) {
 	s := e.s
 	for e.next < len(e.queue) {
 		last := s.conn.Queue.Tail
-		if e.here[e.next] {
+		if e.inFrontEnd[e.next] {
 			e.execute(e.queue[e.next])
 		} else if len(e.fromBackend) > 0 {
 			s.out.Raw(e.fromBackend[0])
@@ -76,16 +76,16 @@ func (e *execReply) proceed(start int) {
 			return
 		}
 	}
-	s.out.Buf = slices.Insert(s.out.Buf, start, e.held...)
+	s.out.Buf = slices.Insert(s.out.Buf, start, e.prefix...)
 }
 
 // await suspends the EXEC reply until w is done, and then resumes with proceed. This is needed for
 // asynchronous commands, such as CLIENT LIST in a cluster.
 func (e *execReply) await(w *session.PendingReply, start int) {
 	s := e.s
-	e.held = append(e.held, s.out.Buf[start:]...)
+	e.prefix = append(e.prefix, s.out.Buf[start:]...)
 	s.out.Truncate(start)
-	w.Charge(len(e.held))
+	w.Charge(len(e.prefix))
 	s.execContinues = w
 	s.conn.Barrier = true
 	s.programs++
@@ -104,7 +104,7 @@ func (e *execReply) await(w *session.PendingReply, start int) {
 // execute runs the handler of one queued command.
 func (e *execReply) execute(c request.Command) {
 	s := e.s
-	if e.held != nil { // the permissions may have changed during the wait
+	if e.prefix != nil { // the permissions may have changed during the wait
 		if err := s.conn.Login.LoadUser().Authorize(c.Spec, c.Args, s.Database); err != nil {
 			recordDenial(s, err, c.Spec)
 			request.WriteError(s.out, err)
@@ -123,7 +123,7 @@ func (e *execReply) execute(c request.Command) {
 		failed := request.CountError(s.out.Buf[start:]) > 0
 		counts.Observe(0, failed)
 		if failed {
-			counts.NoteError(s.out.Buf[start:])
+			counts.RecordError(s.out.Buf[start:])
 		}
 	}
 }

@@ -82,14 +82,14 @@ func finishWatch(s *frontEnd, keys [][]byte, size int, slots *ring.Table, start 
 		return // leave the backend's error as the reply
 	}
 	if len(t.watched) == 0 {
-		t.watchedBy = slots
+		t.watchSlots = slots
 	}
 	for i, key := range keys {
 		text, _, _ := resp.CutReply(versions[i])
 		version, _ := strconv.ParseUint(string(text.Bulk), 10, 64)
 		t.watched = append(t.watched, request.Check{Key: key, Version: version})
-		if partition := t.watchedBy.Of(key); !slices.Contains(t.watchedIn, partition) {
-			t.watchedIn = append(t.watchedIn, partition)
+		if partition := t.watchSlots.Of(key); !slices.Contains(t.watchedPartitions, partition) {
+			t.watchedPartitions = append(t.watchedPartitions, partition)
 		}
 	}
 	t.bytes += size
@@ -113,8 +113,8 @@ func watchedKeysMoved(s *frontEnd) bool {
 		return false
 	}
 	slots := s.conn.Backend.Slots()
-	moved := func(c request.Check) bool { return slots.Of(c.Key) != t.watchedBy.Of(c.Key) }
-	return slots != t.watchedBy && slices.ContainsFunc(t.watched, moved)
+	moved := func(c request.Check) bool { return slots.Of(c.Key) != t.watchSlots.Of(c.Key) }
+	return slots != t.watchSlots && slices.ContainsFunc(t.watched, moved)
 }
 
 // nearWatchedKeys reports whether a Redis Cluster client's command targets the same partition as
@@ -125,7 +125,7 @@ func (s *frontEnd) nearWatchedKeys(spec *command.Spec, args [][]byte) bool {
 		return false
 	}
 	keys := spec.KeysOf(args)
-	return keys.Len() > 0 && slices.Contains(t.watchedIn, t.watchedBy.Of(keys.At(0)))
+	return keys.Len() > 0 && slices.Contains(t.watchedPartitions, t.watchSlots.Of(keys.At(0)))
 }
 
 // losesWatch reports whether code is the first redirection since the keys were watched, and if so
@@ -133,10 +133,10 @@ func (s *frontEnd) nearWatchedKeys(spec *command.Spec, args [][]byte) bool {
 // clients never send UNWATCH.
 func (s *frontEnd) losesWatch(code string) bool {
 	t := &s.transaction
-	if t.lost || len(t.watched) == 0 || !redirects(code) {
+	if t.watchLost || len(t.watched) == 0 || !redirects(code) {
 		return false
 	}
-	t.lost = true
+	t.watchLost = true
 	return true
 }
 

@@ -20,12 +20,12 @@ func handleVegaConsistency(s *frontEnd, cmd call) {
 		s.out.BulkString(s.readLevel().String())
 		return
 	}
-	chosen, err := parseReadLevel(cmd.args)
+	level, err := parseReadLevel(cmd.args)
 	if err != nil {
 		s.out.Error(err)
 		return
 	}
-	s.reads = chosen
+	s.reads = level
 	s.out.OK()
 }
 

@@ -28,7 +28,7 @@ var (
 	errNegativeTimeout = resp.Err("timeout is negative")
 )
 
-const longestTimeout = 100 * 365 * 24 * time.Hour // a time.Duration overflows at 292 years
+const maxWaitTimeout = 100 * 365 * 24 * time.Hour // a time.Duration overflows at 292 years
 
 // parseTimeout parses a timeout in milliseconds.
 func parseTimeout(arg []byte) (time.Duration, *resp.Error) {
@@ -41,7 +41,7 @@ func parseTimeout(arg []byte) (time.Duration, *resp.Error) {
 	case ms < 0:
 		return 0, errNegativeTimeout
 	}
-	return time.Duration(min(ms, longestTimeout.Milliseconds())) * time.Millisecond, nil
+	return time.Duration(min(ms, maxWaitTimeout.Milliseconds())) * time.Millisecond, nil
 }
 
 // handleWait executes WAIT numreplicas timeout. As in Redis, it does not block inside a
@@ -114,7 +114,7 @@ func (s *frontEnd) awaitCopies(cmd call, w *copyWait) {
 	if s.conn.RedisCluster { // its writes bypass the proxy, so they are not recorded
 		w.slots = ring.AllSlots
 	}
-	ctx, cancel := context.WithTimeout(s.shared.Ctx, cmp.Or(w.timeout, longestTimeout))
+	ctx, cancel := context.WithTimeout(s.shared.Ctx, cmp.Or(w.timeout, maxWaitTimeout))
 	w.cancel = cancel
 	s.copyWait.Store(w)
 	s.signalMissedEvents()
@@ -195,11 +195,11 @@ func countCopies(replies [][]byte, slots ring.SlotSet) copies {
 			}
 		}
 	}
-	least := copies{1, math.MaxInt64}
+	lowest := copies{1, math.MaxInt64}
 	for slot, count := range &bySlot {
 		if slots.Has(slot) {
-			least = copies{min(least.leader, int64(count.leader)), min(least.replicas, int64(count.replicas))}
+			lowest = copies{min(lowest.leader, int64(count.leader)), min(lowest.replicas, int64(count.replicas))}
 		}
 	}
-	return least
+	return lowest
 }

@@ -15,9 +15,9 @@ type ACLLog struct {
 	// Denied counts all rejected commands, indexed by auth.Reason. Reset does not clear it.
 	Denied [auth.NoChannel + 1]atomic.Uint64
 
-	mu     sync.Mutex
-	nextID int64         // guarded by mu
-	all    []ACLLogEntry // guarded by mu; newest first
+	mu      sync.Mutex
+	nextID  int64         // guarded by mu
+	entries []ACLLogEntry // guarded by mu; newest first
 }
 
 // ACLLogEntry is one entry in ACL LOG. Identical rejections that occur at most a minute apart are
@@ -57,39 +57,39 @@ func (l *Login) addToACLLog(r ACLLogEntry) {
 
 // add inserts r at the front of the log, merging it with a recent identical entry if there is one,
 // and then truncates the log to maxLen entries.
-func (l *ACLLog) add(r ACLLogEntry, keep int) {
-	const joinedMs = 60_000
+func (l *ACLLog) add(r ACLLogEntry, maxLen int) {
+	const mergeWindowMs = 60_000
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	at := slices.IndexFunc(l.all, func(old ACLLogEntry) bool {
+	i := slices.IndexFunc(l.entries, func(old ACLLogEntry) bool {
 		same := old.Reason == r.Reason && old.Context == r.Context && old.Object == r.Object && old.User == r.User
-		return same && r.Latest-old.Latest <= joinedMs
+		return same && r.Latest-old.Latest <= mergeWindowMs
 	})
 	r.ID = l.nextID
 	r.First = r.Latest
 	r.Count = 1
-	if at >= 0 {
-		r.ID = l.all[at].ID
-		r.First = l.all[at].First
-		r.Count += l.all[at].Count
-		l.all = slices.Delete(l.all, at, at+1)
+	if i >= 0 {
+		r.ID = l.entries[i].ID
+		r.First = l.entries[i].First
+		r.Count += l.entries[i].Count
+		l.entries = slices.Delete(l.entries, i, i+1)
 	} else {
 		l.nextID++
 	}
-	l.all = slices.Insert(l.all, 0, r)
-	l.all = slices.Delete(l.all, min(len(l.all), keep), len(l.all))
+	l.entries = slices.Insert(l.entries, 0, r)
+	l.entries = slices.Delete(l.entries, min(len(l.entries), maxLen), len(l.entries))
 }
 
 // Newest returns up to n entries, newest first.
 func (l *ACLLog) Newest(n int64) []ACLLogEntry {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.Clone(l.all[:min(int64(len(l.all)), n)])
+	return slices.Clone(l.entries[:min(int64(len(l.entries)), n)])
 }
 
 // Reset removes all entries.
 func (l *ACLLog) Reset() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.all = nil
+	l.entries = nil
 }

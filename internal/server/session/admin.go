@@ -12,13 +12,13 @@ import (
 // Admin executes an encoded wire.AdminRequest and returns the reply as JSON. A router, which has no
 // node of its own, forwards the request to the cluster. The caller must have checked that user is
 // permitted to perform the operation.
-func (s *Shared) Admin(ctx context.Context, by *auth.User, body []byte) ([]byte, error) {
+func (s *Shared) Admin(ctx context.Context, user *auth.User, body []byte) ([]byte, error) {
 	var r wire.AdminRequest
 	if err := r.Decode(body); err != nil {
 		return nil, err
 	}
 	if r.Op == wire.AdminSlow {
-		reply, err := s.SlowRequests(ctx, by)
+		reply, err := s.SlowRequests(ctx, user)
 		if err != nil {
 			return nil, err
 		}
@@ -33,7 +33,7 @@ func (s *Shared) Admin(ctx context.Context, by *auth.User, body []byte) ([]byte,
 	if r.Op != wire.AdminUsers {
 		return s.Local.Admin.Execute(ctx, body)
 	}
-	reply, err := adminUsers(ctx, s.UserManager, by, &r)
+	reply, err := adminUsers(ctx, s.UserManager, user, &r)
 	if _, hasStatus := errors.AsType[*wire.Error](err); err != nil && !hasStatus {
 		err = wire.NewError(wire.InvalidArgument, err.Error())
 	}
@@ -82,13 +82,13 @@ func (s *Shared) SlowRequests(ctx context.Context, user *auth.User) (all wire.Sl
 // The reply reflects the current users even if this node was lagging behind. Routers rely on this
 // guarantee.
 func adminUsers(
-	ctx context.Context, users *auth.Manager, by *auth.User, r *wire.AdminRequest,
+	ctx context.Context, users *auth.Manager, caller *auth.User, r *wire.AdminRequest,
 ) (reply wire.AdminUsersReply, err error) {
 	switch {
 	case !users.Known():
 		return reply, auth.ErrLoading
 	case r.Document != "":
-		reply.Changed, err = users.Replace(ctx, by, r.Document)
+		reply.Changed, err = users.Replace(ctx, caller, r.Document)
 	default:
 		err = users.Sync(ctx)
 	}

@@ -42,7 +42,7 @@ func (l *Login) logAudit(name, subject string, claimed *request.Origin) {
 	shared := s.Shared
 	attrs := []any{"command", name}
 	if subject != "" {
-		subject = shortened(subject)
+		subject = auditText(subject)
 		attrs = append(attrs, "subject", subject)
 	}
 	user := ""
@@ -56,17 +56,17 @@ func (l *Login) logAudit(name, subject string, claimed *request.Origin) {
 	if claimed == nil {
 		attrs = append(attrs, "user", user, "remote", remote)
 	} else { // any administrator can send VEGA AS, so log the sender too
-		attrs = append(attrs, "user", shortened(claimed.User), "remote", shortened(claimed.Address),
+		attrs = append(attrs, "user", auditText(claimed.User), "remote", auditText(claimed.Address),
 			"via_user", user, "via", remote)
-		remote = shortened(claimed.Address) + ", via " + user + " at " + remote
-		user = shortened(claimed.User)
+		remote = auditText(claimed.Address) + ", via " + user + " at " + remote
+		user = auditText(claimed.User)
 	}
 	shared.Logger.Info(auditMessage, attrs...)
 	// Operations that wipe or swap whole databases are also recorded by the node.
 	switch name := strings.ToUpper(strings.TrimPrefix(name, "native.")); name {
 	case "FLUSHALL", "FLUSHDB", "SWAPDB", "FLUSH":
 		if shared.HasNode() {
-			shared.Local.Admin.RecordFlush(name, shortened(user), remote)
+			shared.Local.Admin.RecordFlush(name, auditText(user), remote)
 		}
 	}
 	shared.Audited.Add(metrics.Event{
@@ -75,7 +75,7 @@ func (l *Login) logAudit(name, subject string, claimed *request.Origin) {
 }
 
 // auditText truncates client-supplied text to AuditBytes and makes it fit on one log line.
-func shortened(text string) string { return resp.OneLine([]byte(text[:min(len(text), AuditBytes)])) }
+func auditText(text string) string { return resp.OneLine([]byte(text[:min(len(text), AuditBytes)])) }
 
 // subjectOf returns the names of the users or settings that a command changes. It omits ACL rules
 // and setting values, which may contain passwords.

@@ -55,8 +55,8 @@ func (s *Shared) isShortOfBuffers(bytes, promised int) bool {
 	case bytes <= request.PromptReplyBytes:
 		// A small reply waits only if estimates have recently proved too low and the budget is
 		// overdrawn, largely by replies.
-		estimatesFail := s.NowMs()-s.underestimatedAt.Load() < 2*netloop.StalledAfter.Milliseconds()
-		return estimatesFail && s.Buffers.Above(100, promised) && replies > s.Buffers.RequestCapacity()/2
+		underestimated := s.NowMs()-s.underestimatedAt.Load() < 2*netloop.StalledAfter.Milliseconds()
+		return underestimated && s.Buffers.Above(100, promised) && replies > s.Buffers.RequestCapacity()/2
 	}
 	return s.Buffers.Shortfall(bytes+promised) > 0 && replies > s.Buffers.RequestCapacity()/4
 }
@@ -70,10 +70,10 @@ type bufferQueue struct {
 // A bufferWaiter is a request that is waiting until there is memory for a reply of the given size.
 // Its wake function is called once, when the reply fits or shouldGiveUp returns true.
 type bufferWaiter struct {
-	bytes   int
-	isWrite bool // whether tooManyInFlight applies
-	givesUp func() bool
-	wake    func()
+	bytes        int
+	isWrite      bool // whether tooManyInFlight applies
+	shouldGiveUp func() bool
+	wake         func()
 }
 
 // bufferPoll is the interval at which waiting requests are rechecked. Polling keeps the code that
@@ -103,7 +103,7 @@ func (s *Shared) serveBufferQueue() {
 		q.mu.Lock()
 		q.waiters = slices.DeleteFunc(q.waiters, func(w bufferWaiter) bool {
 			mustWait := s.isShortOfBuffers(w.bytes, promised) || (w.isWrite && s.tooManyInFlight(w.bytes, promised))
-			if mustWait && !w.givesUp() {
+			if mustWait && !w.shouldGiveUp() {
 				return false
 			}
 			promised += w.bytes
@@ -125,7 +125,7 @@ func (s *Shared) serveBufferQueue() {
 // elapses.
 func (s *Session) enqueueForBuffers(w bufferWaiter) {
 	deadline := time.Now().Add(request.MaxBufferWait)
-	w.givesUp = func() bool { return s.hasLeft() || time.Now().After(deadline) }
+	w.shouldGiveUp = func() bool { return s.hasLeft() || time.Now().After(deadline) }
 	s.Shared.enqueueForBuffers(w)
 }
 
@@ -145,10 +145,10 @@ func (c backendClient) AwaitBuffers(ctx context.Context, bytes int) bool {
 		return true
 	}
 	ready := make(chan struct{}, 1)
-	givesUp := func() bool { return c.s.hasLeft() || ctx.Err() != nil }
-	c.s.Shared.enqueueForBuffers(bufferWaiter{bytes: bytes, givesUp: givesUp, wake: func() { timeutil.Signal(ready) }})
+	shouldGiveUp := func() bool { return c.s.hasLeft() || ctx.Err() != nil }
+	c.s.Shared.enqueueForBuffers(bufferWaiter{bytes: bytes, shouldGiveUp: shouldGiveUp, wake: func() { timeutil.Signal(ready) }})
 	<-ready
-	return !givesUp()
+	return !shouldGiveUp()
 }
 
 // noEstimate marks a request whose reply size does not need to be estimated.

@@ -69,9 +69,9 @@ func (s *Shared) TakeBuffers(account *budget.Account, n int) error {
 	if account.Take(n) {
 		return nil
 	}
-	wanted := account.Held() + int64(n)
-	soon := s.HasNode() && s.Local.Memory.FreeReplies()
-	freed := s.evictAbove(2*wanted, s.Buffers.Shortfall(n))
+	newTotal := account.Held() + int64(n)
+	freeingSoon := s.HasNode() && s.Local.Memory.FreeReplies()
+	freed := s.evictAbove(2*newTotal, s.Buffers.Shortfall(n))
 	full, tooSmall := s.bufferErrors()
 	switch {
 	case freed && account.TakeReserve(n):
@@ -79,7 +79,7 @@ func (s *Shared) TakeBuffers(account *budget.Account, n int) error {
 		return nil
 	case account.Take(n): // an earlier eviction completed during the scan
 		return nil
-	case !freed && wanted > max(s.Buffers.Base(), s.Buffers.RequestCapacity())/2 && !soon:
+	case !freed && newTotal > max(s.Buffers.Base(), s.Buffers.RequestCapacity())/2 && !freeingSoon:
 		return tooSmall // a retry is unlikely to succeed
 	}
 	s.BufferRejections.Add(1)
@@ -107,11 +107,11 @@ func (s *Shared) evictAbove(threshold, shortfall int64) bool {
 		}
 	}
 	var evictScript func()
-	var held, ending int64
+	var held, aborting int64
 	if s.Engine != nil {
-		evictScript, held, ending = s.Engine.LargestScript()
+		evictScript, held, aborting = s.Engine.LargestScript()
 	}
-	shortfall -= ending
+	shortfall -= aborting
 	switch {
 	case shortfall <= 0:
 		return true

@@ -21,8 +21,8 @@ func (b *Busy) update(overdue bool, nowMs int64) {
 // arrived. NoteEndOfScript suppresses BUSY for a short time so that the client's next commands are
 // not rejected.
 func (b *Busy) NoteEndOfScript(nowMs int64) {
-	const reportMs = 500
+	const graceMs = 500
 	if b.On {
-		*b = Busy{notBefore: nowMs + reportMs}
+		*b = Busy{notBefore: nowMs + graceMs}
 	}
 }

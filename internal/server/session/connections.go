@@ -117,16 +117,16 @@ func (s *Shared) MaxConnections(c *config.Server) int {
 // CheckConnections logs a warning with the effective limit if the process cannot support
 // max-connections connections.
 func (s *Shared) CheckConnections(c *config.Server) {
-	if most := s.MaxConnections(c); most < c.MaxConnections {
+	if limit := s.MaxConnections(c); limit < c.MaxConnections {
 		s.Logger.Warn("max-connections exceeds the open file limit: raise the limit (ulimit -n, "+
 			"LimitNOFILE) or lower the setting",
-			"max_connections", c.MaxConnections, "open_files_limit", s.Descriptors.Limit, "connections_allowed", most)
+			"max_connections", c.MaxConnections, "open_files_limit", s.Descriptors.Limit, "connections_allowed", limit)
 	}
 	// The default may not fit in a small container, but that is not a configuration mistake.
 	isDefault := c.MaxConnections == config.Default().MaxConnections
-	if most := s.connectionsInPool(); most < int64(c.MaxConnections) && !isDefault {
+	if limit := s.connectionsInPool(); limit < int64(c.MaxConnections) && !isDefault {
 		s.Logger.Warn("max-connections needs more memory than is available for clients: raise buffer-limit "+
 			"or the server's memory, or lower max-connections",
-			"max_connections", c.MaxConnections, "buffer_limit", c.BufferLimit, "connections_allowed", most)
+			"max_connections", c.MaxConnections, "buffer_limit", c.BufferLimit, "connections_allowed", limit)
 	}
 }

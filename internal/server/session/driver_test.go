@@ -26,13 +26,13 @@ func TestClose_FreesBuffersWhileSessionIsReachable(t *testing.T) {
 	s.Out.Buf = allocate("the output")
 	s.input.buf = allocate("the input")
 	s.Gate.Delayed = []delayedReplies{{buf: allocate("the delayed output")}}
-	late := s.NewPendingReply()
-	late.Buf.Buf = allocate("a reply that is not kept for reuse")
+	pending := s.NewPendingReply()
+	pending.Buf.Buf = allocate("a reply that is not kept for reuse")
 	// Pretend that the free list is full, so that endPending does not keep the reply.
 	s.Queue.freeCount = maxFreeReplies
 
 	(&Connection{Session: s}).Close()
-	s.endPending(late)
+	s.endPending(pending)
 
 	runtime.GC()
 	for name, buf := range buffers {
@@ -40,5 +40,5 @@ func TestClose_FreesBuffersWhileSessionIsReachable(t *testing.T) {
 			t.Errorf("%s is still reachable after Close, want it garbage collected", name)
 		}
 	}
-	runtime.KeepAlive(late)
+	runtime.KeepAlive(pending)
 }

@@ -22,7 +22,7 @@ type Gate struct {
 	Until uint64
 	// ready lists the parts of Session.Out that have no dependency and may be sent immediately, in
 	// ascending order.
-	free []span
+	ready []span
 
 	Delayed []delayedReplies // oldest first, in order of log position
 	bytes   int              // total size of the replies in Delayed
@@ -63,10 +63,10 @@ func (s *Session) EndUnorderedReply(start int, until uint64) (waits bool) {
 	g := &s.Gate
 	waits = !s.Shared.Local.Safe(g.Until)
 	if end := len(s.Out.Buf); end > start && !waits {
-		if last := len(g.free) - 1; last >= 0 && g.free[last].to == start {
-			g.free[last].to = end
+		if last := len(g.ready) - 1; last >= 0 && g.ready[last].to == start {
+			g.ready[last].to = end
 		} else {
-			g.free = append(g.free, span{start, end})
+			g.ready = append(g.ready, span{start, end})
 		}
 	}
 	g.Until = max(g.Until, until)
@@ -105,7 +105,7 @@ func (s *Session) takeSafe(drained bool) []byte {
 		out := s.Out.Buf
 		s.Out.Buf = nil
 		if len(g.Delayed) == 0 && s.Shared.Local.Safe(g.Until) {
-			g.free = g.free[:0]
+			g.ready = g.ready[:0]
 			return out
 		}
 		if out = g.delay(out); len(out) > 0 {
@@ -138,17 +138,17 @@ func (s *Session) takeSafe(drained bool) []byte {
 
 // delay adds out to the delayed output, except for the parts that have no dependency, which it
 // returns.
-func (g *Gate) delay(out []byte) (free []byte) {
-	if len(g.free) > 0 {
+func (g *Gate) delay(out []byte) (ready []byte) {
+	if len(g.ready) > 0 {
 		var rest []byte
-		at := 0
-		for _, f := range g.free {
-			rest = append(rest, out[at:f.from]...)
-			free = append(free, out[f.from:f.to]...)
-			at = f.to
+		offset := 0
+		for _, f := range g.ready {
+			rest = append(rest, out[offset:f.from]...)
+			ready = append(ready, out[f.from:f.to]...)
+			offset = f.to
 		}
-		out = append(rest, out[at:]...)
-		g.free = g.free[:0]
+		out = append(rest, out[offset:]...)
+		g.ready = g.ready[:0]
 	}
 	if g.messages > 0 && cap(out) > 2*len(out) {
 		// The output may wait for a long time, and only its length is charged, so release the
@@ -159,14 +159,14 @@ func (g *Gate) delay(out []byte) (free []byte) {
 		g.Delayed = append(g.Delayed, delayedReplies{buf: out, Pos: g.Until})
 		g.bytes += len(out)
 	}
-	return free
+	return ready
 }
 
 // removeFirst removes the oldest entry of Delayed.
 func (g *Gate) removeFirst() {
 	g.bytes -= len(g.Delayed[0].buf)
 	g.Delayed = slices.Delete(g.Delayed, 0, 1)
-	if len(g.Delayed) == 0 && cap(g.Delayed) > keepDelayed {
+	if len(g.Delayed) == 0 && cap(g.Delayed) > maxIdleDelayedCap {
 		g.Delayed = nil
 	}
 }
@@ -177,4 +177,4 @@ const maxBehindMessages = 1024
 
 // maxIdleDelayedCap is the largest capacity that Gate.Delayed and Gate.late retain when they become
 // empty.
-const keepDelayed = 16
+const maxIdleDelayedCap = 16

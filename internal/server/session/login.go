@@ -191,17 +191,17 @@ const Revoked = "the user was removed, lost permission for a subscription, or wa
 // permitted one of its subscriptions. It skips connections that are in the middle of changing
 // users, and reports whether self, the caller's session, was skipped for that reason. self may be
 // nil.
-func (s *Shared) CloseRevoked(own *Session) (ownRevoked bool) {
+func (s *Shared) CloseRevoked(self *Session) (selfRevoked bool) {
 	subscribers := s.Hub.Revoked()
 	for _, ses := range s.Sessions.Open() {
 		switch {
 		case !subscribers[ses.ID] && !ses.Login.revoked():
 		case ses.Login.ChangesUsers.Load():
-			ownRevoked = ownRevoked || ses == own
+			selfRevoked = selfRevoked || ses == self
 		default:
 			ses.revoke()
 			s.Disconnect(ses, metrics.ClosedKilled, Revoked)
 		}
 	}
-	return ownRevoked
+	return selfRevoked
 }

@@ -83,7 +83,7 @@ func (m *UnreadMessages) Dequeue(size, memory int) {
 //
 // StreamMessages moves the contents of s.Out into the gate, so it must not be called while a reply
 // is being written.
-func (s *Session) StreamMessages(client *pubsub.Client, count int, after uint64) {
+func (s *Session) StreamMessages(client *pubsub.Client, count int, position uint64) {
 	if count == 0 {
 		return
 	}
@@ -92,7 +92,7 @@ func (s *Session) StreamMessages(client *pubsub.Client, count int, after uint64)
 		g.delay(s.Out.Buf)
 		s.Out.Buf = nil
 	}
-	s.DependOn(after)
+	s.DependOn(position)
 	g.subscriber = client
 	g.messages += count
 	if n := len(g.Delayed); n > 0 {

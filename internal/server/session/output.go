@@ -24,11 +24,11 @@ func (e *OutputError) Error() string {
 // ChargeOutput changes the charge for a piece of unsent output from *charged to size bytes, and
 // stores the new value in *charged. It updates both the session's account and the server-wide
 // total.
-func (s *Session) ChargeOutput(held *int, now int) {
-	if *held != now {
-		s.Account.Add(now - *held)
-		s.countReplies(now - *held)
-		*held = now
+func (s *Session) ChargeOutput(charged *int, size int) {
+	if *charged != size {
+		s.Account.Add(size - *charged)
+		s.countReplies(size - *charged)
+		*charged = size
 	}
 }
 
@@ -42,24 +42,24 @@ func (s *Session) countReplies(n int) {
 // CheckOutput closes the connection if the client has left too much output unread, and maintains
 // the timestamp for write-timeout. unsent is the size of the unsent output, and progress reports
 // whether the client has read anything since the previous call.
-func (s *Session) CheckOutput(held int, progress bool) {
+func (s *Session) CheckOutput(unsent int, progress bool) {
 	switch {
-	case held == 0:
+	case unsent == 0:
 		s.Status.OutSince.Store(0)
 		return
 	case progress || s.Status.OutSince.Load() == 0:
 		s.Status.OutSince.Store(s.Shared.NowMs())
 	}
-	s.limitOutput(held)
+	s.limitOutput(unsent)
 }
 
 // limitOutput closes the connection if its unsent output exceeds output-limit.
-func (s *Session) limitOutput(held int) {
+func (s *Session) limitOutput(unsent int) {
 	c := s.Shared.Live.Current()
-	if c.OutputLimit > 0 && int64(held) > c.OutputLimit {
+	if c.OutputLimit > 0 && int64(unsent) > c.OutputLimit {
 		s.failOutput(&OutputError{
 			metrics.ClosedOutputLimit,
-			fmt.Sprintf("%d bytes of replies unread, output-limit is %d", held, c.OutputLimit),
+			fmt.Sprintf("%d bytes of replies unread, output-limit is %d", unsent, c.OutputLimit),
 		})
 	}
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // pausePollInterval is the interval at which a paused client checks whether it may continue.
-const pauseStep = 10 * time.Millisecond
+const pausePollInterval = 10 * time.Millisecond
 
 // ClientPause holds the state of CLIENT PAUSE, which applies to clients of both protocols. It is
 // safe for concurrent use.
@@ -69,7 +69,7 @@ func (s *Session) WaitForUnpause() error {
 		s.waitsForUnpause = true
 		s.Shared.BlockedClients.Add(1) // as in Redis
 	}
-	s.ResumeAfter(pauseStep)
+	s.ResumeAfter(pausePollInterval)
 	return nil
 }
 

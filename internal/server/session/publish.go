@@ -64,10 +64,10 @@ func (s *Shared) otherNodes(ctx context.Context) (ids []string, err error) {
 		}
 		return ids, err
 	}
-	own, _ := s.Identity()
+	selfID, _ := s.Identity()
 	topology, _ := s.Local.Topology()
 	for _, node := range topology.Nodes {
-		if node.ID != own {
+		if node.ID != selfID {
 			ids = append(ids, node.ID)
 		}
 	}

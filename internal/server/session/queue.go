@@ -153,8 +153,8 @@ func (q *ReplyQueue) pop() {
 // These constants limit the number of pending replies that a session keeps for reuse. Session.Trim
 // frees them when the session is idle.
 const (
-	maxFreeReplies = 1024 // a thousand goroutines may share one Go client connection
-	fewFreeReplies = 4    // applies while Shared.LowOnBuffers is true
+	maxFreeReplies       = 1024 // a thousand goroutines may share one Go client connection
+	lowMemoryFreeReplies = 4    // applies while Shared.LowOnBuffers is true
 )
 
 // endPending reverses beginPending, releases the reply's memory charges, and adds w to the free
@@ -176,8 +176,8 @@ func (s *Session) endPending(w *PendingReply) {
 		// still refer to w.
 		w.Buf.Buf = nil
 	}
-	hasEnough := q.freeCount >= maxFreeReplies || (q.freeCount >= fewFreeReplies && s.Shared.LowOnBuffers())
-	if hasEnough {
+	freeListFull := q.freeCount >= maxFreeReplies || (q.freeCount >= lowMemoryFreeReplies && s.Shared.LowOnBuffers())
+	if freeListFull {
 		return
 	}
 	// Clear these fields so that the free list does not keep a request's arguments alive.
@@ -190,12 +190,12 @@ func (s *Session) endPending(w *PendingReply) {
 
 // Complete processes pending replies that were passed to Link.Deliver, and moves the finished ones
 // to the output. The caller must call Resume after a series of calls to Complete.
-func (s *Session) Complete(waits ...any) {
+func (s *Session) Complete(replies ...any) {
 	s.Refresh()
 	s.Status.LastActive.Store(s.Now)
 	s.Status.working.Store(true)
 	defer s.endWork()
-	for _, delivered := range waits {
+	for _, delivered := range replies {
 		s.receive(delivered.(*PendingReply))
 	}
 	s.Drain()
@@ -355,7 +355,7 @@ func (m *Meter) countPending(w *PendingReply, failed bool) {
 		s.Shared.NoteSlow(s, c, took, w.Reply.Runs)
 	}
 	w.Counts.Observe(took, failed)
-	if s.Shared.tracer.Wants(w.parent, 1, took) {
+	if s.Shared.tracer.ShouldTrace(w.parent, 1, took) {
 		m.trace(metrics.Traced{Name: w.Counts.Name(), Calls: 1, Took: took, Failed: failed, Parent: w.parent})
 	}
 }

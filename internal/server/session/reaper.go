@@ -13,7 +13,7 @@ import (
 // frees the buffers of idle connections.
 
 // reapInterval is the interval at which the reaper checks the connections.
-const reapEvery = time.Second
+const reapInterval = time.Second
 
 // TrimAfter is how long a session must be idle before its buffers are freed.
 const TrimAfter = 3 * time.Second
@@ -61,7 +61,7 @@ func (s *Shared) recordEnd(ses *Session) {
 // returns when s.Ctx is canceled.
 func (s *Shared) RunReaper() {
 	s.trimPool()
-	for range timeutil.Ticks(s.Ctx.Done(), reapEvery) {
+	for range timeutil.Ticks(s.Ctx.Done(), reapInterval) {
 		s.trimPool()
 		s.Hub.Shrink()
 		s.reclaimBorrowed()
@@ -84,31 +84,31 @@ func (s *Shared) ReapAll(now int64) {
 // in Unix milliseconds.
 func (s *Shared) Reap(ses *Session, now int64) {
 	c := s.Live.Current()
-	over := func(since int64, limit time.Duration) bool {
+	timedOut := func(since int64, limit time.Duration) bool {
 		return since > 0 && limit > 0 && now-since > limit.Milliseconds()
 	}
-	m := &ses.Status
-	if !m.LoggedIn.Load() && !s.Users.Known() {
-		m.excusedMs.Store(now - m.OpenedAt) // logins are not possible yet
+	status := &ses.Status
+	if !status.LoggedIn.Load() && !s.Users.Known() {
+		status.excusedMs.Store(now - status.OpenedAt) // logins are not possible yet
 	}
-	mayIdle := m.Subscribed.Load() || m.pending.Load() || ses.State.FromNode
+	mayIdle := status.Subscribed.Load() || status.pending.Load() || ses.State.FromNode
 	switch {
-	case !m.LoggedIn.Load() && !m.hashing.Load() && over(m.OpenedAt+m.excusedMs.Load(), c.HandshakeTimeout):
+	case !status.LoggedIn.Load() && !status.hashing.Load() && timedOut(status.OpenedAt+status.excusedMs.Load(), c.HandshakeTimeout):
 		s.Disconnect(ses, metrics.ClosedHandshakeTimeout, "not authenticated in time (handshake-timeout)")
-	case m.working.Load(): // the client is waiting for the server, so no timeout applies
-		m.LastActive.Store(now)
-	case over(m.frameSince.Load(), c.FrameTimeout):
+	case status.working.Load(): // the client is waiting for the server, so no timeout applies
+		status.LastActive.Store(now)
+	case timedOut(status.frameSince.Load(), c.FrameTimeout):
 		s.Disconnect(ses, metrics.ClosedFrameTimeout, "a command was not fully received in time (frame-timeout)")
-	case m.finalError.Load() && over(m.OutSince.Load(), finalErrorTimeout):
+	case status.finalError.Load() && timedOut(status.OutSince.Load(), finalErrorTimeout):
 		if !ses.Disconnecting.Swap(true) {
 			ses.Link.Disconnect() // already counted and logged
 		}
-	case over(m.OutSince.Load(), c.WriteTimeout):
+	case timedOut(status.OutSince.Load(), c.WriteTimeout):
 		s.Disconnect(ses, metrics.ClosedWriteTimeout, "replies were not read in time (write-timeout)")
-	case over(m.LastActive.Load(), c.IdleTimeout) && !mayIdle:
+	case timedOut(status.LastActive.Load(), c.IdleTimeout) && !mayIdle:
 		s.Disconnect(ses, metrics.ClosedIdle, "idle (idle-timeout)")
-	case over(m.LastActive.Load(), TrimAfter) && m.trimmed.Load() <= m.LastActive.Load():
-		m.trimmed.Store(now)
+	case timedOut(status.LastActive.Load(), TrimAfter) && status.trimmed.Load() <= status.LastActive.Load():
+		status.trimmed.Store(now)
 		ses.Link.Trim()
 	}
 }

@@ -42,7 +42,7 @@ func (s *Session) Admit(r *request.Request, nearWatchedKeys bool) error {
 	if forwards {
 		// Neither backend knows what the connection has observed through the other, so a
 		// session-level read must be upgraded to a linearizable one.
-		s.Engine.NoteForwarded()
+		s.Engine.RecordForwarded()
 		if r.Level == wire.SessionReads {
 			r.Level = wire.Linearizable
 		}
@@ -77,13 +77,13 @@ func (s *Session) trackLedKeys(r *request.Request) {
 // read such a key must be told to invalidate its entire cache.
 type ledKeys struct {
 	request.Tracker
-	own request.LocalBackend
+	engine request.LocalBackend
 }
 
 // Read implements request.Tracker.
 func (t ledKeys) Read(key []byte) {
 	t.Tracker.Read(key)
-	if !t.own.Leads(t.own.Slots().Of(key)) {
+	if !t.engine.Leads(t.engine.Slots().Of(key)) {
 		t.UsedUnknown()
 	}
 }

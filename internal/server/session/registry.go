@@ -22,7 +22,7 @@ type registry struct {
 // Admit registers a new connection from the given address, or returns the reason for rejecting it.
 // A limit of zero means no limit. Admit calls newSession while holding the registry's lock.
 func (d *registry) Admit(
-	from netip.Addr, limit, perAddressLimit int, enter func() *Session,
+	from netip.Addr, limit, perAddressLimit int, newSession func() *Session,
 ) (*Session, metrics.CloseReason) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -35,10 +35,10 @@ func (d *registry) Admit(
 	case perAddressLimit > 0 && d.perAddress[from] >= perAddressLimit:
 		return nil, metrics.ClosedTooManyFromAddress
 	}
-	c := enter()
+	c := newSession()
 	d.open[c] = struct{}{}
 	d.perAddress[from]++
-	return c, metrics.ClosedNot
+	return c, metrics.NotClosed
 }
 
 // Leave removes a connection and reports whether it was registered.

@@ -7,7 +7,7 @@ import (
 	"github.com/prakashpandey/vegadb/internal/server/metrics"
 )
 
-var here, there = netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")
+var addrA, addrB = netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")
 
 func newRegistry() *registry {
 	return &registry{open: map[*Session]struct{}{}, perAddress: map[netip.Addr]int{}}
@@ -15,7 +15,7 @@ func newRegistry() *registry {
 
 // The registry allows three connections in total and two per address. The test hits both limits,
 // checks that Leave frees a place, and checks that a closed registry rejects new connections. A
-// reason of ClosedNot means that the connection was admitted.
+// reason of NotClosed means that the connection was admitted.
 func TestRegistry_EnforcesItsLimits(t *testing.T) {
 	d := newRegistry()
 	admit := func(from netip.Addr, want metrics.CloseReason) *Session {
@@ -23,28 +23,28 @@ func TestRegistry_EnforcesItsLimits(t *testing.T) {
 		ses := &Session{RemoteAddr: netip.AddrPortFrom(from, 1)}
 		created := false
 		got, refused := d.Admit(from, 3, 2, func() *Session { created = true; return ses })
-		if refused != want || created != (want == metrics.ClosedNot) || created != (got == ses) {
+		if refused != want || created != (want == metrics.NotClosed) || created != (got == ses) {
 			t.Fatalf("Admit(%s) = %p, %q (created: %v), want reason %q", from, got, refused, created, want)
 		}
 		return ses
 	}
-	first := admit(here, metrics.ClosedNot)
-	second := admit(here, metrics.ClosedNot)
-	refused := admit(here, metrics.ClosedTooManyFromAddress)
-	third := admit(there, metrics.ClosedNot)
-	admit(there, metrics.ClosedTooMany)
+	first := admit(addrA, metrics.NotClosed)
+	second := admit(addrA, metrics.NotClosed)
+	refused := admit(addrA, metrics.ClosedTooManyFromAddress)
+	third := admit(addrB, metrics.NotClosed)
+	admit(addrB, metrics.ClosedTooMany)
 	if n := len(d.Open()); n != 3 {
 		t.Fatalf("Open returned %d connections, want 3", n)
 	}
 	if !d.Leave(first) || d.Leave(first) || d.Leave(refused) {
 		t.Fatal("Leave must return true exactly once, and only for an admitted connection")
 	}
-	fourth := admit(here, metrics.ClosedNot)
+	fourth := admit(addrA, metrics.NotClosed)
 	if d.Closed() {
 		t.Fatal("Closed() = true before Close")
 	}
 	d.Close()
-	admit(there, metrics.ClosedShutdown)
+	admit(addrB, metrics.ClosedShutdown)
 	if !d.Closed() {
 		t.Fatal("Closed() = false after Close")
 	}
@@ -61,7 +61,7 @@ func TestRegistry_EnforcesItsLimits(t *testing.T) {
 func TestRegistry_AdmitsAllConnectionsWithoutLimits(t *testing.T) {
 	d := newRegistry()
 	for i := range 1000 {
-		if _, reason := d.Admit(here, 0, 0, func() *Session { return new(Session) }); reason != metrics.ClosedNot {
+		if _, reason := d.Admit(addrA, 0, 0, func() *Session { return new(Session) }); reason != metrics.NotClosed {
 			t.Fatalf("Admit rejected connection %d with %q, want no limit", i, reason)
 		}
 	}

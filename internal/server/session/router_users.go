@@ -24,8 +24,8 @@ import (
 
 const (
 	// confirmTimeout is how long a change to the users waits for the other servers to confirm it.
-	confirmTimeout = 2 * time.Second
-	confirmPause   = 2 * time.Millisecond
+	confirmTimeout      = 2 * time.Second
+	confirmPollInterval = 2 * time.Millisecond
 	// expiredRouterTime is how long a router that was disconnected, and has not reconnected, is
 	// still reported as not having confirmed a change.
 	expiredRouterTime = time.Minute
@@ -141,7 +141,7 @@ func (s *Shared) ConfirmUsers() (unconfirmed, stopped []string) {
 	if s.ConfirmNodes != nil {
 		unconfirmed, stopped = s.ConfirmNodes(ctx, revision)
 	}
-	for len(s.routerConns.behind(revision)) > 0 && timeutil.Sleep(ctx, confirmPause) {
+	for len(s.routerConns.behind(revision)) > 0 && timeutil.Sleep(ctx, confirmPollInterval) {
 	}
 	unconfirmed = append(unconfirmed, s.routerConns.behind(revision)...)
 	if len(unconfirmed) > 0 || len(stopped) > 0 {

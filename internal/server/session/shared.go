@@ -125,7 +125,7 @@ type Shared struct {
 	Bus          *bus.Bus
 	DiscoveryHub *pubsub.Hub // carries only Sentinel events
 	led          []bool      // which partitions this node led at the last CheckLeaders
-	ledBy        *ring.Table // the slot table at that time
+	ledSlots     *ring.Table // the slot table at that time
 
 	Sessions    registry
 	rejectLog   metrics.LogLimiter // keeps rejected connections from flooding the log
@@ -227,8 +227,8 @@ func NewShared(o Options, redisVersion string) *Shared {
 // found its cluster. IDs stay below 2^53, so JavaScript and Lua can represent them exactly.
 // Standalone nodes count from 1 instead.
 func firstClientID() uint64 {
-	const lowest, choices = 1 << 48, 1 << 52
-	return lowest + rand.Uint64N(choices)
+	const lowest, span = 1 << 48, 1 << 52
+	return lowest + rand.Uint64N(span)
 }
 
 // ScriptFlushes returns the number of times that the cluster has executed SCRIPT FLUSH, to the best
@@ -347,9 +347,9 @@ func (s *Shared) openConnections() (n int64) {
 type compileBudget struct{ srv *Shared }
 
 func (b compileBudget) Take(n int) error {
-	var own budget.Account
-	own.Open(b.srv.Buffers)
-	return b.srv.TakeBuffers(&own, n)
+	var account budget.Account
+	account.Open(b.srv.Buffers)
+	return b.srv.TakeBuffers(&account, n)
 }
 
 func (b compileBudget) TakeSpare(int) bool { return false }

@@ -55,7 +55,7 @@ func (m *Meter) continuesPipeline(c *metrics.LoggedCommand, runs request.Runs) b
 		return false
 	}
 	// The native protocol multiplexes independent callers, so only requests that arrived together count.
-	if m.session.unordered && c.Began.Sub(p.began).Abs() > sameArrival {
+	if m.session.unordered && c.Began.Sub(p.began).Abs() > sameArrivalWindow {
 		return false
 	}
 	ranSlowly := !c.Waited && runs != p.runs
@@ -64,7 +64,7 @@ func (m *Meter) continuesPipeline(c *metrics.LoggedCommand, runs request.Runs) b
 
 // sameArrivalWindow is the maximum difference between the start times of requests that are
 // considered to have arrived in the same read.
-const sameArrival = time.Millisecond
+const sameArrivalWindow = time.Millisecond
 
 // BeginBatch starts a batch of commands.
 func (m *Meter) BeginBatch() {
@@ -74,17 +74,17 @@ func (m *Meter) BeginBatch() {
 
 // EndBatch finishes the current batch of commands and adds it to the counters.
 func (m *Meter) EndBatch() {
-	var each time.Duration
+	var perCall time.Duration
 	if runs := m.Batch.Runs(); len(runs) > 0 {
 		took := time.Since(m.Batch.Began)
-		each = m.Batch.PerCommand(took) + m.Waited
+		perCall = m.Batch.PerCommand(took) + m.Waited
 		took += m.Waited
-		m.deferCounting(runs, each, took)
+		m.deferCounting(runs, perCall, took)
 		if shared := m.session.Shared; took > min(metrics.SlowAfter, shared.SlowLimit()) || shared.tracer != nil {
 			m.noteBatch(runs, took)
 		}
 	}
-	m.Batch.End(m.Counts, each)
+	m.Batch.End(m.Counts, perCall)
 }
 
 // trace emits a span for commands that have just finished.
@@ -103,7 +103,7 @@ func (s *Shared) SlowLimit() time.Duration {
 
 // ServesClient reports whether the session belongs to a real client, as opposed to the console or a
 // forwarding node.
-func (m *Meter) OfClient() bool { return m.Traffic == &m.session.Shared.Counters }
+func (m *Meter) ServesClient() bool { return m.Traffic == &m.session.Shared.Counters }
 
 // describe returns the slow log entry for a number of calls. Proxies wrap the requests that they
 // forward in native requests with names such as "vega|as", so describe prefers the name of the
@@ -137,14 +137,14 @@ func (s *Shared) NoteSlow(ses *Session, c metrics.LoggedCommand, took time.Durat
 	case c.Forwarded:
 		log = &s.SlowLog.Forwarded
 		maxBytes /= 4
-	case !m.OfClient():
+	case !m.ServesClient():
 		return
 	}
 	if m.continuesPipeline(&c, runs) {
 		log.Extend(m.pipeline.id, &c)
 		return
 	}
-	id := log.Keep(c, s.Live.Current().SlowKept, maxBytes)
+	id := log.Add(c, s.Live.Current().SlowKept, maxBytes)
 	m.pipeline = &slowPipeline{id: id, began: c.Began, ended: c.Ended, runs: runs}
 	if c.Forwarded || took < metrics.SlowAfter {
 		return // record it in the slow log only
@@ -158,10 +158,10 @@ func (s *Shared) NoteSlow(ses *Session, c metrics.LoggedCommand, took time.Durat
 // NoteLarge adds a client's command to the log of large requests or large replies. The log retains
 // up to maxEntries commands.
 func (s *Shared) NoteLarge(ses *Session, log *metrics.CommandLog, maxEntries int, args []string, bytes int) {
-	if ses.Meter.OfClient() {
+	if ses.Meter.ServesClient() {
 		c := metrics.LoggedCommand{Args: args, Bytes: int64(bytes)}
 		setClient(&c, ses)
-		log.Keep(c, maxEntries, s.Buffers.Base()/64)
+		log.Add(c, maxEntries, s.Buffers.Base()/64)
 	}
 }
 
@@ -213,7 +213,7 @@ func (m *Meter) noteBatch(runs []metrics.Run, took time.Duration) {
 		c := m.describe(&m.Subject, name, m.Batch.Calls())
 		s.Shared.NoteSlow(s, c, took, request.Runs{Count: 1, Time: took - m.Waited})
 	}
-	if s.Shared.tracer.Wants(m.Parent, calls, took) {
+	if s.Shared.tracer.ShouldTrace(m.Parent, calls, took) {
 		m.trace(metrics.Traced{Name: name, Calls: calls, Took: took, Failed: failed, Parent: m.Parent})
 	}
 }
@@ -224,9 +224,9 @@ func (m *Meter) noteBatch(runs []metrics.Run, took time.Duration) {
 // disk.
 type lateCalls struct {
 	metrics.Run
-	pos  uint64        // log position that the replies are waiting for
-	each time.Duration // execution time per call
-	done time.Time     // when execution finished
+	pos     uint64        // log position that the replies are waiting for
+	perCall time.Duration // execution time per call
+	done    time.Time     // when execution finished
 	// parent is the trace that the calls belong to.
 	parent *otlp.Parent
 
@@ -239,7 +239,7 @@ type lateCalls struct {
 // deferCounting moves the calls whose replies must wait for the log out of the current batch, so
 // that they are counted when the replies are sent. RESP replies stay in order, so a single waiting
 // reply delays the entire batch.
-func (m *Meter) deferCounting(runs []metrics.Run, each, took time.Duration) {
+func (m *Meter) deferCounting(runs []metrics.Run, perCall, took time.Duration) {
 	s := m.session
 	if s.Shared.Durability != wire.DurabilityAlways || s.Shared.Local.Safe(s.Gate.Until) {
 		return
@@ -248,7 +248,7 @@ func (m *Meter) deferCounting(runs []metrics.Run, each, took time.Duration) {
 	first := len(s.Gate.late)
 	for i := range runs {
 		if r := &runs[i]; r.Calls > 0 && (r.Late || !s.unordered) {
-			calls := lateCalls{Run: *r, pos: s.Gate.Until, each: each, done: now, parent: m.Parent}
+			calls := lateCalls{Run: *r, pos: s.Gate.Until, perCall: perCall, done: now, parent: m.Parent}
 			s.Gate.late = append(s.Gate.late, calls)
 			r.Calls = 0
 			r.Errors = 0
@@ -283,17 +283,17 @@ func (m *Meter) countLate() {
 	now := time.Now()
 	for ; n < len(g.late) && s.Shared.Local.Safe(g.late[n].pos); n++ {
 		l := &g.late[n]
-		synced := now.Sub(l.done)
-		took := l.each + synced
-		if l.batchRuns > 0 && l.batchTime+synced > s.Shared.SlowLimit() && !m.TimesEach() {
-			m.noteLateBatch(g.late[n:n+l.batchRuns], synced)
+		syncWait := now.Sub(l.done)
+		took := l.perCall + syncWait
+		if l.batchRuns > 0 && l.batchTime+syncWait > s.Shared.SlowLimit() && !m.TimesEach() {
+			m.noteLateBatch(g.late[n:n+l.batchRuns], syncWait)
 		}
-		if s.Shared.tracer.Wants(l.parent, l.Calls, took) {
+		if s.Shared.tracer.ShouldTrace(l.parent, l.Calls, took) {
 			m.trace(metrics.Traced{
 				Name:   l.Command.Name(),
 				Calls:  l.Calls,
 				Took:   took,
-				Synced: synced,
+				Synced: syncWait,
 				Failed: l.Errors > 0,
 				Parent: l.parent,
 			})
@@ -302,7 +302,7 @@ func (m *Meter) countLate() {
 		l.Command.Fail(l.Errors)
 	}
 	g.late = append(g.late[:0], g.late[n:]...)
-	if len(g.late) == 0 && cap(g.late) > keepDelayed {
+	if len(g.late) == 0 && cap(g.late) > maxIdleDelayedCap {
 		g.late = nil
 	}
 }

@@ -67,16 +67,16 @@ func (s *Session) RedisTopology() *wire.Topology {
 	}
 	shown := *t
 	shown.Nodes = slices.DeleteFunc(slices.Clone(t.Nodes), hasNoRedisClusterPort)
-	all := wire.TopologyPartition{Leader: wire.NoLeader}
+	allSlots := wire.TopologyPartition{Leader: wire.NoLeader}
 	for i, n := range shown.Nodes {
 		shown.Nodes[i].Address = n.RedisClusterAddress
-		all.Replicas = append(all.Replicas, uint16(i))
+		allSlots.Replicas = append(allSlots.Replicas, uint16(i))
 	}
 	if len(shown.Nodes) < len(t.Nodes) {
 		if first := slices.IndexFunc(shown.Nodes, isRunning); first >= 0 {
-			all.Leader = uint16(first)
+			allSlots.Leader = uint16(first)
 		}
-		shown.Partitions = []wire.TopologyPartition{all}
+		shown.Partitions = []wire.TopologyPartition{allSlots}
 		shown.Firsts = nil
 	}
 	return &shown

@@ -36,15 +36,15 @@ func (all *ranks) raise(v []byte) error {
 	if IsDense(v) {
 		// Process eight registers at a time, by spreading them over the bytes of a word.
 		for i := 0; i < registers; i += 8 {
-			theirs := uint64(fourAt(v, i)) | uint64(fourAt(v, i+4))<<32
-			theirs = theirs&low12 | theirs>>12&low12<<16
-			theirs = theirs&low6 | theirs>>6&low6<<8
-			ours := binary.LittleEndian.Uint64(all[i:])
+			src := uint64(fourAt(v, i)) | uint64(fourAt(v, i+4))<<32
+			src = src&low12 | src>>12&low12<<16
+			src = src&low6 | src>>6&low6<<8
+			cur := binary.LittleEndian.Uint64(all[i:])
 			// Compare all eight bytes at once. A byte's high bit survives the subtraction if cur >=
 			// src, and the next line turns each such bit into a mask.
-			atLeast := ((ours | highBits) - theirs) & highBits
+			atLeast := ((cur | highBits) - src) & highBits
 			keep := atLeast - atLeast>>7
-			binary.LittleEndian.PutUint64(all[i:], ours&keep|theirs&^keep)
+			binary.LittleEndian.PutUint64(all[i:], cur&keep|src&^keep)
 		}
 		return nil
 	}
@@ -149,15 +149,15 @@ func (h *histogram) count(v []byte) error {
 	if IsDense(v) {
 		// Alternate between two histograms, so that an increment rarely has to wait for the
 		// previous store to the same counter.
-		var other histogram
+		var odd histogram
 		for i := 0; i < registers; i += 4 {
 			four := fourAt(v, i)
 			h[four&63]++
-			other[four>>6&63]++
+			odd[four>>6&63]++
 			h[four>>12&63]++
-			other[four>>18&63]++
+			odd[four>>18&63]++
 		}
-		for rank, n := range other {
+		for rank, n := range odd {
 			h[rank] += n
 		}
 		return nil
@@ -196,9 +196,9 @@ func sigma(x float64) float64 {
 	}
 	y := 1.0
 	z := x
-	for before := -1.0; before != z; y += y {
+	for prev := -1.0; prev != z; y += y {
 		x *= x
-		before = z
+		prev = z
 		z += float64(x * y)
 	}
 	return z
@@ -212,9 +212,9 @@ func tau(x float64) float64 {
 	}
 	y := 1.0
 	z := 1 - x
-	for before := -1.0; before != z; {
+	for prev := -1.0; prev != z; {
 		x = math.Sqrt(x)
-		before = z
+		prev = z
 		y *= 0.5
 		z -= float64(float64((1-x)*(1-x)) * y)
 	}

@@ -54,14 +54,14 @@ func appendRun(v []byte, n int, rank uint8) []byte {
 func setSparse(v []byte, index int, rank uint8) ([]byte, error) {
 	// Find the run r that contains index. first is the first register in r, and prevOffset is the
 	// offset of the preceding run.
-	before := header
+	prevOffset := header
 	r := runAt(v, header)
 	first := 0
 	for ; first+r.n <= index; r = runAt(v, r.at+r.size) {
 		if r.n == 0 {
 			return nil, ErrCorrupt
 		}
-		before = r.at
+		prevOffset = r.at
 		first += r.n
 	}
 	if r.rank >= rank {
@@ -75,12 +75,12 @@ func setSparse(v []byte, index int, rank uint8) ([]byte, error) {
 	parts := appendRun(scratch[:0], index-first, r.rank)
 	parts = appendRun(parts, 1, rank)
 	parts = appendRun(parts, first+r.n-1-index, r.rank)
-	if longer := len(parts) - r.size; longer > 0 && len(v)+longer > maxSparseLen {
+	if growth := len(parts) - r.size; growth > 0 && len(v)+growth > maxSparseLen {
 		return setInDense(v, index, rank)
 	}
 	result := make([]byte, 0, len(v)+len(parts)-r.size)
 	result = append(append(append(result, v[:r.at]...), parts...), v[r.at+r.size:]...)
-	return joinRuns(result, before, r.at+len(parts)), nil
+	return joinRuns(result, prevOffset, r.at+len(parts)), nil
 }
 
 // setInDense converts the sparse value v to the dense encoding and sets the register at index to

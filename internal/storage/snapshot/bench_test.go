@@ -64,15 +64,15 @@ func benchMeta(group uint32) Meta {
 func BenchmarkWrite(b *testing.B) {
 	for _, random := range []bool{true, false} {
 		b.Run(fmt.Sprintf("random=%v", random), func(b *testing.B) {
-			img := newSlab(benchEntries, random)
+			src := newSlab(benchEntries, random)
 			dir := b.TempDir()
 			b.ReportAllocs()
-			b.SetBytes(int64(len(img.data)))
+			b.SetBytes(int64(len(src.data)))
 			var info Info
 			for b.Loop() {
-				img.next = 0
+				src.next = 0
 				var err error
-				if info, err = Write(context.Background(), vfs.OS(), dir, benchMeta(1), img, WriteOptions{}); err != nil {
+				if info, err = Write(context.Background(), vfs.OS(), dir, benchMeta(1), src, WriteOptions{}); err != nil {
 					b.Fatal(err)
 				}
 			}
@@ -85,14 +85,14 @@ func BenchmarkWrite(b *testing.B) {
 func BenchmarkLoad(b *testing.B) {
 	for _, random := range []bool{true, false} {
 		b.Run(fmt.Sprintf("random=%v", random), func(b *testing.B) {
-			img := newSlab(benchEntries, random)
+			src := newSlab(benchEntries, random)
 			dir := b.TempDir()
-			info, err := Write(context.Background(), vfs.OS(), dir, benchMeta(1), img, WriteOptions{})
+			info, err := Write(context.Background(), vfs.OS(), dir, benchMeta(1), src, WriteOptions{})
 			if err != nil {
 				b.Fatal(err)
 			}
 			b.ReportAllocs()
-			b.SetBytes(int64(len(img.data)))
+			b.SetBytes(int64(len(src.data)))
 			for b.Loop() {
 				n := 0
 				_, err := Load(vfs.OS(), filepath.Join(dir, filepath.Base(info.Path)), func(Meta) (Sink, error) {
@@ -110,7 +110,7 @@ func BenchmarkLoad(b *testing.B) {
 // BenchmarkTable measures a round trip for one partition: writing a view of its table to a file,
 // and loading the file into a presized table.
 func BenchmarkTable(b *testing.B) {
-	img := newSlab(benchEntries, true)
+	src := newSlab(benchEntries, true)
 	table := store.New(store.Options{SizeHint: benchEntries})
 	defer table.Close()
 	put := func(t *store.Table, e *store.Entry) {
@@ -121,7 +121,7 @@ func BenchmarkTable(b *testing.B) {
 		s.Unlock()
 	}
 	for scratch := make([]store.Entry, 256); ; {
-		batch := img.Next(scratch)
+		batch := src.Next(scratch)
 		if len(batch) == 0 {
 			break
 		}

@@ -9,10 +9,10 @@ import (
 // snapshot file is compressed and verified. Its layout is described in doc.go.
 
 const (
-	kindEntries = 1
-	kindFirst   = 2 // first piece of an entry larger than a block
-	kindFurther = 3
-	kindState   = 4 // a piece of Meta.State
+	kindEntries   = 1
+	kindFirst     = 2 // first piece of an entry larger than a block
+	kindContinued = 3
+	kindState     = 4 // a piece of Meta.State
 
 	codecStored = 0
 	codecS2     = 1
@@ -29,7 +29,7 @@ type blockHeader struct {
 
 // checksummer computes the block checksums for one file. The scratch buffer is a field because a
 // local array would escape to the heap for every block.
-type sums struct {
+type checksummer struct {
 	seed    uint32 // CRC of the file header
 	chain   uint32 // running CRC of the block CRCs so far
 	scratch [12]byte
@@ -37,7 +37,7 @@ type sums struct {
 
 // seal fills in the header, including the checksum, of a block whose body is at
 // b[blockHeaderBytes:]. It also adds the block to the chain.
-func (s *sums) seal(b []byte, h blockHeader, number uint64) {
+func (s *checksummer) seal(b []byte, h blockHeader, number uint64) {
 	b[4] = h.kind
 	b[5] = h.codec
 	b[6] = 0
@@ -50,7 +50,7 @@ func (s *sums) seal(b []byte, h blockHeader, number uint64) {
 
 // block computes the CRC of block b, adds it to the chain and returns it. The CRC covers the file
 // header's CRC, the block number, and everything in the block after the CRC field.
-func (s *sums) block(b []byte, number uint64) uint32 {
+func (s *checksummer) block(b []byte, number uint64) uint32 {
 	le.PutUint32(s.scratch[:], s.seed)
 	le.PutUint64(s.scratch[4:], number)
 	crc := crc32.Update(crc32.Update(0, castagnoli, s.scratch[:]), castagnoli, b[4:])

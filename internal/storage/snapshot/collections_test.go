@@ -52,30 +52,30 @@ func fill(t *store.Table, prefix string, n int) {
 // collection of each of the five kinds.
 func TestCollections_SurviveRoundTrip(t *testing.T) {
 	table := store.New(store.Options{})
-	back := store.New(store.Options{})
+	restored := store.New(store.Options{})
 	defer table.Close()
-	defer back.Close()
+	defer restored.Close()
 	fill(table, "large ", 20_000)
 	fill(table, "small ", 5)
 	collection(table, "large list", store.KindList, func(c *store.Collection) { c.Insert(777, make([]byte, 3*MaxBlockBytes)) })
-	img := table.NewView()
-	defer img.Close()
+	view := table.NewView()
+	defer view.Close()
 	fs := newMem(t)
-	info := write(t, fs, testMeta(1, 10), img)
+	info := write(t, fs, testMeta(1, 10), view)
 	if info.Entries != 10 || info.MaxKind != store.KindStream {
 		t.Errorf("Write reported %d entries with largest kind %d, want 10 entries and KindStream",
 			info.Entries, info.MaxKind)
 	}
-	_, err := Load(fs, info.Path, func(Meta) (Sink, error) { return back.LoadAll, nil })
+	_, err := Load(fs, info.Path, func(Meta) (Sink, error) { return restored.LoadAll, nil })
 	check(t, err)
-	if back.Len() != 10 || back.Stats().Expiring != 10 {
-		t.Errorf("loaded %d entries, %d with an expiry time; want 10 and 10", back.Len(), back.Stats().Expiring)
+	if restored.Len() != 10 || restored.Stats().Expiring != 10 {
+		t.Errorf("loaded %d entries, %d with an expiry time; want 10 and 10", restored.Len(), restored.Stats().Expiring)
 	}
 	for name, kind := range collectionKinds {
 		for _, prefix := range []string{"large ", "small "} {
 			var want []byte
 			collection(table, prefix+name, kind, func(c *store.Collection) { want = c.AppendTo(nil) })
-			collection(back, prefix+name, kind, func(c *store.Collection) {
+			collection(restored, prefix+name, kind, func(c *store.Collection) {
 				if got := c.AppendTo(nil); !bytes.Equal(got, want) {
 					t.Errorf("%s differs after loading: got %d bytes with %d elements, want %d bytes",
 						prefix+name, len(got), c.Len(), len(want))

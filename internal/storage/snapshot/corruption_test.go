@@ -32,8 +32,8 @@ func blocksOf(file []byte) [][]byte {
 
 // incompressible returns a Source of n entries with pseudorandom values of the given size, so that
 // its blocks are stored uncompressed.
-func incompressible(n, size int, seed byte) *entries {
-	s := &entries{}
+func incompressible(n, size int, seed byte) *sliceSource {
+	s := &sliceSource{}
 	x := uint64(seed) + 1
 	for i := range n {
 		v := make([]byte, size)
@@ -71,7 +71,7 @@ func assertCorrupt(t *testing.T, what string, file []byte) *FileError {
 }
 
 // validFiles returns small valid snapshot files with every combination of entries and state.
-func wholeFiles(t *testing.T) map[string][]byte {
+func validFiles(t *testing.T) map[string][]byte {
 	fs := newMem(t)
 	return map[string][]byte{
 		"entries":           readFile(t, fs, write(t, fs, testMeta(1, 40), numbered(40)).Path),
@@ -81,8 +81,8 @@ func wholeFiles(t *testing.T) map[string][]byte {
 	}
 }
 
-func TestDamage_FlippedBitIsDetectedAndLocated(t *testing.T) {
-	for name, file := range wholeFiles(t) {
+func TestCorruption_FlippedBitIsDetectedAndLocated(t *testing.T) {
+	for name, file := range validFiles(t) {
 		t.Run(name, func(t *testing.T) { everyFlippedBit(t, file) })
 	}
 }
@@ -113,8 +113,8 @@ func everyFlippedBit(t *testing.T, file []byte) {
 	}
 }
 
-func TestDamage_EveryTruncationIsRejected(t *testing.T) {
-	for name, file := range wholeFiles(t) {
+func TestCorruption_EveryTruncationIsRejected(t *testing.T) {
+	for name, file := range validFiles(t) {
 		for n := range file {
 			assertCorrupt(t, fmt.Sprintf("%s truncated to %d bytes", name, n), file[:n])
 		}
@@ -123,12 +123,12 @@ func TestDamage_EveryTruncationIsRejected(t *testing.T) {
 	}
 }
 
-func TestDamage_MisplacedOrForeignBlocksAreRejected(t *testing.T) {
+func TestCorruption_MisplacedOrForeignBlocksAreRejected(t *testing.T) {
 	fs := newMem(t)
 	a := readFile(t, fs, write(t, fs, withState(testMeta(1, 40), 200_000), incompressible(600, 1000, 1)).Path)
 	b := readFile(t, fs, write(t, fs, withState(testMeta(1, 39), 200_000), incompressible(600, 1000, 1)).Path)
 	blocks := blocksOf(a)
-	others := blocksOf(b)
+	foreignBlocks := blocksOf(b)
 	if len(blocks) < 6 || blocks[1][4] != kindState || blocks[2][4] != kindEntries {
 		t.Fatalf("got %d blocks, want two state blocks followed by at least four entries blocks", len(blocks))
 	}
@@ -138,7 +138,7 @@ func TestDamage_MisplacedOrForeignBlocksAreRejected(t *testing.T) {
 	if !bytes.Equal(join(blocks...), a) {
 		t.Fatal("joining the blocks does not reproduce the file")
 	}
-	with := func(i int, block []byte) []byte {
+	replaceBlock := func(i int, block []byte) []byte {
 		changed := append([][]byte(nil), blocks...)
 		changed[i] = block
 		return join(changed...)
@@ -149,17 +149,17 @@ func TestDamage_MisplacedOrForeignBlocksAreRejected(t *testing.T) {
 		assertCorrupt(t, fmt.Sprintf("blocks %d and %d swapped", i, i+1), join(swapped...))
 		swapped[i], swapped[i+1] = swapped[i+1], swapped[i]
 	}
-	assertCorrupt(t, "duplicated block", with(1, blocks[0]))
-	assertCorrupt(t, "state block from another snapshot", with(1, others[1]))
-	assertCorrupt(t, "entries block from another snapshot", with(3, others[3]))
+	assertCorrupt(t, "duplicated block", replaceBlock(1, blocks[0]))
+	assertCorrupt(t, "state block from another snapshot", replaceBlock(1, foreignBlocks[1]))
+	assertCorrupt(t, "entries block from another snapshot", replaceBlock(3, foreignBlocks[3]))
 	assertCorrupt(t, "missing block", join(blocks[1:]...))
 	assertCorrupt(t, "all blocks missing", join())
-	assertCorrupt(t, "another snapshot's blocks", join(others...))
+	assertCorrupt(t, "another snapshot's blocks", join(foreignBlocks...))
 	assertCorrupt(t, "another snapshot's header", append(bytes.Clone(b[:headerBytes]), a[headerBytes:]...))
-	assertCorrupt(t, "block overwritten with zeros", with(1, make([]byte, len(blocks[1]))))
+	assertCorrupt(t, "block overwritten with zeros", replaceBlock(1, make([]byte, len(blocks[1]))))
 }
 
-func TestDamage_MisnamedFileIsRejected(t *testing.T) {
+func TestCorruption_MisnamedFileIsRejected(t *testing.T) {
 	fs := newMem(t)
 	info := write(t, fs, testMeta(2, 40), numbered(40))
 	for _, path := range []string{pathOf(1, 40), pathOf(2, 41)} {
@@ -176,7 +176,7 @@ func TestDamage_MisnamedFileIsRejected(t *testing.T) {
 	}
 }
 
-func TestDamage_OtherFileTypesAreRejected(t *testing.T) {
+func TestCorruption_OtherFileTypesAreRejected(t *testing.T) {
 	for name, file := range map[string][]byte{
 		"nothing": {},
 		"text":    []byte(strings.Repeat("this is a text file\n", 50)),
@@ -186,7 +186,7 @@ func TestDamage_OtherFileTypesAreRejected(t *testing.T) {
 	}
 }
 
-func TestDamage_NewerFormatVersionIsNotCorruption(t *testing.T) {
+func TestCorruption_NewerFormatVersionIsNotCorruption(t *testing.T) {
 	fs := newMem(t)
 	info := write(t, fs, testMeta(1, 40), numbered(40))
 	file := readFile(t, fs, info.Path)
@@ -212,7 +212,7 @@ func forgeState(stateBytes uint32, blocks []blockHeader, bodies [][]byte, change
 	h := header{Meta: testMeta(1, 40), version: formatVersion, stateBytes: stateBytes}
 	file := h.encode()
 	f := footer{headerCRC: h.crc}
-	s := sums{seed: h.crc}
+	s := checksummer{seed: h.crc}
 	for i, body := range bodies {
 		bh := blocks[i]
 		b := append(make([]byte, blockHeaderBytes), body...)
@@ -240,13 +240,13 @@ func forgeState(stateBytes uint32, blocks []blockHeader, bodies [][]byte, change
 func unknownFlags() []byte {
 	file := forge(nil, nil, nil)
 	file[44] = 2
-	return mended(file)
+	return withValidChecksums(file)
 }
 
 // Each case is a file whose checksums are correct but whose structure is invalid in one way. The
 // test first verifies a consistent file built from the same parts, to show that forging alone does
 // not cause a rejection.
-func TestDamage_InconsistentFileWithValidChecksumsIsRejected(t *testing.T) {
+func TestCorruption_InconsistentFileWithValidChecksumsIsRejected(t *testing.T) {
 	entry := appendPrefix(nil, 40, &store.Entry{Key: []byte("k"), Value: []byte("v"), Version: 7})
 	entry = append(entry, "kv"...)
 	one := blockHeader{kind: kindEntries, entries: 1}
@@ -258,7 +258,7 @@ func TestDamage_InconsistentFileWithValidChecksumsIsRejected(t *testing.T) {
 	state := blockHeader{kind: kindState}
 	s := []byte("state")
 	fs := newMem(t)
-	good := forgeState(10, []blockHeader{state, state, one, first, {kind: kindFurther}}, [][]byte{s, s, entry, piece, tail[:12]}, nil)
+	good := forgeState(10, []blockHeader{state, state, one, first, {kind: kindContinued}}, [][]byte{s, s, entry, piece, tail[:12]}, nil)
 	writeFileBytes(t, fs, pathOf(1, 40), good)
 	if _, err := Verify(fs, pathOf(1, 40)); err != nil {
 		t.Fatalf("Verify() of a consistent forged file = %v, want nil", err)
@@ -280,12 +280,12 @@ func TestDamage_InconsistentFileWithValidChecksumsIsRejected(t *testing.T) {
 		"expiry zero":             forge([]blockHeader{one}, [][]byte{{1, 1, 1, 1, 0, 0, 0, 0, 0, 0, 0, 0, 'k', 'v'}}, nil),
 		"unterminated varint":     forge([]blockHeader{one}, [][]byte{bytes.Repeat([]byte{0xFF}, 40)[:40]}, nil),
 		"huge length":             forge([]blockHeader{one}, [][]byte{append([]byte{0}, bytes.Repeat([]byte{0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 1}, 3)...)}, nil),
-		"no first piece":          forge([]blockHeader{{kind: kindFurther}}, [][]byte{piece}, nil),
+		"no first piece":          forge([]blockHeader{{kind: kindContinued}}, [][]byte{piece}, nil),
 		"first piece twice":       forge([]blockHeader{first, first}, [][]byte{piece, piece}, nil),
 		"large entry incomplete":  forge([]blockHeader{first}, [][]byte{piece}, nil),
 		"entries in large entry":  forge([]blockHeader{first, one}, [][]byte{piece, entry}, nil),
-		"large entry too long":    forge([]blockHeader{first, {kind: kindFurther}}, [][]byte{piece, append(tail, 0, 0)}, nil),
-		"short piece":             forge([]blockHeader{first, {kind: kindFurther}}, [][]byte{piece[:MaxBlockBytes-1], append(tail, 0)}, nil),
+		"large entry too long":    forge([]blockHeader{first, {kind: kindContinued}}, [][]byte{piece, append(tail, 0, 0)}, nil),
+		"short piece":             forge([]blockHeader{first, {kind: kindContinued}}, [][]byte{piece[:MaxBlockBytes-1], append(tail, 0)}, nil),
 		"small entry as pieces":   forge([]blockHeader{first}, [][]byte{entry}, nil),
 		"undeclared state":        forge([]blockHeader{state, one}, [][]byte{s, entry}, nil),
 		"state too long":          forgeState(4, []blockHeader{state, one}, [][]byte{s, entry}, nil),
@@ -294,7 +294,7 @@ func TestDamage_InconsistentFileWithValidChecksumsIsRejected(t *testing.T) {
 		"state after entries":     forgeState(5, []blockHeader{one, state}, [][]byte{entry, s}, nil),
 		"state alone, too short":  forgeState(6, []blockHeader{state}, [][]byte{s}, nil),
 		"state with an entry":     forgeState(5, []blockHeader{{kind: kindState, entries: 1}, one}, [][]byte{s, entry}, nil),
-		"state in large entry":    forgeState(5, []blockHeader{state, first, state, {kind: kindFurther}}, [][]byte{s, piece, s, tail[:12]}, nil),
+		"state in large entry":    forgeState(5, []blockHeader{state, first, state, {kind: kindContinued}}, [][]byte{s, piece, s, tail[:12]}, nil),
 		"more state than allowed": forgeState(MaxStateBytes+1, []blockHeader{state, one}, [][]byte{s, entry}, nil),
 		"state and no blocks":     forgeState(5, nil, nil, func(f *footer) { f.bodyBytes = 5 }),
 		"entry count too high":    forgeState(8, []blockHeader{state, one}, [][]byte{make([]byte, 8), entry}, func(f *footer) { f.entries = 3 }),

@@ -32,18 +32,18 @@ func crashEverywhere(t *testing.T, setup func(vfs.FS), work func(vfs.FS) error, 
 			inspect(at, disk.CrashClone(rand.New(rand.NewSource(seed))))
 		}
 	}
-	boundaries := 0
+	crashPoints := 0
 	err := work(vfs.Inject(disk, func(op vfs.Op) error {
 		if op.Kind.Changes() {
-			boundaries++
+			crashPoints++
 			crash("before " + op.Kind.String() + " of " + op.Name)
 		}
 		return nil
 	}))
 	check(t, err)
 	crash("at the end")
-	if boundaries < 3 {
-		t.Errorf("saw %d crash points, want at least 3", boundaries)
+	if crashPoints < 3 {
+		t.Errorf("saw %d crash points, want at least 3", crashPoints)
 	}
 }
 
@@ -88,8 +88,8 @@ func TestCrash_LeavesTheOldSnapshotOrTheNew(t *testing.T) {
 			published = err == nil
 			return err
 		},
-		func(at string, left vfs.FS) {
-			l, got := loadNewest(t, left)
+		func(at string, crashed vfs.FS) {
+			l, got := loadNewest(t, crashed)
 			switch {
 			case l.Meta.Index == 50 && !published && equalEntries(got, numbered(50).all) && bytes.Equal(l.Meta.State, oldMeta.State):
 			case l.Meta.Index == 90 && bytes.Equal(l.Meta.State, nextMeta.State) && equalEntries(got, incompressible(300, 1000, 9).all):
@@ -107,8 +107,8 @@ func TestCrash_WhileRewritingASnapshotLeavesOneCopy(t *testing.T) {
 			_, err := Write(context.Background(), fs, testDir, testMeta(1, 90), numbered(90), WriteOptions{})
 			return err
 		},
-		func(at string, left vfs.FS) {
-			if l, got := loadNewest(t, left); l.Meta.Index != 90 || !equalEntries(got, numbered(90).all) {
+		func(at string, crashed vfs.FS) {
+			if l, got := loadNewest(t, crashed); l.Meta.Index != 90 || !equalEntries(got, numbered(90).all) {
 				t.Errorf("%s: loaded index %d with %d entries, want the complete snapshot at index 90",
 					at, l.Meta.Index, len(got))
 			}
@@ -123,8 +123,8 @@ func TestCrash_WhilePruningLeavesTheNewest(t *testing.T) {
 			}
 		},
 		func(fs vfs.FS) error { return Prune(fs, testDir, 1, 1, fs.Remove) },
-		func(at string, left vfs.FS) {
-			if l, got := loadNewest(t, left); l.Meta.Index != 63 || !equalEntries(got, numbered(63).all) {
+		func(at string, crashed vfs.FS) {
+			if l, got := loadNewest(t, crashed); l.Meta.Index != 63 || !equalEntries(got, numbered(63).all) {
 				t.Errorf("%s: loaded index %d with %d entries, want the complete snapshot at index 63",
 					at, l.Meta.Index, len(got))
 			}
@@ -151,16 +151,16 @@ func TestCrash_WhileABadFileIsSetAsideLosesNothing(t *testing.T) {
 			}
 			return Prune(fs, testDir, 1, 1, fs.Remove)
 		},
-		func(at string, left vfs.FS) {
+		func(at string, crashed vfs.FS) {
 			bad := 0
-			names, err := left.List(testDir)
+			names, err := crashed.List(testDir)
 			check(t, err)
 			for _, n := range names {
 				if strings.HasPrefix(n, FileName(1, 70)) {
 					bad++
 				}
 			}
-			l, err := LoadAll(context.Background(), left, testDir, []uint32{1}, LoadOptions{Open: discardEntries})
+			l, err := LoadAll(context.Background(), crashed, testDir, []uint32{1}, LoadOptions{Open: discardEntries})
 			check(t, err)
 			if i := l[0].Meta.Index; (i != 60 && i != 80) || bad != 1 || l[0].MustReach < 70 {
 				t.Errorf("%s: got index %d, MustReach %d and %d corrupt files; want index 60 or 80, "+
@@ -217,7 +217,7 @@ func TestCrash_FailedWriteOnFullDiskFreesItsSpace(t *testing.T) {
 	write(t, disk, testMeta(1, 50), numbered(50))
 	used := disk.Used()
 	disk.SetLimit(used + 200_000)
-	big := func() *entries { return incompressible(400, 1000, 3) }
+	big := func() *sliceSource { return incompressible(400, 1000, 3) }
 	_, err := Write(context.Background(), disk, testDir, testMeta(1, 90), big(), WriteOptions{})
 	if !errors.Is(err, syscall.ENOSPC) {
 		t.Fatalf("Write() on a full disk = %v, want ENOSPC", err)

@@ -15,9 +15,9 @@ import (
 //
 // A nil *DutyCycle never pauses. A DutyCycle is not safe for concurrent use.
 type DutyCycle struct {
-	clock func() time.Time
-	begun time.Time // zero before the first call
-	busy  time.Time // do not yield before this time
+	clock      func() time.Time
+	sliceStart time.Time // zero before the first call
+	nextYield  time.Time // do not yield before this time
 }
 
 const (
@@ -40,7 +40,7 @@ func (d *DutyCycle) Throttle(ctx context.Context) error {
 	if d == nil {
 		return nil
 	}
-	pause := d.due()
+	pause := d.pauseDue()
 	if pause == 0 {
 		d.yield()
 		return nil
@@ -48,7 +48,7 @@ func (d *DutyCycle) Throttle(ctx context.Context) error {
 	if !timeutil.Sleep(ctx, pause) {
 		return ctx.Err()
 	}
-	d.begun = d.clock()
+	d.sliceStart = d.clock()
 	return nil
 }
 
@@ -57,26 +57,26 @@ func (d *DutyCycle) Throttle(ctx context.Context) error {
 // long as the wait, so that the work can still make progress.
 func (d *DutyCycle) yield() {
 	before := d.clock()
-	if before.Before(d.busy) {
+	if before.Before(d.nextYield) {
 		return
 	}
 	scheduler.Yield()
-	away := d.clock().Sub(before)
-	d.begun = d.begun.Add(away)
-	if away > dutySlice {
-		d.busy = before.Add(4 * away)
+	waited := d.clock().Sub(before)
+	d.sliceStart = d.sliceStart.Add(waited)
+	if waited > dutySlice {
+		d.nextYield = before.Add(4 * waited)
 	}
 }
 
 // pauseDue returns how long to pause now, which is 0 until the current slice has been used up. A
 // new slice begins on the first call, after each pause, and if the clock moves backward.
-func (d *DutyCycle) due() time.Duration {
+func (d *DutyCycle) pauseDue() time.Duration {
 	now := d.clock()
-	if d.begun.IsZero() || now.Before(d.begun) {
-		d.begun = now
+	if d.sliceStart.IsZero() || now.Before(d.sliceStart) {
+		d.sliceStart = now
 		return 0
 	}
-	if worked := now.Sub(d.begun); worked >= dutySlice {
+	if worked := now.Sub(d.sliceStart); worked >= dutySlice {
 		return min(worked, maxDutyPause)
 	}
 	return 0

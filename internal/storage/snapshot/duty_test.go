@@ -12,10 +12,10 @@ import (
 func TestDuty_PausesForAsLongAsItWorked(t *testing.T) {
 	now := time.Unix(1000, 0)
 	d := NewDutyCycle(func() time.Time { return now })
-	if got := d.due(); got != 0 {
+	if got := d.pauseDue(); got != 0 {
 		t.Fatalf("pauseDue() before any work = %v, want 0", got)
 	}
-	for _, c := range []struct{ worked, rest time.Duration }{
+	for _, c := range []struct{ worked, wantPause time.Duration }{
 		{dutySlice - 1, 0},                             // still within the slice
 		{1, dutySlice},                                 // the slice ends here
 		{3 * dutySlice, 4 * dutySlice},                 // all the time since the slice began
@@ -23,8 +23,8 @@ func TestDuty_PausesForAsLongAsItWorked(t *testing.T) {
 		{dutySlice, dutySlice},
 	} {
 		now = now.Add(c.worked)
-		if got := d.due(); got != c.rest {
-			t.Errorf("pauseDue() = %v after %v more work, want %v", got, c.worked, c.rest)
+		if got := d.pauseDue(); got != c.wantPause {
+			t.Errorf("pauseDue() = %v after %v more work, want %v", got, c.worked, c.wantPause)
 		}
 	}
 }
@@ -37,7 +37,7 @@ func TestDuty_BeginsASliceAfterEachPause(t *testing.T) {
 			t.Fatal(err)
 		}
 		now = now.Add(dutySlice)
-		if got := d.due(); got != dutySlice {
+		if got := d.pauseDue(); got != dutySlice {
 			t.Fatalf("pauseDue() = %v after one slice of work, want %v", got, dutySlice)
 		}
 	}

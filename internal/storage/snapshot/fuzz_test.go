@@ -42,7 +42,7 @@ func gatheredBytes(file []byte) uint64 {
 // first corrects the checksums so that the fuzzer can reach the code behind them.
 func FuzzFile(f *testing.F) {
 	fs := newMem(f)
-	for i, src := range []*entries{{}, numbered(1), numbered(30), incompressible(3, 500, 1)} {
+	for i, src := range []*sliceSource{{}, numbered(1), numbered(30), incompressible(3, 500, 1)} {
 		info := write(f, fs, testMeta(1, 40), src)
 		f.Add(readFile(f, fs, info.Path), i%2 == 0)
 	}
@@ -55,23 +55,23 @@ func FuzzFile(f *testing.F) {
 	f.Add(forgeState(3<<20, []blockHeader{packed, packed, packed}, [][]byte{s2.Encode(nil, zeros), s2.Encode(nil, zeros), s2.Encode(nil, zeros)}, nil), true)
 	entry := append(appendPrefix(nil, 40, &store.Entry{Key: []byte("k"), Value: []byte("v")}), "kv"...)
 	f.Add(forge([]blockHeader{{kind: kindEntries, codec: codecS2, decoded: uint32(len(entry)), entries: 1}}, [][]byte{s2.Encode(nil, entry)}, nil), true)
-	f.Add(forge([]blockHeader{{kind: kindFirst, entries: 1}, {kind: kindFurther}}, [][]byte{entry, entry}, nil), true)
-	f.Fuzz(func(t *testing.T, file []byte, mend bool) {
-		if mend {
-			file = mended(file)
+	f.Add(forge([]blockHeader{{kind: kindFirst, entries: 1}, {kind: kindContinued}}, [][]byte{entry, entry}, nil), true)
+	f.Fuzz(func(t *testing.T, file []byte, repair bool) {
+		if repair {
+			file = withValidChecksums(file)
 		}
 		fs := newMem(t)
 		path := testDir + "/any"
 		writeFileBytes(t, fs, path, file)
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		var given, handed uint64
+		var announced, delivered uint64
 		var state int
 		m, err := Load(fs, path, func(m Meta) (Sink, error) {
-			given = m.Entries
+			announced = m.Entries
 			state = len(m.State)
 			return Each(func(e *store.Entry) error {
-				handed++
+				delivered++
 				if e.Version > m.Index {
 					t.Errorf("entry version = %d, want at most the snapshot's index %d", e.Version, m.Index)
 				}
@@ -79,13 +79,13 @@ func FuzzFile(f *testing.F) {
 			}), nil
 		})
 		runtime.ReadMemStats(&after)
-		if got, most := after.TotalAlloc-before.TotalAlloc, uint64(fuzzAllocBytes+8*len(file))+6*gatheredBytes(file); got > most {
-			t.Errorf("reading a %d-byte file allocated %d bytes, want at most %d", len(file), got, most)
+		if got, limit := after.TotalAlloc-before.TotalAlloc, uint64(fuzzAllocBytes+8*len(file))+6*gatheredBytes(file); got > limit {
+			t.Errorf("reading a %d-byte file allocated %d bytes, want at most %d", len(file), got, limit)
 		}
-		if err == nil && (m.Entries != handed || given != handed || state != len(m.State)) {
+		if err == nil && (m.Entries != delivered || announced != delivered || state != len(m.State)) {
 			t.Errorf("entries: %d delivered, %d passed to open, %d returned; state bytes: %d passed to "+
 				"open, %d returned; want the counts to agree",
-				handed, given, m.Entries, state, len(m.State))
+				delivered, announced, m.Entries, state, len(m.State))
 		}
 		var fe *FileError
 		if err != nil && !errors.As(err, &fe) {
@@ -96,7 +96,7 @@ func FuzzFile(f *testing.F) {
 
 // withValidChecksums returns a copy of file in which the magic bytes, the checksums and the file
 // length are correct, as far as the file's structure allows.
-func mended(file []byte) []byte {
+func withValidChecksums(file []byte) []byte {
 	file = bytes.Clone(file)
 	if len(file) < headerBytes+footerBytes {
 		return file
@@ -104,7 +104,7 @@ func mended(file []byte) []byte {
 	le := binary.LittleEndian
 	copy(file, headerMagic[:])
 	le.PutUint32(file[headerCRCOff:], crc32.Checksum(file[:headerCRCOff], castagnoli))
-	s := sums{seed: le.Uint32(file[headerCRCOff:])}
+	s := checksummer{seed: le.Uint32(file[headerCRCOff:])}
 	number := uint64(0)
 	for rest := file[headerBytes : len(file)-footerBytes]; len(rest) >= blockHeaderBytes; number++ {
 		n := uint64(le.Uint32(rest[8:])) + blockHeaderBytes
@@ -130,7 +130,7 @@ func FuzzEntry(f *testing.F) {
 		f.Add(append(append(appendPrefix(nil, 100, &e), e.Key...), e.Value...))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		var e, again store.Entry
+		var e, decoded store.Entry
 		n, err := decodeEntry(b, 100, &e)
 		if err != nil {
 			return
@@ -139,12 +139,12 @@ func FuzzEntry(f *testing.F) {
 			t.Fatalf("decodeEntry consumed %d of %d bytes for a %d-byte key and a %d-byte value",
 				n, len(b), len(e.Key), len(e.Value))
 		}
-		back := append(append(appendPrefix(nil, 100, &e), e.Key...), e.Value...)
-		if uint64(len(back)) != entryLen(100, &e) {
-			t.Fatalf("entryLen() = %d, want %d", entryLen(100, &e), len(back))
+		encoded := append(append(appendPrefix(nil, 100, &e), e.Key...), e.Value...)
+		if uint64(len(encoded)) != entryLen(100, &e) {
+			t.Fatalf("entryLen() = %d, want %d", entryLen(100, &e), len(encoded))
 		}
-		if _, err := decodeEntry(back, 100, &again); err != nil || !equalEntries([]store.Entry{e}, []store.Entry{again}) {
-			t.Fatalf("round trip of %+v = %+v, %v", e, again, err)
+		if _, err := decodeEntry(encoded, 100, &decoded); err != nil || !equalEntries([]store.Entry{e}, []store.Entry{decoded}) {
+			t.Fatalf("round trip of %+v = %+v, %v", e, decoded, err)
 		}
 	})
 }

@@ -18,15 +18,15 @@ const testDir = "/data/snapshots"
 // sliceSource is a Source backed by a slice. Like a real view, it overwrites the entries returned
 // by Next on the following call, which exposes callers that retain them. It returns at most seven
 // entries at a time, so that even small tests need several calls.
-type entries struct {
+type sliceSource struct {
 	all     []store.Entry
 	next    int
 	scratch [][]byte
 }
 
-func (s *entries) Len() int { return len(s.all) }
+func (s *sliceSource) Len() int { return len(s.all) }
 
-func (s *entries) Next(dst []store.Entry) []store.Entry {
+func (s *sliceSource) Next(dst []store.Entry) []store.Entry {
 	for _, b := range s.scratch {
 		for i := range b {
 			b[i] = 0xEE
@@ -46,8 +46,8 @@ func (s *entries) Next(dst []store.Entry) []store.Entry {
 }
 
 // numbered returns a Source of n small entries.
-func numbered(n int) *entries {
-	s := &entries{}
+func numbered(n int) *sliceSource {
+	s := &sliceSource{}
 	for i := range n {
 		s.all = append(s.all, store.Entry{
 			Key:     fmt.Appendf(nil, "key%d", i),
@@ -91,9 +91,9 @@ func check(t testing.TB, err error) {
 }
 
 // write publishes a snapshot of src in testDir, and fails the test on error.
-func write(t testing.TB, fs vfs.FS, m Meta, img Source) Info {
+func write(t testing.TB, fs vfs.FS, m Meta, src Source) Info {
 	t.Helper()
-	info, err := Write(context.Background(), fs, testDir, m, img, WriteOptions{})
+	info, err := Write(context.Background(), fs, testDir, m, src, WriteOptions{})
 	check(t, err)
 	return info
 }

@@ -38,7 +38,7 @@ func ListGroup(fs vfs.FS, dir string, group uint32) ([]Info, error) {
 	return list(fs, dir, func(g uint32) bool { return g == group })
 }
 
-func list(fs vfs.FS, dir string, wanted func(group uint32) bool) ([]Info, error) {
+func list(fs vfs.FS, dir string, include func(group uint32) bool) ([]Info, error) {
 	names, err := listNames(fs, dir)
 	if err != nil {
 		return nil, err
@@ -46,7 +46,7 @@ func list(fs vfs.FS, dir string, wanted func(group uint32) bool) ([]Info, error)
 	var infos []Info
 	for _, name := range names {
 		group, index, ok := ParseName(name)
-		if !ok || !wanted(group) {
+		if !ok || !include(group) {
 			continue
 		}
 		path := filepath.Join(dir, name)
@@ -72,7 +72,7 @@ func Prune(fs vfs.FS, dir string, group uint32, keep int, remove func(path strin
 		return err
 	}
 	removed := false
-	var failed []error
+	var errs []error
 	for _, info := range infos {
 		if info.Err != nil {
 			continue
@@ -82,7 +82,7 @@ func Prune(fs vfs.FS, dir string, group uint32, keep int, remove func(path strin
 			continue
 		}
 		if err := remove(info.Path); err != nil {
-			failed = append(failed, fmt.Errorf("snapshot: remove old snapshot: %w", err))
+			errs = append(errs, fmt.Errorf("snapshot: remove old snapshot: %w", err))
 			continue
 		}
 		removed = true
@@ -90,9 +90,9 @@ func Prune(fs vfs.FS, dir string, group uint32, keep int, remove func(path strin
 	// Sync the directory so that the file system can free the space. If the sync fails, a removed
 	// snapshot may reappear after a power failure, which is harmless because the snapshot is valid.
 	if removed {
-		failed = append(failed, syncDir(fs, dir))
+		errs = append(errs, syncDir(fs, dir))
 	}
-	return errors.Join(failed...)
+	return errors.Join(errs...)
 }
 
 // Bad returns the paths of a group's files that have been renamed to *.bad.
@@ -160,13 +160,13 @@ func groupOf(name string) (group uint32, ok bool) {
 // index replaces the first. To avoid this, the caller should append a no-op record to the group and
 // write another snapshot.
 func JoinIndex(infos []Info, group uint32, keep int) uint64 {
-	good := 0
+	valid := 0
 	for _, info := range infos {
 		if info.Group != group || info.Err != nil {
 			continue
 		}
-		good++
-		if good >= keep {
+		valid++
+		if valid >= keep {
 			return info.Index
 		}
 	}

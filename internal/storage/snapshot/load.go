@@ -75,7 +75,7 @@ func LoadTracked(f File, position *Bookmark, open func(Meta) (Sink, error)) (Met
 // does not affect other loads of the same file.
 func (b *Bookmark) Load(ctx context.Context, sink Sink) error {
 	r := b.reader
-	return r.each(ctx, sink, nil)
+	return r.readEntries(ctx, sink, nil)
 }
 
 // VerifyFile is like Verify, but reads from an open file and closes it.
@@ -108,7 +108,7 @@ func (r *fileReader) verify(ctx context.Context, duty *DutyCycle) (Info, error) 
 		return Info{}, err
 	}
 	info := r.info()
-	look := func(e *store.Entry) error {
+	tally := func(e *store.Entry) error {
 		info.MaxKind = max(info.MaxKind, e.Kind)
 		info.Payload += int64(len(e.Key) + len(e.Value))
 		if database.IsDefinitions(e.Key, e.Value) {
@@ -116,7 +116,7 @@ func (r *fileReader) verify(ctx context.Context, duty *DutyCycle) (Info, error) 
 		}
 		return nil
 	}
-	if err := r.each(ctx, duty.Sink(ctx, Each(look)), nil); err != nil {
+	if err := r.readEntries(ctx, duty.Sink(ctx, Each(tally)), nil); err != nil {
 		return Info{}, err
 	}
 	return info, nil
@@ -158,7 +158,7 @@ func (r *fileReader) load(
 	if helpers > 0 {
 		r.helpers = startHelpers(helpers, sink)
 	}
-	err = r.each(ctx, sink, progress)
+	err = r.readEntries(ctx, sink, progress)
 	if helpers > 0 {
 		err = cmp.Or(err, r.helpers.finish())
 	}

@@ -85,14 +85,14 @@ type Loaded struct {
 // or a Sink fails, if a corrupt file cannot be renamed, or if ctx is done. The node must not start
 // in those cases.
 func LoadAll(ctx context.Context, fs vfs.FS, dir string, groups []uint32, o LoadOptions) ([]Loaded, error) {
-	chosen, err := Choose(fs, dir, groups)
+	candidates, err := Choose(fs, dir, groups)
 	if err != nil {
 		return nil, err
 	}
 	l := &loader{fs: fs, o: o}
-	out := make([]Loaded, len(chosen))
-	order := make([]int, len(chosen))
-	for i, c := range chosen {
+	out := make([]Loaded, len(candidates))
+	order := make([]int, len(candidates))
+	for i, c := range candidates {
 		out[i] = Loaded{Group: c.Group, MustReach: c.MustReach, Bad: c.Bad}
 		order[i] = i
 		l.total += c.newestBytes()
@@ -100,10 +100,10 @@ func LoadAll(ctx context.Context, fs vfs.FS, dir string, groups []uint32, o Load
 
 	// Load the largest files first, so that the workers finish at about the same time.
 	slices.SortStableFunc(order, func(a, b int) int {
-		return cmp.Compare(chosen[b].newestBytes(), chosen[a].newestBytes())
+		return cmp.Compare(candidates[b].newestBytes(), candidates[a].newestBytes())
 	})
 	err = timeutil.Parallel(ctx, len(order), max(o.Workers, 1), func(ctx context.Context, i int) error {
-		return l.group(ctx, chosen[order[i]].Files, &out[order[i]])
+		return l.loadGroup(ctx, candidates[order[i]].Files, &out[order[i]])
 	})
 	if err != nil {
 		return nil, err
@@ -121,7 +121,7 @@ type loader struct {
 }
 
 // loadGroup loads the first usable snapshot in files and records the outcome in result.
-func (l *loader) group(ctx context.Context, files []Info, p *Loaded) error {
+func (l *loader) loadGroup(ctx context.Context, files []Info, result *Loaded) error {
 	opened := false
 	open := func(m Meta) (Sink, error) {
 		opened = true
@@ -131,15 +131,15 @@ func (l *loader) group(ctx context.Context, files []Info, p *Loaded) error {
 		if i > 0 {
 			l.progress(0, c.Bytes)
 		}
-		left := c.Bytes
+		unread := c.Bytes
 		meta, err := load(ctx, l.fs, c.Path, l.prepare, open, func(n int64) {
-			left -= n
+			unread -= n
 			l.progress(n, 0)
 		}, l.helpersFor(c.Bytes))
-		l.progress(left, 0) // the header and footer, or the unread part of a corrupt file
+		l.progress(unread, 0) // the header and footer, or the unread part of a corrupt file
 		if err == nil {
-			p.Meta = meta
-			p.Path = c.Path
+			result.Meta = meta
+			result.Path = c.Path
 			return nil
 		}
 		problem := Problem{Path: c.Path, Err: err}
@@ -155,15 +155,15 @@ func (l *loader) group(ctx context.Context, files []Info, p *Loaded) error {
 		case !errors.As(err, new(*readError)):
 			return err
 		}
-		p.Problems = append(p.Problems, problem)
-		p.Bad = max(p.Bad, c.Index)
+		result.Problems = append(result.Problems, problem)
+		result.Bad = max(result.Bad, c.Index)
 	}
 	if !opened {
 		return nil
 	}
 	// The log will be replayed from the beginning, so clear any entries that were loaded from the
 	// first blocks of a corrupt file.
-	_, err := l.o.Open(Meta{Group: p.Group})
+	_, err := l.o.Open(Meta{Group: result.Group})
 	return err
 }
 

@@ -23,13 +23,13 @@ import (
 
 // fakeTables stands in for the groups' tables. It records the calls to Open and counts the entries
 // received by each group's most recently opened Sink.
-type tables struct {
+type fakeTables struct {
 	mu     sync.Mutex
 	counts map[uint32]int
 	opened []Meta
 }
 
-func (ts *tables) open(m Meta) (Sink, error) {
+func (ts *fakeTables) open(m Meta) (Sink, error) {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
 	if ts.counts == nil {
@@ -46,7 +46,7 @@ func (ts *tables) open(m Meta) (Sink, error) {
 }
 
 // flipBit corrupts a file by flipping a bit in the middle.
-func flip(t *testing.T, fs vfs.FS, path string) {
+func flipBit(t *testing.T, fs vfs.FS, path string) {
 	t.Helper()
 	b := readFile(t, fs, path)
 	b[len(b)/2] ^= 1
@@ -62,7 +62,7 @@ func TestLoadAll_LoadsNewestSnapshotOfEachGroup(t *testing.T) {
 		write(t, fs, withState(testMeta(g, 100+uint64(g)), 50), numbered(100+int(g)))
 	}
 	write(t, fs, testMeta(77, 5), numbered(5)) // not requested
-	var ts tables
+	var ts fakeTables
 	var lastDone, lastTotal int64
 	loaded, err := LoadAll(context.Background(), fs, testDir, groups, LoadOptions{
 		Workers: 3, Open: ts.open, Cluster: [16]byte{7}, Partitions: 64,
@@ -111,9 +111,9 @@ func TestLoadAll_RenamesCorruptFileAndFallsBack(t *testing.T) {
 	for _, i := range []uint64{10, 600, 700} {
 		write(t, fs, testMeta(1, i), incompressible(int(i), 700, 1))
 	}
-	flip(t, fs, pathOf(1, 700))
-	flip(t, fs, pathOf(1, 600))
-	var ts tables
+	flipBit(t, fs, pathOf(1, 700))
+	flipBit(t, fs, pathOf(1, 600))
+	var ts fakeTables
 	var done, total int64
 	loaded, err := LoadAll(context.Background(), fs, testDir, []uint32{1}, LoadOptions{
 		Open: ts.open, Progress: func(d, n int64) { done, total = d, n },
@@ -149,7 +149,7 @@ func TestLoadAll_RenamesCorruptFileAndFallsBack(t *testing.T) {
 func TestLoadAll_ReportsMustReachWhenAllSnapshotsAreCorrupt(t *testing.T) {
 	fs := newMem(t)
 	write(t, fs, testMeta(1, 50), numbered(50))
-	flip(t, fs, pathOf(1, 50))
+	flipBit(t, fs, pathOf(1, 50))
 	loaded, err := LoadAll(context.Background(), fs, testDir, []uint32{1}, LoadOptions{Open: discardEntries})
 	check(t, err)
 	if l := loaded[0]; l.Path != "" || l.Meta.Index != 0 || l.MustReach != 50 || len(l.Problems) != 1 {
@@ -193,23 +193,23 @@ func TestLoadAll_SkipsUnreadableFileWithoutRenaming(t *testing.T) {
 }
 
 func TestLoadAll_OtherErrorsAbortWithoutRenaming(t *testing.T) {
-	newer := func(fs vfs.FS) {
+	bumpVersion := func(fs vfs.FS) {
 		b := readFile(t, fs, pathOf(1, 20))
 		binary.LittleEndian.PutUint32(b[8:], formatVersion+1)
 		binary.LittleEndian.PutUint32(b[headerCRCOff:], crc32.Checksum(b[:headerCRCOff], castagnoli))
 		writeFileBytes(t, fs, pathOf(1, 20), b)
 	}
-	full := errors.New("memory limit")
+	errFull := errors.New("memory limit")
 	for name, c := range map[string]struct {
 		prepare func(vfs.FS)
 		options LoadOptions
 		want    error
 	}{
-		"a newer version":       {prepare: newer, options: LoadOptions{Open: discardEntries}, want: ErrVersion},
+		"a newer version":       {prepare: bumpVersion, options: LoadOptions{Open: discardEntries}, want: ErrVersion},
 		"another cluster":       {options: LoadOptions{Open: discardEntries, Cluster: [16]byte{8}}, want: ErrForeign},
 		"other partition count": {options: LoadOptions{Open: discardEntries, Partitions: 32}, want: ErrForeign},
-		"open fails":            {options: LoadOptions{Open: func(Meta) (Sink, error) { return nil, full }}, want: full},
-		"the sink fails":        {options: LoadOptions{Open: func(Meta) (Sink, error) { return Each(func(*store.Entry) error { return full }), nil }}, want: full},
+		"open fails":            {options: LoadOptions{Open: func(Meta) (Sink, error) { return nil, errFull }}, want: errFull},
+		"the sink fails":        {options: LoadOptions{Open: func(Meta) (Sink, error) { return Each(func(*store.Entry) error { return errFull }), nil }}, want: errFull},
 	} {
 		t.Run(name, func(t *testing.T) {
 			defer goleak.VerifyNone(t)
@@ -336,9 +336,9 @@ func TestDrop_CanBeRetriedAfterCrash(t *testing.T) {
 			}
 		},
 		func(fs vfs.FS) error { return Drop(fs, testDir, 1) },
-		func(at string, left vfs.FS) {
-			check(t, Drop(left, testDir, 1))
-			assertNames(t, left)
+		func(at string, crashed vfs.FS) {
+			check(t, Drop(crashed, testDir, 1))
+			assertNames(t, crashed)
 		})
 }
 

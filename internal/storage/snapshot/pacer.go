@@ -15,7 +15,7 @@ type Pacer struct {
 
 	mu     sync.Mutex
 	perSec int64     // guarded by mu; 0 means no limit
-	free   time.Time // guarded by mu; when the next byte may be written
+	next   time.Time // guarded by mu; when the next byte may be written
 }
 
 // NewPacer returns a Pacer that allows bytesPerSec bytes per second. Zero means no limit.
@@ -43,10 +43,10 @@ func (p *Pacer) reserve(n int) time.Duration {
 		return 0
 	}
 	now := p.clock()
-	if p.free.Before(now) {
-		p.free = now
+	if p.next.Before(now) {
+		p.next = now
 	}
-	wait := p.free.Sub(now)
-	p.free = p.free.Add(time.Duration(float64(n) / float64(p.perSec) * float64(time.Second)))
+	wait := p.next.Sub(now)
+	p.next = p.next.Add(time.Duration(float64(n) / float64(p.perSec) * float64(time.Second)))
 	return wait
 }

@@ -57,9 +57,9 @@ func TestPacer_WaitStopsAtContextDeadline(t *testing.T) {
 func TestPacer_DoesNotWaitWithoutLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
-		var none *Pacer
+		var nilPacer *Pacer
 		unbounded := NewPacer(0, time.Now)
-		for _, p := range []*Pacer{none, unbounded} {
+		for _, p := range []*Pacer{nilPacer, unbounded} {
 			for range 10 {
 				check(t, p.Wait(context.Background(), 1<<30))
 			}

@@ -16,11 +16,11 @@ import (
 // channel. The reader calls the Sink itself when all helpers are busy, and for the parts of large
 // collections, which must be delivered in order.
 type helpers struct {
-	sink   Sink
-	full   chan *decodedBlock
-	free   chan *decodedBlock
-	wg     sync.WaitGroup
-	failed atomic.Pointer[error]
+	sink     Sink
+	full     chan *decodedBlock
+	free     chan *decodedBlock
+	wg       sync.WaitGroup
+	firstErr atomic.Pointer[error]
 }
 
 // decodedBlock holds the entries of one block. Their keys and values point into body.
@@ -42,8 +42,8 @@ func startHelpers(count int, sink Sink) *helpers {
 	for range count {
 		h.wg.Go(func() {
 			for b := range h.full {
-				if err := b.pass(sink); err != nil {
-					h.failed.CompareAndSwap(nil, &err)
+				if err := b.deliver(sink); err != nil {
+					h.firstErr.CompareAndSwap(nil, &err)
 				}
 				h.free <- b
 			}
@@ -53,9 +53,9 @@ func startHelpers(count int, sink Sink) *helpers {
 }
 
 // deliver passes the block's entries to sink, at most sinkEntries at a time.
-func (b *decodedBlock) pass(sink Sink) error {
-	for some := range slices.Chunk(b.entries, sinkEntries) {
-		if err := sink(some); err != nil {
+func (b *decodedBlock) deliver(sink Sink) error {
+	for chunk := range slices.Chunk(b.entries, sinkEntries) {
+		if err := sink(chunk); err != nil {
 			return err
 		}
 	}
@@ -80,7 +80,7 @@ func (h *helpers) take() *decodedBlock {
 // contains parts of a collection, and otherwise queues the block for a helper.
 func (h *helpers) give(b *decodedBlock) error {
 	if slices.ContainsFunc(b.entries, func(e store.Entry) bool { return e.Part != store.Whole }) {
-		err := b.pass(h.sink)
+		err := b.deliver(h.sink)
 		h.free <- b
 		return err
 	}
@@ -90,7 +90,7 @@ func (h *helpers) give(b *decodedBlock) error {
 
 // err returns the first error that the Sink has returned to a helper, if any.
 func (h *helpers) err() error {
-	if failed := h.failed.Load(); failed != nil {
+	if failed := h.firstErr.Load(); failed != nil {
 		return *failed
 	}
 	return nil

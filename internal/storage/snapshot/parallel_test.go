@@ -16,18 +16,18 @@ import (
 func TestLoadAll_SeveralWorkersShareOneFile(t *testing.T) {
 	const keys = 20_000
 	table := store.New(store.Options{})
-	back := store.New(store.Options{})
+	restored := store.New(store.Options{})
 	defer table.Close()
-	defer back.Close()
+	defer restored.Close()
 	fill(table, "large ", 8000)
 	for i := range keys {
 		key := fmt.Appendf(nil, "key %d", i)
 		check(t, table.Load(&store.Entry{Key: key, Value: key, Version: 1}))
 	}
-	img := table.NewView()
-	defer img.Close()
+	view := table.NewView()
+	defer view.Close()
 	fs := newMem(t)
-	path := write(t, fs, testMeta(1, 10), img).Path
+	path := write(t, fs, testMeta(1, 10), view).Path
 	load := func(sink Sink) error {
 		open := func(Meta) (Sink, error) { return sink, nil }
 		_, err := LoadAll(t.Context(), fs, filepath.Dir(path), []uint32{1},
@@ -35,12 +35,12 @@ func TestLoadAll_SeveralWorkersShareOneFile(t *testing.T) {
 		return err
 	}
 
-	check(t, load(back.LoadAll))
-	if back.Len() != table.Len() {
-		t.Errorf("loaded %d entries, want %d", back.Len(), table.Len())
+	check(t, load(restored.LoadAll))
+	if restored.Len() != table.Len() {
+		t.Errorf("loaded %d entries, want %d", restored.Len(), table.Len())
 	}
 	for cursor, more := uint64(0), true; more; more = cursor != 0 {
-		cursor = back.Scan(cursor, 100, func(e *store.Entry) {
+		cursor = restored.Scan(cursor, 100, func(e *store.Entry) {
 			if e.Kind == store.KindString && !bytes.Equal(e.Key, e.Value) {
 				t.Errorf("value of %s = %q, want it to equal the key", e.Key, e.Value)
 			}
@@ -49,7 +49,7 @@ func TestLoadAll_SeveralWorkersShareOneFile(t *testing.T) {
 	for name, kind := range collectionKinds {
 		var want, got []byte
 		collection(table, "large "+name, kind, func(c *store.Collection) { want = c.AppendTo(nil) })
-		collection(back, "large "+name, kind, func(c *store.Collection) { got = c.AppendTo(nil) })
+		collection(restored, "large "+name, kind, func(c *store.Collection) { got = c.AppendTo(nil) })
 		if !bytes.Equal(got, want) {
 			t.Errorf("elements of the large %s differ after loading", name)
 		}

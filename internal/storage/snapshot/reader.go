@@ -42,8 +42,8 @@ type fileReader struct {
 	size int64
 	h    header
 	foot footer
-	sums sums
-	got  footer // blocks, entries and bodyBytes seen so far
+	sums checksummer
+	seen footer // blocks, entries and bodyBytes seen so far
 
 	buf    []byte // window into the file; buf[lo:hi] has not been consumed
 	lo, hi int
@@ -180,7 +180,7 @@ func (r *fileReader) readState(ctx context.Context) error {
 			return err
 		}
 		at := r.off
-		bh, body, err := r.block()
+		bh, body, err := r.readBlock()
 		switch {
 		case err != nil:
 			return err
@@ -198,10 +198,10 @@ func (r *fileReader) readState(ctx context.Context) error {
 // readEntries reads and verifies all blocks after the state, and passes their entries to sink. If
 // progress is not nil, it is called after each block with the number of bytes read since the
 // previous call.
-func (r *fileReader) each(ctx context.Context, sink Sink, progress func(bytes int64)) error {
+func (r *fileReader) readEntries(ctx context.Context, sink Sink, progress func(bytes int64)) error {
 	defer r.releaseLarge()
 	scratch := make([]store.Entry, min(r.foot.entries, sinkEntries-1)+1)
-	for r.got.blocks < r.foot.blocks {
+	for r.seen.blocks < r.foot.blocks {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -209,21 +209,21 @@ func (r *fileReader) each(ctx context.Context, sink Sink, progress func(bytes in
 		// restarted.
 		if r.position != nil && r.large == nil {
 			r.position.reader = fileReader{
-				f: r.f, path: r.path, size: r.size, h: r.h, foot: r.foot, sums: r.sums, got: r.got, off: r.off,
+				f: r.f, path: r.path, size: r.size, h: r.h, foot: r.foot, sums: r.sums, seen: r.seen, off: r.off,
 			}
 		}
 		at := r.off
-		bh, body, err := r.block()
+		bh, body, err := r.readBlock()
 		if err != nil {
 			return err
 		}
 		switch bh.kind {
 		case kindEntries:
-			err = r.entries(at, bh, body, scratch, sink)
+			err = r.handleEntries(at, bh, body, scratch, sink)
 		case kindState:
 			err = corrupt(r.path, at, "unexpected state block")
 		default:
-			err = r.piece(at, bh, body, scratch, sink)
+			err = r.handlePiece(at, bh, body, scratch, sink)
 		}
 		if err != nil {
 			return err
@@ -238,9 +238,9 @@ func (r *fileReader) each(ctx context.Context, sink Sink, progress func(bytes in
 		return corrupt(r.path, r.off, "%d unexpected bytes between the last block and the footer", end-r.off)
 	case r.large != nil:
 		return corrupt(r.path, end, "the last entry is incomplete after %d bytes", len(r.large))
-	case r.got.entries != r.foot.entries || r.got.bodyBytes != r.foot.bodyBytes:
+	case r.seen.entries != r.foot.entries || r.seen.bodyBytes != r.foot.bodyBytes:
 		return corrupt(r.path, end, "the footer declares %d entries in %d bytes, but the blocks hold %d in %d",
-			r.foot.entries, r.foot.bodyBytes, r.got.entries, r.got.bodyBytes)
+			r.foot.entries, r.foot.bodyBytes, r.seen.entries, r.seen.bodyBytes)
 	case r.sums.chain != r.foot.chain:
 		return corrupt(r.path, end+52, "file checksum is %08x, computed %08x", r.foot.chain, r.sums.chain)
 	}
@@ -248,9 +248,9 @@ func (r *fileReader) each(ctx context.Context, sink Sink, progress func(bytes in
 }
 
 // readBlock reads, verifies and decompresses the next block.
-func (r *fileReader) block() (bh blockHeader, body []byte, err error) {
+func (r *fileReader) readBlock() (bh blockHeader, body []byte, err error) {
 	at := r.off
-	number := r.got.blocks
+	number := r.seen.blocks
 	b, err := r.peek(blockHeaderBytes)
 	if err != nil {
 		return bh, nil, err
@@ -273,18 +273,18 @@ func (r *fileReader) block() (bh blockHeader, body []byte, err error) {
 	}
 	body = b[blockHeaderBytes:]
 	if bh.codec == codecS2 {
-		if body, err = r.unpack(bh, body); err != nil {
+		if body, err = r.decompress(bh, body); err != nil {
 			return bh, nil, corrupt(r.path, at, "cannot decompress block %d: %v", number, err)
 		}
 	}
 	r.consume(total)
-	r.got.blocks++
-	r.got.bodyBytes += uint64(len(body))
+	r.seen.blocks++
+	r.seen.bodyBytes += uint64(len(body))
 	return bh, body, nil
 }
 
 // decompress decodes an S2-compressed block body into r.plain.
-func (r *fileReader) unpack(bh blockHeader, packed []byte) ([]byte, error) {
+func (r *fileReader) decompress(bh blockHeader, packed []byte) ([]byte, error) {
 	n, err := s2.DecodedLen(packed)
 	if err != nil {
 		return nil, err
@@ -301,14 +301,14 @@ func (r *fileReader) unpack(bh blockHeader, packed []byte) ([]byte, error) {
 
 // handleEntries decodes the entries block that starts at the given file offset, and passes its
 // entries to an idle helper if there is one, or directly to sink otherwise.
-func (r *fileReader) entries(at int64, bh blockHeader, body []byte, scratch []store.Entry, sink Sink) error {
+func (r *fileReader) handleEntries(at int64, bh blockHeader, body []byte, scratch []store.Entry, sink Sink) error {
 	if r.large != nil {
 		return corrupt(r.path, at, "a piece of a large entry is missing before this block")
 	}
 	if b := r.helpers.take(); b != nil {
 		b.body = append(b.body[:0], body...)
-		err := r.decode(at, bh, b.body, scratch, func(some []store.Entry) error {
-			b.entries = append(b.entries, some...)
+		err := r.decode(at, bh, b.body, scratch, func(decoded []store.Entry) error {
+			b.entries = append(b.entries, decoded...)
 			return nil
 		})
 		if err != nil {
@@ -322,20 +322,20 @@ func (r *fileReader) entries(at int64, bh blockHeader, body []byte, scratch []st
 // decode decodes the entries in body and passes them to sink, up to len(scratch) at a time.
 func (r *fileReader) decode(at int64, bh blockHeader, body []byte, scratch []store.Entry, sink Sink) error {
 	count := uint32(0)
-	some := scratch[:0]
+	pending := scratch[:0]
 	for rest := body; len(rest) > 0; count++ {
-		some = some[:len(some)+1]
-		e := &some[len(some)-1]
+		pending = pending[:len(pending)+1]
+		e := &pending[len(pending)-1]
 		n, err := decodeEntry(rest, r.h.Index, e)
 		if err != nil {
 			return corrupt(r.path, at, "%v (byte %d of the decoded block)", err, len(body)-len(rest))
 		}
 		r.count(e)
-		if rest = rest[n:]; len(rest) == 0 || len(some) == len(scratch) {
-			if err := sink(some); err != nil {
+		if rest = rest[n:]; len(rest) == 0 || len(pending) == len(scratch) {
+			if err := sink(pending); err != nil {
 				return err
 			}
-			some = scratch[:0]
+			pending = scratch[:0]
 		}
 	}
 	if count != bh.entries {
@@ -346,7 +346,7 @@ func (r *fileReader) decode(at int64, bh blockHeader, body []byte, scratch []sto
 
 // handlePiece appends a block to the large entry being assembled, and passes the entry to sink once
 // it is complete. The buffer grows as pieces arrive.
-func (r *fileReader) piece(at int64, bh blockHeader, body []byte, scratch []store.Entry, sink Sink) error {
+func (r *fileReader) handlePiece(at int64, bh blockHeader, body []byte, scratch []store.Entry, sink Sink) error {
 	if skipped, err := r.skipPiece(bh, body); skipped || err != nil {
 		return err
 	}
@@ -419,6 +419,6 @@ func (r *fileReader) growLarge(piece int) {
 // part.
 func (r *fileReader) count(e *store.Entry) {
 	if e.Part != store.NextPart {
-		r.got.entries++
+		r.seen.entries++
 	}
 }

@@ -44,7 +44,7 @@ func TestRebase_EmptyPathWritesEmptySnapshot(t *testing.T) {
 func TestRebase_CorruptSourcePublishesNothing(t *testing.T) {
 	fs := newMem(t)
 	from := write(t, fs, testMeta(1, 700), incompressible(700, 1000, 1))
-	flip(t, fs, from.Path)
+	flipBit(t, fs, from.Path)
 	if _, err := Rebase(context.Background(), fs, testDir, from.Path, testMeta(1, 900)); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("Rebase() = %v, want ErrCorrupt", err)
 	}

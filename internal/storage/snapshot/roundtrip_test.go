@@ -65,7 +65,7 @@ func TestRoundTrip_PreservesEntriesAndState(t *testing.T) {
 				m.State = bytes.Repeat([]byte{5}, n)
 			}
 		}
-		src := &entries{}
+		src := &sliceSource{}
 		for range rapid.IntRange(0, 60).Draw(rt, "entries") {
 			src.all = append(src.all, drawEntry(rt, m.Index))
 		}
@@ -102,28 +102,28 @@ func TestRoundTrip_RestoresTableFromView(t *testing.T) {
 		s.Put(h, e.Key, e.Value, store.Meta{Version: e.Version})
 		s.Unlock()
 	}
-	img := table.NewView()
-	defer img.Close()
+	view := table.NewView()
+	defer view.Close()
 	fs := newMem(t)
-	info := write(t, fs, testMeta(1, n), img)
+	info := write(t, fs, testMeta(1, n), view)
 
-	var back *store.Table
+	var restored *store.Table
 	_, err := Load(fs, info.Path, func(m Meta) (Sink, error) {
 		if m.Entries != n {
 			t.Errorf("open was called with Entries = %d, want %d", m.Entries, n)
 		}
-		back = store.New(store.Options{SizeHint: int(m.Entries)})
-		return back.LoadAll, nil
+		restored = store.New(store.Options{SizeHint: int(m.Entries)})
+		return restored.LoadAll, nil
 	})
 	check(t, err)
-	defer back.Close()
-	if back.Len() != n {
-		t.Fatalf("loaded %d entries, want %d", back.Len(), n)
+	defer restored.Close()
+	if restored.Len() != n {
+		t.Fatalf("loaded %d entries, want %d", restored.Len(), n)
 	}
 	for _, want := range numbered(n).all {
 		var e store.Entry
-		h := back.Hash(want.Key)
-		s := back.Stripe(h)
+		h := restored.Hash(want.Key)
+		s := restored.Stripe(h)
 		s.Lock()
 		if !s.Find(h, want.Key, &e) || !bytes.Equal(e.Value, want.Value) || e.Version != want.Version {
 			t.Errorf("Find(%s) = %q at version %d, want %q at version %d",
@@ -159,10 +159,10 @@ func TestWrite_LargeEntriesGoThroughASmallBuffer(t *testing.T) {
 func TestWrite_WritingAllocatesPerFileNotPerEntry(t *testing.T) {
 	dir := t.TempDir()
 	cost := func(n int) float64 {
-		img := newSlab(n, true)
+		src := newSlab(n, true)
 		return testing.AllocsPerRun(3, func() {
-			img.next = 0
-			if _, err := Write(context.Background(), vfs.OS(), dir, benchMeta(1), img, WriteOptions{}); err != nil {
+			src.next = 0
+			if _, err := Write(context.Background(), vfs.OS(), dir, benchMeta(1), src, WriteOptions{}); err != nil {
 				t.Fatal(err)
 			}
 		})
@@ -206,7 +206,7 @@ func TestWrite_StopsWhenCanceled(t *testing.T) {
 
 func TestWrite_BeforePublishErrorPreventsPublishing(t *testing.T) {
 	fs := newMem(t)
-	no := errors.New("the log is not durable")
+	errRejected := errors.New("the log is not durable")
 	_, err := Write(context.Background(), fs, testDir, testMeta(1, 10), numbered(10), WriteOptions{
 		BeforePublish: func(context.Context) error {
 			assertNames(t, fs, FileName(1, 10)+tmpSuffix)
@@ -218,10 +218,10 @@ func TestWrite_BeforePublishErrorPreventsPublishing(t *testing.T) {
 				t.Error(err)
 			}
 			check(t, fs.Remove(pathOf(1, 10)))
-			return no
+			return errRejected
 		},
 	})
-	if !errors.Is(err, no) {
+	if !errors.Is(err, errRejected) {
 		t.Errorf("Write() = %v, want the error from BeforePublish", err)
 	}
 	assertNames(t, fs)
@@ -259,10 +259,10 @@ func assertNames(t testing.TB, fs vfs.FS, want ...string) {
 // watchedSource is a Source that calls onNext before every batch of entries.
 type watchedSource struct {
 	Source
-	each func()
+	onNext func()
 }
 
 func (s watchedSource) Next(dst []store.Entry) []store.Entry {
-	s.each()
+	s.onNext()
 	return s.Source.Next(dst)
 }

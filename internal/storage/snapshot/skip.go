@@ -33,8 +33,8 @@ func (r *fileReader) skipPiece(bh blockHeader, body []byte) (skipped bool, err e
 			return false, nil // the caller reports the error
 		}
 		e := store.Entry{Key: body[p.size:][:p.klen], ExpireAt: p.expireAt, Kind: p.kind, Part: p.part()}
-		wanted, err := r.filter(&e, int64(p.vlen))
-		if wanted || err != nil {
+		keep, err := r.filter(&e, int64(p.vlen))
+		if keep || err != nil {
 			return false, err
 		}
 		r.count(&e)

@@ -34,7 +34,7 @@ type spillFile struct {
 // short. If the process crashes, [Clean] removes the file.
 func NewSpill(fs vfs.FS, dir string, m Meta) store.Spill {
 	return &spillFile{open: sync.OnceValues(func() (vfs.File, error) {
-		path := temporary(dir, m)
+		path := tempPath(dir, m)
 		file, err := fs.Create(path)
 		return &transient{file, fs, path}, err
 	})}

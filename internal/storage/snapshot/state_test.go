@@ -72,7 +72,7 @@ func TestState_MetaGroupWorksLikeAnyOther(t *testing.T) {
 	if got := JoinIndex(infos, 0, 2); got != 10 {
 		t.Errorf("JoinIndex() = %d, want 10", got)
 	}
-	flip(t, fs, pathOf(0, 20))
+	flipBit(t, fs, pathOf(0, 20))
 	var states []int
 	loaded, err := LoadAll(context.Background(), fs, testDir, []uint32{0, 1}, LoadOptions{Open: func(m Meta) (Sink, error) {
 		if m.Group == 0 {
@@ -93,7 +93,7 @@ func TestState_CorruptStateIsDetectedBeforeOpen(t *testing.T) {
 	b := readFile(t, fs, info.Path)
 	b[headerBytes+blockHeaderBytes+50] ^= 1
 	writeFileBytes(t, fs, info.Path, b)
-	var ts tables
+	var ts fakeTables
 	loaded, err := LoadAll(context.Background(), vfs.FS(fs), testDir, []uint32{1}, LoadOptions{Open: ts.open})
 	check(t, err)
 	if l := loaded[0]; l.Meta.Index != 10 || len(l.Meta.State) != 100 || len(l.Problems) != 1 || len(ts.opened) != 1 {

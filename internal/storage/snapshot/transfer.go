@@ -45,7 +45,7 @@ func WriteForSend(
 	fail := func(err error) (io.ReadCloser, Info, error) {
 		return nil, Info{}, fmt.Errorf("snapshot: write group %d at index %d for sending: %w", m.Group, m.Index, err)
 	}
-	tmp := temporary(dir, m)
+	tmp := tempPath(dir, m)
 	info, err = writeFile(ctx, fs, tmp, newHeader(m, &o), src, &o, 0)
 	if err != nil {
 		return fail(discard(fs, tmp, err))
@@ -68,7 +68,7 @@ type transient struct {
 func (t *transient) Close() error { return discard(t.fs, t.path, t.File.Close()) }
 
 // tempPath returns a unique, randomized path for a temporary snapshot file.
-func temporary(dir string, m Meta) string {
+func tempPath(dir string, m Meta) string {
 	var tag [8]byte
 	rand.Read(tag[:]) // never fails
 	return filepath.Join(dir, receivedName(m.Group, m.Index, tag))
@@ -131,9 +131,9 @@ type incoming struct {
 	size int64
 	o    *ReceiveOptions
 
-	front [headerBytes]byte
-	h     header
-	tmp   string // the file's path until it is published
+	rawHeader [headerBytes]byte
+	h         header
+	tmp       string // the file's path until it is published
 }
 
 // begin reads the header, calls check and chooses the temporary file name. It does not write
@@ -142,11 +142,11 @@ func (in *incoming) begin(check func(Meta) error) error {
 	if in.size < headerBytes+footerBytes {
 		return fmt.Errorf("%d bytes were announced; header and footer alone take %d", in.size, headerBytes+footerBytes)
 	}
-	if err := in.read(in.front[:], 0); err != nil {
+	if err := in.read(in.rawHeader[:], 0); err != nil {
 		return err
 	}
 	var err error
-	in.h, err = decodeHeader("the snapshot from the other node", in.front[:])
+	in.h, err = decodeHeader("the snapshot from the other node", in.rawHeader[:])
 	if err != nil {
 		return err
 	}
@@ -155,7 +155,7 @@ func (in *incoming) begin(check func(Meta) error) error {
 			return err
 		}
 	}
-	in.tmp = temporary(in.dir, in.h.Meta)
+	in.tmp = tempPath(in.dir, in.h.Meta)
 	return nil
 }
 
@@ -206,7 +206,7 @@ func (in *incoming) writeFile(ctx context.Context) error {
 // copyTo copies the entire incoming file to f, syncing periodically.
 func (in *incoming) copyTo(ctx context.Context, f vfs.File) error {
 	buf := make([]byte, min(in.size, readChunkBytes))
-	have := copy(buf, in.front[:]) // begin has already read the header
+	have := copy(buf, in.rawHeader[:]) // begin has already read the header
 	unsynced := 0
 	for off := int64(0); off < in.size; {
 		n := int(min(int64(len(buf)), in.size-off))

@@ -45,22 +45,22 @@ func receive(fs vfs.FS, b []byte, o ReceiveOptions) (Info, error) {
 func TestTransfer_SnapshotArrivesAsItWasSent(t *testing.T) {
 	for name, c := range map[string]struct {
 		meta Meta
-		img  *entries
+		src  *sliceSource
 	}{
 		"entries":               {testMeta(1, 40), numbered(40)},
 		"state and many blocks": {withState(testMeta(3, 900), 300_000), incompressible(900, 1000, 1)},
-		"the meta group":        {withState(testMeta(0, 12), 5000), &entries{}},
-		"empty":                 {testMeta(2, 1), &entries{}},
+		"the meta group":        {withState(testMeta(0, 12), 5000), &sliceSource{}},
+		"empty":                 {testMeta(2, 1), &sliceSource{}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			from := newMem(t)
 			to := newMem(t)
-			sent := write(t, from, c.meta, c.img)
+			sent := write(t, from, c.meta, c.src)
 			b, meta := send(t, from, sent.Path)
-			var asked Meta
+			var checked Meta
 			// Deliver one byte at a time, to show that it does not matter how the stream is split.
 			info, err := Receive(context.Background(), to, testDir, iotest.OneByteReader(bytes.NewReader(b)), int64(len(b)), func(m Meta) error {
-				asked = m
+				checked = m
 				return nil
 			}, ReceiveOptions{})
 			check(t, err)
@@ -70,8 +70,8 @@ func TestTransfer_SnapshotArrivesAsItWasSent(t *testing.T) {
 			want := sent.Meta
 			want.State = nil
 			want.Entries = 0
-			if !equalMeta(asked, want) {
-				t.Errorf("check was called with %+v, want %+v", asked, want)
+			if !equalMeta(checked, want) {
+				t.Errorf("check was called with %+v, want %+v", checked, want)
 			}
 			assertNames(t, to, FileName(c.meta.Group, c.meta.Index))
 			if !bytes.Equal(readFile(t, to.CrashClone(nil), info.Path), b) {
@@ -164,7 +164,7 @@ func TestTransfer_OpenForSendRejectsCorruptOrMissingFile(t *testing.T) {
 // For every byte offset, this test flips a bit there and separately truncates the stream there.
 // Receive must fail each time and leave no files behind.
 func TestTransfer_CorruptionInTransitIsRejected(t *testing.T) {
-	for name, file := range wholeFiles(t) {
+	for name, file := range validFiles(t) {
 		fs := newMem(t)
 		for i := range file {
 			bad := bytes.Clone(file)
@@ -190,7 +190,7 @@ func TestTransfer_CorruptionInTransitIsRejected(t *testing.T) {
 
 func TestTransfer_NothingBeyondTheAnnouncedSizeIsRead(t *testing.T) {
 	fs := newMem(t)
-	file := wholeFiles(t)["state and entries"]
+	file := validFiles(t)["state and entries"]
 	r := bytes.NewReader(append(bytes.Clone(file), "the next message"...))
 	_, err := Receive(context.Background(), fs, testDir, r, int64(len(file)), nil, ReceiveOptions{})
 	check(t, err)
@@ -200,26 +200,26 @@ func TestTransfer_NothingBeyondTheAnnouncedSizeIsRead(t *testing.T) {
 }
 
 func TestTransfer_BadHeaderIsRejectedBeforeWriting(t *testing.T) {
-	file := wholeFiles(t)["state and entries"]
+	file := validFiles(t)["state and entries"]
 	newer := bytes.Clone(file)
 	newer[8]++
-	newer = mended(newer)
-	no := errors.New("not wanted")
+	newer = withValidChecksums(newer)
+	errRejected := errors.New("not wanted")
 	for name, c := range map[string]struct {
-		file    []byte
-		size    int64
-		check   func(Meta) error
-		options ReceiveOptions
-		want    error
-		says    string
-		read    int64 // maximum number of bytes that may be read
+		file     []byte
+		size     int64
+		check    func(Meta) error
+		options  ReceiveOptions
+		want     error
+		wantText string
+		read     int64 // maximum number of bytes that may be read
 	}{
-		"check fails":        {check: func(Meta) error { return no }, want: no, says: testDir, read: headerBytes},
-		"too small":          {size: headerBytes + footerBytes - 1, says: "header and footer alone take 192"},
-		"negative size":      {size: -5, says: "-5 bytes were announced"},
-		"not a snapshot":     {file: bytes.Repeat([]byte("x"), 500), want: ErrCorrupt, says: "not a VegaDB snapshot", read: headerBytes},
-		"newer version":      {file: newer, want: ErrVersion, says: "version 2", read: headerBytes},
-		"sender disconnects": {file: []byte{}, size: 1000, want: io.ErrUnexpectedEOF, says: "after 0 of 1000 bytes"},
+		"check fails":        {check: func(Meta) error { return errRejected }, want: errRejected, wantText: testDir, read: headerBytes},
+		"too small":          {size: headerBytes + footerBytes - 1, wantText: "header and footer alone take 192"},
+		"negative size":      {size: -5, wantText: "-5 bytes were announced"},
+		"not a snapshot":     {file: bytes.Repeat([]byte("x"), 500), want: ErrCorrupt, wantText: "not a VegaDB snapshot", read: headerBytes},
+		"newer version":      {file: newer, want: ErrVersion, wantText: "version 2", read: headerBytes},
+		"sender disconnects": {file: []byte{}, size: 1000, want: io.ErrUnexpectedEOF, wantText: "after 0 of 1000 bytes"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			disk := newMem(t)
@@ -237,8 +237,8 @@ func TestTransfer_BadHeaderIsRejectedBeforeWriting(t *testing.T) {
 			}
 			r := bytes.NewReader(c.file)
 			_, err := Receive(context.Background(), fs, testDir, r, c.size, c.check, c.options)
-			if err == nil || (c.want != nil && !errors.Is(err, c.want)) || !strings.Contains(err.Error(), c.says) {
-				t.Errorf("Receive() = %v, want an error containing %q (wrapping %v)", err, c.says, c.want)
+			if err == nil || (c.want != nil && !errors.Is(err, c.want)) || !strings.Contains(err.Error(), c.wantText) {
+				t.Errorf("Receive() = %v, want an error containing %q (wrapping %v)", err, c.wantText, c.want)
 			}
 			if read := r.Size() - int64(r.Len()); read > c.read {
 				t.Errorf("Receive read %d bytes, want at most %d", read, c.read)
@@ -250,12 +250,12 @@ func TestTransfer_BadHeaderIsRejectedBeforeWriting(t *testing.T) {
 func TestTransfer_BeforePublishErrorPreventsPublishing(t *testing.T) {
 	fs := newMem(t)
 	sent := withState(testMeta(1, 40), 200)
-	file := wholeFiles(t)["state and entries"]
-	no := errors.New("the group has moved on")
+	file := validFiles(t)["state and entries"]
+	errRejected := errors.New("the group has moved on")
 	_, err := receive(fs, file, ReceiveOptions{BeforePublish: func(_ context.Context, info Info) error {
 		names, err := fs.List(testDir)
 		check(t, err)
-		if len(names) != 1 || !unfinished(names[0]) {
+		if len(names) != 1 || !isTempName(names[0]) {
 			t.Fatalf("directory contains %q, want one temporary file", names)
 		}
 		check(t, fs.SyncDir(testDir)) // persist the name; the contents must already be durable
@@ -265,9 +265,9 @@ func TestTransfer_BeforePublishErrorPreventsPublishing(t *testing.T) {
 		if info.Path != testDir+"/"+names[0] || !bytes.Equal(info.State, sent.State) || info.Entries != 5 {
 			t.Errorf("BeforePublish was called with %+v, want the temporary path, the state and 5 entries", info)
 		}
-		return no
+		return errRejected
 	}})
-	if !errors.Is(err, no) {
+	if !errors.Is(err, errRejected) {
 		t.Errorf("Receive() = %v, want the error from BeforePublish", err)
 	}
 	assertNames(t, fs)
@@ -277,14 +277,14 @@ func TestTransfer_ConcurrentReceivesDoNotConflict(t *testing.T) {
 	fs := newMem(t)
 	file := readFile(t, fs, write(t, fs, withState(testMeta(1, 700), 10), incompressible(700, 1000, 1)).Path)
 	old := write(t, fs, testMeta(1, 650), numbered(650))
-	var together, all sync.WaitGroup
+	var barrier, receivers sync.WaitGroup
 	const n = 4
-	together.Add(n)
+	barrier.Add(n)
 	for range n {
-		all.Go(func() {
+		receivers.Go(func() {
 			info, err := receive(fs, file, ReceiveOptions{BeforePublish: func(context.Context, Info) error {
-				together.Done()
-				together.Wait() // wait until all the temporary files are complete
+				barrier.Done()
+				barrier.Wait() // wait until all the temporary files are complete
 				return nil
 			}})
 			if err != nil || info.Path != pathOf(1, 700) {
@@ -292,7 +292,7 @@ func TestTransfer_ConcurrentReceivesDoNotConflict(t *testing.T) {
 			}
 		})
 	}
-	all.Wait()
+	receivers.Wait()
 	assertNames(t, fs, FileName(1, 650), FileName(1, 700))
 	for _, path := range []string{old.Path, pathOf(1, 700)} {
 		if _, err := Verify(fs, path); err != nil {
@@ -313,8 +313,8 @@ func TestTransfer_CrashWhileReceivingLeavesTheOldSnapshotOrTheNew(t *testing.T) 
 			published = err == nil
 			return err
 		},
-		func(at string, left vfs.FS) {
-			l, got := loadNewest(t, left)
+		func(at string, crashed vfs.FS) {
+			l, got := loadNewest(t, crashed)
 			switch {
 			case l.Meta.Index == 50 && !published && equalEntries(got, numbered(50).all):
 			case l.Meta.Index == 90 && bytes.Equal(l.Meta.State, nextMeta.State) && equalEntries(got, incompressible(300, 1000, 9).all):
@@ -322,9 +322,9 @@ func TestTransfer_CrashWhileReceivingLeavesTheOldSnapshotOrTheNew(t *testing.T) 
 				t.Errorf("%s: loaded index %d with %d entries (published: %v), want the complete new "+
 					"snapshot, or the old one if not published", at, l.Meta.Index, len(got), published)
 			}
-			names, err := left.List(testDir)
+			names, err := crashed.List(testDir)
 			check(t, err)
-			if slices.ContainsFunc(names, unfinished) {
+			if slices.ContainsFunc(names, isTempName) {
 				t.Errorf("%s: directory contains %q after startup, want no temporary files", at, names)
 			}
 		})
@@ -433,7 +433,7 @@ func TestTransfer_ReceiveUsesBoundedMemory(t *testing.T) {
 }
 
 // isTempName reports whether name is that of a temporary snapshot file.
-func unfinished(name string) bool {
+func isTempName(name string) bool {
 	_, ok := parseUnfinished(name)
 	return ok
 }
@@ -451,7 +451,7 @@ func TestTransfer_TemporaryNamesAreParsedStrictly(t *testing.T) {
 		FileName(1, 7) + ".bad.tmp":            false,
 		FileName(1, 7) + ".0102030405060708.x": false,
 	} {
-		if got := unfinished(name); got != want {
+		if got := isTempName(name); got != want {
 			t.Errorf("isTempName(%q) = %v, want %v", name, got, want)
 		}
 	}
@@ -465,18 +465,18 @@ func FuzzReceive(f *testing.F) {
 		f.Add(readFile(f, fs, write(f, fs, m, numbered(20)).Path), int64(0), true)
 		f.Add(readFile(f, fs, write(f, fs, m, nil).Path), int64(3), false)
 	}
-	f.Fuzz(func(t *testing.T, file []byte, more int64, mend bool) {
-		if mend {
-			file = mended(file)
+	f.Fuzz(func(t *testing.T, file []byte, extraBytes int64, repair bool) {
+		if repair {
+			file = withValidChecksums(file)
 		}
 		fs := newMem(t)
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		info, err := Receive(context.Background(), fs, testDir, bytes.NewReader(file), int64(len(file))+more, nil,
+		info, err := Receive(context.Background(), fs, testDir, bytes.NewReader(file), int64(len(file))+extraBytes, nil,
 			ReceiveOptions{})
 		runtime.ReadMemStats(&after)
-		if got, most := after.TotalAlloc-before.TotalAlloc, uint64(fuzzAllocBytes+16*len(file))+6*gatheredBytes(file); got > most {
-			t.Errorf("receiving %d bytes allocated %d bytes, want at most %d", len(file), got, most)
+		if got, limit := after.TotalAlloc-before.TotalAlloc, uint64(fuzzAllocBytes+16*len(file))+6*gatheredBytes(file); got > limit {
+			t.Errorf("receiving %d bytes allocated %d bytes, want at most %d", len(file), got, limit)
 		}
 		if err != nil {
 			assertNames(t, fs)

@@ -195,7 +195,7 @@ func (w *fileWriter) addAll(src Source) error {
 		if level == footprint.Exhausted {
 			return ErrNoMemory
 		}
-		if hurry := level >= footprint.Low || (isView && view.Spills()); !hurry {
+		if urgent := level >= footprint.Low || (isView && view.Spills()); !urgent {
 			if err := w.duty.Throttle(w.ctx); err != nil {
 				return err
 			}

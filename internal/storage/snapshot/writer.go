@@ -18,7 +18,7 @@ type fileWriter struct {
 	f      output
 	h      header
 	foot   footer
-	sums   sums
+	sums   checksummer
 	pacer  *Pacer
 	duty   *DutyCycle
 	memory *store.Memory
@@ -47,12 +47,12 @@ const maxBackoff = 16
 
 // newFileWriter writes the header to f and returns a writer for the rest of the file.
 func newFileWriter(ctx context.Context, f output, h header, o *WriteOptions, syncEvery int64) (*fileWriter, error) {
-	front := h.encode() // also sets h.crc
+	rawHeader := h.encode() // also sets h.crc
 	w := &fileWriter{ctx: ctx, f: f, h: h, pacer: o.Pacer, duty: o.DutyCycle, memory: o.Memory, syncEvery: syncEvery}
 	w.foot.headerCRC = h.crc
 	w.sums.seed = h.crc
 	w.raw = make([]byte, blockHeaderBytes, blockHeaderBytes+blockTargetBytes)
-	return w, w.write(front)
+	return w, w.write(rawHeader)
 }
 
 // addState writes the group's state. It must be called before the first entry is added.
@@ -107,7 +107,7 @@ func (w *fileWriter) addLarge(e *store.Entry) error {
 				if err := w.flush(kind); err != nil {
 					return err
 				}
-				kind = kindFurther
+				kind = kindContinued
 				continue
 			}
 			n := min(remaining, len(part))
@@ -126,7 +126,7 @@ func (w *fileWriter) flush(kind uint8) error {
 	}
 	h := blockHeader{kind: kind, codec: codecStored, stored: uint32(n), decoded: uint32(n), entries: w.starts}
 	out := w.raw
-	if packed := w.pack(w.raw[blockHeaderBytes:]); packed != nil {
+	if packed := w.compress(w.raw[blockHeaderBytes:]); packed != nil {
 		h.codec = codecS2
 		h.stored = uint32(len(packed) - blockHeaderBytes)
 		out = packed
@@ -141,7 +141,7 @@ func (w *fileWriter) flush(kind uint8) error {
 
 // compress compresses body and returns the result, preceded by space for a block header. It returns
 // nil if compression is being skipped or would save less than an eighth.
-func (w *fileWriter) pack(body []byte) []byte {
+func (w *fileWriter) compress(body []byte) []byte {
 	if w.skip > 0 {
 		w.skip--
 		return nil

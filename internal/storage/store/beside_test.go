@@ -54,20 +54,20 @@ func (w *turnWriter) set(key string, field int, turn uint64) {
 
 // checkTurns loads a view into a new table. It checks that the fields up to and including last were
 // written in the given turn, and the remaining fields in the previous turn.
-func checkTurns(t *testing.T, img *TableView, fields, last int, turn uint64) {
-	defer img.Close()
-	into := New(Options{source: heapSource{}})
-	defer into.Close()
-	for got := img.Next(nil); len(got) > 0; got = img.Next(got) {
+func checkTurns(t *testing.T, view *TableView, fields, last int, turn uint64) {
+	defer view.Close()
+	loaded := New(Options{source: heapSource{}})
+	defer loaded.Close()
+	for got := view.Next(nil); len(got) > 0; got = view.Next(got) {
 		for i := range got {
-			if err := into.Load(&got[i]); err != nil {
+			if err := loaded.Load(&got[i]); err != nil {
 				t.Error(err)
 			}
 		}
 	}
 	for _, key := range []string{"a", "b"} {
-		h := into.Hash([]byte(key))
-		s := into.Stripe(h)
+		h := loaded.Hash([]byte(key))
+		s := loaded.Stripe(h)
 		s.Lock()
 		var c Collection
 		c.Open(s, h, []byte(key), KindHash, true)
@@ -141,8 +141,8 @@ func copyLocked(to, from *Table, name string) {
 	var e Entry
 	s.Find(h, []byte(name), &e)
 	h = to.Hash([]byte(name))
-	mine := to.Stripe(h)
-	mine.Lock()
-	defer mine.Unlock()
-	mine.PutCopy(h, []byte(name), &e, Meta{Version: 1})
+	dst := to.Stripe(h)
+	dst.Lock()
+	defer dst.Unlock()
+	dst.PutCopy(h, []byte(name), &e, Meta{Version: 1})
 }

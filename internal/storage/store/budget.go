@@ -17,7 +17,7 @@ import (
 // table uses m.
 func (m *Memory) Within(budget *footprint.Budget) *Memory {
 	m.budget = budget
-	m.SetLimit(m.setting.Load())
+	m.SetLimit(m.configuredLimit.Load())
 	return m
 }
 
@@ -25,11 +25,11 @@ func (m *Memory) Within(budget *footprint.Budget) *Memory {
 func (m *Memory) Budget() *footprint.Budget { return m.budget }
 
 // HighestLimit returns the data limit that applies when the budget is not short of memory.
-func (m *Memory) HighestLimit() int64 { return m.budget.CapDataLimit(m.setting.Load()) }
+func (m *Memory) HighestLimit() int64 { return m.budget.CapDataLimit(m.configuredLimit.Load()) }
 
 // LimitedByBudget reports whether the current limit is imposed by the budget rather than by
 // SetLimit.
-func (m *Memory) LimitedByBudget() bool { return m.Limit() != m.setting.Load() }
+func (m *Memory) LimitedByBudget() bool { return m.Limit() != m.configuredLimit.Load() }
 
 // affordableLimit returns the data size at which the budget would have a small amount of memory to
 // spare.
@@ -44,15 +44,15 @@ func (m *Memory) affordableLimit() int64 {
 // LowerLimit reduces the data limit to the size that the budget can afford. It is a last resort,
 // for when compaction and waiting have not freed enough memory.
 func (m *Memory) LowerLimit() {
-	m.limiting.Lock()
-	defer m.limiting.Unlock()
+	m.limitMu.Lock()
+	defer m.limitMu.Unlock()
 	m.limit.Store(m.affordableLimit())
 }
 
 // RestoreLimit raises the limit again after LowerLimit, as far as the budget allows.
 func (m *Memory) RestoreLimit() {
-	m.limiting.Lock()
-	defer m.limiting.Unlock()
+	m.limitMu.Lock()
+	defer m.limitMu.Unlock()
 	m.limit.Store(max(m.Limit(), m.affordableLimit()))
 }
 

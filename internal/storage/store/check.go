@@ -10,8 +10,8 @@ import "github.com/prakashpandey/vegadb/internal/base/invariants"
 func (h *heap) checkSpan(r spanRef) {
 	s := h.span(r)
 	shape := &spanShapes[s.class]
-	var marks [maxBlocks / 64]uint64
-	n := h.freeBlocks(r, &marks)
+	var freeBitmap [maxBlocks / 64]uint64
+	n := h.freeBlocks(r, &freeBitmap)
 	invariants.Check(s.pages == shape.pages && s.fresh <= shape.blocks && s.live <= s.fresh,
 		"span %#x: %d pages, %d live, %d fresh", uint32(r), s.pages, s.live, s.fresh)
 	invariants.Check(n == int(s.fresh-s.live), "span %#x: %d blocks on the free list, %d fresh, %d live",
@@ -21,7 +21,7 @@ func (h *heap) checkSpan(r spanRef) {
 // isFree reports whether the block with the given index in span r is free, meaning that it has
 // never been allocated or is on the free list.
 func (h *heap) isFree(r spanRef, block uint32) bool {
-	var marks [maxBlocks / 64]uint64
-	h.freeBlocks(r, &marks)
-	return block >= uint32(h.span(r).fresh) || marks[block>>6]&(1<<(block&63)) != 0
+	var freeBitmap [maxBlocks / 64]uint64
+	h.freeBlocks(r, &freeBitmap)
+	return block >= uint32(h.span(r).fresh) || freeBitmap[block>>6]&(1<<(block&63)) != 0
 }

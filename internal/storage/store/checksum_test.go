@@ -202,7 +202,7 @@ func TestChecksum_IsEqualForAPackedValueAndATree(t *testing.T) {
 // the checksum must change.
 func TestChecksum_ChangesWithEverythingThatClientsCanSee(t *testing.T) {
 	all := func(uint8) bool { return true }
-	of := func(kinds ...uint8) func(uint8) bool { return func(k uint8) bool { return slices.Contains(kinds, k) } }
+	oneOf := func(kinds ...uint8) func(uint8) bool { return func(k uint8) bool { return slices.Contains(kinds, k) } }
 	changes := []struct {
 		name    string
 		applies func(kind uint8) bool
@@ -213,18 +213,18 @@ func TestChecksum_ChangesWithEverythingThatClientsCanSee(t *testing.T) {
 		{"version", all, func(k *logicalKey, _ *logicalElement) { k.meta.Version++ }},
 		{"expiry", all, func(k *logicalKey, _ *logicalElement) { k.meta.ExpireAt += checksumTime + 1 }},
 		{"existence", all, func(k *logicalKey, _ *logicalElement) { k.meta.ExpireAt = 1 }},
-		{"blob type", of(KindString), func(k *logicalKey, _ *logicalElement) { k.meta.Kind = KindBloom }},
-		{"collection type", of(KindDocument), func(k *logicalKey, _ *logicalElement) { k.meta.Kind = KindHash }},
+		{"blob type", oneOf(KindString), func(k *logicalKey, _ *logicalElement) { k.meta.Kind = KindBloom }},
+		{"collection type", oneOf(KindDocument), func(k *logicalKey, _ *logicalElement) { k.meta.Kind = KindHash }},
 		{"value or score", func(k uint8) bool { return k != KindSet },
 			func(_ *logicalKey, e *logicalElement) { e.value += "!" }},
-		{"field or member", of(KindHash, KindSet, KindSorted, KindStream, KindDocument),
+		{"field or member", oneOf(KindHash, KindSet, KindSorted, KindStream, KindDocument),
 			func(_ *logicalKey, e *logicalElement) { e.key += "!" }},
 		{"number of elements", func(k uint8) bool { return !IsBlob(k) },
 			func(k *logicalKey, _ *logicalElement) { k.elements = k.elements[1:] }},
-		{"order", of(KindList), func(k *logicalKey, _ *logicalElement) { slices.Reverse(k.elements[:2]) }},
-		{"field expiry", of(KindHash), func(_ *logicalKey, e *logicalElement) { e.expireAt += checksumTime + 1 }},
+		{"order", oneOf(KindList), func(k *logicalKey, _ *logicalElement) { slices.Reverse(k.elements[:2]) }},
+		{"field expiry", oneOf(KindHash), func(_ *logicalKey, e *logicalElement) { e.expireAt += checksumTime + 1 }},
 		{"side flag of a stream element",
-			of(KindStream), func(_ *logicalKey, e *logicalElement) { e.side = !e.side }},
+			oneOf(KindStream), func(_ *logicalKey, e *logicalElement) { e.side = !e.side }},
 	}
 	property.Check(t, func(t *rapid.T) {
 		for _, k := range drawKeys(t) {

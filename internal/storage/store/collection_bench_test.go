@@ -168,16 +168,16 @@ func BenchmarkSorted(b *testing.B) {
 		}
 		b.Run(shape.name, func(b *testing.B) {
 			b.ReportAllocs()
-			spent := make([]time.Duration, len(steps))
+			elapsed := make([]time.Duration, len(steps))
 			for b.Loop() {
 				for i, step := range steps {
 					start := time.Now()
 					step.run()
-					spent[i] += time.Since(start)
+					elapsed[i] += time.Since(start)
 				}
 			}
 			for i, step := range steps {
-				b.ReportMetric(float64(spent[i])/float64(b.N*shape.members), "ns/"+step.name)
+				b.ReportMetric(float64(elapsed[i])/float64(b.N*shape.members), "ns/"+step.name)
 			}
 		})
 		x.table.Close()

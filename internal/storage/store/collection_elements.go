@@ -64,7 +64,7 @@ func (c *Collection) Len() int {
 	if c.kind != KindStream {
 		return c.total()
 	}
-	from, to := c.places()
+	from, to := c.indexRange()
 	return to - from
 }
 
@@ -72,9 +72,9 @@ func (c *Collection) Len() int {
 // point into the collection. order is the encoded score for a sorted set member, or the expiry time
 // for a hash field.
 func (c *Collection) encodeElement(key, value []byte, order uint64) []byte {
-	const longestHead = expiringHead + 5 // an expiry time plus the key length
+	const maxHeaderLen = expiryHeaderLen + 5 // an expiry time plus the key length
 	b := c.elem[:0]
-	if size := longestHead + len(key) + len(value); size > max(cap(b), keptBuffer) {
+	if size := maxHeaderLen + len(key) + len(value); size > max(cap(b), maxRetainedBuffer) {
 		b = buffers.Get(size) // released by trimBuffers
 	}
 	switch c.kind {
@@ -86,7 +86,7 @@ func (c *Collection) encodeElement(key, value []byte, order uint64) []byte {
 		b = append(binary.BigEndian.AppendUint64(b, order), key...)
 	default:
 		if order != 0 {
-			b = le.AppendUint64(append(b, expiring), order)
+			b = le.AppendUint64(append(b, expiryMarker), order)
 		}
 		b = append(appendKey(b, key), value...)
 	}
@@ -117,26 +117,26 @@ func decodeElement(kind uint8, e []byte) (r Element) {
 // Get returns the element with the given key. The Key field of the result may alias the argument.
 // Get must not be used on lists.
 func (c *Collection) Get(key []byte) (e Element, ok bool) {
-	o, key := c.resolve(key)
+	owner, key := c.resolve(key)
 	switch {
-	case !o.large:
-		i, ok := o.findPacked(key)
+	case !owner.large:
+		i, ok := owner.findPacked(key)
 		if !ok {
 			return Element{}, false
 		}
-		return decodeElement(o.kind, o.packed.elem(i)), true
-	case o.kind == KindSorted:
-		score, ok := o.scoreOf(key)
+		return decodeElement(owner.kind, owner.packed.elem(i)), true
+	case owner.kind == KindSorted:
+		score, ok := owner.scoreOf(key)
 		if !ok {
 			return Element{}, false
 		}
 		return Element{Key: key, Score: scoreOf(score)}, true
 	}
-	x := o.main.order.targetOf(key, 0)
-	if !o.main.find(&x, &o.p, false) {
+	x := owner.main.order.targetOf(key, 0)
+	if !owner.main.find(&x, &owner.p, false) {
 		return Element{}, false
 	}
-	return decodeElement(o.kind, o.plain(o.main.elem(&o.p))), true
+	return decodeElement(owner.kind, owner.plain(owner.main.elem(&owner.p))), true
 }
 
 // SetReader speeds up repeated lookups in a set, which must not be modified while the reader is in
@@ -165,7 +165,7 @@ func (s *SetReader) Has(member []byte) bool {
 func (c *Collection) findPacked(key []byte) (i int, ok bool) {
 	if c.main.order == byKey {
 		x := byKey.targetOf(key, 0)
-		return c.packed.place(byKey, &x)
+		return c.packed.search(byKey, &x)
 	}
 	return c.packed.find(c.main.order, key)
 }
@@ -174,8 +174,8 @@ func (c *Collection) findPacked(key []byte) (i int, ok bool) {
 // element. It reports whether the element is new. For a set, value must be nil, and adding an
 // existing member does not count as a modification.
 func (c *Collection) Set(key, value []byte) (created bool) {
-	o, key := c.resolve(key)
-	return o.add(key, o.encodeElement(key, value, 0))
+	owner, key := c.resolve(key)
+	return owner.add(key, owner.encodeElement(key, value, 0))
 }
 
 // add inserts the encoded element e, or replaces the element that has the same key. It converts a
@@ -209,7 +209,7 @@ func (c *Collection) add(key, e []byte) (created bool) {
 		if c.members.root != 0 {
 			c.removeTime(key, expiryOf(c.main.elem(&c.p)))
 		}
-		c.uncount()
+		c.subtractSavings()
 		c.main.replace(&c.p, c.stored(e), uint8(x.key))
 	} else {
 		c.main.insert(&c.p, c.stored(e), uint8(x.key))
@@ -221,27 +221,27 @@ func (c *Collection) add(key, e []byte) (created bool) {
 // Delete removes the element with the given key and reports whether it existed. Delete must not be
 // used on lists.
 func (c *Collection) Delete(key []byte) bool {
-	o, key := c.resolve(key)
+	owner, key := c.resolve(key)
 	switch {
-	case !o.large:
-		i, ok := o.findPacked(key)
+	case !owner.large:
+		i, ok := owner.findPacked(key)
 		if ok {
-			o.splice(i, i+1)
+			owner.splice(i, i+1)
 		}
 		return ok
-	case o.kind == KindSorted:
-		return o.deleteMember(key)
+	case owner.kind == KindSorted:
+		return owner.deleteMember(key)
 	}
-	x := o.main.order.targetOf(key, 0)
-	if !o.main.find(&x, &o.p, false) {
+	x := owner.main.order.targetOf(key, 0)
+	if !owner.main.find(&x, &owner.p, false) {
 		return false
 	}
-	o.takeTrees()
-	if o.members.root != 0 {
-		o.removeTime(key, expiryOf(o.main.elem(&o.p)))
+	owner.takeTrees()
+	if owner.members.root != 0 {
+		owner.removeTime(key, expiryOf(owner.main.elem(&owner.p)))
 	}
-	o.uncount()
-	o.main.remove(&o.p)
+	owner.subtractSavings()
+	owner.main.remove(&owner.p)
 	return true
 }
 
@@ -275,14 +275,14 @@ func (c *Collection) Replace(i int, value []byte) {
 	}
 	c.takeTrees()
 	c.main.seek(i, &c.p)
-	c.uncount()
+	c.subtractSavings()
 	c.main.replace(&c.p, c.stored(e), 0)
 }
 
 // Cut removes the elements in the index range [from, to). In a large list or stream, it reads only
 // one cache line per affected leaf, or one per element if any elements are compressed.
 func (c *Collection) Cut(from, to int) {
-	first, _ := c.places()
+	first, _ := c.indexRange()
 	c = c.owner()
 	from = first + from
 	to = first + to
@@ -300,7 +300,7 @@ func (c *Collection) Cut(from, to int) {
 	if c.kind == KindSorted {
 		c.cutMembers(from, to)
 	}
-	if w := &c.walk; w.valid && w.changes == c.changes-1 && w.at == from && c.main.cutLeaf(&w.p, from, to) {
+	if w := &c.walk; w.valid && w.changes == c.changes-1 && w.index == from && c.main.cutLeaf(&w.p, from, to) {
 		return // fast path for a pop, which has just read this element
 	}
 	c.main.cut(from, to)
@@ -310,16 +310,16 @@ func (c *Collection) Cut(from, to int) {
 // if orEqual is true. It applies to streams, to documents, and to sorted sets in which all scores
 // are equal.
 func (c *Collection) BelowKey(key []byte, orEqual bool) int {
-	o, key := c.resolve(key)
-	from, to := c.places()
+	owner, key := c.resolve(key)
+	from, to := c.indexRange()
 	if from == to {
 		return 0
 	}
 	var score uint64
-	if o.kind == KindSorted {
-		score = scoreBits(o.At(0).Score)
+	if owner.kind == KindSorted {
+		score = scoreBits(owner.At(0).Score)
 	}
-	i, found := o.below(o.main.order.targetOf(key, score))
+	i, found := owner.below(owner.main.order.targetOf(key, score))
 	if found && orEqual {
 		i++
 	}
@@ -329,8 +329,8 @@ func (c *Collection) BelowKey(key []byte, orEqual bool) int {
 // below returns the number of elements that sort before x, and reports whether x itself is present.
 func (c *Collection) below(x target) (i int, found bool) {
 	if !c.large {
-		return c.packed.place(c.main.order, &x)
+		return c.packed.search(c.main.order, &x)
 	}
 	found = c.main.find(&x, &c.p, true)
-	return c.main.place(&c.p), found
+	return c.main.indexOf(&c.p), found
 }

@@ -14,10 +14,10 @@ import (
 // smallNodes lowers the node size limits for the duration of a test, so that a few elements produce
 // deep trees.
 func smallNodes(t testing.TB) {
-	a := maxLeafSize
-	b := maxChildren
-	c := maxPackedSize
-	t.Cleanup(func() { maxLeafSize, maxChildren, maxPackedSize = a, b, c })
+	oldLeafSize := maxLeafSize
+	oldChildren := maxChildren
+	oldPackedSize := maxPackedSize
+	t.Cleanup(func() { maxLeafSize, maxChildren, maxPackedSize = oldLeafSize, oldChildren, oldPackedSize })
 	maxLeafSize = 160
 	maxChildren = 8
 	maxPackedSize = 100
@@ -43,19 +43,19 @@ type collectionModel struct {
 	rng      *rand.Rand
 	mem      *Memory
 	table    *Table
-	want     map[string]*plain
+	want     map[string]*sliceModel
 	views    []runningView
 	c        Collection
-	span     int // number of distinct element keys
+	keySpace int // number of distinct element keys
 	deleting bool
 	op       uint64
 }
 
 // runningView is an open view together with the contents that it must return.
 type runningView struct {
-	img  *TableView
-	want map[string]*plain
-	into *Table // receives the entries read from the view
+	view   *TableView
+	want   map[string]*sliceModel
+	loaded *Table // receives the entries read from the view
 }
 
 // modelNames lists the keys in the model. The first letter of each determines its kind.
@@ -66,9 +66,9 @@ func kindOfName(name string) uint8 {
 }
 
 func newCollectionModel(t *testing.T, seed uint64) *collectionModel {
-	m := &collectionModel{T: t, rng: rand.New(rand.NewPCG(seed, 7)), mem: memoryWith(seed%2 == 1), want: map[string]*plain{}}
+	m := &collectionModel{T: t, rng: rand.New(rand.NewPCG(seed, 7)), mem: memoryWith(seed%2 == 1), want: map[string]*sliceModel{}}
 	m.table = New(Options{Memory: m.mem, Stripes: 2})
-	m.span = 30 + m.rng.IntN(1500)
+	m.keySpace = 30 + m.rng.IntN(1500)
 	return m
 }
 
@@ -90,7 +90,7 @@ func (m *collectionModel) step() {
 	case n < 12:
 		m.compare(m.table, m.want)
 	case n < 20 && len(m.views) < 3:
-		want := map[string]*plain{}
+		want := map[string]*sliceModel{}
 		for name, p := range m.want {
 			want[name] = p.clone()
 		}
@@ -167,7 +167,7 @@ func (m *collectionModel) locked(name string, fn func(s *Stripe, h uint64)) {
 // key returns a random element key. One in ten is about 250 bytes long, near the limit of a
 // one-byte length.
 func (m *collectionModel) key() []byte {
-	key := fmt.Appendf(nil, "f%d", m.rng.IntN(m.span))
+	key := fmt.Appendf(nil, "f%d", m.rng.IntN(m.keySpace))
 	if key[len(key)-1] == '7' {
 		key = append(key, strings.Repeat("x", int(key[len(key)-2])%100+200)...)
 	}
@@ -194,7 +194,7 @@ func (m *collectionModel) value() []byte {
 func (m *collectionModel) change(name string) {
 	p := m.want[name]
 	if p == nil {
-		p = newPlain(kindOfName(name))
+		p = newSliceModel(kindOfName(name))
 	}
 	m.locked(name, func(s *Stripe, h uint64) {
 		m.c.Open(s, h, []byte(name), p.kind, m.want[name] != nil)
@@ -207,7 +207,7 @@ func (m *collectionModel) change(name string) {
 		if m.rng.IntN(300) == 0 { // simulate a command that ends by deleting the key
 			m.c.Detach()
 			s.Delete(h, []byte(name))
-			if got := all(&m.c); !equalElements(sorted(p.kind, got), sorted(p.kind, p.elements)) {
+			if got := allElements(&m.c); !equalElements(sorted(p.kind, got), sorted(p.kind, p.elements)) {
 				m.Fatal("the elements of a detached collection changed when its key was deleted")
 			}
 			m.c.Discard()
@@ -224,7 +224,7 @@ func (m *collectionModel) change(name string) {
 	})
 }
 
-func (m *collectionModel) changeOnce(c *Collection, p *plain) {
+func (m *collectionModel) changeOnce(c *Collection, p *sliceModel) {
 	del := m.rng.IntN(10) < 4 || (m.deleting && m.rng.IntN(10) < 5)
 	switch {
 	case p.kind == KindList:
@@ -240,10 +240,10 @@ func (m *collectionModel) changeOnce(c *Collection, p *plain) {
 	}
 }
 
-func (m *collectionModel) changeKeyed(c *Collection, p *plain, del bool) {
+func (m *collectionModel) changeKeyed(c *Collection, p *sliceModel, del bool) {
 	key := m.key()
 	if p.kind == KindSorted {
-		key = testMember(m.rng.IntN(m.span))
+		key = testMember(m.rng.IntN(m.keySpace))
 	}
 	switch {
 	case del:
@@ -270,7 +270,7 @@ func (m *collectionModel) changeKeyed(c *Collection, p *plain, del bool) {
 
 // expireFields sets or clears a field's expiry time, checks the number of expired fields, and
 // occasionally removes them.
-func (m *collectionModel) expireFields(c *Collection, p *plain, key []byte) {
+func (m *collectionModel) expireFields(c *Collection, p *sliceModel, key []byte) {
 	at := int64(m.rng.IntN(100))
 	i, ok := p.find(key)
 	if c.SetExpiry(key, at) != ok {
@@ -281,7 +281,7 @@ func (m *collectionModel) expireFields(c *Collection, p *plain, key []byte) {
 	}
 	now := int64(m.rng.IntN(100))
 	expired := func(e Element) bool { return e.ExpireAt != 0 && e.ExpireAt <= now }
-	if got, want := c.Expired(now), p.below(expired); got != want {
+	if got, want := c.Expired(now), p.count(expired); got != want {
 		m.Fatalf("%d fields have expired, want %d", got, want)
 	}
 	if m.rng.IntN(50) == 0 {
@@ -291,14 +291,14 @@ func (m *collectionModel) expireFields(c *Collection, p *plain, key []byte) {
 	}
 }
 
-func (m *collectionModel) cut(c *Collection, p *plain) {
+func (m *collectionModel) cut(c *Collection, p *sliceModel) {
 	from := m.rng.IntN(len(p.elements))
 	to := from + m.rng.IntN(len(p.elements)-from+1)
 	c.Cut(from, to)
 	p.elements = slices.Delete(p.elements, from, to)
 }
 
-func (m *collectionModel) changeList(c *Collection, p *plain, del bool) {
+func (m *collectionModel) changeList(c *Collection, p *sliceModel, del bool) {
 	n := len(p.elements)
 	at := [...]int{0, n, m.rng.IntN(n + 1)}[m.rng.IntN(3)]
 	switch {
@@ -324,9 +324,9 @@ func (m *collectionModel) changeList(c *Collection, p *plain, del bool) {
 // loaded table with the model. Occasionally it closes the view early instead.
 func (m *collectionModel) readView(n int) {
 	r := &m.views[n]
-	got := r.img.Next(nil)
+	got := r.view.Next(nil)
 	for i := range got {
-		if err := r.into.Load(&got[i]); err != nil {
+		if err := r.loaded.Load(&got[i]); err != nil {
 			m.Fatal(err)
 		}
 	}
@@ -334,16 +334,16 @@ func (m *collectionModel) readView(n int) {
 		return
 	}
 	if len(got) == 0 {
-		m.compare(r.into, r.want)
+		m.compare(r.loaded, r.want)
 	}
-	r.img.Close()
-	r.into.Close()
+	r.view.Close()
+	r.loaded.Close()
 	m.views = slices.Delete(m.views, n, n+1)
 }
 
 // compare checks the table's invariants, and compares the results of all read methods with the
 // model.
-func (m *collectionModel) compare(t *Table, want map[string]*plain) {
+func (m *collectionModel) compare(t *Table, want map[string]*sliceModel) {
 	m.Helper()
 	if err := t.check(); err != nil {
 		m.Fatal(err)
@@ -365,9 +365,9 @@ func (m *collectionModel) compare(t *Table, want map[string]*plain) {
 	}
 }
 
-func (m *collectionModel) compareOne(name string, c *Collection, p *plain) {
+func (m *collectionModel) compareOne(name string, c *Collection, p *sliceModel) {
 	m.Helper()
-	got := all(c)
+	got := allElements(c)
 	if c.large {
 		checkTree(m, &c.main)
 		if c.kind == KindHash {
@@ -376,7 +376,7 @@ func (m *collectionModel) compareOne(name string, c *Collection, p *plain) {
 		if c.kind == KindSorted {
 			checkMembers(m, c)
 		}
-		if n := p.below(func(e Element) bool { return e.ExpireAt != 0 }); c.kind == KindHash && int(c.members.count) != n {
+		if n := p.count(func(e Element) bool { return e.ExpireAt != 0 }); c.kind == KindHash && int(c.members.count) != n {
 			m.Fatalf("%s has %d entries in its expiry index, want %d", name, c.members.count, n)
 		}
 	}
@@ -406,13 +406,13 @@ func (m *collectionModel) compareOne(name string, c *Collection, p *plain) {
 	}
 	for _, orEqual := range []bool{false, true} {
 		if score := float64(m.rng.IntN(110) - 55); p.kind == KindSorted {
-			want := p.below(func(e Element) bool { return e.Score < score || (orEqual && e.Score == score) })
+			want := p.count(func(e Element) bool { return e.Score < score || (orEqual && e.Score == score) })
 			if got := c.BelowScore(score, orEqual); got != want {
 				m.Fatalf("%s: BelowScore(%v, %v) = %d, want %d", name, score, orEqual, got, want)
 			}
 		}
 		if key := m.key(); p.kind == KindStream {
-			want := p.below(func(e Element) bool { return bytes.Compare(e.Key, key) < 0 || (orEqual && bytes.Equal(e.Key, key)) })
+			want := p.count(func(e Element) bool { return bytes.Compare(e.Key, key) < 0 || (orEqual && bytes.Equal(e.Key, key)) })
 			if got := c.BelowKey(key, orEqual); got != want {
 				m.Fatalf("%s: BelowKey(%q, %v) = %d, want %d", name, key, orEqual, got, want)
 			}
@@ -424,8 +424,8 @@ func (m *collectionModel) compareOne(name string, c *Collection, p *plain) {
 func (m *collectionModel) end() {
 	m.compare(m.table, m.want)
 	for _, r := range m.views {
-		r.img.Close()
-		r.into.Close()
+		r.view.Close()
+		r.loaded.Close()
 	}
 	for name := range m.want {
 		m.locked(name, func(s *Stripe, h uint64) { s.Delete(h, []byte(name)) })

@@ -19,7 +19,7 @@ import (
 type compaction struct {
 	phase compactionPhase
 	cell  uint64 // position in the hash space of the next segment or collection
-	place int    // element index in that collection's first tree, then its second
+	index int    // element index in that collection's first tree, then its second
 	chunk uint32 // next chunk in the current heap
 }
 
@@ -33,7 +33,7 @@ const (
 	markNodeSpans // see nodecompact.go
 	moveTrees
 	trimNodes
-	compactionPhases
+	numCompactionPhases
 )
 
 // These constants limit the work done in one step, because each step holds a lock.
@@ -58,7 +58,7 @@ func (c *compaction) step(t *Table) (more bool) {
 	if more {
 		return true
 	}
-	*c = compaction{phase: (c.phase + 1) % compactionPhases}
+	*c = compaction{phase: (c.phase + 1) % numCompactionPhases}
 	return c.phase != mergeSegments
 }
 
@@ -178,11 +178,11 @@ func (h *heap) sparse(p *span) bool {
 func (s *shard) evacuate(r spanRef) (moved int) {
 	p := s.span(r)
 	shape := &spanShapes[p.class]
-	var gone [maxBlocks / 64]uint64
-	s.freeBlocks(r, &gone)
+	var freeBitmap [maxBlocks / 64]uint64
+	s.freeBlocks(r, &freeBitmap)
 	s.unlink(p)
 	for i := range uint32(p.fresh) {
-		if gone[i>>6]&(1<<(i&63)) == 0 {
+		if freeBitmap[i>>6]&(1<<(i&63)) == 0 {
 			s.move(s.refOf(r, shape, i), p.class)
 			moved++
 		}

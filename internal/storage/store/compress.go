@@ -256,7 +256,7 @@ func (c *Collection) savedBy(e []byte) int {
 
 // subtractSavings subtracts the compression savings of the element at c.p, which is about to be
 // removed or replaced.
-func (c *Collection) uncount() {
+func (c *Collection) subtractSavings() {
 	if c.compresses() {
 		c.saved -= int64(c.savedBy(c.main.elem(&c.p)))
 	}

@@ -17,7 +17,7 @@ func memoryWith(compresses bool) *Memory {
 }
 
 // withAndWithoutCompression runs test once for each setting.
-func onAndOff(t *testing.T, test func(*testing.T, *Memory)) {
+func withAndWithoutCompression(t *testing.T, test func(*testing.T, *Memory)) {
 	t.Run("plain", func(t *testing.T) { test(t, memoryWith(false)) })
 	t.Run("compressed", func(t *testing.T) { test(t, memoryWith(true)) })
 }

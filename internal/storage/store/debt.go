@@ -61,14 +61,14 @@ func (t *Table) CompactStep() (more bool) {
 // due reports whether the debt is large enough to justify a pass. It also records used, in order to
 // detect growth, and lowers d.stuck if some of that memory has been reused.
 func (d *debt) due(used int64, free freeBytes) bool {
-	allowed := used / debtShare
+	threshold := used / debtShare
 	if used > d.used {
-		allowed = used / growingDebtShare
+		threshold = used / growingDebtShare
 	}
 	d.used = used
 	d.stuck.inSpans = min(d.stuck.inSpans, free.inSpans)
 	d.stuck.inPages = min(d.stuck.inPages, free.inPages)
-	return free.total()-d.stuck.total() > max(allowed, minDebt)
+	return free.total()-d.stuck.total() > max(threshold, minDebt)
 }
 
 // occupancy returns the used and free memory, summed over all of the table's heaps.

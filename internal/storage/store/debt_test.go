@@ -12,7 +12,7 @@ import (
 
 // compactUntilIdle runs CompactStep to completion a few times, as the sweeper would. It fails the
 // test if there is still work to do after that.
-func payDebt(t *testing.T, tables ...*Table) {
+func compactUntilIdle(t *testing.T, tables ...*Table) {
 	t.Helper()
 	const rounds = 4
 	for round := range rounds + 1 {
@@ -80,7 +80,7 @@ func TestCompactStep_ReclaimsEveryKindAndBecomesIdle(t *testing.T) {
 			fillWithKind(table, kind)
 			deleteFourFifths(table)
 			before := checksumOfTable(table)
-			payDebt(t, table)
+			compactUntilIdle(t, table)
 			wantCompact(t, table)
 			if checksumOfTable(table) != before {
 				t.Error("the table's checksum changed during compaction")
@@ -102,7 +102,7 @@ func TestCompactStep_ReclaimsKeysDeletedDuringAPass(t *testing.T) {
 		}
 	}
 	deleteFourFifths(table)
-	payDebt(t, table)
+	compactUntilIdle(t, table)
 	wantCompact(t, table)
 }
 
@@ -118,7 +118,7 @@ func TestCompactStep_MovesTreesThatASplitHasLeftInTheParent(t *testing.T) {
 	mirror.Complete(func(int64) {})
 	parent.Clear()
 	deleteFourFifths(child)
-	payDebt(t, parent, child)
+	compactUntilIdle(t, parent, child)
 	wantCompact(t, parent)
 }
 
@@ -130,7 +130,7 @@ func TestCompactStep_BecomesIdleWhenSharedNodesCannotMove(t *testing.T) {
 	deleteFourFifths(table)
 	var pinned []*Pinned
 	table.Scan(0, debtKeys, func(e *Entry) { pinned = append(pinned, PinCollection(e)) })
-	payDebt(t, table)
+	compactUntilIdle(t, table)
 	for _, p := range pinned {
 		p.Release()
 	}

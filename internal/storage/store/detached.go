@@ -47,7 +47,7 @@ func (t *Table) DetachValueFor(e *Entry) *DetachedValue {
 	}
 	v := t.NewDetachedValue()
 	var f flattener
-	for f.add(e); len(f.waiting) > 0; {
+	for f.add(e); len(f.queue) > 0; {
 		part := f.read()
 		if err := v.Load(&part); err != nil {
 			panic(err) // this package encoded the part, so it must be valid

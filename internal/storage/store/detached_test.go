@@ -29,25 +29,25 @@ func TestClear_NodesThatAnotherTableSharesOutliveAClear(t *testing.T) {
 			a.Sweep(0, 100)
 		}
 	}
-	both := a.Bytes()
+	initialBytes := a.Bytes()
 	copyLocked(b, a, "z")
 	a.Clear()
-	if sweep(); a.Bytes() > both*2/3 || b.Bytes() > both/10 {
+	if sweep(); a.Bytes() > initialBytes*2/3 || b.Bytes() > initialBytes/10 {
 		t.Errorf("after Clear, a uses %d bytes and b uses %d; want only one collection left of the two "+
-			"that used %d bytes", a.Bytes(), b.Bytes(), both)
+			"that used %d bytes", a.Bytes(), b.Bytes(), initialBytes)
 	}
 	var want []byte
 	openLocked(b, "z", func(c *Collection) { want = c.AppendTo(nil) })
-	img := b.NewView()
+	view := b.NewView()
 	openLocked(b, "z", func(c *Collection) { c.Cut(10, 2000) })
 	b.Clear()
 	sweep()
-	for part := img.Next(nil); len(part) > 0; part = img.Next(nil) {
+	for part := view.Next(nil); len(part) > 0; part = view.Next(nil) {
 		if err := loaded.Load(&part[0]); err != nil {
 			t.Fatal(err)
 		}
 	}
-	img.Close()
+	view.Close()
 	openLocked(loaded, "z", func(c *Collection) {
 		if c.Len() != 5000 || !bytes.Equal(c.AppendTo(nil), want) {
 			t.Errorf("the view's collection (%d members) differs from the 5000 members that it had "+

@@ -31,13 +31,13 @@ const (
 
 // recordEdit records that the string at the given stored key is being edited and will have the
 // given length. It may compress other strings to stay within the size limit.
-func (s *Stripe) noteEdit(key []byte, length int) {
+func (s *Stripe) recordEdit(key []byte, length int) {
 	edited := &s.shard.edited
 	state := edited.state[string(key)]
 	size := editedOverhead + len(key) + length
 	if state == nil {
-		allowed := max(int(s.shard.data()/editedShare), minEditedBytes)
-		for len(edited.queue) > 0 && edited.bytes+size > allowed {
+		limit := max(int(s.shard.data()/editedShare), minEditedBytes)
+		for len(edited.queue) > 0 && edited.bytes+size > limit {
 			s.compressOldestEdited()
 		}
 		if edited.state == nil {
@@ -62,7 +62,7 @@ func (s *Stripe) compressOldestEdited() {
 	d.edited.bytes -= d.edited.state[name].bytes
 	delete(d.edited.state, name)
 
-	key := d.layout.shown([]byte(name))
+	key := d.layout.callerKey([]byte(name))
 	f, ok := d.find(s.table.Hash(key), key)
 	if !ok || d.block(f.ref).compressed() {
 		return

@@ -22,13 +22,13 @@ func (c *Collection) AppendTo(dst []byte) []byte {
 			dst = le.AppendUint64(dst, math.Float64bits(e.Score))
 		}
 		if c.kind != KindList {
-			dst = appendPart(dst, e.Key)
+			dst = appendLengthPrefixed(dst, e.Key)
 		}
 		if c.kind != KindSet && c.kind != KindSorted {
-			dst = appendPart(dst, e.Value)
+			dst = appendLengthPrefixed(dst, e.Value)
 		}
 	}
-	if c.kind == KindStream && c.of == nil {
+	if c.kind == KindStream && c.parent == nil {
 		return c.side.AppendTo(dst)
 	}
 	// A large hash indexes its expiring fields in the members tree, so it has none if that tree is
@@ -36,7 +36,7 @@ func (c *Collection) AppendTo(dst []byte) []byte {
 	if c.kind == KindHash && (!c.large || c.members.root != 0) {
 		for _, e := range c.From(0) {
 			if e.ExpireAt != 0 {
-				dst = binary.AppendUvarint(appendPart(dst, e.Key), uint64(e.ExpireAt))
+				dst = binary.AppendUvarint(appendLengthPrefixed(dst, e.Key), uint64(e.ExpireAt))
 			}
 		}
 	}
@@ -55,11 +55,11 @@ func (e *Entry) AppendValue(dst []byte) []byte {
 	return c.AppendTo(dst)
 }
 
-func appendPart(dst, b []byte) []byte {
+func appendLengthPrefixed(dst, b []byte) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(b))), b...)
 }
 
-var errCollection = errors.New("store: corrupt collection encoding")
+var errCorruptCollection = errors.New("store: corrupt collection encoding")
 
 // Load replaces the collection's elements with those in b, which must have been encoded by
 // AppendTo. If Load returns an error, the collection may contain some of the new elements.
@@ -79,11 +79,11 @@ func (c *Collection) Load(b []byte) error {
 	for c.kind == KindHash && len(d.Unread) > 0 {
 		field := d.Bytes()
 		if at := int64(d.Number()); at <= 0 || !c.SetExpiry(field, at) {
-			return errCollection
+			return errCorruptCollection
 		}
 	}
 	if d.Failed || len(d.Unread) > 0 {
-		return errCollection
+		return errCorruptCollection
 	}
 	return nil
 }

@@ -58,7 +58,7 @@ func (s *shard) use(b block) {
 
 // uncountUse removes a deleted entry from the current generation's count, so that short-lived keys
 // do not age the other entries.
-func (s *shard) forgetUse(b block) {
+func (s *shard) uncountUse(b block) {
 	if s.mem.counting.Load() && b.age(s.mem.generation.Load()) == 0 {
 		s.countUses(-1)
 	}
@@ -69,7 +69,7 @@ func (s *shard) forgetUse(b block) {
 // full and Maintain is woken to start the next one.
 func (s *shard) countUses(n int64) {
 	s.uses += n
-	if lot := s.mem.useBatch.Load(); s.uses <= lot && s.uses >= -lot {
+	if batchSize := s.mem.useBatch.Load(); s.uses <= batchSize && s.uses >= -batchSize {
 		return
 	}
 	if s.mem.uses.Add(-s.uses) <= 0 {
@@ -91,16 +91,16 @@ func (b block) age(now uint32) int { return int((uint8(now) - b.generation()) & 
 // that calls Maintain is still waiting to be scheduled. All of the cache's entries would then have
 // the same age.
 func (m *Memory) GenerationLate() bool {
-	const small = 16 << 10 // entries; NextGeneration takes less than 1 ms at this size
+	const maxSmallGeneration = 16 << 10 // entries; NextGeneration takes less than 1 ms at this size
 	if !m.counting.Load() {
 		return false
 	}
-	size := m.size.Load()
+	size := m.generationSize.Load()
 	turnedOver := m.turnedOver()
 	if turnedOver {
 		m.wake()
 	}
-	return size <= small && (turnedOver || m.uses.Load() < -size/2)
+	return size <= maxSmallGeneration && (turnedOver || m.uses.Load() < -size/2)
 }
 
 // CountEvicted records that eviction has freed the given number of bytes for new data.
@@ -121,8 +121,8 @@ func (m *Memory) turnedOver() bool {
 // NextGeneration starts a new generation if the current one is full. The caller must pass all the
 // tables that use m. NextGeneration locks their stripes.
 func (m *Memory) NextGeneration(tables []*Table) {
-	m.aging.Lock()
-	defer m.aging.Unlock()
+	m.generationMu.Lock()
+	defer m.generationMu.Unlock()
 	if !m.counting.Load() || (m.uses.Load() > 0 && !m.turnedOver()) {
 		return
 	}
@@ -135,7 +135,7 @@ func (m *Memory) NextGeneration(tables []*Table) {
 	}
 	size := max(entries/8, 4)
 	m.useBatch.Store(int64(size / stripes / 8))
-	m.size.Store(int64(size))
+	m.generationSize.Store(int64(size))
 	m.uses.Store(int64(size))
 	now := m.generation.Add(1)
 	const step = cells / agingSteps
@@ -224,7 +224,7 @@ func (t *Table) sample(from, to uint64, expiring bool, fn func(c *Candidate)) {
 				return true
 			}
 			d.entry(b, &e)
-			d.layout.show(&e)
+			d.layout.translateEntry(&e)
 			if e.Definitions() != nil { // search index definitions are never evicted
 				return true
 			}

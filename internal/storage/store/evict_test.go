@@ -47,11 +47,11 @@ func traces() []trace {
 	}
 }
 
-const cached = 15_000 // in entries
+const cacheCapacity = 15_000 // in entries
 
 // hitRatio simulates a cache on a table that is limited to capacity entries, and returns the hit
 // ratio over the second half of the reads.
-func hitRatio(next func() uint64, most uint64, reads int) float64 {
+func hitRatio(next func() uint64, capacity uint64, reads int) float64 {
 	mem := NewMemory(0)
 	mem.CountUses(true, 0)
 	t := New(Options{Memory: mem})
@@ -76,8 +76,8 @@ func hitRatio(next func() uint64, most uint64, reads int) float64 {
 			hits++
 		}
 		maintain(t)
-		if entries > most {
-			window = window.Next(256 / float64(most))
+		if entries > capacity {
+			window = window.Next(256 / float64(capacity))
 			entries -= evictOldest(t, window)
 		}
 	}
@@ -117,22 +117,22 @@ func withKey(t *Table, key string, fn func(s *Stripe, h uint64, key []byte)) {
 }
 
 // lruRatio is like hitRatio for an exact LRU cache.
-func lruRatio(next func() uint64, most, reads int) float64 {
+func lruRatio(next func() uint64, capacity, reads int) float64 {
 	order := list.New()
-	places := map[uint64]*list.Element{}
+	elements := map[uint64]*list.Element{}
 	hits := 0
 	for i := range reads {
 		key := next()
-		if place := places[key]; place != nil {
-			order.MoveToFront(place)
+		if elem := elements[key]; elem != nil {
+			order.MoveToFront(elem)
 			if i > reads/2 {
 				hits++
 			}
 			continue
 		}
-		places[key] = order.PushFront(key)
-		if order.Len() > most {
-			delete(places, order.Remove(order.Back()).(uint64))
+		elements[key] = order.PushFront(key)
+		if order.Len() > capacity {
+			delete(elements, order.Remove(order.Back()).(uint64))
 		}
 	}
 	return float64(hits) / float64(reads/2)
@@ -142,10 +142,10 @@ func lruRatio(next func() uint64, most, reads int) float64 {
 func TestEviction_KeepsTheKeysInUse(t *testing.T) {
 	t.Parallel()
 	reads := suite.Size(100_000, 300_000)
-	mine := traces()
+	sampled := traces()
 	for i, exact := range traces() {
-		got := hitRatio(mine[i].next, cached, reads)
-		lru := lruRatio(exact.next, cached, reads)
+		got := hitRatio(sampled[i].next, cacheCapacity, reads)
+		lru := lruRatio(exact.next, cacheCapacity, reads)
 		t.Logf("%s: hit ratio %.3f, exact LRU %.3f", exact.name, got, lru)
 		if got < lru-0.02 {
 			t.Errorf("%s: hit ratio = %.3f, want at most 0.02 below the %.3f of exact LRU", exact.name, got, lru)
@@ -243,9 +243,9 @@ func TestGeneration_EndsWhenLargeValuesHaveFilledAnEighthOfTheLimit(t *testing.T
 		mem.CountEvicted(step.evicted)
 		late := mem.GenerationLate()
 		mem.NextGeneration([]*Table{table})
-		if ended := mem.generation.Load() != before; late != step.ends || ended != step.ends {
+		if advanced := mem.generation.Load() != before; late != step.ends || advanced != step.ends {
 			t.Errorf("after %s: GenerationLate() = %v and generation ended = %v, want both %v",
-				step.what, late, ended, step.ends)
+				step.what, late, advanced, step.ends)
 		}
 	}
 }

@@ -11,13 +11,13 @@ import "encoding/binary"
 // Collection.members, whose elements have the same format as a sorted set's. Expired fields remain
 // in the hash until RemoveExpired is called, and until then the caller must treat them as absent.
 const (
-	expiring     = 254
-	expiringHead = 9 // size of the marker and the time, in bytes
+	expiryMarker    = 254
+	expiryHeaderLen = 9 // size of the marker and the time, in bytes
 )
 
 // expiryOf returns the expiry time of an encoded hash element, or 0 if it does not expire.
 func expiryOf(e []byte) int64 {
-	if e[0] != expiring {
+	if e[0] != expiryMarker {
 		return 0
 	}
 	return int64(le.Uint64(e[1:]))
@@ -29,7 +29,7 @@ func expiryOf(e []byte) int64 {
 func (c *Collection) SetExpiry(field []byte, at int64) bool {
 	e, ok := c.Get(field)
 	if ok && e.ExpireAt != at {
-		c.noteFieldExpiry(at)
+		c.recordFieldExpiry(at)
 		c.add(field, c.encodeElement(field, e.Value, uint64(at)))
 	}
 	return ok
@@ -57,7 +57,7 @@ func (c *Collection) Expired(now int64) (n int) {
 		if c.members.root != 0 {
 			// The index of the first field that expires after now is the number of expired fields.
 			c.members.find(&target{key: uint64(now) + 1}, &c.q, true)
-			n = c.members.place(&c.q)
+			n = c.members.indexOf(&c.q)
 		}
 		return n
 	}
@@ -72,14 +72,14 @@ func (c *Collection) Expired(now int64) (n int) {
 // RemoveExpired removes the hash fields that have expired as of now, and reports whether it removed
 // all of them. It removes at most limit fields from a large hash. It calls onRemove with the name
 // of each field, which is valid only during that call.
-func (c *Collection) RemoveExpired(now int64, limit int, removing func(field []byte)) (all bool) {
+func (c *Collection) RemoveExpired(now int64, limit int, onRemove func(field []byte)) (all bool) {
 	if !c.mayExpire() {
 		return true
 	}
 	if !c.large {
 		for i := c.packed.len() - 1; i >= 0; i-- {
 			if at := expiryOf(c.packed.elem(i)); at != 0 && at <= now {
-				removing(byField.keyOf(c.packed.elem(i)))
+				onRemove(byField.keyOf(c.packed.elem(i)))
 				c.splice(i, i+1)
 			}
 		}
@@ -94,7 +94,7 @@ func (c *Collection) RemoveExpired(now int64, limit int, removing func(field []b
 		if limit == 0 {
 			return false
 		}
-		removing(e[8:])
+		onRemove(e[8:])
 		c.Delete(e[8:])
 	}
 	return true
@@ -102,7 +102,7 @@ func (c *Collection) RemoveExpired(now int64, limit int, removing func(field []b
 
 // addTime adds e, an element of the main tree, to the tree of expiring fields.
 func (c *Collection) addTime(e []byte) {
-	c.noteFieldExpiry(expiryOf(e))
+	c.recordFieldExpiry(expiryOf(e))
 	x := target{uint64(expiryOf(e)), byField.keyOf(e)}
 	c.member = append(binary.BigEndian.AppendUint64(c.member[:0], x.key), x.rest...)
 	c.members.find(&x, &c.q, true)
@@ -121,7 +121,7 @@ func (c *Collection) removeTime(field []byte, at int64) {
 // addToIndex is called after e has been inserted into the main tree. If e is an expiring hash
 // field, it adds e to the tree of expiring fields.
 func (c *Collection) addToIndex(e []byte) {
-	if c.kind == KindHash && e[0] == expiring {
+	if c.kind == KindHash && e[0] == expiryMarker {
 		c.addTime(e)
 	}
 }

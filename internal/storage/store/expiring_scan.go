@@ -118,7 +118,7 @@ func (f *fieldSearch) inSegment(d *shard, g segment, logTime int64) (earliest in
 		earliest = earlier(earliest, at)
 		if isDue(at, f.now) {
 			c.view(&e)
-			f.found(bytes.Clone(d.shownKey(ref)), c.Expired(f.now))
+			f.found(bytes.Clone(d.callerKey(ref)), c.Expired(f.now))
 		}
 		return true
 	})
@@ -153,7 +153,7 @@ func (e *Entry) firstFieldExpiry() (at int64) {
 
 // recordFieldExpiry must be called after storing a hash with a new field that expires at the given
 // time. It updates fieldsDue for the hash's segment and shard, and does nothing if at is 0.
-func (s *Stripe) noteFieldExpiry(h uint64, key []byte, at int64) {
+func (s *Stripe) recordFieldExpiry(h uint64, key []byte, at int64) {
 	if at == 0 {
 		return
 	}
@@ -168,7 +168,7 @@ func (s *Stripe) noteFieldExpiry(h uint64, key []byte, at int64) {
 
 // recordFieldExpiry must be called when a field is given an expiry time. Close reports the earliest
 // such time to the stripe.
-func (c *Collection) noteFieldExpiry(at int64) {
+func (c *Collection) recordFieldExpiry(at int64) {
 	if at != 0 {
 		c.fieldsDue = earlier(c.fieldsDue, at)
 		c.stripe.table.markFieldsExpire()

@@ -28,7 +28,7 @@ func TestFieldExpiry_IsEncoded(t *testing.T) {
 		if err := b.Load(a.AppendTo(nil)); err != nil {
 			t.Fatal(err)
 		}
-		if !equalElements(sorted(KindHash, all(&a)), sorted(KindHash, all(&b))) {
+		if !equalElements(sorted(KindHash, allElements(&a)), sorted(KindHash, allElements(&b))) {
 			t.Errorf("%d fields: the decoded hash differs from the original", fields)
 		}
 		// Every third field i expires at 1000+i, so those with i ≤ 500 have expired.

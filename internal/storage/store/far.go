@@ -66,20 +66,20 @@ func (s *shard) releaseFar(far uint16) {
 // retiredShard is a shard that is no longer in use, but whose trees are in node heaps that outlive
 // it. Those trees cannot be freed by unmapping the heap, so Sweep drops them one at a time.
 // Deferring this work keeps Clear fast.
-type retired struct {
+type retiredShard struct {
 	*shard
 	cell uint64 // position in the hash space up to which trees have been dropped
 }
 
 // retire queues r for emptyRetired.
-func (t *Table) retire(r retired) {
+func (t *Table) retire(r retiredShard) {
 	t.retiredMu.Lock()
 	defer t.retiredMu.Unlock()
 	t.retired = append(t.retired, r)
 }
 
 // nextRetired dequeues a retired shard. It returns the zero value if there is none.
-func (t *Table) nextRetired() retired {
+func (t *Table) nextRetired() retiredShard {
 	t.retiredMu.Lock()
 	defer t.retiredMu.Unlock()
 	return pop(&t.retired)
@@ -105,7 +105,7 @@ func (t *Table) emptyRetired() bool {
 
 // empty drops the trees in the next part of the shard, visiting about *budget segments and entries
 // and deducting them from the budget. It reports whether all trees have been dropped.
-func (r *retired) empty(budget *int) (done bool) {
+func (r *retiredShard) empty(budget *int) (done bool) {
 	_, end := r.stripeRange(0)
 	for ; r.cell < end && *budget > 0; *budget-- {
 		g, at, ok := r.segmentAt(r.cell)

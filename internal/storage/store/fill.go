@@ -20,7 +20,7 @@ func (c *Collection) Fill(n int, at func(i int) Element) {
 	}
 	if c.kind == KindHash {
 		for i := range n {
-			c.noteFieldExpiry(at(i).ExpireAt)
+			c.recordFieldExpiry(at(i).ExpireAt)
 		}
 	}
 	fits, filled := c.fillPacked(n, at)
@@ -53,7 +53,7 @@ func (c *Collection) Add(e Element) {
 	case KindSorted:
 		c.SetScore(e.Key, e.Score)
 	case KindHash, KindStream:
-		c.noteFieldExpiry(e.ExpireAt)
+		c.recordFieldExpiry(e.ExpireAt)
 		c.add(e.Key, c.encode(e))
 	default:
 		c.Set(e.Key, e.Value)
@@ -64,12 +64,12 @@ func (c *Collection) Add(e Element) {
 // total size are within the limits of a packed value, and filled reports whether they were stored.
 // Elements that fit are not stored if they cannot be packed in the given order (see canPackAsIs).
 func (c *Collection) fillPacked(n int, at func(i int) Element) (fits, filled bool) {
-	if n > packedCount {
+	if n > maxPackedCount {
 		return false, false
 	}
 	// Encode all elements first, because their total size determines the width of the packed
 	// value's offsets. Element i is data[starts[i]:starts[i+1]].
-	var starts [packedCount + 1]int
+	var starts [maxPackedCount + 1]int
 	spare := &c.scratchBuffers[c.scratchIndex^1]
 	data := (*spare)[:0]
 	for i := range n {
@@ -205,11 +205,11 @@ type streamElement struct{ key, value, end int }
 // and the value.
 func (l *StreamElements) Add(side bool, key, value []byte) {
 	e := streamElement{key: len(l.bytes)}
-	first := byte(streamKey)
+	prefix := byte(streamKey)
 	if side {
-		first = sideKey
+		prefix = sideKey
 	}
-	l.bytes = append(append(l.bytes, first), key...)
+	l.bytes = append(append(l.bytes, prefix), key...)
 	e.value = len(l.bytes)
 	l.bytes = append(l.bytes, value...)
 	e.end = len(l.bytes)
@@ -218,8 +218,8 @@ func (l *StreamElements) Add(side bool, key, value []byte) {
 
 // Reset removes all elements. Small buffers are retained for reuse.
 func (l *StreamElements) Reset() {
-	const keep = 64 << 10
-	if cap(l.bytes) > keep || cap(l.list) > keep/64 {
+	const maxRetained = 64 << 10
+	if cap(l.bytes) > maxRetained || cap(l.list) > maxRetained/64 {
 		*l = StreamElements{}
 	}
 	l.bytes = l.bytes[:0]

@@ -17,17 +17,17 @@ type sortItem struct {
 
 // sortElements sorts n elements into order o, where at(i) returns element i. If two of them are
 // equal in that order, it returns nil and false.
-func sortElements(o order, n int, at func(i int) Element) (places []sortItem, distinct bool) {
-	places = make([]sortItem, n)
-	for i := range places {
-		places[i].i = i
+func sortElements(o order, n int, at func(i int) Element) (items []sortItem, distinct bool) {
+	items = make([]sortItem, n)
+	for i := range items {
+		items[i].i = i
 	}
-	if o == byPlace { // lists are not reordered
-		return places, true
+	if o == byPosition { // lists are not reordered
+		return items, true
 	}
-	for i := range places {
+	for i := range items {
 		e := at(i)
-		places[i].key = o.targetOf(e.Key, scoreBits(e.Score)).key
+		items[i].key = o.targetOf(e.Key, scoreBits(e.Score)).key
 	}
 	compare := func(a, b sortItem) int {
 		if a.key != b.key {
@@ -35,43 +35,43 @@ func sortElements(o order, n int, at func(i int) Element) (places []sortItem, di
 		}
 		return bytes.Compare(at(a.i).Key, at(b.i).Key)
 	}
-	places = bucketSort(places, compare)
+	items = bucketSort(items, compare)
 	for i := 1; i < n; i++ {
-		if places[i-1].key == places[i].key && compare(places[i-1], places[i]) == 0 {
+		if items[i-1].key == items[i].key && compare(items[i-1], items[i]) == 0 {
 			return nil, false
 		}
 	}
-	return places, true
+	return items, true
 }
 
 // bucketSort returns the items sorted by compare, which must use sortItem.key as its primary
 // criterion. The keys are usually hashes and therefore uniformly distributed, so most buckets
 // receive at most one item and few comparisons are needed.
-func bucketSort(places []sortItem, compare func(a, b sortItem) int) []sortItem {
-	if slices.IsSortedFunc(places, compare) {
-		return places
+func bucketSort(items []sortItem, compare func(a, b sortItem) int) []sortItem {
+	if slices.IsSortedFunc(items, compare) {
+		return items
 	}
-	least := places[0].key
-	most := places[0].key
-	for _, p := range places {
-		least = min(least, p.key)
-		most = max(most, p.key)
+	minKey := items[0].key
+	maxKey := items[0].key
+	for _, p := range items {
+		minKey = min(minKey, p.key)
+		maxKey = max(maxKey, p.key)
 	}
 	// Divide the range of the keys into about as many buckets as there are items.
 	const maxBucketBits = 20
-	shift := max(bits.Len64(most-least)-min(bits.Len(uint(len(places))), maxBucketBits), 0)
+	shift := max(bits.Len64(maxKey-minKey)-min(bits.Len(uint(len(items))), maxBucketBits), 0)
 	// Distribute the items with a counting sort. next[b] is the output index of bucket b's next
 	// item.
-	next := make([]int, (most-least)>>shift+2)
-	for _, p := range places {
-		next[(p.key-least)>>shift+1]++
+	next := make([]int, (maxKey-minKey)>>shift+2)
+	for _, p := range items {
+		next[(p.key-minKey)>>shift+1]++
 	}
 	for i := 1; i < len(next); i++ {
 		next[i] += next[i-1]
 	}
-	sorted := make([]sortItem, len(places))
-	for _, p := range places {
-		at := &next[(p.key-least)>>shift]
+	sorted := make([]sortItem, len(items))
+	for _, p := range items {
+		at := &next[(p.key-minKey)>>shift]
 		sorted[*at] = p
 		*at++
 	}

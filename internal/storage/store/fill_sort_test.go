@@ -17,12 +17,12 @@ import (
 func TestBucketSort_MatchesStandardSort(t *testing.T) {
 	compare := func(a, b sortItem) int { return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(b.i, a.i)) }
 	property.Check(t, func(t *rapid.T) {
-		var places []sortItem
+		var items []sortItem
 		for i, key := range rapid.SliceOf(rapid.OneOf(rapid.Uint64(), rapid.Uint64Max(3), rapid.Just[uint64](math.MaxUint64))).Draw(t, "keys") {
-			places = append(places, sortItem{key, i})
+			items = append(items, sortItem{key, i})
 		}
-		want := slices.SortedFunc(slices.Values(places), compare)
-		if got := bucketSort(places, compare); !slices.Equal(got, want) {
+		want := slices.SortedFunc(slices.Values(items), compare)
+		if got := bucketSort(items, compare); !slices.Equal(got, want) {
 			t.Fatalf("bucketSort = %v, want %v", got, want)
 		}
 	})

@@ -27,21 +27,21 @@ const partBytes = 64 << 10
 // flattener serializes the large collections of a view into parts. A part is a sequence of
 // length-prefixed elements in collection order.
 type flattener struct {
-	waiting []Entry // queued entries, whose values are encoded roots
-	walk    walk
-	c       Collection // the collection in queue[0]
-	next    int        // index of the next element of c
-	part    []byte
+	queue []Entry // queued entries, whose values are encoded roots
+	walk  walk
+	c     Collection // the collection in queue[0]
+	next  int        // index of the next element of c
+	part  []byte
 }
 
 // add queues an entry that holds a large collection. The entry's slices must remain valid until its
 // last part has been read.
-func (f *flattener) add(e *Entry) { f.waiting = append(f.waiting, *e) }
+func (f *flattener) add(e *Entry) { f.queue = append(f.queue, *e) }
 
 // read returns the next part, which is valid until the next call. No lock is needed, because the
 // view holds a reference to the collection's roots, which prevents the nodes from being modified.
 func (f *flattener) read() Entry {
-	e := f.waiting[0]
+	e := f.queue[0]
 	e.Part = NextPart
 	if f.next == 0 {
 		e.Part = FirstPart
@@ -50,10 +50,10 @@ func (f *flattener) read() Entry {
 	}
 	f.part = f.part[:0]
 	for ; f.next < f.c.total() && len(f.part) < partBytes; f.next++ {
-		f.part = appendPart(f.part, f.c.raw(f.next, &f.walk))
+		f.part = appendLengthPrefixed(f.part, f.c.raw(f.next, &f.walk))
 	}
 	if f.next == f.c.total() {
-		f.waiting = f.waiting[1:]
+		f.queue = f.queue[1:]
 		f.next = 0
 	}
 	e.Value = f.part
@@ -61,7 +61,7 @@ func (f *flattener) read() Entry {
 	return e
 }
 
-var errPart = errors.New("store: a part of a large collection is corrupt")
+var errCorruptPart = errors.New("store: a part of a large collection is corrupt")
 
 // appendPart appends the elements in a part to the collection's trees. It returns errCorruptPart if
 // an element is malformed or out of order. It does not reserve spare capacity in the leaves,
@@ -76,22 +76,22 @@ func (c *Collection) appendPart(b []byte) error {
 	for len(d.Unread) > 0 {
 		e := d.Bytes()
 		if d.Failed || !validElement(c.kind, e) {
-			return errPart
+			return errCorruptPart
 		}
 		x := target{key: o.numberOf(e)}
-		if o != byPlace {
+		if o != byPosition {
 			x.rest = o.keyOf(e)
 		}
 		c.main.seek(int(c.main.count), &end)
 		var previous []byte
-		if end.pos > 0 && o != byPlace {
+		if end.pos > 0 && o != byPosition {
 			previous = c.main.neighbor(&end, -1)
 			if o.compare(previous, &x) >= 0 {
-				return errPart
+				return errCorruptPart
 			}
 		}
 		if c.kind == KindSorted && !c.loadMember(previous, e) {
-			return errPart
+			return errCorruptPart
 		}
 		c.main.insert(&end, c.stored(e), uint8(x.key))
 		c.addToIndex(e)
@@ -111,7 +111,7 @@ func EachInPart(kind uint8, parts []byte, yield func(e Element, side bool) bool)
 	for d := (varint.Reader{Unread: parts}); len(d.Unread) > 0; {
 		e := d.Bytes()
 		if d.Failed || !validElement(kind, e) {
-			return false, errPart
+			return false, errCorruptPart
 		}
 		side := kind == KindStream && byKey.keyOf(e)[0] == sideKey
 		if !yield(decodeElement(kind, e), side) {
@@ -129,8 +129,8 @@ func validElement(kind uint8, e []byte) bool {
 	case KindSorted:
 		return len(e) >= 8
 	case KindHash:
-		if len(e) >= expiringHead && expiryOf(e) > 0 {
-			e = e[expiringHead:]
+		if len(e) >= expiryHeaderLen && expiryOf(e) > 0 {
+			e = e[expiryHeaderLen:]
 		}
 		return keyLength(e) >= 0
 	case KindStream, KindDocument:
@@ -142,7 +142,7 @@ func validElement(kind uint8, e []byte) bool {
 // keyLength returns the length of the key that appendKey encoded at the start of e, or -1 if e does
 // not start with a complete key.
 func keyLength(e []byte) int {
-	if len(e) == 0 || e[0] == expiring {
+	if len(e) == 0 || e[0] == expiryMarker {
 		return -1
 	}
 	length, at := uint64(e[0]), 1

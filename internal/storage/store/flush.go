@@ -56,19 +56,19 @@ func (n *flushNumbers) hides(g segment, key []byte) bool {
 // The caller must hold the locks of all stripes.
 func (t *Table) ClearDatabaseLocked(db int) {
 	total := 0
-	own := 0
+	inDatabase := 0
 	for i := range t.stripes {
 		d := t.stripes[i].shard
 		total += d.liveEntries()
-		own += d.countOf(db).Entries
+		inDatabase += d.countOf(db).Entries
 	}
-	switch own {
+	switch inDatabase {
 	case 0:
 	case total:
 		// No other database has entries, so clear the whole table.
 		t.ClearLocked()
 	default:
-		t.noteReset(db)
+		t.recordReset(db)
 		t.generations.renew(db)
 		for i := range t.stripes {
 			t.stripes[i].shard.flush(db)
@@ -79,8 +79,8 @@ func (t *Table) ClearDatabaseLocked(db int) {
 // flush hides the shard's entries in database db and subtracts them from the counters.
 func (s *shard) flush(db int) {
 	prefix := s.layout.prefixFor(db)
-	own := &s.tallies[prefix]
-	if own.Entries == 0 {
+	totals := &s.tallies[prefix]
+	if totals.Entries == 0 {
 		return
 	}
 	var next flushNumbers
@@ -90,10 +90,10 @@ func (s *shard) flush(db int) {
 	s.lastFlush++
 	next[prefix] = s.lastFlush
 	s.setFlushes(&next)
-	s.flushed.add(own)
-	s.bookData(-own.bytes)
-	s.mem.flushedBytes.Add(own.bytes)
-	*own = tally{}
+	s.flushed.add(totals)
+	s.addDataBytes(-totals.bytes)
+	s.mem.flushedBytes.Add(totals.bytes)
+	*totals = tally{}
 	s.removed = removedUnknown
 }
 
@@ -123,14 +123,14 @@ func (s *Stripe) purge(g segment, at segmentPosition) {
 		}
 		undo := d.undo
 		d.undo = nil // a rollback must not restore flushed trees
-		was := d.flushed.bytes
+		bytesBefore := d.flushed.bytes
 		d.eachFound(g, at, func(ref uint32) bool { return d.databaseIn(g, ref)&flushed != 0 }, func(f *found) {
 			if save {
 				s.save(g, at, f.rangeIndex)
 			}
 			d.delete(f, &d.flushed)
 		})
-		d.bookData(was - d.flushed.bytes) // flush has already subtracted these bytes
+		d.addDataBytes(bytesBefore - d.flushed.bytes) // flush has already subtracted these bytes
 		d.undo = undo
 		g.header().databases &^= flushed
 	}

@@ -124,17 +124,17 @@ func TestLoad_NeedsAtMostTwoPercentMoreThanTheOriginal(t *testing.T) {
 		d.fill(original)
 		loaded := New(Options{Stripes: 1, Hash: seededHash(rng), SizeHint: d.keys})
 		view := original.NewView()
-		for some := view.Next(make([]Entry, 64)); len(some) > 0; some = view.Next(some[:cap(some)]) {
-			if err := loaded.LoadAll(some); err != nil {
+		for batch := view.Next(make([]Entry, 64)); len(batch) > 0; batch = view.Next(batch[:cap(batch)]) {
+			if err := loaded.LoadAll(batch); err != nil {
 				t.Fatal(err)
 			}
 		}
 		view.Close()
 		mustCheck(t, loaded)
 		// The tables have different hash seeds, so the loaded one may need an extra segment.
-		if was, now := original.Stats().Data, loaded.Stats().Data; now > was+max(was/50, pageSize) {
+		if originalSize, loadedSize := original.Stats().Data, loaded.Stats().Data; loadedSize > originalSize+max(originalSize/50, pageSize) {
 			t.Errorf("%+v: loaded table has %d bytes, %.3f times the original; want at most 1.02 times",
-				d, now, float64(now)/float64(was))
+				d, loadedSize, float64(loadedSize)/float64(originalSize))
 		}
 		original.Close()
 		loaded.Close()
@@ -157,14 +157,14 @@ func TestCompaction_BarelyIncreasesResidentMemory(t *testing.T) {
 
 		// Interleave two passes, just as Sweep and CompactStep each run their own.
 		var passes [2]compaction
-		var raised int64 // increase over the minimum since the data last changed
+		var increase int64 // increase over the minimum since the data last changed
 		step := func() (more bool) {
 			before := memory.Resident()
 			more = passes[rng.IntN(len(passes))].step(table)
-			raised = max(raised+memory.Resident()-before, 0)
-			if raised > compactionSlack {
+			increase = max(increase+memory.Resident()-before, 0)
+			if increase > compactionSlack {
 				t.Fatalf("%+v: compaction increased resident memory by %d bytes, want at most "+
-					"compactionSlack", d, raised)
+					"compactionSlack", d, increase)
 			}
 			return more
 		}
@@ -181,7 +181,7 @@ func TestCompaction_BarelyIncreasesResidentMemory(t *testing.T) {
 				views[0].Close()
 				views = slices.Delete(views, 0, 1)
 			}
-			raised = 0
+			increase = 0
 			for n := rng.IntN(200); n > 0; n-- {
 				step()
 			}

@@ -12,9 +12,9 @@ type roots struct {
 }
 
 const (
-	rootsSize = 30
-	rootsAt   = 8 // offset of the main root
-	savedAt   = 20
+	maxRootsSize = 30
+	rootsAt      = 8 // offset of the main root
+	savedAt      = 20
 )
 
 // readRoots decodes v. The length of v determines which optional fields are present.
@@ -82,7 +82,7 @@ func (r *roots) each(fn func(ref uint32)) {
 // maxRepackCount is the maximum number of elements in a large collection that is converted back to
 // a packed value. The packed value must also fit in half of packedLimit. Both bounds are well below
 // those for growing, so that a collection does not keep switching between the two forms.
-const packCount = 32
+const maxRepackCount = 32
 
 // grow converts the collection from a packed value to trees.
 func (c *Collection) grow() {
@@ -97,7 +97,7 @@ func (c *Collection) grow() {
 // insertNew inserts an element that is not yet in the collection into the trees.
 func (c *Collection) insertNew(e []byte) {
 	switch o := c.main.order; o {
-	case byPlace:
+	case byPosition:
 		c.main.seek(int(c.main.count), &c.p)
 		c.main.insert(&c.p, c.stored(e), 0)
 	case byScore:
@@ -113,7 +113,7 @@ func (c *Collection) insertNew(e []byte) {
 // pack converts the collection from trees to a packed value if it is small enough.
 func (c *Collection) pack() {
 	n := int(c.main.count)
-	if n > packCount {
+	if n > maxRepackCount {
 		return
 	}
 	size := 0

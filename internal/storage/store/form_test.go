@@ -20,34 +20,34 @@ func TestCollection_ReplicasHaveTheSameOrder(t *testing.T) {
 		b := New(Options{Stripes: 1})
 		for round := range 300 {
 			name := modelNames[rng.IntN(4)]
-			img := b.NewView()
-			changes := rng.Uint64()
+			view := b.NewView()
+			changeSeed := rng.Uint64()
 			n := 1 + rng.IntN(20)
 			deletes := rng.IntN(10)
-			changeSome(a, name, changes, n, deletes)
-			changeSome(b, name, changes, n, deletes)
+			changeSome(a, name, changeSeed, n, deletes)
+			changeSome(b, name, changeSeed, n, deletes)
 			if round%50 == 49 {
-				img.Close()
-				img = b.NewView()
+				view.Close()
+				view = b.NewView()
 				into := New(Options{Stripes: 1})
-				loadAll(t, into, img)
-				img.Close()
+				loadAll(t, into, view)
+				view.Close()
 				b.Close()
 				b = into
-				img = into.NewView()
+				view = into.NewView()
 			}
-			img.Close()
+			view.Close()
 			b.Sweep(0, 100)
-			sameOrder(t, a, b, name)
+			checkSameOrder(t, a, b, name)
 		}
 		a.Close()
 		b.Close()
 	}
 }
 
-func loadAll(t *testing.T, into *Table, img *TableView) {
+func loadAll(t *testing.T, into *Table, view *TableView) {
 	t.Helper()
-	for got := img.Next(nil); len(got) > 0; got = img.Next(got) {
+	for got := view.Next(nil); len(got) > 0; got = view.Next(got) {
 		for i := range got {
 			if err := into.Load(&got[i]); err != nil {
 				t.Fatal(err)
@@ -93,13 +93,13 @@ func changeSome(t *Table, name string, seed uint64, n, deletes int) {
 	})
 }
 
-func sameOrder(t *testing.T, a, b *Table, name string) {
+func checkSameOrder(t *testing.T, a, b *Table, name string) {
 	t.Helper()
 	var elements []Element
 	var large bool
-	openLocked(a, name, func(c *Collection) { elements, large = all(c), c.large })
+	openLocked(a, name, func(c *Collection) { elements, large = allElements(c), c.large })
 	openLocked(b, name, func(c *Collection) {
-		if got := all(c); !equalElements(got, elements) || c.large != large {
+		if got := allElements(c); !equalElements(got, elements) || c.large != large {
 			t.Fatalf("%s differs between the tables (tree form: %v and %v):\n%s\n%s",
 				name, c.large, large, describe(got), describe(elements))
 		}

@@ -21,7 +21,7 @@ func TestGrowth_SplitsAreSpreadOverTheGrowthOfATable(t *testing.T) {
 		}
 		return n
 	}
-	most := 0
+	maxSplits := 0
 	before := 0
 	for i := range keys {
 		key := strconv.AppendInt(nil, int64(i), 10)
@@ -31,11 +31,11 @@ func TestGrowth_SplitsAreSpreadOverTheGrowthOfATable(t *testing.T) {
 		s.Put(h, key, key, Meta{Version: 1})
 		s.Unlock()
 		if i%window == 0 {
-			most, before = max(most, segments()-before), segments()
+			maxSplits, before = max(maxSplits, segments()-before), segments()
 		}
 	}
-	t.Logf("at most %d splits in %d inserts, %d entries per segment at the end", most, window, keys/segments())
-	if most > 45 { // typically about 30, or 60 if segments split only when full
-		t.Errorf("%d splits within %d inserts, want at most 45; splits are occurring in bursts", most, window)
+	t.Logf("at most %d splits in %d inserts, %d entries per segment at the end", maxSplits, window, keys/segments())
+	if maxSplits > 45 { // typically about 30, or 60 if segments split only when full
+		t.Errorf("%d splits within %d inserts, want at most 45; splits are occurring in bursts", maxSplits, window)
 	}
 }

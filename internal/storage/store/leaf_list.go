@@ -20,7 +20,7 @@ const (
 
 // sizeOf returns the number of bytes that e occupies in a leaf's element data.
 func (o order) sizeOf(e []byte) int {
-	if o == byPlace && len(e) >= longElement {
+	if o == byPosition && len(e) >= longElement {
 		return longHead + len(e)
 	}
 	return len(e)
@@ -28,7 +28,7 @@ func (o order) sizeOf(e []byte) int {
 
 // appendListElement appends e to the element data of a list leaf. It returns the extended data and
 // the element's tag.
-func appendListElement(data, e []byte) (longer []byte, tag uint8) {
+func appendListElement(data, e []byte) (extended []byte, tag uint8) {
 	if len(e) >= longElement {
 		data = le.AppendUint16(data, uint16(len(e)))
 	}
@@ -38,7 +38,7 @@ func appendListElement(data, e []byte) (longer []byte, tag uint8) {
 // listElem returns element i, which begins at offset start, and the offset of the next element. The
 // element aliases the leaf.
 func (n node) listElem(i, start int) (e []byte, next int) {
-	data := n.at(byPlace.dataAt(n.len()), n.used())
+	data := n.at(byPosition.dataAt(n.len()), n.used())
 	switch tag := n.at(leafHead+i, 1)[0]; {
 	case tag != longElement:
 		next = start + int(tag)

@@ -28,15 +28,15 @@ const LoadBatchSize = 2048
 // be no faster than one.
 func (t *Table) LoadAll(entries []Entry) error {
 	var lists stripeLists
-	for some := range slices.Chunk(entries, LoadBatchSize) {
-		for waiting := lists.fill(t, some); waiting != 0; {
-			i := t.lockAny(waiting)
-			err := t.stripes[i].loadList(&lists, lists.first[i], some)
+	for batch := range slices.Chunk(entries, LoadBatchSize) {
+		for pendingStripes := lists.fill(t, batch); pendingStripes != 0; {
+			i := t.lockAny(pendingStripes)
+			err := t.stripes[i].loadList(&lists, lists.first[i], batch)
 			t.stripes[i].Unlock()
 			if err != nil {
 				return err
 			}
-			waiting &^= 1 << i
+			pendingStripes &^= 1 << i
 		}
 	}
 	return nil
@@ -108,18 +108,18 @@ func (s *Stripe) Load(h uint64, e *Entry) error {
 			return fmt.Errorf("store: the value of key %.100q is corrupt", e.Key)
 		}
 		s.Put(h, e.Key, e.Value, m)
-		s.noteFieldExpiry(h, e.Key, e.firstFieldExpiry())
+		s.recordFieldExpiry(h, e.Key, e.firstFieldExpiry())
 		return nil
 	}
 	if IsBlob(e.Kind) {
-		return errPart
+		return errCorruptPart
 	}
 	// The entry is one part of a large collection. The first part creates the trees, and each later
 	// part must find them already there.
 	var c Collection
 	c.Open(s, h, e.Key, e.Kind, e.Part == NextPart)
 	if c.large != (e.Part == NextPart) {
-		return errPart
+		return errCorruptPart
 	}
 	if !c.large {
 		c.setNodes(cmp.Or(s.table.loadNodes, s.shard.nodes))

@@ -13,13 +13,13 @@ func FuzzLoad(f *testing.F) {
 	for _, name := range modelNames {
 		changeSome(tab, name, 1, 30, 0)
 	}
-	img := tab.NewView()
-	for got := img.Next(nil); len(got) > 0; got = img.Next(got) {
+	view := tab.NewView()
+	for got := view.Next(nil); len(got) > 0; got = view.Next(got) {
 		for _, e := range got {
 			f.Add(e.Kind, e.Part, append([]byte(nil), e.Value...))
 		}
 	}
-	img.Close()
+	view.Close()
 	for _, name := range modelNames {
 		openLocked(tab, name, func(c *Collection) { f.Add(c.kind, uint8(9), c.AppendTo(nil)) })
 	}
@@ -27,7 +27,7 @@ func FuzzLoad(f *testing.F) {
 	// Add seeds that contain a duplicate member.
 	for _, member := range [][]byte{[]byte("short"), bytes.Repeat([]byte("long"), 20)} {
 		element := func(score byte) []byte { return append([]byte{7: score}, member...) }
-		f.Add(uint8(KindSorted), uint8(FirstPart), appendPart(appendPart(nil, element(1)), element(2)))
+		f.Add(uint8(KindSorted), uint8(FirstPart), appendLengthPrefixed(appendLengthPrefixed(nil, element(1)), element(2)))
 		f.Add(uint8(KindSorted), uint8(Whole), []byte(packed(nil).splice(nil, 0, 0, element(2), element(1))))
 	}
 	f.Fuzz(func(t *testing.T, kind, part uint8, value []byte) {
@@ -68,7 +68,7 @@ func useCollection(t *testing.T, c *Collection) {
 		c.SetScore(make([]byte, maxPackedSize), 0) // forces the set into tree form
 		checkMembers(t, c)
 	}
-	for _, e := range all(c) {
+	for _, e := range allElements(c) {
 		switch c.kind {
 		case KindList:
 			c.Insert(0, e.Value)

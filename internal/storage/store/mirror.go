@@ -42,9 +42,9 @@ const (
 // Mirror starts copying the keys for which include returns true into another table. The
 // destination, to, must be empty and must have no other writers. A table can have at most one
 // mirror at a time. The caller must finish the mirror with Complete or Abort.
-func (t *Table) Mirror(to *Table, wanted func(key []byte) bool) *Mirror {
+func (t *Table) Mirror(to *Table, include func(key []byte) bool) *Mirror {
 	to.eachShard((*shard).clearData)
-	tracker := t.Track(TrackOptions{Database: database.All, Prefixes: []string{""}, Wanted: wanted})
+	tracker := t.Track(TrackOptions{Database: database.All, Prefixes: []string{""}, Wanted: include})
 	return &Mirror{from: t, to: to, tracker: tracker}
 }
 
@@ -76,7 +76,7 @@ func (m *Mirror) Scan() (more bool) {
 	visit := func(e *Entry) {
 		switch {
 		case len(e.stored()) > mirrorScanBytes:
-			m.tracker.note(m.from.Hash(e.Key), e.Key, block{})
+			m.tracker.record(m.from.Hash(e.Key), e.Key, block{})
 		case m.tracker.Wanted(e.Key):
 			bytes += m.put(e.Key, e)
 		}
@@ -96,7 +96,7 @@ func (m *Mirror) Scan() (more bool) {
 // only if no keys were pending.
 func (m *Mirror) CopyChanged() (keys int) {
 	bytes := 0
-	for looked := 0; looked < len(m.from.stripes) && m.Pending() > 0; looked++ {
+	for visited := 0; visited < len(m.from.stripes) && m.Pending() > 0; visited++ {
 		s := &m.from.stripes[m.nextStripe]
 		s.Lock()
 		changed := m.tracker.changed[m.nextStripe]
@@ -125,7 +125,7 @@ func (m *Mirror) copyKey(d *shard, key []byte) (bytes int) {
 	if !d.peek(m.from.Hash(key), key, &e) {
 		return m.put(key, nil)
 	}
-	d.layout.show(&e)
+	d.layout.translateEntry(&e)
 	return m.put(key, &e)
 }
 
@@ -146,11 +146,11 @@ func (m *Mirror) put(key []byte, e *Entry) (bytes int) {
 // mirror must not be broken. Just before the destination is added to Memory.Data, Complete calls
 // beforeCounting with its size in bytes, so that the caller can avoid counting the keys twice (see
 // Memory.Discount).
-func (m *Mirror) Complete(counting func(bytes int64)) {
+func (m *Mirror) Complete(beforeCounting func(bytes int64)) {
 	m.tracker.Stop()
 	for m.CopyChanged() > 0 {
 	}
-	counting(m.to.Stats().Data)
+	beforeCounting(m.to.Stats().Data)
 	m.to.eachShard(func(d *shard) {
 		d.countData()
 		d.removed = removedUnknown

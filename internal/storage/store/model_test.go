@@ -31,11 +31,11 @@ type tableModel struct {
 	swap  uint64 // version of the last swap, which is the minimum for later writes
 }
 
-func (m *tableModel) absent(e Meta) bool { return e.ExpireAt != 0 && e.ExpireAt <= m.time }
+func (m *tableModel) expired(e Meta) bool { return e.ExpireAt != 0 && e.ExpireAt <= m.time }
 
 // viewModel is an open view, together with the entries that it has yet to return.
 type viewModel struct {
-	img  *TableView
+	view *TableView
 	want map[string]modelEntry
 }
 
@@ -43,7 +43,7 @@ type viewModel struct {
 // existed throughout.
 type scanModel struct {
 	cursor uint64
-	stayed map[string]bool
+	stable map[string]bool
 	seen   map[string]int
 }
 
@@ -152,10 +152,10 @@ func (m *tableModel) setMeta(t *rapid.T) {
 }
 
 // removeKey removes a key from the model, and from the expectations of any running scan.
-func (m *tableModel) gone(key string) {
+func (m *tableModel) removeKey(key string) {
 	delete(m.want, key)
 	if m.scan != nil {
-		delete(m.scan.stayed, key)
+		delete(m.scan.stable, key)
 		delete(m.scan.seen, key)
 	}
 }
@@ -169,7 +169,7 @@ func (m *tableModel) delete(t *rapid.T) {
 				t.Fatalf("Delete(%q) = %v, want %v", key, ok, had)
 			}
 		})
-		m.gone(string(key))
+		m.removeKey(string(key))
 	}
 }
 
@@ -179,7 +179,7 @@ func (m *tableModel) clear(t *rapid.T) {
 	}
 	m.t.Clear()
 	for key := range m.want {
-		m.gone(key)
+		m.removeKey(key)
 	}
 }
 
@@ -189,8 +189,8 @@ func (m *tableModel) clearDatabase(t *rapid.T) {
 	m.t.ClearDatabaseLocked(db)
 	m.t.UnlockAll()
 	for key := range m.want {
-		if of, _ := database.Split([]byte(key)); of == db {
-			m.gone(key)
+		if keyDB, _ := database.Split([]byte(key)); keyDB == db {
+			m.removeKey(key)
 			m.locked([]byte(key), func(s *Stripe, h uint64) {
 				if s.shard.blockOf(h, []byte(key)).p != nil {
 					t.Fatalf("key %q still exists after its database was flushed", key)
@@ -253,8 +253,8 @@ func (m *tableModel) swapDatabases(t *rapid.T) {
 func (m *tableModel) stepBack(t *rapid.T) {
 	back := int64(rapid.IntRange(1, 30).Draw(t, "back"))
 	for key, e := range m.want {
-		if m.absent(e.Meta) {
-			m.gone(key)
+		if m.expired(e.Meta) {
+			m.removeKey(key)
 		}
 	}
 	m.time -= back
@@ -283,7 +283,7 @@ func (m *tableModel) sweep(t *rapid.T) {
 		switch {
 		case e.ExpireAt == 0:
 		case e.ExpireAt < m.clock:
-			m.gone(key)
+			m.removeKey(key)
 			removed--
 		case e.ExpireAt < wall:
 			wantDue = true
@@ -295,16 +295,16 @@ func (m *tableModel) sweep(t *rapid.T) {
 }
 
 // continueScan reads the next page of the running scan, starting a new scan if necessary.
-func (m *tableModel) scanOn(t *rapid.T) {
+func (m *tableModel) continueScan(t *rapid.T) {
 	if m.scan == nil {
-		m.scan = &scanModel{stayed: map[string]bool{}, seen: map[string]int{}}
+		m.scan = &scanModel{stable: map[string]bool{}, seen: map[string]int{}}
 		for key, e := range m.want {
-			m.scan.stayed[key] = !m.absent(e.Meta)
+			m.scan.stable[key] = !m.expired(e.Meta)
 		}
 	}
 	c := m.scan
 	c.cursor = m.t.Scan(c.cursor, rapid.IntRange(1, 60).Draw(t, "n"), func(e *Entry) {
-		m.same(t, e, m.want)
+		m.checkEntry(t, e, m.want)
 		if c.seen[string(e.Key)]++; c.seen[string(e.Key)] > 1 {
 			t.Fatalf("Scan visited %q twice", e.Key)
 		}
@@ -313,8 +313,8 @@ func (m *tableModel) scanOn(t *rapid.T) {
 		t.Fatalf("Scan returned cursor %#x, want less than 2^48", c.cursor)
 	}
 	if c.cursor == 0 {
-		for key, stayed := range c.stayed {
-			if stayed && c.seen[key] == 0 && !m.absent(m.want[key].Meta) {
+		for key, stayed := range c.stable {
+			if stayed && c.seen[key] == 0 && !m.expired(m.want[key].Meta) {
 				t.Fatalf("Scan missed %q, which existed throughout the scan", key)
 			}
 		}
@@ -326,12 +326,12 @@ func (m *tableModel) view(t *rapid.T) {
 	if len(m.views) == 4 {
 		return
 	}
-	i := &viewModel{img: m.t.NewView(), want: map[string]modelEntry{}}
+	i := &viewModel{view: m.t.NewView(), want: map[string]modelEntry{}}
 	for key, e := range m.want {
 		i.want[key] = e
 	}
-	if i.img.Len() != len(i.want) {
-		t.Fatalf("view Len() = %d, want %d", i.img.Len(), len(i.want))
+	if i.view.Len() != len(i.want) {
+		t.Fatalf("view Len() = %d, want %d", i.view.Len(), len(i.want))
 	}
 	m.views = append(m.views, i)
 }
@@ -344,9 +344,9 @@ func (m *tableModel) viewNext(t *rapid.T) {
 	i := m.views[n]
 	var buf []Entry
 	for range rapid.IntRange(1, 5).Draw(t, "calls") {
-		buf = i.img.Next(buf)
+		buf = i.view.Next(buf)
 		for k := range buf {
-			m.same(t, &buf[k], i.want)
+			m.checkEntry(t, &buf[k], i.want)
 			delete(i.want, string(buf[k].Key)) // so that returning the key again fails
 		}
 		if len(buf) == 0 {
@@ -356,7 +356,7 @@ func (m *tableModel) viewNext(t *rapid.T) {
 						k, len(e.value), len(i.want))
 				}
 			}
-			i.img.Close()
+			i.view.Close()
 			m.views = append(m.views[:n], m.views[n+1:]...)
 			return
 		}
@@ -365,12 +365,12 @@ func (m *tableModel) viewNext(t *rapid.T) {
 
 func (m *tableModel) viewClose(t *rapid.T) {
 	if len(m.views) > 0 && rapid.IntRange(0, 3).Draw(t, "seldom") == 0 {
-		m.views[0].img.Close()
+		m.views[0].view.Close()
 		m.views = m.views[1:]
 	}
 }
 
-func (m *tableModel) same(t *rapid.T, e *Entry, in map[string]modelEntry) {
+func (m *tableModel) checkEntry(t *rapid.T, e *Entry, in map[string]modelEntry) {
 	want, ok := in[string(e.Key)]
 	e.Load()
 	got := modelEntry{string(e.Value), Meta{Version: e.Version, ExpireAt: e.ExpireAt, Kind: e.Kind}}
@@ -388,11 +388,11 @@ func (m *tableModel) checkAll(t *rapid.T) {
 	var count [database.Count]Count
 	for key, want := range m.want {
 		m.locked([]byte(key), func(s *Stripe, h uint64) {
-			if s.Find(h, []byte(key), &e) == m.absent(want.Meta) {
+			if s.Find(h, []byte(key), &e) == m.expired(want.Meta) {
 				t.Fatalf("Find(%q) = %v at time %d, want the opposite for a key with expiry time %d",
-					key, m.absent(want.Meta), m.time, want.ExpireAt)
+					key, m.expired(want.Meta), m.time, want.ExpireAt)
 			}
-			m.same(t, &e, m.want)
+			m.checkEntry(t, &e, m.want)
 		})
 		db, _ := database.Split([]byte(key))
 		count[db].Entries++
@@ -423,11 +423,11 @@ func TestTable_BehavesLikeAMapWithViewsScansAndExpiry(t *testing.T) {
 		m.t.SetTime(m.time)
 		t.Repeat(map[string]func(*rapid.T){
 			"put": m.put, "put again": m.put, "append": m.append, "write at": m.writeAt, "set meta": m.setMeta, "delete": m.delete, "clear": m.clear, "clear database": m.clearDatabase, "swap": m.swapDatabases,
-			"sweep": m.sweep, "step back": m.stepBack, "scan": m.scanOn, "view": m.view, "view next": m.viewNext, "view on": m.viewNext,
+			"sweep": m.sweep, "step back": m.stepBack, "scan": m.continueScan, "view": m.view, "view next": m.viewNext, "view on": m.viewNext,
 			"view close": m.viewClose, "purge": m.purge, "sample": m.sample, "": m.checkAll,
 		})
 		for _, i := range m.views {
-			i.img.Close()
+			i.view.Close()
 		}
 		m.t.Close()
 		if used := m.mem.Used(); used != 0 || m.mem.Data() != 0 || m.mem.AwaitsPurge() {

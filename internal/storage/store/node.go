@@ -88,18 +88,18 @@ func (n node) total() int {
 // childAt returns the position of the child that contains the element with the given index, and the
 // number of elements that precede that child. total is the number of elements in n's subtree. If
 // index equals total, childAt returns the last child. It scans from the nearer end of the node.
-func (n node) childAt(place, total int) (i, before int) {
-	kids := n.children()
-	if place < total/2 {
-		for ; place >= before+int(kids[i].count); i++ {
-			before += int(kids[i].count)
+func (n node) childAt(index, total int) (i, before int) {
+	children := n.children()
+	if index < total/2 {
+		for ; index >= before+int(children[i].count); i++ {
+			before += int(children[i].count)
 		}
 		return i, before
 	}
 	i = n.len() - 1
-	for before = total - int(kids[i].count); place < before; {
+	for before = total - int(children[i].count); index < before; {
 		i--
-		before -= int(kids[i].count)
+		before -= int(children[i].count)
 	}
 	return i, before
 }

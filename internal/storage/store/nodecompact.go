@@ -106,9 +106,9 @@ const movesPerLock = 64
 // path to the element with the given index, the leaf containing that element, and the leaf's
 // following siblings. Shared nodes are not moved. It returns the index at which to resume, or the
 // number of elements if the tree is finished.
-func (t *tree) evacuate(place int) (next int) {
+func (t *tree) evacuate(index int) (next int) {
 	var p path
-	t.seek(place, &p)
+	t.seek(index, &p)
 	for d := range p.depth {
 		if t.nodes.shared(p.inner[d].ref) {
 			return int(t.count)
@@ -123,7 +123,7 @@ func (t *tree) evacuate(place int) (next int) {
 	}
 	s := p.inner[p.depth-1]
 	n := t.nodes.node(s.ref)
-	next = place - p.pos
+	next = index - p.pos
 	for i, moved := int(s.i), 0; i < n.len() && moved < movesPerLock; i++ {
 		c := &n.children()[i]
 		next += int(c.count)
@@ -163,7 +163,7 @@ func (c *compaction) moveTrees(s *Stripe, end uint64) {
 	if d.nodes.leavingBytes()+d.leavingFarBytes() == 0 {
 		c.advance(end)
 	}
-	for looks := 0; looks < maxSkips && c.cell < end; looks++ {
+	for checks := 0; checks < maxSkips && c.cell < end; checks++ {
 		g, at, ok := d.segmentAt(c.cell)
 		if ok && g.header().trees != 0 {
 			c.moveTreesOf(d, g, at.end())
@@ -187,7 +187,7 @@ func (c *compaction) moveTreesOf(d *shard, g segment, end uint64) {
 			if budget <= 0 {
 				return
 			}
-			more = d.moveNodes(entry.ref, &c.place)
+			more = d.moveNodes(entry.ref, &c.index)
 		}
 		c.advance(entry.cell + 1)
 	}
@@ -199,7 +199,7 @@ func (c *compaction) moveTreesOf(d *shard, g segment, end uint64) {
 func (c *compaction) advance(cell uint64) {
 	if cell != c.cell {
 		c.cell = cell
-		c.place = 0
+		c.index = 0
 	}
 }
 
@@ -227,7 +227,7 @@ func (s *shard) treesOf(g segment) (trees []treeEntry) {
 //
 // Moving nodes changes neither the form nor the version of the collection, so each replica can
 // compact independently.
-func (s *shard) moveNodes(ref uint32, place *int) (more bool) {
+func (s *shard) moveNodes(ref uint32, index *int) (more bool) {
 	b := s.block(ref)
 	v := b.value()
 	r := readRoots(v)
@@ -236,19 +236,19 @@ func (s *shard) moveNodes(ref uint32, place *int) (more bool) {
 	}
 	total := int(r.count)
 	nodes := s.nodesOf(&r)
-	if *place < total {
+	if *index < total {
 		t := tree{nodes: nodes, root: r.main, count: r.count}
-		*place = t.evacuate(*place)
+		*index = t.evacuate(*index)
 		r.main = t.root
 	}
 	if r.members != 0 {
 		t := tree{nodes: nodes, root: r.members, count: uint32(nodes.node(r.members).total())}
-		if *place >= total && *place < total+int(t.count) { // the trees may have shrunk since the last call
-			*place = total + t.evacuate(*place-total)
+		if *index >= total && *index < total+int(t.count) { // the trees may have shrunk since the last call
+			*index = total + t.evacuate(*index-total)
 			r.members = t.root
 		}
 		total += int(t.count)
 	}
 	r.append(v[:0], b.kind())
-	return *place < total
+	return *index < total
 }

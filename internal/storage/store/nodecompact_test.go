@@ -28,7 +28,7 @@ func TestSparseNodes_AreReclaimed(t *testing.T) {
 			}
 		})
 	}
-	full := tab.Stats()
+	before := tab.Stats()
 	for _, name := range names {
 		openLocked(tab, name, func(c *Collection) {
 			for i := range n {
@@ -43,11 +43,11 @@ func TestSparseNodes_AreReclaimed(t *testing.T) {
 		tab.Sweep(0, 100)
 	}
 	mustCheck(t, tab)
-	left := tab.Stats()
-	const lastSpans = 512 << 10 // allows for one partly empty span per class
-	if left.Held > left.Bytes+left.Bytes/8+lastSpans {
+	after := tab.Stats()
+	const slack = 512 << 10 // allows for one partly empty span per class
+	if after.Held > after.Bytes+after.Bytes/8+slack {
 		t.Errorf("Held = %d KiB (was %d KiB) with %d KiB in use, want it to be close to the amount in use",
-			left.Held>>10, full.Held>>10, left.Bytes>>10)
+			after.Held>>10, before.Held>>10, after.Bytes>>10)
 	}
 	for _, name := range names {
 		openLocked(tab, name, func(c *Collection) {

@@ -23,7 +23,7 @@ type nodeHeap struct {
 
 	// users counts the shards of this and other tables that refer to the heap, plus the collections
 	// that are being read without a lock.
-	holds atomic.Int32
+	users atomic.Int32
 
 	lent atomic.Int32 // number of users that belong to other tables
 
@@ -39,7 +39,7 @@ func newNodeHeap(t *Table, src source) *nodeHeap {
 	h.unitShift = nodeUnitShift
 	h.src = src
 	h.mem = t.mem
-	h.holds.Store(int32(len(t.stripes)))
+	h.users.Store(int32(len(t.stripes)))
 	return h
 }
 
@@ -69,7 +69,7 @@ func (h *nodeHeap) newNode(size int) (uint32, node) {
 	if base := h.chunks[c].base; h.bases[c] != base {
 		h.bases[c] = base
 	}
-	h.book(grown)
+	h.addBytes(grown)
 	h.mu.Unlock()
 	n := h.node(ref)
 	n.init(class)
@@ -86,13 +86,13 @@ func (h *nodeHeap) free(ref uint32) {
 		h.node(ref).poison()
 	}
 	h.mu.Lock()
-	h.book(-h.release(ref))
+	h.addBytes(-h.release(ref))
 	h.mu.Unlock()
 }
 
 // addBytes adds n, which may be negative, to the bytes in use. Changes are reported to Memory in
 // batches. h.mu must be held.
-func (h *nodeHeap) book(n int64) {
+func (h *nodeHeap) addBytes(n int64) {
 	h.bytes += n
 	h.unreported += n
 	if h.unreported >= reportBatchBytes || h.unreported <= -reportBatchBytes {
@@ -114,11 +114,11 @@ func (h *nodeHeap) shared(ref uint32) bool { return atomic.LoadUint32(h.node(ref
 // inner node is queued for sweep instead, so that dropping a tree of any size takes constant time.
 func (h *nodeHeap) drop(ref uint32) {
 	n := h.node(ref)
-	left := atomic.AddUint32(n.refs(), ^uint32(0))
+	remaining := atomic.AddUint32(n.refs(), ^uint32(0))
 	if invariants.Enabled {
-		invariants.Check(left != math.MaxUint32, "reference to node %#x dropped twice", ref)
+		invariants.Check(remaining != math.MaxUint32, "reference to node %#x dropped twice", ref)
 	}
-	if left != 0 {
+	if remaining != 0 {
 		return
 	}
 	if n.level() == 0 {
@@ -169,7 +169,7 @@ func (h *nodeHeap) addStats(r *Stats) {
 // removeUser removes one user of the heap. After the last one, it closes the heap and queues its
 // memory to be unmapped.
 func (h *nodeHeap) removeUser() {
-	if h.holds.Add(-1) == 0 {
+	if h.users.Add(-1) == 0 {
 		h.table.queueForUnmap(h.close())
 		h.table.unmapIfClosed()
 	}
@@ -177,7 +177,7 @@ func (h *nodeHeap) removeUser() {
 
 // lend adds a user that belongs to another table. That user must call endLoan when it is done.
 func (h *nodeHeap) lend() {
-	h.holds.Add(1)
+	h.users.Add(1)
 	h.lent.Add(1)
 }
 

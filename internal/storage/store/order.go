@@ -16,12 +16,12 @@ import (
 type order uint8
 
 const (
-	byField  order = iota // hash: field and value, sorted by the field's hash
-	byName                // sorted set's second tree: member and score, or a stub, sorted by member hash
-	byMember              // set: member, sorted by its hash
-	byScore               // sorted set: 8-byte sortable score and member, sorted bytewise
-	byPlace               // list: value, in list order
-	byKey                 // stream or document: key and value, sorted bytewise by key
+	byField    order = iota // hash: field and value, sorted by the field's hash
+	byName                  // sorted set's second tree: member and score, or a stub, sorted by member hash
+	byMember                // set: member, sorted by its hash
+	byScore                 // sorted set: 8-byte sortable score and member, sorted bytewise
+	byPosition              // list: value, in list order
+	byKey                   // stream or document: key and value, sorted bytewise by key
 )
 
 // hashed reports whether the order sorts by hash, in which case the sort numbers are uniformly
@@ -33,7 +33,7 @@ func (o order) hashed() bool { return o <= byMember }
 // byte 254 is reserved for expiryMarker, which introduces an expiry time.
 
 func appendKey(dst, key []byte) []byte {
-	if len(key) < expiring {
+	if len(key) < expiryMarker {
 		dst = append(dst, uint8(len(key)))
 	} else {
 		dst = le.AppendUint32(append(dst, 255), uint32(len(key)))
@@ -43,8 +43,8 @@ func appendKey(dst, key []byte) []byte {
 
 // cutKey splits an element into its key and value.
 func cutKey(e []byte) (key, value []byte) {
-	if e[0] == expiring {
-		e = e[expiringHead:]
+	if e[0] == expiryMarker {
+		e = e[expiryHeaderLen:]
 	}
 	l := int(e[0])
 	at := 1
@@ -92,7 +92,7 @@ func (o order) numberOf(e []byte) uint64 {
 	switch o {
 	case byScore:
 		return binary.BigEndian.Uint64(e)
-	case byPlace:
+	case byPosition:
 		return 0
 	case byKey:
 		return streamNumber(o.keyOf(e))

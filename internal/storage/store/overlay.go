@@ -66,7 +66,7 @@ func newOverlay(s *Stripe, e *Entry, admit func(int) bool, counters ...*Memory) 
 	o.ref = f.ref
 	o.counters = append(o.counters, d.mem)
 	d.pin(f.ref)
-	d.holds++
+	d.refCount++
 	if d.sharers == nil {
 		d.sharers = map[uint32][]*overlay{}
 	}
@@ -232,7 +232,7 @@ func (o *overlay) freezeOriginal() bool {
 //
 // The key must not exist in t. The table t must be used by a single goroutine and must not have a
 // TableView, Tracker or Undo. That goroutine must not hold src's lock during later uses of t.
-func (t *Table) PutShared(from *Stripe, e *Entry, m Meta) {
+func (t *Table) PutShared(src *Stripe, e *Entry, m Meta) {
 	s, h := t.LockKey(e.Key)
 	defer s.Unlock()
 	if !e.Long() {
@@ -245,15 +245,15 @@ func (t *Table) PutShared(from *Stripe, e *Entry, m Meta) {
 	if d.overlays == nil {
 		d.overlays = map[string]*overlay{}
 	}
-	d.overlays[string(e.Key)] = newOverlay(from, e, t.admit, t.mem)
-	d.bookData(int64(len(e.Value)))
+	d.overlays[string(e.Key)] = newOverlay(src, e, t.admit, t.mem)
+	d.addDataBytes(int64(len(e.Value)))
 }
 
 // dropOverlay closes the overlay of a key, if it has one.
 func (s *shard) dropOverlay(key []byte) {
 	if o := s.overlays[string(key)]; o != nil {
 		delete(s.overlays, string(key))
-		s.bookData(-int64(o.length))
+		s.addDataBytes(-int64(o.length))
 		o.close()
 	}
 }

@@ -14,7 +14,7 @@ import (
 // side modifies.
 
 // readBlob reads a whole blob, choosing at random among Load, Parts and Read.
-func valueOf(rng *rand.Rand, e Entry) (value []byte) {
+func readBlob(rng *rand.Rand, e Entry) (value []byte) {
 	b := e.Blob()
 	switch middle := rng.IntN(b.Len() + 1); rng.IntN(8) {
 	case 0:
@@ -32,7 +32,7 @@ func valueOf(rng *rand.Rand, e Entry) (value []byte) {
 
 // This test applies the same random changes to an overlay and to a full copy in a separate table,
 // while also modifying the original. The overlay and the full copy must always be equal.
-func TestOverlay_BehavesLikeAFullCopy(t *testing.T) { onAndOff(t, compareOverlays) }
+func TestOverlay_BehavesLikeAFullCopy(t *testing.T) { withAndWithoutCompression(t, compareOverlays) }
 
 func compareOverlays(t *testing.T, mem *Memory) {
 	rng := rand.New(rand.NewPCG(1, 2))
@@ -75,7 +75,7 @@ func compareOverlays(t *testing.T, mem *Memory) {
 			change(rng.Uint64(), c.shared, c.whole)
 		}
 		got, want := find(c.shared), find(c.whole)
-		if got.Version != want.Version || got.ExpireAt != want.ExpireAt || !bytes.Equal(valueOf(rng, got), want.plain()) {
+		if got.Version != want.Version || got.ExpireAt != want.ExpireAt || !bytes.Equal(readBlob(rng, got), want.plain()) {
 			t.Fatalf("round %d: the overlay (%d bytes) differs from the full copy (%d bytes)",
 				round, got.Bytes(), want.Bytes())
 		}

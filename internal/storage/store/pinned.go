@@ -39,7 +39,7 @@ func PinCollection(e *Entry) *Pinned {
 	if p.Large() {
 		r := readRoots(p.Value)
 		r.each(p.nodes.retain)
-		p.nodes.holds.Add(1)
+		p.nodes.users.Add(1)
 	}
 	return p
 }

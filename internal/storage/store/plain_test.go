@@ -10,29 +10,29 @@ import (
 // sliceModel is a simple slice-based model of a collection, against which Collection is tested. Its
 // methods mirror the methods of Collection. It keeps hashes and sets in insertion order, and
 // streams and sorted sets in sorted order.
-type plain struct {
+type sliceModel struct {
 	kind     uint8
 	elements []Element
-	side     *plain // a stream's metadata; see Collection.Side
+	side     *sliceModel // a stream's metadata; see Collection.Side
 }
 
-func newPlain(kind uint8) *plain {
-	p := &plain{kind: kind}
+func newSliceModel(kind uint8) *sliceModel {
+	p := &sliceModel{kind: kind}
 	if kind == KindStream {
-		p.side = &plain{kind: kind}
+		p.side = &sliceModel{kind: kind}
 	}
 	return p
 }
 
-func (p *plain) clone() *plain {
-	c := &plain{kind: p.kind, elements: slices.Clone(p.elements)}
+func (p *sliceModel) clone() *sliceModel {
+	c := &sliceModel{kind: p.kind, elements: slices.Clone(p.elements)}
 	if p.side != nil {
 		c.side = p.side.clone()
 	}
 	return c
 }
 
-func (p *plain) find(key []byte) (i int, ok bool) {
+func (p *sliceModel) find(key []byte) (i int, ok bool) {
 	if p.kind == KindStream {
 		return slices.BinarySearchFunc(p.elements, key, func(e Element, key []byte) int { return bytes.Compare(e.Key, key) })
 	}
@@ -43,7 +43,7 @@ func (p *plain) find(key []byte) (i int, ok bool) {
 	return i, true
 }
 
-func (p *plain) set(key, value []byte) (created bool) {
+func (p *sliceModel) set(key, value []byte) (created bool) {
 	i, ok := p.find(key)
 	e := Element{Key: bytes.Clone(key), Value: bytes.Clone(value)}
 	if ok {
@@ -54,7 +54,7 @@ func (p *plain) set(key, value []byte) (created bool) {
 	return !ok
 }
 
-func (p *plain) setScore(member []byte, score float64) (created bool) {
+func (p *sliceModel) setScore(member []byte, score float64) (created bool) {
 	i, ok := p.find(member)
 	if ok {
 		p.elements = slices.Delete(p.elements, i, i+1)
@@ -69,7 +69,7 @@ func compareScored(a, b Element) int {
 	return cmp.Or(cmp.Compare(a.Score, b.Score), bytes.Compare(a.Key, b.Key))
 }
 
-func (p *plain) delete(key []byte) bool {
+func (p *sliceModel) delete(key []byte) bool {
 	i, ok := p.find(key)
 	if ok {
 		p.elements = slices.Delete(p.elements, i, i+1)
@@ -78,7 +78,7 @@ func (p *plain) delete(key []byte) bool {
 }
 
 // count returns the number of elements for which fn returns true.
-func (p *plain) below(fn func(e Element) bool) (n int) {
+func (p *sliceModel) count(fn func(e Element) bool) (n int) {
 	for _, e := range p.elements {
 		if fn(e) {
 			n++
@@ -103,7 +103,7 @@ func equalElements(a, b []Element) bool {
 }
 
 // allElements returns copies of all elements in a collection.
-func all(c *Collection) (list []Element) {
+func allElements(c *Collection) (list []Element) {
 	for _, e := range c.From(0) {
 		list = append(list, Element{Key: bytes.Clone(e.Key), Value: bytes.Clone(e.Value), Score: e.Score, ExpireAt: e.ExpireAt})
 	}

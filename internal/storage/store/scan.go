@@ -51,21 +51,21 @@ type scanBudget struct {
 	entries, ranges, keyBytes int
 }
 
-func (b *scanBudget) spent() bool { return b.entries <= 0 || b.ranges <= 0 || b.keyBytes <= 0 }
+func (b *scanBudget) exhausted() bool { return b.entries <= 0 || b.ranges <= 0 || b.keyBytes <= 0 }
 
 // ScanOnly is like Scan but visits only the entries that pass the filter. Other entries do not
 // count toward n, and segments that contain no entries from the selected database are skipped.
 func (t *Table) ScanOnly(f *Filter, cursor uint64, n int, fn func(e *Entry)) (next uint64) {
 	cursor %= cells
 	n = max(n, 1)
-	left := scanBudget{entries: n, ranges: 4*n + 64, keyBytes: MaxScannedKeyBytes}
+	budget := scanBudget{entries: n, ranges: 4*n + 64, keyBytes: MaxScannedKeyBytes}
 	live := t.unexpired(fn)
 	// Declare e outside the loop, because passing it to fn makes it escape to the heap.
 	var e Entry
-	for most := f.Skipped + MaxSkipped; !left.spent() && f.Skipped < most; {
+	for skipLimit := f.Skipped + MaxSkipped; !budget.exhausted() && f.Skipped < skipLimit; {
 		s := t.Stripe(cursor << hashRest)
 		s.Lock()
-		cursor = s.shard.scanSegment(f, cursor, cells, &left, &e, live)
+		cursor = s.shard.scanSegment(f, cursor, cells, &budget, &e, live)
 		s.Unlock()
 		if cursor >= cells {
 			return 0
@@ -80,12 +80,12 @@ func (t *Table) ScanOnly(f *Filter, cursor uint64, n int, fn func(e *Entry)) (ne
 func (t *Table) ScanToMultiple(f *Filter, cursor, unit uint64, fn func(e *Entry)) (next uint64) {
 	until := (cursor + unit - 1) &^ (unit - 1)
 	live := t.unexpired(fn)
-	left := scanBudget{entries: math.MaxInt, ranges: math.MaxInt, keyBytes: math.MaxInt}
+	budget := scanBudget{entries: math.MaxInt, ranges: math.MaxInt, keyBytes: math.MaxInt}
 	var e Entry
 	for cursor < until {
 		s := t.Stripe(cursor << hashRest)
 		s.Lock()
-		cursor = s.shard.scanSegment(f, cursor, until, &left, &e, live)
+		cursor = s.shard.scanSegment(f, cursor, until, &budget, &e, live)
 		s.Unlock()
 	}
 	return until % cells
@@ -105,12 +105,12 @@ func (t *Table) unexpired(fn func(e *Entry)) func(e *Entry) {
 // scanSegment scans the segment that contains cell, starting at that cell, and returns the cell at
 // which to resume. It stops at the end of the segment, when the budget is exhausted, or just before
 // the cell until.
-func (s *shard) scanSegment(f *Filter, cell, until uint64, left *scanBudget, e *Entry, fn func(e *Entry)) uint64 {
+func (s *shard) scanSegment(f *Filter, cell, until uint64, budget *scanBudget, e *Entry, fn func(e *Entry)) uint64 {
 	// Skip the whole stripe, or the segment, if it has no entry that passes the filter.
 	filtered := f.Database != database.All
-	wanted := ^uint32(0) // same format as segmentHeader.databases
+	dbMask := ^uint32(0) // same format as segmentHeader.databases
 	if filtered {
-		wanted = 1 << s.layout.prefixFor(f.Database)
+		dbMask = 1 << s.layout.prefixFor(f.Database)
 		if s.countOf(f.Database).Entries == 0 {
 			f.Skipped++
 			_, end := s.stripeRange(int(cell >> (cellBits - s.bits)))
@@ -119,20 +119,20 @@ func (s *shard) scanSegment(f *Filter, cell, until uint64, left *scanBudget, e *
 	}
 	g, at, ok := s.segmentAt(cell)
 	if !ok || g.header().count == 0 {
-		left.ranges--
+		budget.ranges--
 		return at.end()
 	}
-	wanted &^= s.flushes.in(g)
-	if g.header().databases&wanted == 0 {
+	dbMask &^= s.flushes.in(g)
+	if g.header().databases&dbMask == 0 {
 		f.Skipped++
 		return at.end()
 	}
 
-	hasUnwanted := g.header().databases&^wanted != 0
+	hasExcluded := g.header().databases&^dbMask != 0
 	// As in Redis, a database with only a few keys should be returned in a single page. To achieve
 	// this, ranges are not charged to the budget if the whole segment fits in the page. The work is
 	// still bounded, because every such segment contains entries, and those are charged.
-	fitsInPage := filtered && int(g.header().count) <= left.entries
+	fitsInPage := filtered && int(g.header().count) <= budget.entries
 	var refs [maxRangeEntries]uint32
 	// rangeStart performs a division, which is slower than reading an empty range, so the loop
 	// calls it only at the boundaries of the scan.
@@ -142,13 +142,13 @@ func (s *shard) scanSegment(f *Filter, cell, until uint64, left *scanBudget, e *
 		if endsEarly && at.rangeStart(rangeIndex, s.ranges) >= until {
 			return until
 		}
-		if left.spent() {
+		if budget.exhausted() {
 			return max(cell, at.rangeStart(rangeIndex, s.ranges))
 		}
-		if hasUnwanted {
+		if hasExcluded {
 			f.Skipped++
 		} else if !fitsInPage {
-			left.ranges--
+			budget.ranges--
 		}
 
 		// If segments were merged since the previous call, the cursor may point into the middle of
@@ -157,18 +157,18 @@ func (s *shard) scanSegment(f *Filter, cell, until uint64, left *scanBudget, e *
 		cutAtEnd := endsEarly && at.rangeStart(rangeIndex+1, s.ranges) > until
 		for _, ref := range refs[:s.refsOfRange(g, at, rangeIndex, &refs)] {
 			if cutAtStart || cutAtEnd { // hash the key only when necessary
-				if own := cellOf(s.hashOf(ref)); own < cell || own >= until {
+				if keyCell := cellOf(s.hashOf(ref)); keyCell < cell || keyCell >= until {
 					continue
 				}
 			}
-			if hasUnwanted && databaseBit(s.block(ref).key())&wanted == 0 {
+			if hasExcluded && databaseBit(s.block(ref).key())&dbMask == 0 {
 				f.Skipped++
 				continue
 			}
 			s.entry(s.block(ref), e)
-			s.layout.show(e)
-			left.entries--
-			left.keyBytes -= len(e.Key)
+			s.layout.translateEntry(e)
+			budget.entries--
+			budget.keyBytes -= len(e.Key)
 			fn(e)
 		}
 	}

@@ -20,14 +20,14 @@ func (s *shard) newSegment() segment {
 	g := segment{p}
 	g.header().ref = ref
 	g.header().purgedAt = s.lastFlush
-	s.book(pageSize)
+	s.addBytes(pageSize)
 	return g
 }
 
 func (s *shard) freeSegment(g segment) {
 	ref := g.header().ref
 	s.freeRun(s.chunkOf(ref), s.pageOf(ref), 1)
-	s.book(-pageSize)
+	s.addBytes(-pageSize)
 }
 
 // install points all directory entries that cover position at to segment g.
@@ -73,12 +73,12 @@ func (s *shard) shouldSplit(g segment, at segmentPosition) bool {
 	// Fibonacci hashing (Knuth, TAOCP 6.4) spreads the thresholds evenly.
 	const goldenRatio = 0x9E3779B97F4A7C15
 	number := at.start >> (cellBits - at.shift)
-	share := number * goldenRatio >> 48
-	limit := s.early + int(share*uint64(s.early/3)>>16)
+	fraction := number * goldenRatio >> 48
+	limit := s.minSplitThreshold + int(fraction*uint64(s.minSplitThreshold/3)>>16)
 	if s.loading {
-		limit += s.early / 16
+		limit += s.minSplitThreshold / 16
 	}
-	return s.early > 0 && int(g.header().count) >= limit
+	return s.minSplitThreshold > 0 && int(g.header().count) >= limit
 }
 
 // placeEntry stores ref in a free slot. It tries the bucket of the entry's own range, then the next
@@ -260,14 +260,14 @@ func (s *shard) double() {
 		dir[2*i] = d
 		dir[2*i+1] = d
 	}
-	s.bookDir(len(dir) - len(s.dir))
+	s.addDirBytes(len(dir) - len(s.dir))
 	s.dir = dir
 	s.depth++
 }
 
 // addDirBytes accounts for a change in the number of directory entries.
-func (s *shard) bookDir(entries int) {
-	s.book(int64(entries) * int64(unsafe.Sizeof(uintptr(0))))
+func (s *shard) addDirBytes(entries int) {
+	s.addBytes(int64(entries) * int64(unsafe.Sizeof(uintptr(0))))
 }
 
 // merge joins the segment that contains cell with its sibling if the segment is nearly empty, and
@@ -279,16 +279,16 @@ func (s *shard) merge(cell uint64) {
 		if !ok || at.shift == s.bits || int(g.header().count) > s.slots()/8 {
 			return
 		}
-		up := segmentPosition{at.start &^ (1 << (cellBits - at.shift)), at.shift - 1}
-		start := up.start // first cell of the sibling
+		parent := segmentPosition{at.start &^ (1 << (cellBits - at.shift)), at.shift - 1}
+		start := parent.start // first cell of the sibling
 		if start == at.start {
 			start += 1 << (cellBits - at.shift)
 		}
-		other, otherAt, ok := s.segmentAt(start)
-		if otherAt.shift != at.shift || (ok && int(g.header().count+other.header().count) > s.slots()/3) {
+		sibling, siblingAt, ok := s.segmentAt(start)
+		if siblingAt.shift != at.shift || (ok && int(g.header().count+sibling.header().count) > s.slots()/3) {
 			return
 		}
-		if !s.join(g, other, up) {
+		if !s.join(g, sibling, parent) {
 			return
 		}
 	}
@@ -297,20 +297,20 @@ func (s *shard) merge(cell uint64) {
 // join combines two sibling segments into one. other may be the zero segment. It returns false if
 // the entries do not fit, or if some of them may be flushed, because the new segment would make
 // those visible again.
-func (s *shard) join(g, other segment, up segmentPosition) bool {
+func (s *shard) join(g, other segment, parent segmentPosition) bool {
 	if s.flushes.in(g) != 0 || (other.p != nil && s.flushes.in(other) != 0) {
 		return false
 	}
 	joined := s.newSegment()
 	move := func(ref uint32) bool {
 		joined.header().databases |= databaseBit(s.block(ref).key())
-		return s.placeEntry(joined, up, s.hashOf(ref), ref, s.block(ref).expireAt())
+		return s.placeEntry(joined, parent, s.hashOf(ref), ref, s.block(ref).expireAt())
 	}
 	if !s.eachRef(g, move) || (other.p != nil && !s.eachRef(other, move)) {
 		s.freeSegment(joined)
 		return false
 	}
-	depth := up.shift + 1 - s.bits
+	depth := parent.shift + 1 - s.bits
 	joined.header().fieldsDue = g.header().fieldsDue
 	// Copy the result into g's page, so that every join can reuse the same scratch page. Otherwise
 	// each join in a series could touch a new page, long before the old pages are returned to the
@@ -325,7 +325,7 @@ func (s *shard) join(g, other segment, up segmentPosition) bool {
 		s.freeSegment(other)
 		s.atDepth[depth]--
 	}
-	s.install(g, up)
+	s.install(g, parent)
 	for s.depth > 0 && s.atDepth[s.depth] == 0 {
 		s.halve()
 	}
@@ -342,7 +342,7 @@ func (s *shard) halve() {
 			invariants.Check(dir[i] == s.dir[2*i+1], "directory entries %d and %d differ", 2*i, 2*i+1)
 		}
 	}
-	s.bookDir(len(dir) - len(s.dir))
+	s.addDirBytes(len(dir) - len(s.dir))
 	s.dir = dir
 	s.depth--
 }

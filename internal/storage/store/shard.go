@@ -39,8 +39,8 @@ type shard struct {
 	sharers  map[uint32][]*overlay // by ref: the overlays that share a block in this shard
 	overlays map[string]*overlay   // by key: blobs added by PutShared, whose blocks hold no value
 
-	nodesStay bool // Clear replaced this shard but kept its node heap
-	loading   bool // Stripe.Load is running
+	keepsNodeHeap bool // Clear replaced this shard but kept its node heap
+	loading       bool // Stripe.Load is running
 
 	atDepth [cellBits + 1]uint32 // number of segments at each depth
 	// count is the number of entries. Like expiring and kinds, it includes flushed entries.
@@ -58,7 +58,7 @@ type shard struct {
 	unreportedExtra int64
 	cleared         bool   // excluded from Memory.Data because it was replaced or a Mirror is filling it
 	uses            int64  // not yet reported to mem; see countUses
-	holds           int    // one for the stripe, plus one for each view or overlay
+	refCount        int    // one for the stripe, plus one for each view or overlay
 	shrunk          bool   // entries were deleted, so segments may be worth merging
 	moves           uint32 // incremented under the lock when entries may have moved; see Collection.touch
 	found           block  // block of the collection last returned by Find; see Collection.inPlace
@@ -79,12 +79,12 @@ type shape struct {
 	// minSplitThreshold is the lowest number of entries at which a segment splits. Each segment's
 	// threshold is up to a third higher (see shouldSplit). Zero means that segments split only when
 	// full.
-	early int
+	minSplitThreshold int
 }
 
 // fullShape returns the shape that exactly fills a page, with one cache line for the header, 59 for
 // bucket ranges and 4 for the stash.
-func fullShape() shape { return shape{ranges: 59, stash: 4, walk: 256, early: 530} }
+func fullShape() shape { return shape{ranges: 59, stash: 4, walk: 256, minSplitThreshold: 530} }
 
 func (p shape) slots() int { return (p.ranges + p.stash) * bucketSlots }
 
@@ -98,28 +98,28 @@ func (p shape) next(rangeIndex int) int {
 }
 
 // addBytes records that n more bytes are in use. n may be negative.
-func (s *shard) book(n int64) {
+func (s *shard) addBytes(n int64) {
 	s.bytes += n
 	s.unreported += n
 	if s.mem.shouldReport(s.unreported) {
 		s.mem.add(s.unreported)
-		s.addData(s.unreported)
+		s.reportData(s.unreported)
 		s.unreported = 0
 	}
 }
 
 // addDataBytes records a change in Memory.Data that does not correspond to an allocation in this
 // shard's heap.
-func (s *shard) bookData(n int64) {
+func (s *shard) addDataBytes(n int64) {
 	s.extra += n
 	s.unreportedExtra += n
 	if s.mem.shouldReport(s.unreportedExtra) {
-		s.addData(s.unreportedExtra)
+		s.reportData(s.unreportedExtra)
 		s.unreportedExtra = 0
 	}
 }
 
-func (s *shard) addData(n int64) {
+func (s *shard) reportData(n int64) {
 	if !s.cleared {
 		s.mem.data.Add(n)
 	}
@@ -130,14 +130,14 @@ func (s *shard) data() int64 { return s.bytes + s.extra }
 
 // clearData excludes the entire shard from Memory.Data.
 func (s *shard) clearData() {
-	s.addData(s.unreported - s.bytes + s.unreportedExtra - s.extra)
+	s.reportData(s.unreported - s.bytes + s.unreportedExtra - s.extra)
 	s.cleared = true
 }
 
 // countData undoes clearData.
 func (s *shard) countData() {
 	s.cleared = false
-	s.addData(s.bytes - s.unreported + s.extra - s.unreportedExtra)
+	s.reportData(s.bytes - s.unreported + s.extra - s.unreportedExtra)
 }
 
 // index returns the index of the directory entry for a cell, which is a position in the hash space
@@ -210,14 +210,14 @@ func (s *shard) locate(h uint64, key []byte, f *found) bool {
 
 // findInOverflow searches the next bucket and the stash, which hold the entries that did not fit in
 // their range's own bucket.
-func (s *shard) findInOverflow(own *bucket, tag uint8, key []byte, f *found) bool {
-	if own.inNext() > 0 {
+func (s *shard) findInOverflow(home *bucket, tag uint8, key []byte, f *found) bool {
+	if home.inNext() > 0 {
 		f.bucket = s.next(f.rangeIndex)
 		if s.findIn(f.g.bucket(f.bucket), tag, key, f) {
 			return true
 		}
 	}
-	if own.inStash() > 0 {
+	if home.inStash() > 0 {
 		for f.bucket = s.ranges; f.bucket < s.ranges+s.stash; f.bucket++ {
 			if s.findIn(f.g.bucket(f.bucket), tag, key, f) {
 				return true

@@ -31,7 +31,7 @@ func (c *Collection) SetScore(member []byte, score float64) (created bool) {
 			if ok {
 				c.splice(i, to)
 			}
-			i, _ = c.packed.place(byScore, &target{bits, e[8:]})
+			i, _ = c.packed.search(byScore, &target{bits, e[8:]})
 			c.splice(i, i, e)
 			return !ok
 		}
@@ -169,7 +169,7 @@ func (c *Collection) scoreOf(member []byte) (bits uint64, ok bool) {
 }
 
 // seekFound positions c.p at the member that scoreOf has just found, unless scoreOf already did so.
-func (c *Collection) placeFound(score uint64, member []byte) {
+func (c *Collection) seekFound(score uint64, member []byte) {
 	if !isLong(member) || !isStub(c.members.elem(&c.q)) {
 		c.main.find(&target{score, member}, &c.p, false)
 	}
@@ -185,7 +185,7 @@ func (c *Collection) deleteMember(member []byte) bool {
 
 // deleteFound removes the member that scoreOf has just found from both trees.
 func (c *Collection) deleteFound(score uint64, member []byte) {
-	c.placeFound(score, member)
+	c.seekFound(score, member)
 	c.takeTrees()
 	c.main.remove(&c.p)
 	c.removeMember()
@@ -221,19 +221,19 @@ func (c *Collection) membersByHash(from uint64, yield func(uint64, Element) bool
 	// Members with equal hashes must be returned in bytewise order, but a stub always sorts first
 	// among the elements with its hash. A stub's member is therefore deferred until we reach an
 	// element that sorts after it.
-	var waiting Element
-	var waitingHash uint64
+	var deferred Element
+	var deferredHash uint64
 	var locator []byte
 	var p path
 	c.members.find(&target{key: from}, &p, true)
 	for ; c.members.stepToNextLeaf(&p); p.pos++ {
 		e := c.members.elem(&p)
 		hash := byName.numberOf(e)
-		if waiting.Key != nil && (hash != waitingHash || bytes.Compare(waiting.Key, byName.keyOf(e)) < 0) {
-			if !yield(waitingHash, waiting) {
+		if deferred.Key != nil && (hash != deferredHash || bytes.Compare(deferred.Key, byName.keyOf(e)) < 0) {
+			if !yield(deferredHash, deferred) {
 				return
 			}
-			waiting = Element{}
+			deferred = Element{}
 		}
 		if e[0] != keyless {
 			member, score := cutMember(e)
@@ -242,12 +242,12 @@ func (c *Collection) membersByHash(from uint64, yield func(uint64, Element) bool
 			}
 		} else if isStub(e) {
 			locator = c.appendLocator(locator[:0], e)
-			waiting = c.locate(stub(e).score(), locator)
-			waitingHash = hash
+			deferred = c.locate(stub(e).score(), locator)
+			deferredHash = hash
 		}
 	}
-	if waiting.Key != nil {
-		yield(waitingHash, waiting)
+	if deferred.Key != nil {
+		yield(deferredHash, deferred)
 	}
 }
 
@@ -260,8 +260,8 @@ func (c *Collection) Rank(member []byte) (i int, ok bool) {
 	if !ok {
 		return 0, false
 	}
-	c.placeFound(score, member)
-	return c.main.place(&c.p), true
+	c.seekFound(score, member)
+	return c.main.indexOf(&c.p), true
 }
 
 // BelowScore returns the number of members in a sorted set whose score is less than score. If

@@ -218,14 +218,14 @@ func (h *heap) dropSpan(r spanRef, s *span) {
 // pin adds a reference to a block whose class is firstRun or higher, so that the block stays
 // allocated until a matching call to release. shard.fits decides whether a pinned block may be
 // modified.
-func (h *heap) pin(ref uint32) { *h.readersOf(ref)++ }
+func (h *heap) pin(ref uint32) { *h.refCountOf(ref)++ }
 
 // pins returns the number of views and overlays that have pinned a block whose class is firstRun or
 // higher. The table must still hold its own reference to the block, which is not included.
-func (h *heap) pins(ref uint32) int { return int(*h.readersOf(ref)) - 1 }
+func (h *heap) pins(ref uint32) int { return int(*h.refCountOf(ref)) - 1 }
 
 // refCountOf returns a pointer to the reference count of a block that has its own run or mapping.
-func (h *heap) readersOf(ref uint32) *uint32 {
+func (h *heap) refCountOf(ref uint32) *uint32 {
 	if c := &h.chunks[h.chunkOf(ref)]; c.meta == nil {
 		return &c.refs
 	}

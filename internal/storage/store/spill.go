@@ -29,7 +29,7 @@ func (i *TableView) SpillTo(s Spill) { i.spill.Store(&s) }
 // to limit the use of disk space.
 func (i *TableView) Spills() bool { return i.spills.Load() }
 
-func (b saved) bytes() []byte { return unsafe.Slice((*byte)(b.p), b.len) }
+func (b entryBuffer) bytes() []byte { return unsafe.Slice((*byte)(b.p), b.len) }
 
 // spillLast writes the last buffer in the queue to the view's Spill, if there is one and memory is
 // low. The buffer's memory is reused as the spare buffer. The stripe must be locked.
@@ -45,7 +45,7 @@ func (v *stripeView) spillLast() {
 	}
 	v.view.spills.Store(true)
 	v.free(v.spare)
-	v.spare = saved{p: b.p, size: b.size}
+	v.spare = entryBuffer{p: b.p, size: b.size}
 	b.p = nil
 	b.spilledAt = at
 }
@@ -53,7 +53,7 @@ func (v *stripeView) spillLast() {
 // load returns a queued buffer, first reading it back into memory if it was spilled. If the read
 // fails, load cancels the view and returns an empty buffer. Any large values that the lost entries
 // refer to then remain allocated until the table is cleared.
-func (v *stripeView) load(b saved) saved {
+func (v *stripeView) load(b entryBuffer) entryBuffer {
 	if b.p != nil {
 		return b
 	}

@@ -13,21 +13,21 @@ const (
 
 // streamPart holds the fields of a Collection that are used only by streams.
 type streamPart struct {
-	side  *Collection // for a stream, its Side
-	of    *Collection // for a Side, its stream
-	first byte        // streamKey or sideKey
-	name  []byte      // buffer for the prefixed key being looked up
-	ids   int         // cached number of stream entries, excluding the Side
-	idsAt int         // value of changes when numEntries was computed, or -1
+	side         *Collection // for a stream, its Side
+	parent       *Collection // for a Side, its stream
+	keyPrefix    byte        // streamKey or sideKey
+	keyBuf       []byte      // buffer for the prefixed key being looked up
+	numEntries   int         // cached number of stream entries, excluding the Side
+	numEntriesAt int         // value of changes when numEntries was computed, or -1
 }
 
 // openStream resets the cached entry count and, for a stream, creates the Side on first use.
 func (c *Collection) openStream() {
-	c.idsAt = -1
+	c.numEntriesAt = -1
 	if c.kind == KindStream && c.side == nil {
 		c.side = &Collection{kind: KindStream}
-		c.side.of = c
-		c.side.first = sideKey
+		c.side.parent = c
+		c.side.keyPrefix = sideKey
 	}
 }
 
@@ -44,8 +44,8 @@ func (c *Collection) Side() *Collection {
 // owner returns the collection that stores c's elements. That is the stream if c is a Side, and c
 // itself otherwise.
 func (c *Collection) owner() *Collection {
-	if c.of != nil {
-		return c.of
+	if c.parent != nil {
+		return c.parent
 	}
 	return c
 }
@@ -55,22 +55,22 @@ func (c *Collection) resolve(key []byte) (*Collection, []byte) {
 	if c.kind != KindStream {
 		return c, key
 	}
-	c.name = append(append(c.name[:0], c.first), key...)
-	return c.owner(), c.name
+	c.keyBuf = append(append(c.keyBuf[:0], c.keyPrefix), key...)
+	return c.owner(), c.keyBuf
 }
 
 // indexRange returns the index range [from, to) that c's elements occupy in its owner.
-func (c *Collection) places() (from, to int) {
+func (c *Collection) indexRange() (from, to int) {
 	if c.kind != KindStream {
 		return 0, c.total()
 	}
 	o := c.owner()
-	if o.idsAt != o.changes {
-		o.ids, _ = o.below(byKey.targetOf([]byte{sideKey}, 0))
-		o.idsAt = o.changes
+	if o.numEntriesAt != o.changes {
+		o.numEntries, _ = o.below(byKey.targetOf([]byte{sideKey}, 0))
+		o.numEntriesAt = o.changes
 	}
 	if c == o {
-		return 0, o.ids
+		return 0, o.numEntries
 	}
-	return o.ids, o.total()
+	return o.numEntries, o.total()
 }

@@ -25,9 +25,9 @@ func TestStream_AppendsProduceFullLeaves(t *testing.T) {
 		c.Close(Meta{Version: i + 1})
 		s.Unlock()
 	}
-	each := float64(table.Stats().Bytes) / entries
+	perEntry := float64(table.Stats().Bytes) / entries
 	// An entry needs its value, a 1-byte key length, a 17-byte key and a 2-byte offset.
-	if most := 1.1 * (valueLen + 1 + 17 + 2); each > most {
-		t.Errorf("stream uses %.1f bytes per entry, want at most %.1f", each, most)
+	if limit := 1.1 * (valueLen + 1 + 17 + 2); perEntry > limit {
+		t.Errorf("stream uses %.1f bytes per entry, want at most %.1f", perEntry, limit)
 	}
 }

@@ -42,9 +42,9 @@ const (
 	// keyless marks an element of members that stores its sort number instead of a key. It has the
 	// same value as expiryMarker, so that cutKey skips the number in the same way as a field's
 	// expiry time.
-	keyless = expiring
+	keyless = expiryMarker
 
-	roleAt      = expiringHead + 1 // after the empty key
+	roleAt      = expiryHeaderLen + 1 // after the empty key
 	keylessHead = roleAt + 1
 	stubHead    = keylessHead + 8
 	prefixHead  = keylessHead + 4

@@ -47,23 +47,23 @@ func checkMembers(t testing.TB, c *Collection) {
 	members.count = uint32(members.nodes.node(members.root).total())
 	checkTree(t, &members)
 
-	uncounted := map[uint64]int{} // by shared prefix: number of stubs minus the reference count
+	imbalance := map[uint64]int{} // by shared prefix: number of stubs minus the reference count
 	var p path
 	for members.seek(0, &p); members.stepToNextLeaf(&p); p.pos++ {
 		e := members.elem(&p)
 		if number, ok := prefixNumberOf(e); ok {
-			uncounted[number]++
+			imbalance[number]++
 		} else if e[0] == keyless && !isStub(e) {
-			uncounted[byName.numberOf(e)] -= max(int(le.Uint32(e[keylessHead:])), 1)
+			imbalance[byName.numberOf(e)] -= max(int(le.Uint32(e[keylessHead:])), 1)
 		}
 	}
-	for number, n := range uncounted {
+	for number, n := range imbalance {
 		if n != 0 {
 			t.Fatalf("reference count of shared prefix %#x is off by %d", number, n)
 		}
 	}
 
-	want := all(c)
+	want := allElements(c)
 	slices.SortFunc(want, func(a, b Element) int {
 		return cmp.Or(cmp.Compare(elementHash(a.Key), elementHash(b.Key)), bytes.Compare(a.Key, b.Key))
 	})
@@ -99,7 +99,7 @@ func FuzzSortedSet(f *testing.F) {
 	f.Fuzz(func(t *testing.T, ops []byte) {
 		table := New(Options{Stripes: 1})
 		defer table.Close()
-		want := newPlain(KindSorted)
+		want := newSliceModel(KindSorted)
 		for ; len(ops) >= 2; ops = ops[2:] {
 			member, op := testMember(int(ops[0])), ops[1]
 			openLocked(table, "z", func(c *Collection) {
@@ -111,7 +111,7 @@ func FuzzSortedSet(f *testing.F) {
 					c.Delete(member)
 					want.delete(member)
 				}
-				if got := all(c); !equalElements(got, want.elements) {
+				if got := allElements(c); !equalElements(got, want.elements) {
 					t.Fatalf("set contains%s\nwant%s", describe(got), describe(want.elements))
 				}
 				if c.large && c.Len() > 0 {
@@ -187,7 +187,7 @@ func TestSortedSet_StaysPackedUpToItsLimit(t *testing.T) {
 			if got := c.Len() - 1; got != want {
 				t.Errorf("with PackLargerSortedSets %v, %d members stayed packed, want %d", larger, got, want)
 			}
-			c.Cut(min(want/2, packCount), c.Len())
+			c.Cut(min(want/2, maxRepackCount), c.Len())
 		})
 		openLocked(table, "z", func(c *Collection) {
 			if c.large {

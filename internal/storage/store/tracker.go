@@ -69,7 +69,7 @@ type TrackOptions struct {
 
 // changedKeyOverhead is the approximate size of a map entry in Tracker.changed, excluding the bytes
 // of the key.
-const notedKeyBytes = 48
+const changedKeyOverhead = 48
 
 // Track starts recording changes to the keys selected by o. The caller must call Stop on the
 // result.
@@ -155,7 +155,7 @@ func (k *Tracker) Pending() int { return int(k.pending.Load()) }
 
 // ChangedKeys returns the keys that have changed since the last cut. It has the same concurrency
 // restrictions as Read.
-func (k *Tracker) Noted() (keys []string) {
+func (k *Tracker) ChangedKeys() (keys []string) {
 	for i := range k.changed {
 		stripe := &k.table.stripes[i]
 		stripe.Lock()
@@ -228,7 +228,7 @@ func (k *Tracker) pin(d *shard, b block) *Pinned {
 	}
 	var e Entry
 	d.entry(b, &e)
-	d.layout.show(&e)
+	d.layout.translateEntry(&e)
 	return PinCollection(&e)
 }
 
@@ -237,11 +237,11 @@ func (b block) hasKind(kind uint8) bool { return b.p != nil && b.kind() == kind 
 
 // notifyTrackers notifies the matching trackers that a key is about to change. old is the key's
 // current block, or zero if the key does not exist, and kind is the kind of the new value.
-func (s *Stripe) note(h uint64, key []byte, old block, kind uint8) {
+func (s *Stripe) notifyTrackers(h uint64, key []byte, old block, kind uint8) {
 	for node, depth := s.trackers, 0; node != nil; depth++ {
 		for _, k := range node.trackers {
 			if k.Kind == KindString || k.Kind == kind || old.hasKind(k.Kind) {
-				k.note(h, key, old)
+				k.record(h, key, old)
 			}
 		}
 		if depth == len(key) {
@@ -253,15 +253,15 @@ func (s *Stripe) note(h uint64, key []byte, old block, kind uint8) {
 
 // record adds a key to the changed set if it is wanted and not yet in it. If the last cut pinned,
 // record also pins the key's old value.
-func (k *Tracker) note(h uint64, key []byte, old block) {
+func (k *Tracker) record(h uint64, key []byte, old block) {
 	if k.Broken() || !k.Wanted(key) {
 		return
 	}
 	stripe := k.table.StripeIndex(h)
-	if _, noted := k.changed[stripe][string(key)]; noted {
+	if _, seen := k.changed[stripe][string(key)]; seen {
 		return
 	}
-	bytes := notedKeyBytes + len(key)
+	bytes := changedKeyOverhead + len(key)
 	var pinned *Pinned
 	if k.pins {
 		pinned = k.pin(k.table.stripes[stripe].shard, old)
@@ -283,7 +283,7 @@ func (k *Tracker) note(h uint64, key []byte, old block) {
 // recordReset breaks the trackers that are affected by a change to all keys in the given databases.
 // database.All stands for every database. It must be called before the change, with all stripes
 // locked.
-func (t *Table) noteReset(databases ...int) {
+func (t *Table) recordReset(databases ...int) {
 	t.resets++
 	for _, k := range t.trackers {
 		if k.Database == database.All || databases[0] == database.All || slices.Contains(databases, k.Database) {

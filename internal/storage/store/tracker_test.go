@@ -25,7 +25,7 @@ func TestTracker_RecordsEveryChangeAndReadsAsOfTheCut(t *testing.T) {
 	for seed := range suite.Size[uint64](4, 40) {
 		m := newCollectionModel(t, seed)
 		tracker := m.table.Track(options)
-		followed := map[string]*plain{}
+		atCut := map[string]*sliceModel{}
 		var u Undo
 		for range 150 {
 			pins := m.rng.IntN(4) > 0
@@ -33,13 +33,13 @@ func TestTracker_RecordsEveryChangeAndReadsAsOfTheCut(t *testing.T) {
 				if name[0] != 'h' {
 					t.Fatalf("seed %d: Cut returned %s, want only hashes", seed, name)
 				}
-				delete(followed, name)
+				delete(atCut, name)
 				if p := m.want[name]; p != nil {
-					followed[name] = p.clone()
+					atCut[name] = p.clone()
 				}
 			}
 			for _, name := range []string{"h0", "h1"} {
-				m.compareRead(tracker, name, followed[name])
+				m.compareRead(tracker, name, atCut[name])
 			}
 			for range m.rng.IntN(30) {
 				m.step()
@@ -51,13 +51,13 @@ func TestTracker_RecordsEveryChangeAndReadsAsOfTheCut(t *testing.T) {
 			case tracker.Broken(): // the model called Clear
 				tracker.Stop()
 				tracker = m.table.Track(options)
-				clear(followed)
+				clear(atCut)
 				for name, p := range m.want {
-					followed[name] = p.clone()
+					atCut[name] = p.clone()
 				}
 			case pins:
-				m.compareRead(tracker, "h0", followed["h0"])
-				m.compareRead(tracker, "h1", followed["h1"])
+				m.compareRead(tracker, "h0", atCut["h0"])
+				m.compareRead(tracker, "h1", atCut["h1"])
 			}
 		}
 		tracker.Stop()
@@ -68,7 +68,7 @@ func TestTracker_RecordsEveryChangeAndReadsAsOfTheCut(t *testing.T) {
 // changeAndUndo modifies, replaces or deletes a collection, and then rolls the change back.
 func (m *collectionModel) changeAndUndo(u *Undo, name string) {
 	exists := m.want[name] != nil
-	p := newPlain(kindOfName(name))
+	p := newSliceModel(kindOfName(name))
 	if exists {
 		p = m.want[name].clone()
 	}
@@ -92,7 +92,7 @@ func (m *collectionModel) changeAndUndo(u *Undo, name string) {
 	})
 }
 
-func (m *collectionModel) compareRead(tracker *Tracker, name string, want *plain) {
+func (m *collectionModel) compareRead(tracker *Tracker, name string, want *sliceModel) {
 	m.Helper()
 	pinned := tracker.Read([]byte(name))
 	if (pinned == nil) != (want == nil) {
@@ -104,7 +104,7 @@ func (m *collectionModel) compareRead(tracker *Tracker, name string, want *plain
 	defer pinned.Release()
 	var c Collection
 	c.View(&pinned.Entry)
-	if got := all(&c); !equalElements(sorted(want.kind, got), sorted(want.kind, want.elements)) {
+	if got := allElements(&c); !equalElements(sorted(want.kind, got), sorted(want.kind, want.elements)) {
 		m.Fatalf("Read(%s) returned %d elements that differ from the %d elements at the cut",
 			name, len(got), len(want.elements))
 	}
@@ -170,7 +170,7 @@ func (n *prefixNode) size() int {
 func TestTracker_ChangesOnlyAFewNodesOfTheTrie(t *testing.T) {
 	table := New(Options{})
 	defer table.Close()
-	stays := table.Track(TrackOptions{Prefixes: []string{"1:"}, Kind: KindHash, Wanted: wantAll})
+	existing := table.Track(TrackOptions{Prefixes: []string{"1:"}, Kind: KindHash, Wanted: wantAll})
 	root := table.stripes[0].trackers
 	before := root.size()
 	var prefixes []string
@@ -188,11 +188,11 @@ func TestTracker_ChangesOnlyAFewNodesOfTheTrie(t *testing.T) {
 	large.Stop()
 	large.Stop()
 	setField(table, "1:a", "1", Meta{})
-	if root.size() != before || stays.Pending() != 1 {
+	if root.size() != before || existing.Pending() != 1 {
 		t.Errorf("after Stop, the trie has %d nodes and the other tracker has %d pending keys, want %d and 1",
-			root.size(), stays.Pending(), before)
+			root.size(), existing.Pending(), before)
 	}
-	stays.Stop()
+	existing.Stop()
 	if table.stripes[0].trackers != nil {
 		t.Error("the trie is not nil after all trackers were stopped")
 	}

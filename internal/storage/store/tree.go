@@ -74,9 +74,9 @@ func (p *path) add(ref uint32, i int) {
 
 // find searches for the target and reports whether it exists. If it does, p points to it. If it
 // does not and forInsert is true, p points to the position where it would be inserted.
-func (t *tree) find(x *target, p *path, place bool) bool {
+func (t *tree) find(x *target, p *path, forInsert bool) bool {
 	t.descend(x, p)
-	return t.findInLeaf(x, p, place)
+	return t.findInLeaf(x, p, forInsert)
 }
 
 // descend sets p to the leaf that covers the target, and starts prefetching that leaf.
@@ -118,7 +118,7 @@ const firstLines = 16
 
 // findInLeaf completes a search that was started by descend. Its arguments and result are the same
 // as for find.
-func (t *tree) findInLeaf(x *target, p *path, place bool) (found bool) {
+func (t *tree) findInLeaf(x *target, p *path, forInsert bool) (found bool) {
 	if t.root == 0 {
 		return false
 	}
@@ -133,22 +133,22 @@ func (t *tree) findInLeaf(x *target, p *path, place bool) (found bool) {
 		return true
 	}
 	p.pos = 0
-	if place {
-		p.pos = n.near(t.order, x, p.lo, p.hi)
+	if forInsert {
+		p.pos = n.interpolationSearch(t.order, x, p.lo, p.hi)
 	}
 	return false
 }
 
 // childFor returns the index of the child of n whose subtree covers the target.
 func (t *tree) childFor(n node, x *target, p *path) (i int) {
-	kids := n.children()
+	children := n.children()
 	l := n.len()
 	if t.order.hashed() {
 		i = n.childNear(x.key, p.lo, p.hi)
 	} else {
-		i = lastUpTo(kids, l, x.key)
+		i = lastUpTo(children, l, x.key)
 	}
-	if i > 0 && kids[i].key == x.key {
+	if i > 0 && children[i].key == x.key {
 		return t.childAmongEquals(n, i, x)
 	}
 	return i
@@ -157,13 +157,13 @@ func (t *tree) childFor(n node, x *target, p *path) (i int) {
 // childNear is like lastUpTo for an inner node whose keys are uniformly distributed between lo and
 // hi. It starts from an interpolated guess.
 func (n node) childNear(key, lo, hi uint64) int {
-	kids := n.children()
+	children := n.children()
 	l := n.len()
-	i := guess(key, lo, hi, l)
-	for i > 0 && kids[i].key > key {
+	i := estimateIndex(key, lo, hi, l)
+	for i > 0 && children[i].key > key {
 		i--
 	}
-	for i+1 < l && kids[i+1].key <= key {
+	for i+1 < l && children[i+1].key <= key {
 		i++
 	}
 	return i
@@ -171,16 +171,16 @@ func (n node) childNear(key, lo, hi uint64) int {
 
 // lastUpTo returns the index of the last of the l children whose key is at most key, or 0 if there
 // is none.
-func lastUpTo(kids *[1 << 12]child, l int, key uint64) int {
+func lastUpTo(children *[1 << 12]child, l int, key uint64) int {
 	lo, hi := 1, l
-	if l > 2 && kids[l-2].key <= key { // fast path for appending to a stream
+	if l > 2 && children[l-2].key <= key { // fast path for appending to a stream
 		lo = l - 1
 	} else if l > 32 {
-		lo, hi = narrow(kids, l, key)
+		lo, hi = narrow(children, l, key)
 	}
 	for lo < hi {
 		mid := int(uint(lo+hi) >> 1)
-		if kids[mid].key <= key {
+		if children[mid].key <= key {
 			lo = mid + 1
 		} else {
 			hi = mid
@@ -192,17 +192,17 @@ func lastUpTo(kids *[1 << 12]child, l int, key uint64) int {
 // narrow reduces the range for the binary search in lastUpTo. It samples about 16 evenly spaced
 // keys, prefetching them together so that their cache misses overlap, and returns the interval
 // between the two samples that surround key.
-func narrow(kids *[1 << 12]child, l int, key uint64) (lo, hi int) {
+func narrow(children *[1 << 12]child, l int, key uint64) (lo, hi int) {
 	width := (l + 15) / 16
 	for i := width; i < l; i += width {
-		prefetch.Line(unsafe.Pointer(&kids[i]))
+		prefetch.Line(unsafe.Pointer(&children[i]))
 	}
 	lo = 1
-	for i := width; i < l && kids[i].key <= key; i += width {
+	for i := width; i < l && children[i].key <= key; i += width {
 		lo = i + 1
 	}
 	hi = min((lo-1)/width*width+width, l)
-	prefetch.Lines(unsafe.Pointer(&kids[lo-1]), (width+3)/4)
+	prefetch.Lines(unsafe.Pointer(&children[lo-1]), (width+3)/4)
 	return lo, hi
 }
 
@@ -211,9 +211,9 @@ func narrow(kids *[1 << 12]child, l int, key uint64) (lo, hi int) {
 // children. It uses binary search, so lookups stay fast even if an attacker chooses many keys with
 // the same sort number.
 func (t *tree) childAmongEquals(n node, i int, x *target) int {
-	kids := n.children()
+	children := n.children()
 	lo, hi := i, i+1
-	for lo > 1 && kids[lo-1].key == x.key {
+	for lo > 1 && children[lo-1].key == x.key {
 		lo--
 	}
 	for lo < hi { // find the first child that starts after the target
@@ -238,7 +238,7 @@ func (t *tree) first(ref uint32) []byte {
 
 // seek points p at the element with the given index, or just past the last element if index is out
 // of range.
-func (t *tree) seek(place int, p *path) {
+func (t *tree) seek(index int, p *path) {
 	p.depth = 0
 	p.leaf = t.root
 	p.pos = 0
@@ -246,21 +246,21 @@ func (t *tree) seek(place int, p *path) {
 		return
 	}
 	total := int(t.count)
-	place = min(place, total)
+	index = min(index, total)
 	n := t.nodes.node(t.root)
 	for n.level() > 0 {
-		i, before := n.childAt(place, total)
-		place -= before
+		i, before := n.childAt(index, total)
+		index -= before
 		total = int(n.children()[i].count)
 		p.add(p.leaf, i)
 		p.leaf = n.child(i)
 		n = t.nodes.node(p.leaf)
 	}
-	p.pos = place
+	p.pos = index
 }
 
 // indexOf returns the number of elements that precede p.
-func (t *tree) place(p *path) int {
+func (t *tree) indexOf(p *path) int {
 	r := p.pos
 	total := int(t.count)
 	for _, s := range p.inner[:p.depth] {
@@ -289,12 +289,12 @@ func (t *tree) neighbor(p *path, offset int) []byte {
 	if pos := p.pos + offset; pos >= 0 && pos < leaf.len() {
 		return leaf.elem(t.order, pos)
 	}
-	place := t.place(p) + offset
-	if place < 0 || place >= int(t.count) {
+	index := t.indexOf(p) + offset
+	if index < 0 || index >= int(t.count) {
 		return nil
 	}
 	var other path
-	t.seek(place, &other)
+	t.seek(index, &other)
 	return t.elem(&other)
 }
 

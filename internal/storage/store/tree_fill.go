@@ -24,7 +24,7 @@ func (f *filler) add(e []byte, number uint64) {
 	}
 	f.starts = append(f.starts, len(f.data))
 	tag := uint8(number)
-	if f.order == byPlace {
+	if f.order == byPosition {
 		f.data, tag = appendListElement(f.data, e)
 	} else {
 		f.data = append(f.data, e...)
@@ -40,7 +40,7 @@ func (f *filler) endLeaf() {
 	n.setLen(l)
 	n.setUsed(len(f.data))
 	copy(n.at(leafHead, o.tags()*l), f.tags)
-	for i := 0; i < l && o != byPlace; i++ {
+	for i := 0; i < l && o != byPosition; i++ {
 		n.setStart(o, l, i, f.starts[i])
 	}
 	copy(n.at(o.dataAt(l), len(f.data)), f.data)
@@ -58,15 +58,15 @@ func (f *filler) end() {
 		f.endLeaf()
 	}
 	for level := 1; len(f.row) > 1; level++ {
-		kids := f.row
-		parents := (len(kids) + maxChildren - 1) / maxChildren
+		children := f.row
+		parents := (len(children) + maxChildren - 1) / maxChildren
 		// Reuse the slice. Each parent overwrites a child that has already been copied into a
 		// parent.
 		f.row = f.row[:0]
 		for i := range parents {
-			some := kids[i*len(kids)/parents : (i+1)*len(kids)/parents]
-			ref, _ := f.newInner(some, len(some)+1, level)
-			f.row = append(f.row, child{some[0].key, ref, uint32(sumOf(some))})
+			group := children[i*len(children)/parents : (i+1)*len(children)/parents]
+			ref, _ := f.newInner(group, len(group)+1, level)
+			f.row = append(f.row, child{group[0].key, ref, uint32(sumOf(group))})
 		}
 	}
 	if len(f.row) > 0 {

@@ -43,11 +43,11 @@ func (t *tree) copyInner(ref uint32) uint32 {
 // It first frees unreferenced nodes with about twice that many children. Without this, writers
 // could produce garbage much faster than Sweep frees it, for example if every write coincides with
 // a long read.
-func (t *tree) newInner(kids []child, capacity, level int) (uint32, node) {
+func (t *tree) newInner(children []child, capacity, level int) (uint32, node) {
 	t.nodes.sweep(2 * capacity)
 	ref, n := t.newNode(innerSize(capacity))
 	n.setLevel(level)
-	n.setLen(copy(n.children()[:len(kids)], kids))
+	n.setLen(copy(n.children()[:len(children)], children))
 	return ref, n
 }
 
@@ -75,11 +75,11 @@ func (t *tree) repoint(p *path, depth int, ref uint32) {
 }
 
 // add adds delta to the element counts along a path.
-func (t *tree) add(p *path, by int) {
+func (t *tree) add(p *path, delta int) {
 	for _, s := range p.inner[:p.depth] {
-		t.nodes.node(s.ref).children()[s.i].count += uint32(by)
+		t.nodes.node(s.ref).children()[s.i].count += uint32(delta)
 	}
-	t.count += uint32(by)
+	t.count += uint32(delta)
 }
 
 // insert inserts an element at p, and invalidates p. tag is the low byte of the element's sort
@@ -103,7 +103,7 @@ func (t *tree) insert(p *path, e []byte, tag uint8) {
 	default:
 		capacity := t.grownLeafSize(size)
 		// Lists mostly grow at their ends, so this leaf is likely to fill up.
-		if t.order == byPlace {
+		if t.order == byPosition {
 			capacity = min(2*size, maxLeafSize)
 		}
 		// In a tree this large, allocating a full-size leaf at the edge wastes relatively little.
@@ -156,9 +156,9 @@ func (t *tree) split(p *path, e []byte, tag uint8) {
 // newLeaf returns a new leaf that contains the elements of n in the range [from, to). It has
 // capacity for extra more elements totaling extraBytes. If grows is true, it reserves some spare
 // capacity beyond that.
-func (t *tree) newLeaf(n node, from, to, more, moreBytes int, grows bool) uint32 {
+func (t *tree) newLeaf(n node, from, to, extra, extraBytes int, grows bool) uint32 {
 	a, b := n.bounds(t.order, from, to)
-	size := t.order.leafSize(to-from+more, b-a+moreBytes)
+	size := t.order.leafSize(to-from+extra, b-a+extraBytes)
 	if grows {
 		size = t.grownLeafSize(size)
 	}
@@ -171,19 +171,19 @@ func (t *tree) newLeaf(n node, from, to, more, moreBytes int, grows bool) uint32
 // index pos, into two parts of about equal size. It returns the number of elements in the first
 // part.
 func (t *tree) middle(n node, pos, size int) int {
-	per := t.order.perElement()
+	overhead := t.order.perElement()
 	l := n.len()
-	total := n.used() + size + per*(l+1)
+	total := n.used() + size + overhead*(l+1)
 	sum := 0
 	for i := range l {
-		next := size + per
+		next := size + overhead
 		if i != pos {
 			old := i // index before the insertion
 			if i > pos {
 				old--
 			}
 			a, b := n.bounds(t.order, old, old+1)
-			next = b - a + per
+			next = b - a + overhead
 		}
 		if i > 0 && 2*sum+next > total {
 			return i
@@ -225,10 +225,10 @@ func (t *tree) spread(p *path, depth int, parts []uint32) {
 		return
 	}
 	at := int(p.inner[depth-1].i)
-	more := len(parts) - 1
-	n := t.widen(p, depth-1, more)
+	extra := len(parts) - 1
+	n := t.widen(p, depth-1, extra)
 	l := n.len()
-	n.copyChildren(at+1+more, n, at+1, l-at-1)
+	n.copyChildren(at+1+extra, n, at+1, l-at-1)
 	for i, part := range parts {
 		key := n.children()[at].key
 		if i > 0 {
@@ -236,8 +236,8 @@ func (t *tree) spread(p *path, depth int, parts []uint32) {
 		}
 		n.children()[at+i] = child{key, part, uint32(t.nodes.node(part).total())}
 	}
-	n.setLen(l + more)
-	if l+more > maxChildren {
+	n.setLen(l + extra)
+	if l+extra > maxChildren {
 		t.splitInner(p, depth-1)
 	}
 }
@@ -259,14 +259,14 @@ func (t *tree) setRoot(parts []uint32) {
 
 // widen ensures that the inner node at the given depth of a path can hold extra more children,
 // reallocating it if necessary. It returns the node.
-func (t *tree) widen(p *path, depth, more int) node {
+func (t *tree) widen(p *path, depth, extra int) node {
 	ref := p.inner[depth].ref
 	n := t.nodes.node(ref)
 	l := n.len()
-	if l+more <= n.capacity() {
+	if l+extra <= n.capacity() {
 		return n
 	}
-	to, o := t.newInner(n.children()[:l], l+more+(l+more)/8+1, n.level())
+	to, o := t.newInner(n.children()[:l], l+extra+(l+extra)/8+1, n.level())
 	t.free(ref)
 	t.repoint(p, depth, to)
 	return o

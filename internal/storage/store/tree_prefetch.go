@@ -12,11 +12,11 @@ const PrefetchBatch = 16
 
 // minPrefetchElements is the minimum number of elements for which prefetching is worthwhile.
 // Smaller trees are probably in the CPU cache already.
-const prefetchFrom = 32 << 10
+const minPrefetchElements = 32 << 10
 
 // descent is the state of one of several searches that descend a tree in lockstep.
 type descent struct {
-	at           node
+	current      node
 	hash, lo, hi uint64 // the element's hash, and the range of hashes below the node
 }
 
@@ -57,36 +57,36 @@ func (h *nodeHeap) prefetchElements(r roots, o order, elements [][]byte, step in
 		r.main = r.members
 		o = byField
 	}
-	if r.count < prefetchFrom || !o.hashed() {
+	if r.count < minPrefetchElements || !o.hashed() {
 		return
 	}
 	var scratch [PrefetchBatch]descent
-	all := scratch[:min(len(elements)/step, len(scratch))]
-	for i := range all {
-		all[i] = descent{at: h.node(r.main), hash: elementHash(elements[i*step]), hi: ^uint64(0)}
+	searches := scratch[:min(len(elements)/step, len(scratch))]
+	for i := range searches {
+		searches[i] = descent{current: h.node(r.main), hash: elementHash(elements[i*step]), hi: ^uint64(0)}
 	}
 	for range h.node(r.main).level() {
-		for i := range all {
-			d := &all[i]
-			prefetch.Lines(unsafe.Pointer(&d.at.children()[max(guess(d.hash, d.lo, d.hi, d.at.len())-4, 0)]), 3)
+		for i := range searches {
+			d := &searches[i]
+			prefetch.Lines(unsafe.Pointer(&d.current.children()[max(estimateIndex(d.hash, d.lo, d.hi, d.current.len())-4, 0)]), 3)
 		}
-		for i := range all {
-			all[i].down(h)
+		for i := range searches {
+			searches[i].down(h)
 		}
 	}
-	for i := range all {
-		all[i].inLeaf(o)
+	for i := range searches {
+		searches[i].inLeaf(o)
 	}
 }
 
 // inLeaf prefetches the element within its leaf. If the leaf does not contain it, inLeaf prefetches
 // the neighbors that an insertion would compare it with.
 func (d *descent) inLeaf(o order) {
-	n := d.at
+	n := d.current
 	lines := 2
 	pos := bytes.IndexByte(n.at(leafHead, n.len()), uint8(d.hash))
 	if pos < 0 {
-		pos = max(guess(d.hash, d.lo, d.hi, n.len())-nearBy/2, 0)
+		pos = max(estimateIndex(d.hash, d.lo, d.hi, n.len())-estimateError/2, 0)
 		lines = 4
 	}
 	prefetch.Lines(unsafe.Pointer(unsafe.SliceData(n.elem(o, pos))), lines)
@@ -94,18 +94,18 @@ func (d *descent) inLeaf(o order) {
 
 // down moves to the child that probably contains the element, and prefetches that child.
 func (d *descent) down(nodes *nodeHeap) {
-	kids := d.at.children()
-	i := d.at.childNear(d.hash, d.lo, d.hi)
+	kids := d.current.children()
+	i := d.current.childNear(d.hash, d.lo, d.hi)
 	if i > 0 {
 		d.lo = kids[i].key
 	}
-	if i+1 < d.at.len() {
+	if i+1 < d.current.len() {
 		d.hi = kids[i+1].key
 	}
 	lines := 1
-	if d.at.level() == 1 {
+	if d.current.level() == 1 {
 		lines = 4 // covers the leaf's tags and starts
 	}
-	d.at = nodes.node(kids[i].ref)
-	prefetch.Lines(d.at.p, lines)
+	d.current = nodes.node(kids[i].ref)
+	prefetch.Lines(d.current.p, lines)
 }

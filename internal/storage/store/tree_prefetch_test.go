@@ -14,15 +14,15 @@ func TestPrefetch_FindsTheRightLeavesWithoutAllocating(t *testing.T) {
 	defer tab.Close()
 	elements := [][]byte{[]byte("7"), []byte("31000"), []byte("absent"), {}}
 	openLocked(tab, "z", func(c *Collection) {
-		for i := range 2 * prefetchFrom {
+		for i := range 2 * minPrefetchElements {
 			c.SetScore(fmt.Append(nil, i), float64(i))
 		}
 		for _, e := range elements {
-			d := descent{at: tab.nodes.node(c.members.root), hash: elementHash(e), hi: ^uint64(0)}
-			for d.at.level() > 0 {
+			d := descent{current: tab.nodes.node(c.members.root), hash: elementHash(e), hi: ^uint64(0)}
+			for d.current.level() > 0 {
 				d.down(tab.nodes)
 			}
-			if c.scoreOf(e); d.at != tab.nodes.node(c.q.leaf) {
+			if c.scoreOf(e); d.current != tab.nodes.node(c.q.leaf) {
 				t.Errorf("prefetch descent for %q reached a different leaf than the real search", e)
 			}
 		}

@@ -86,9 +86,9 @@ func (t *tree) merge(p *path) bool {
 // and i+1 of the path's node one level up.
 func (t *tree) replaceTwo(p *path, depth, i int, ref uint32) {
 	s := &p.inner[depth-1]
-	kids := t.nodes.node(s.ref).children()
-	kids[i].ref = ref
-	kids[i].count += kids[i+1].count
+	children := t.nodes.node(s.ref).children()
+	children[i].ref = ref
+	children[i].count += children[i+1].count
 	s.i = int32(i + 1)
 	t.removeChild(p, depth)
 }
@@ -184,9 +184,9 @@ func (t *tree) cut(from, to int) {
 	t.root = t.prune(t.root, from, to)
 	t.count -= uint32(to - from)
 	t.shorten()
-	for _, place := range [2]int{from, from - 1} { // shrink the leaves on both sides of the gap
-		if place >= 0 && place < int(t.count) {
-			t.seek(place, &p)
+	for _, index := range [2]int{from, from - 1} { // shrink the leaves on both sides of the gap
+		if index >= 0 && index < int(t.count) {
+			t.seek(index, &p)
 			t.own(&p)
 			t.fit(&p)
 		}

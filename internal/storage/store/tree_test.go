@@ -31,7 +31,7 @@ type treeChecker struct {
 
 // node checks the subtree rooted at ref and returns the number of elements in it. Their sort
 // numbers (see order.numberOf) must be at least lowerBound.
-func (w *treeChecker) node(ref uint32, least uint64) (sum int) {
+func (w *treeChecker) node(ref uint32, lowerBound uint64) (sum int) {
 	w.Helper()
 	n := w.nodes.node(ref)
 	// The load is atomic because copies in other tables may update the count concurrently.
@@ -40,7 +40,7 @@ func (w *treeChecker) node(ref uint32, least uint64) (sum int) {
 			ref, refs, n.len())
 	}
 	if n.level() == 0 {
-		w.leaf(n, least)
+		w.leaf(n, lowerBound)
 		return n.len()
 	}
 	if n.len() > maxChildren {
@@ -49,15 +49,15 @@ func (w *treeChecker) node(ref uint32, least uint64) (sum int) {
 	for i := range n.len() {
 		c := n.children()[i]
 		if i > 0 {
-			if c.key < least || (w.last != nil && w.order.numberOf(w.last) > c.key) {
+			if c.key < lowerBound || (w.last != nil && w.order.numberOf(w.last) > c.key) {
 				w.Fatalf("separator key %d at level %d is out of order", i, n.level())
 			}
-			least = c.key
+			lowerBound = c.key
 		}
 		if w.nodes.node(c.ref).level() != n.level()-1 {
 			w.Fatal("a child's level is not one less than its parent's")
 		}
-		if got := w.node(c.ref, least); got != int(c.count) {
+		if got := w.node(c.ref, lowerBound); got != int(c.count) {
 			w.Fatalf("child %d at level %d contains %d elements, but its count is %d", i, n.level(), got, c.count)
 		}
 		sum += int(c.count)
@@ -66,7 +66,7 @@ func (w *treeChecker) node(ref uint32, least uint64) (sum int) {
 }
 
 // leaf checks a leaf's size, and the order and hash tags of its elements.
-func (w *treeChecker) leaf(n node, least uint64) {
+func (w *treeChecker) leaf(n node, lowerBound uint64) {
 	w.Helper()
 	if n.len() > 1 && n.size(w.order) > maxLeafSize {
 		w.Fatalf("leaf with %d elements has %d bytes, which exceeds the limit", n.len(), n.size(w.order))
@@ -74,10 +74,10 @@ func (w *treeChecker) leaf(n node, least uint64) {
 	for i := range n.len() {
 		e := n.elem(w.order, i)
 		number := w.order.numberOf(e)
-		if number < least {
+		if number < lowerBound {
 			w.Fatal("an element's sort number is below the separator key of its leaf")
 		}
-		if w.order != byPlace && w.last != nil && w.order.compare(w.last, &target{number, w.order.keyOf(e)}) >= 0 {
+		if w.order != byPosition && w.last != nil && w.order.compare(w.last, &target{number, w.order.keyOf(e)}) >= 0 {
 			w.Fatalf("elements are out of order: %q is stored before %q", w.last, e)
 		}
 		if w.order.hashed() && n.at(leafHead+i, 1)[0] != uint8(number) {

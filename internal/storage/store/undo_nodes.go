@@ -15,17 +15,17 @@ type nodeLog struct {
 	bytes   []byte
 	// known is the set of nodes that were created or saved. It is built only once there are more
 	// than maxLinearSearch records. Until then, a linear search is used.
-	known map[nodeName]bool
+	known map[nodeID]bool
 }
 
 // nodeID identifies a node in one of possibly several heaps.
-type nodeName struct {
+type nodeID struct {
 	nodes *nodeHeap
 	ref   uint32
 }
 
 type nodeRecord struct {
-	nodeName
+	nodeID
 	kind     nodeChange
 	from, to int // for nodeSaved, the range in nodeLog.bytes
 }
@@ -42,7 +42,7 @@ const (
 )
 
 const (
-	fewNodes = 32
+	maxLinearSearch = 32
 	// If a node is larger than maxSavedNode, or the log has grown past maxSavedBytes, the node is
 	// copied within the table instead of into the log, so that the copy counts toward the memory
 	// limit.
@@ -56,34 +56,34 @@ const (
 // If it returns false, the caller must copy the node. All of the node's ancestors must already be
 // modifiable.
 func (l *nodeLog) mayChange(nodes *nodeHeap, ref uint32) bool {
-	return !nodes.shared(ref) && (l == nil || l.save(nodeName{nodes, ref}))
+	return !nodes.shared(ref) && (l == nil || l.save(nodeID{nodes, ref}))
 }
 
 // save copies a node into the log, unless it was already saved or was created in this log. It
 // returns false if the node or the log is too large.
-func (l *nodeLog) save(name nodeName) bool {
-	if l.contains(name) {
+func (l *nodeLog) save(id nodeID) bool {
+	if l.contains(id) {
 		return true
 	}
-	n := name.nodes.node(name.ref)
+	n := id.nodes.node(id.ref)
 	size := n.blockBytes()
 	if size == 0 || size > maxSavedNode || len(l.bytes) > maxSavedBytes {
 		return false
 	}
 	from := len(l.bytes)
 	l.bytes = append(l.bytes, n.at(refsBytes, size-refsBytes)...)
-	l.add(nodeRecord{nodeName: name, kind: nodeSaved, from: from, to: len(l.bytes)})
+	l.add(nodeRecord{nodeID: id, kind: nodeSaved, from: from, to: len(l.bytes)})
 	return true
 }
 
 // contains reports whether a node was created or saved in this log. No node is freed until Keep, so
 // a nodeID is never reused for a different node.
-func (l *nodeLog) contains(name nodeName) bool {
+func (l *nodeLog) contains(id nodeID) bool {
 	if l.known != nil {
-		return l.known[name]
+		return l.known[id]
 	}
 	for i := range l.records {
-		if r := &l.records[i]; r.nodeName == name && r.kind <= nodeCreated {
+		if r := &l.records[i]; r.nodeID == id && r.kind <= nodeCreated {
 			return true
 		}
 	}
@@ -92,49 +92,49 @@ func (l *nodeLog) contains(name nodeName) bool {
 
 func (l *nodeLog) add(r nodeRecord) {
 	l.records = append(l.records, r)
-	unknown := l.records[len(l.records)-1:]
+	unindexed := l.records[len(l.records)-1:]
 	switch {
-	case len(l.records) <= fewNodes:
+	case len(l.records) <= maxLinearSearch:
 		return
 	case l.known == nil:
-		l.known = map[nodeName]bool{}
-		unknown = l.records
+		l.known = map[nodeID]bool{}
+		unindexed = l.records
 	}
-	for i := range unknown {
-		if unknown[i].kind <= nodeCreated {
-			l.known[unknown[i].nodeName] = true
+	for i := range unindexed {
+		if unindexed[i].kind <= nodeCreated {
+			l.known[unindexed[i].nodeID] = true
 		}
 	}
 }
 
 // record logs a change to a node. It returns false if l is nil, in which case the caller must not
 // defer the change.
-func (l *nodeLog) note(nodes *nodeHeap, ref uint32, kind nodeChange) bool {
+func (l *nodeLog) record(nodes *nodeHeap, ref uint32, kind nodeChange) bool {
 	if l != nil {
-		l.add(nodeRecord{nodeName: nodeName{nodes, ref}, kind: kind})
+		l.add(nodeRecord{nodeID: nodeID{nodes, ref}, kind: kind})
 	}
 	return l != nil
 }
 
 func (l *nodeLog) newNode(nodes *nodeHeap, size int) (uint32, node) {
 	ref, n := nodes.newNode(size)
-	l.note(nodes, ref, nodeCreated)
+	l.record(nodes, ref, nodeCreated)
 	return ref, n
 }
 
 func (l *nodeLog) retain(nodes *nodeHeap, ref uint32) {
 	nodes.retain(ref)
-	l.note(nodes, ref, nodeRetained)
+	l.record(nodes, ref, nodeRetained)
 }
 
 func (l *nodeLog) drop(nodes *nodeHeap, ref uint32) {
-	if !l.note(nodes, ref, nodeDropped) {
+	if !l.record(nodes, ref, nodeDropped) {
 		nodes.drop(ref)
 	}
 }
 
 func (l *nodeLog) free(nodes *nodeHeap, ref uint32) {
-	if !l.note(nodes, ref, nodeFreed) {
+	if !l.record(nodes, ref, nodeFreed) {
 		nodes.free(ref)
 	}
 }
@@ -182,7 +182,7 @@ func (l *nodeLog) reset() {
 	l.records = l.records[:0]
 	l.bytes = l.bytes[:0]
 	l.known = nil
-	if cap(l.bytes) > keepUndoBytes || cap(l.records) > keepRecords {
+	if cap(l.bytes) > maxRetainedUndoBytes || cap(l.records) > keepRecords {
 		*l = nodeLog{}
 	}
 }

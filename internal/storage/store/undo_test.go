@@ -20,7 +20,7 @@ func TestUndo_RestoresCollections(t *testing.T) {
 		for range 2000 {
 			m.step()
 			name := modelNames[m.rng.IntN(len(modelNames))]
-			p := newPlain(kindOfName(name))
+			p := newSliceModel(kindOfName(name))
 			if m.want[name] != nil {
 				p = m.want[name].clone()
 			}
@@ -101,7 +101,7 @@ func changeBlob(rng *rand.Rand, s *Stripe, h uint64, key []byte) {
 	length := []int{3, 300, longBlob, longBlob + 1, 3 * longBlob, maxRun + 9}[rng.IntN(6)]
 	value := bytes.Repeat([]byte{byte(1 + rng.IntN(255))}, length)
 	m := Meta{Version: rng.Uint64() >> rng.IntN(64), ExpireAt: int64(rng.IntN(2)) << 50}
-	switch was := blobStateOf(s, h, key); rng.IntN(9) {
+	switch old := blobStateOf(s, h, key); rng.IntN(9) {
 	case 0:
 		s.Put(h, key, value, m)
 	case 1:
@@ -111,15 +111,15 @@ func changeBlob(rng *rand.Rand, s *Stripe, h uint64, key []byte) {
 	case 3:
 		s.Append(h, key, value[:min(length, 2*longBlob)], m)
 	case 4:
-		if was.found {
+		if old.found {
 			s.Edit(h, key, length, len(value), m).Write(0, value)
 		}
 	default:
-		s.WriteAt(h, key, rng.IntN(len(was.value)+10), value[:min(length, 500)], m)
+		s.WriteAt(h, key, rng.IntN(len(old.value)+10), value[:min(length, 500)], m)
 	}
 }
 
-func TestUndo_RestoresStrings(t *testing.T) { onAndOff(t, undoStrings) }
+func TestUndo_RestoresStrings(t *testing.T) { withAndWithoutCompression(t, undoStrings) }
 
 // undoStrings makes a few random changes under an Undo in each round. It usually rolls them back,
 // and checks that the keys return to their previous state.

@@ -37,13 +37,13 @@ type TableView struct {
 	spill                  atomic.Pointer[Spill] // see SpillTo
 	spills                 atomic.Bool
 
-	at       int // index of the stripe being walked
-	from     *stripeView
-	ready    []saved // buffers taken from the queue of from, not yet returned by Next
-	handed   saved   // the buffer that Next returned most recently
-	returned int
-	large    flattener
-	coder    coder // decompresses the entries in current
+	stripeIndex int // index of the stripe being walked
+	from        *stripeView
+	ready       []entryBuffer // buffers taken from the queue of from, not yet returned by Next
+	current     entryBuffer   // the buffer that Next returned most recently
+	returned    int
+	large       flattener
+	coder       coder // decompresses the entries in current
 }
 
 // stripeView is the state of a view for one stripe. Its mutable fields are guarded by the stripe
@@ -58,14 +58,14 @@ type stripeView struct {
 	flushes *flushNumbers // as of the start of the view
 	pos     uint64        // first cell that the walk has not yet visited
 	end     uint64
-	queue   []saved
-	spare   saved
+	queue   []entryBuffer
+	spare   entryBuffer
 }
 
 // entryBuffer is a buffer of saved entries, allocated outside the Go heap. Each entry consists of a
 // length, a ref and a copy of that many bytes from the start of the entry's block. A length of 0
 // means that the block was pinned instead of copied.
-type saved struct {
+type entryBuffer struct {
 	p         unsafe.Pointer // nil if the entries were moved to the Spill
 	size      int
 	len       int
@@ -73,9 +73,9 @@ type saved struct {
 }
 
 const (
-	savedSize  = 64 << 10
-	walkBytes  = 16 << 10 // the walk unlocks after about this many bytes, or after shape.walk ranges
-	savedFixed = 8        // size of an entry's length and ref
+	savedSize      = 64 << 10
+	walkBytes      = 16 << 10 // the walk unlocks after about this many bytes, or after shape.walk ranges
+	savedHeaderLen = 8        // size of an entry's length and ref
 )
 
 // NewView opens a view of the table's current contents. It briefly locks all stripes. The caller
@@ -104,7 +104,7 @@ func (t *Table) NewView() *TableView {
 			flushes: s.shard.flushes,
 		}
 		v.pos, v.end = s.shard.stripeRange(n)
-		s.shard.holds++
+		s.shard.refCount++
 		i.len += s.shard.liveEntries()
 		s.views = append(s.views, v)
 		s.newest = t.lastView
@@ -145,7 +145,7 @@ func (i *TableView) staysComplete() bool {
 func (i *TableView) Next(dst []Entry) []Entry {
 	dst = dst[:0]
 	for len(dst) == 0 {
-		if len(i.large.waiting) > 0 {
+		if len(i.large.queue) > 0 {
 			dst = append(dst, i.large.read())
 			if dst[0].Part == NextPart {
 				return dst
@@ -160,9 +160,9 @@ func (i *TableView) Next(dst []Entry) []Entry {
 			}
 			return dst
 		}
-		i.handed = i.from.load(i.ready[0])
+		i.current = i.from.load(i.ready[0])
 		i.ready = i.ready[1:]
-		dst = i.from.decode(i.handed, dst, &i.large)
+		dst = i.from.decode(i.current, dst, &i.large)
 	}
 	i.returned += len(dst)
 	return dst
@@ -196,7 +196,7 @@ func (i *TableView) Close() {
 	}
 	i.views = nil
 	i.ready = nil
-	i.at = 0
+	i.stripeIndex = 0
 	i.large = flattener{}
 	i.queued.Store(0)
 	i.table.unmapIfClosed()
@@ -220,11 +220,11 @@ func (v *stripeView) release() {
 // freeLastBuffer releases the buffer that Next returned most recently, keeping it as the spare if
 // possible.
 func (i *TableView) freeLastBuffer() {
-	b := i.handed
+	b := i.current
 	if b.p == nil {
 		return
 	}
-	i.handed = saved{}
+	i.current = entryBuffer{}
 	i.coder.release()
 	v := i.from
 	v.stripe.Lock()
@@ -232,7 +232,7 @@ func (i *TableView) freeLastBuffer() {
 	if v.spare.p == nil && b.size == savedSize {
 		b.len = 0
 		v.spare = b
-		b = saved{}
+		b = entryBuffer{}
 	}
 	v.stripe.Unlock()
 	v.free(b)
@@ -242,7 +242,7 @@ func (i *TableView) freeLastBuffer() {
 // walk. It returns false at the end of the view.
 func (i *TableView) fetch() bool {
 	for len(i.ready) == 0 {
-		n := i.at
+		n := i.stripeIndex
 		mask := i.queued.Load()
 		if mask != 0 {
 			n = bits.TrailingZeros64(mask)
@@ -255,7 +255,7 @@ func (i *TableView) fetch() bool {
 			v.walk()
 			if v.pos == v.end {
 				v.detach()
-				i.at++
+				i.stripeIndex++
 			}
 		}
 		i.queued.And(^v.bit)
@@ -332,10 +332,10 @@ func (v *stripeView) put(ref uint32) int {
 		v.shard.pin(ref)
 		n = 0
 	}
-	w := v.extend(savedFixed + n)
+	w := v.extend(savedHeaderLen + n)
 	le.PutUint32(w, uint32(n))
 	le.PutUint32(w[4:], ref)
-	copy(w[savedFixed:], b.bytes(0, n))
+	copy(w[savedHeaderLen:], b.bytes(0, n))
 	return len(w)
 }
 
@@ -346,10 +346,10 @@ func (v *stripeView) extend(n int) []byte {
 	if last < 0 || v.queue[last].size-v.queue[last].len < n {
 		v.spillLast()
 		b := v.spare
-		v.spare = saved{}
+		v.spare = entryBuffer{}
 		if b.p != nil && b.size < n {
 			v.free(b)
-			b = saved{}
+			b = entryBuffer{}
 		}
 		if b.p == nil {
 			b.size = max(savedSize, int(pageRound(uint64(n))))
@@ -371,7 +371,7 @@ func (v *stripeView) allocate(size int) unsafe.Pointer {
 }
 
 // free unmaps a buffer.
-func (v *stripeView) free(b saved) {
+func (v *stripeView) free(b entryBuffer) {
 	if b.p != nil {
 		v.stripe.table.src.free(b.p, uintptr(b.size))
 		v.shard.mem.addSaved(-int64(b.size))
@@ -380,13 +380,13 @@ func (v *stripeView) free(b saved) {
 
 // decode appends the entries in a buffer to dst, except for large collections, which it adds to
 // large.
-func (v *stripeView) decode(b saved, dst []Entry, large *flattener) []Entry {
+func (v *stripeView) decode(b entryBuffer, dst []Entry, large *flattener) []Entry {
 	for ref, at := b.next(0); at > 0; ref, at = b.next(at) {
 		dst = append(dst, Entry{})
 		e := &dst[len(dst)-1]
 		if n := int(ref.n); n > 0 {
 			v.decodeCopy(block{unsafe.Add(b.p, at-n)}, e)
-			v.layout.show(e)
+			v.layout.translateEntry(e)
 			if e.nodes != nil {
 				large.add(e)
 				dst = dst[:len(dst)-1]
@@ -420,7 +420,7 @@ func (v *stripeView) decodePinned(ref uint32, e *Entry) {
 	v.stripe.Lock()
 	v.shard.entry(v.shard.block(ref), e)
 	v.stripe.Unlock()
-	v.layout.show(e)
+	v.layout.translateEntry(e)
 }
 
 // savedRef is the fixed-size header of an entry in a buffer.
@@ -428,17 +428,17 @@ type savedRef struct{ n, ref uint32 }
 
 // next returns the header of the entry at offset at, and the offset just past that entry. At the
 // end of the buffer, the returned offset is 0.
-func (b saved) next(at int) (savedRef, int) {
+func (b entryBuffer) next(at int) (savedRef, int) {
 	if at == b.len {
 		return savedRef{}, 0
 	}
-	w := unsafe.Slice((*byte)(unsafe.Add(b.p, at)), savedFixed)
+	w := unsafe.Slice((*byte)(unsafe.Add(b.p, at)), savedHeaderLen)
 	r := savedRef{le.Uint32(w), le.Uint32(w[4:])}
-	return r, at + savedFixed + int(r.n)
+	return r, at + savedHeaderLen + int(r.n)
 }
 
 // unpin releases the pinned blocks and trees that a buffer refers to. The stripe must be locked.
-func (v *stripeView) unpin(b saved) {
+func (v *stripeView) unpin(b entryBuffer) {
 	if b.p == nil {
 		return
 	}

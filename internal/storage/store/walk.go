@@ -6,36 +6,36 @@ import "iter"
 // element, so that nearby elements can be reached without descending the tree again.
 type walk struct {
 	p       path
-	at      int
+	index   int
 	next    int // lists only: offset of the next element in the leaf
 	changes int // p is valid only while this equals Collection.changes
 	valid   bool
 }
 
 // raw returns the encoded element with the given index, decompressing it if necessary.
-func (c *Collection) raw(place int, w *walk) []byte { return c.walkTo(place, w, true) }
+func (c *Collection) raw(index int, w *walk) []byte { return c.walkTo(index, w, true) }
 
 // storedAt is like raw but does not decompress the element.
-func (c *Collection) storedAt(place int, w *walk) []byte { return c.walkTo(place, w, false) }
+func (c *Collection) storedAt(index int, w *walk) []byte { return c.walkTo(index, w, false) }
 
 // walkTo moves w to the given index and returns the element there. It descends the tree only if the
 // element is outside the cached leaf or the collection has changed.
-func (c *Collection) walkTo(place int, w *walk, decompress bool) (e []byte) {
+func (c *Collection) walkTo(index int, w *walk, decompress bool) (e []byte) {
 	if !c.large {
-		return c.packed.elem(place)
+		return c.packed.elem(index)
 	}
-	pos := w.p.pos + place - w.at
+	pos := w.p.pos + index - w.index
 	follows := false
 	if w.valid && w.changes == c.changes && pos >= 0 && pos < c.main.nodes.node(w.p.leaf).len() {
 		w.p.pos = pos
-		follows = place == w.at+1
+		follows = index == w.index+1
 	} else {
-		c.main.seek(place, &w.p)
+		c.main.seek(index, &w.p)
 		w.valid = true
 		w.changes = c.changes
 	}
-	w.at = place
-	if c.main.order == byPlace {
+	w.index = index
+	if c.main.order == byPosition {
 		e = w.listElem(c.main.nodes.node(w.p.leaf), follows)
 	} else {
 		e = c.main.elem(&w.p)
@@ -61,7 +61,7 @@ func (w *walk) listElem(leaf node, follows bool) (e []byte) {
 // sets have an arbitrary but deterministic order.
 func (c *Collection) At(i int) Element {
 	o := c.owner()
-	from, _ := c.places()
+	from, _ := c.indexRange()
 	return decodeElement(o.kind, o.raw(from+i, &o.walk))
 }
 
@@ -76,7 +76,7 @@ func (c *Collection) each(i, step int) iter.Seq2[int, Element] {
 		var w walk
 		o := c.owner()
 		for ; ; i += step {
-			from, to := c.places() // yield may have changed the bounds
+			from, to := c.indexRange() // yield may have changed the bounds
 			if i < 0 || from+i >= to || !yield(i, decodeElement(o.kind, o.raw(from+i, &w))) {
 				return
 			}
@@ -95,8 +95,8 @@ func (c *Collection) ByHash(from uint64) iter.Seq2[uint64, Element] {
 		if !c.large {
 			for i := range c.packed.len() {
 				e := c.packed.elem(i)
-				wanted := from == 0 || elementHash(c.main.order.keyOf(e)) >= from
-				if wanted && !yield(from, decodeElement(c.kind, e)) {
+				inRange := from == 0 || elementHash(c.main.order.keyOf(e)) >= from
+				if inRange && !yield(from, decodeElement(c.kind, e)) {
 					return
 				}
 			}

@@ -28,12 +28,12 @@ func TestSegment_UnsyncedDirectoryEntrySurvivesPowerFailure(t *testing.T) {
 			}),
 			Dir: "data/log", SegmentBytes: 32 << 10, MaxRecordBytes: 8 << 10, QueueBytes: 64 << 10, Policy: Always,
 		}
-		nothing := func(Record) error { return nil }
-		if l, err := Open(o, nothing); err == nil {
+		ignoreRecords := func(Record) error { return nil }
+		if l, err := Open(o, ignoreRecords); err == nil {
 			l.Close()
 			t.Fatal("Open() succeeded although syncing the directory failed, want an error")
 		}
-		l, err := Open(o, nothing)
+		l, err := Open(o, ignoreRecords)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -45,13 +45,13 @@ func TestSegment_UnsyncedDirectoryEntrySurvivesPowerFailure(t *testing.T) {
 		}
 		o.FS = mem.CrashClone(rand.New(rand.NewSource(seed)))
 		l.Close()
-		found := 0
-		if l, err = Open(o, func(Record) error { found++; return nil }); err != nil {
+		replayed := 0
+		if l, err = Open(o, func(Record) error { replayed++; return nil }); err != nil {
 			t.Fatal(err)
 		}
 		l.Close()
-		if found != 1 {
-			t.Fatalf("seed %d: replayed %d records after the power failure, want 1", seed, found)
+		if replayed != 1 {
+			t.Fatalf("seed %d: replayed %d records after the power failure, want 1", seed, replayed)
 		}
 	}
 }

@@ -15,15 +15,15 @@ func TestBegin_NewLogAcceptsRecordsOfAnySize(t *testing.T) {
 	if err := vfs.MkdirAllSync(fs, "log"); err != nil {
 		t.Fatal(err)
 	}
-	if there, err := Exists(fs, "log"); there || err != nil {
-		t.Errorf("before Begin, Exists() = %v, %v, want false, nil", there, err)
+	if exists, err := Exists(fs, "log"); exists || err != nil {
+		t.Errorf("before Begin, Exists() = %v, %v, want false, nil", exists, err)
 	}
 	if err := Begin(fs, "log", time.Unix(5, 0)); err != nil {
 		t.Fatal(err)
 	}
 	fs = fs.CrashClone(nil)
-	if there, err := Exists(fs, "log"); !there || err != nil {
-		t.Errorf("after Begin and a crash, Exists() = %v, %v, want true, nil", there, err)
+	if exists, err := Exists(fs, "log"); !exists || err != nil {
+		t.Errorf("after Begin and a crash, Exists() = %v, %v, want true, nil", exists, err)
 	}
 	if err := Begin(fs, "log", time.Unix(6, 0)); err == nil {
 		t.Error("Begin() succeeded in a directory that already contains a log, want an error")
@@ -46,7 +46,7 @@ func TestBegin_NewLogAcceptsRecordsOfAnySize(t *testing.T) {
 }
 
 func TestBegin_MissingDirectoryHoldsNoLog(t *testing.T) {
-	if there, err := Exists(vfs.NewMem(), "nowhere"); there || err != nil {
-		t.Errorf("Exists() = %v, %v, want false, nil", there, err)
+	if exists, err := Exists(vfs.NewMem(), "nowhere"); exists || err != nil {
+		t.Errorf("Exists() = %v, %v, want false, nil", exists, err)
 	}
 }

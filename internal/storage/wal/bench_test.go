@@ -91,10 +91,10 @@ func BenchmarkAlways(b *testing.B) {
 		b.Run(fmt.Sprint(callers), func(b *testing.B) {
 			var mu sync.Mutex
 			durable := sync.NewCond(&mu)
-			reached := uint64(0)
+			durablePos := uint64(0)
 			l := openBench(b, Options{Policy: Always, OnDurable: func(pos uint64) {
 				mu.Lock()
-				reached = pos
+				durablePos = pos
 				mu.Unlock()
 				durable.Broadcast()
 			}})
@@ -115,7 +115,7 @@ func BenchmarkAlways(b *testing.B) {
 						}
 						l.Kick()
 						mu.Lock()
-						for reached < pos {
+						for durablePos < pos {
 							durable.Wait()
 						}
 						mu.Unlock()

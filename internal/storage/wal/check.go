@@ -183,13 +183,13 @@ func zeroRemainder(fs vfs.FS, s *diskSegment) error {
 
 // copyRange copies the bytes [start, end) of the file srcName to a new file, dstName, and syncs the
 // copy.
-func copyRange(fs vfs.FS, from, to string, start, end int64) error {
-	src, err := fs.Open(from)
+func copyRange(fs vfs.FS, srcName, dstName string, start, end int64) error {
+	src, err := fs.Open(srcName)
 	if err != nil {
 		return err
 	}
 	defer src.Close()
-	dst, err := fs.Create(to)
+	dst, err := fs.Create(dstName)
 	if err != nil {
 		return err
 	}
@@ -217,8 +217,8 @@ func Exists(fs vfs.FS, dir string) (bool, error) {
 // has moved every segment aside. The first segment has the minimum size, and Open later adds
 // segments of the configured size.
 func Begin(fs vfs.FS, dir string, now time.Time) error {
-	exists, err := Exists(fs, dir)
-	if err == nil && exists {
+	found, err := Exists(fs, dir)
+	if err == nil && found {
 		err = errors.New("the directory already contains a log")
 	}
 	if err != nil {

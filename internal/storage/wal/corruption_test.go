@@ -19,7 +19,7 @@ import (
 // closes the log again.
 func tryOpen(tb testing.TB, fs vfs.FS) (got []Record, err error) {
 	tb.Helper()
-	l, err := Open(small(fs, Always), func(r Record) error { got = append(got, copyOf(r)); return nil })
+	l, err := Open(smallOptions(fs, Always), func(r Record) error { got = append(got, copyOf(r)); return nil })
 	if err == nil {
 		mustClose(tb, l)
 	}
@@ -28,13 +28,13 @@ func tryOpen(tb testing.TB, fs vfs.FS) (got []Record, err error) {
 
 // The last batch is torn at each possible byte, with either zeros or garbage in place of the
 // missing part. Recovery must discard that batch and keep all earlier ones.
-func TestDamage_TornLastBatchIsDiscarded(t *testing.T) {
+func TestCorruption_TornLastBatchIsDiscarded(t *testing.T) {
 	batches := simpleBatches(5, 60)
-	m := builtLog(t, batches)
+	m := buildLog(t, batches)
 	all := extents(t, m)
 	last := all[len(all)-1]
-	whole := contents(t, m, last.file)[last.start:last.end]
-	want := flat(batches[:4])
+	whole := readFile(t, m, last.file)[last.start:last.end]
+	want := flatten(batches[:4])
 	garbage := rand.New(rand.NewSource(1))
 	for cut := range len(whole) {
 		for _, filled := range []bool{false, true} {
@@ -54,7 +54,7 @@ func TestDamage_TornLastBatchIsDiscarded(t *testing.T) {
 			wantRecords(t, got, want)
 			// New records must follow the last intact batch, and the discarded batch must not
 			// reappear.
-			l, _ := mustOpen(t, small(c, Always))
+			l, _ := mustOpen(t, smallOptions(c, Always))
 			r := rec(9, 1, 20)
 			mustAppend(t, l, r)
 			mustClose(t, l)
@@ -69,10 +69,10 @@ func TestDamage_TornLastBatchIsDiscarded(t *testing.T) {
 
 // A single flipped bit in the header, or in a batch that is followed by valid batches, must make
 // Open fail with the location of the corruption and leave the log unchanged.
-func TestDamage_EveryFlippedBitIsDetectedAndLocated(t *testing.T) {
-	m := builtLog(t, simpleBatches(7, 20))
+func TestCorruption_EveryFlippedBitIsDetectedAndLocated(t *testing.T) {
+	m := buildLog(t, simpleBatches(7, 20))
 	all := extents(t, m)
-	before := tree(t, m)
+	before := dumpDir(t, m)
 	positions := map[int64]extent{}
 	for off := int64(0); off < headerBytes; off++ {
 		if off < 64 || off%16 == 0 || off >= headerOffChecksum { // only sample the header's unused bytes
@@ -84,29 +84,29 @@ func TestDamage_EveryFlippedBitIsDetectedAndLocated(t *testing.T) {
 			positions[off] = e
 		}
 	}
-	file := contents(t, m, all[0].file)
+	file := readFile(t, m, all[0].file)
 	for off, e := range positions {
 		for bit := range 8 {
 			old := patch(t, m, e.file, off, []byte{file[off] ^ 1<<bit})
 			_, err := tryOpen(t, m)
-			var bad *CorruptError
-			if !errors.Is(err, ErrCorrupt) || !errors.As(err, &bad) {
+			var corruption *CorruptError
+			if !errors.Is(err, ErrCorrupt) || !errors.As(err, &corruption) {
 				t.Fatalf("Open() with bit %d of byte %d flipped = %v, want ErrCorrupt", bit, off, err)
 			}
-			if bad.File != e.file || bad.Offset != e.start {
+			if corruption.File != e.file || corruption.Offset != e.start {
 				t.Fatalf("Open() with bit %d of byte %d flipped reported %s offset %d, want %s offset %d",
-					bit, off, bad.File, bad.Offset, e.file, e.start)
+					bit, off, corruption.File, corruption.Offset, e.file, e.start)
 			}
 			patch(t, m, e.file, off, old)
 		}
 	}
-	if tree(t, m) != before {
+	if dumpDir(t, m) != before {
 		t.Fatal("Open() modified a corrupt log")
 	}
 }
 
-func TestDamage_IsLocatedInAnySegment(t *testing.T) {
-	m := builtLog(t, simpleBatches(60, 900))
+func TestCorruption_IsLocatedInAnySegment(t *testing.T) {
+	m := buildLog(t, simpleBatches(60, 900))
 	all := extents(t, m)
 	if all[0].file == all[len(all)-1].file {
 		t.Fatal("the log fits in one segment, but the test needs several")
@@ -118,8 +118,8 @@ func TestDamage_IsLocatedInAnySegment(t *testing.T) {
 		old := patch(t, c, e.file, off, []byte{0})
 		patch(t, c, e.file, off, []byte{old[0] ^ 0x40})
 		_, err := tryOpen(t, c)
-		var bad *CorruptError
-		if !errors.As(err, &bad) || bad.File != e.file || bad.Offset != e.start {
+		var corruption *CorruptError
+		if !errors.As(err, &corruption) || corruption.File != e.file || corruption.Offset != e.start {
 			t.Fatalf("Open() with batch %d corrupted = %v, want corruption in %s at offset %d",
 				i, err, e.file, e.start)
 		}
@@ -128,10 +128,10 @@ func TestDamage_IsLocatedInAnySegment(t *testing.T) {
 
 // Corruption of the last batch normally looks like a torn write. It becomes detectable once a sync
 // mark, an empty batch that Open and Close append, confirms that the batch was durable.
-func TestDamage_InLastBatchIsDetectedAfterRestart(t *testing.T) {
-	m := builtLog(t, simpleBatches(3, 60))
+func TestCorruption_InLastBatchIsDetectedAfterRestart(t *testing.T) {
+	m := buildLog(t, simpleBatches(3, 60))
 	all := extents(t, m)
-	l, _ := mustOpen(t, small(m, Always)) // writes a sync mark that confirms the last batch
+	l, _ := mustOpen(t, smallOptions(m, Always)) // writes a sync mark that confirms the last batch
 	c := m.CrashClone(nil)
 	mustClose(t, l)
 	patch(t, c, all[2].file, all[2].start+40, []byte("damage"))
@@ -140,9 +140,9 @@ func TestDamage_InLastBatchIsDetectedAfterRestart(t *testing.T) {
 	}
 }
 
-func TestDamage_InLastBatchIsDetectedAfterClose(t *testing.T) {
+func TestCorruption_InLastBatchIsDetectedAfterClose(t *testing.T) {
 	m := vfs.NewMem()
-	l, _ := mustOpen(t, small(m, EverySec))
+	l, _ := mustOpen(t, smallOptions(m, EverySec))
 	mustAppend(t, l, rec(1, 1, 100))
 	mustAppend(t, l, rec(1, 2, 100))
 	mustClose(t, l)
@@ -156,23 +156,23 @@ func TestDamage_InLastBatchIsDetectedAfterClose(t *testing.T) {
 // This test simulates misdirected writes by copying one disk block over another. Open must report
 // corruption unless the overwritten block is part of the last batch, where it looks like a torn
 // write.
-func TestDamage_MisplacedBlockIsDetected(t *testing.T) {
+func TestCorruption_MisplacedBlockIsDetected(t *testing.T) {
 	const block = 512
 	batches := simpleBatches(60, 900)
-	m := builtLog(t, batches)
+	m := buildLog(t, batches)
 	all := extents(t, m)
 	last := all[len(all)-1]
-	want := flat(batches)
+	want := flatten(batches)
 	rng := rand.New(rand.NewSource(3))
-	place := func() (string, int64) {
+	randomBlock := func() (string, int64) {
 		e := all[rng.Intn(len(all))]
 		return e.file, e.start / block * block
 	}
 	for range 300 {
-		from, fromOff := place()
-		to, toOff := place()
-		moved := contents(t, m, from)[fromOff : fromOff+block]
-		if string(moved) == string(contents(t, m, to)[toOff:toOff+block]) {
+		from, fromOff := randomBlock()
+		to, toOff := randomBlock()
+		moved := readFile(t, m, from)[fromOff : fromOff+block]
+		if string(moved) == string(readFile(t, m, to)[toOff:toOff+block]) {
 			continue
 		}
 		c := m.CrashClone(nil)
@@ -191,47 +191,47 @@ func TestDamage_MisplacedBlockIsDetected(t *testing.T) {
 }
 
 // Checksums depend on the offset, so a copy of a valid batch at the end of the log must be ignored.
-func TestDamage_BatchCopiedPastTheEndIsNotReplayed(t *testing.T) {
+func TestCorruption_BatchCopiedPastTheEndIsNotReplayed(t *testing.T) {
 	batches := simpleBatches(4, 60)
-	m := builtLog(t, batches)
+	m := buildLog(t, batches)
 	all := extents(t, m)
 	e := all[1]
 	end := all[3].end
-	patch(t, m, e.file, end, contents(t, m, e.file)[e.start:e.end])
+	patch(t, m, e.file, end, readFile(t, m, e.file)[e.start:e.end])
 	got, err := tryOpen(t, m)
 	if err != nil {
 		t.Fatal(err)
 	}
-	wantRecords(t, got, flat(batches))
+	wantRecords(t, got, flatten(batches))
 }
 
-func TestDamage_MisplacedSegmentIsDetected(t *testing.T) {
-	m := builtLog(t, simpleBatches(60, 900))
-	one := segmentName(testDir, 1)
-	two := segmentName(testDir, 2)
-	patch(t, m, two, 0, contents(t, m, one))
+func TestCorruption_MisplacedSegmentIsDetected(t *testing.T) {
+	m := buildLog(t, simpleBatches(60, 900))
+	first := segmentName(testDir, 1)
+	second := segmentName(testDir, 2)
+	patch(t, m, second, 0, readFile(t, m, first))
 	_, err := tryOpen(t, m)
-	var bad *CorruptError
-	if !errors.As(err, &bad) || bad.File != two || bad.Offset != 0 {
-		t.Fatalf("Open() = %v, want corruption in the header of %s", err, two)
+	var corruption *CorruptError
+	if !errors.As(err, &corruption) || corruption.File != second || corruption.Offset != 0 {
+		t.Fatalf("Open() = %v, want corruption in the header of %s", err, second)
 	}
 }
 
-func TestDamage_MissingSegmentIsDetected(t *testing.T) {
-	m := builtLog(t, simpleBatches(60, 900))
-	two := segmentName(testDir, 2)
-	if err := m.Remove(two); err != nil {
+func TestCorruption_MissingSegmentIsDetected(t *testing.T) {
+	m := buildLog(t, simpleBatches(60, 900))
+	second := segmentName(testDir, 2)
+	if err := m.Remove(second); err != nil {
 		t.Fatal(err)
 	}
 	_, err := tryOpen(t, m)
-	var bad *CorruptError
-	if !errors.As(err, &bad) || bad.File != two {
-		t.Fatalf("Open() = %v, want a CorruptError for %s", err, two)
+	var corruption *CorruptError
+	if !errors.As(err, &corruption) || corruption.File != second {
+		t.Fatalf("Open() = %v, want a CorruptError for %s", err, second)
 	}
 }
 
-func TestDamage_LostFirstBatchAfterTruncationIsDetected(t *testing.T) {
-	m := builtLog(t, simpleBatches(60, 900))
+func TestCorruption_LostFirstBatchAfterTruncationIsDetected(t *testing.T) {
+	m := buildLog(t, simpleBatches(60, 900))
 	for _, e := range extents(t, m) {
 		if e.file == segmentName(testDir, 1) {
 			continue
@@ -248,10 +248,10 @@ func TestDamage_LostFirstBatchAfterTruncationIsDetected(t *testing.T) {
 	}
 }
 
-func TestDamage_UnknownVersionIsNotReportedAsCorruption(t *testing.T) {
-	m := builtLog(t, simpleBatches(3, 60))
+func TestCorruption_UnknownVersionIsNotReportedAsCorruption(t *testing.T) {
+	m := buildLog(t, simpleBatches(3, 60))
 	name := segmentName(testDir, 1)
-	h := contents(t, m, name)[:headerBytes]
+	h := readFile(t, m, name)[:headerBytes]
 	le.PutUint32(h[headerOffVersion:], 7)
 	le.PutUint32(h[headerOffChecksum:], checksumOf(h))
 	patch(t, m, name, 0, h)
@@ -267,9 +267,9 @@ func TestDamage_UnknownVersionIsNotReportedAsCorruption(t *testing.T) {
 	}
 }
 
-func TestDamage_OpenRemovesOnlyItsOwnTemporaryFiles(t *testing.T) {
+func TestCorruption_OpenRemovesOnlyItsOwnTemporaryFiles(t *testing.T) {
 	batches := simpleBatches(3, 60)
-	m := builtLog(t, batches)
+	m := buildLog(t, batches)
 	for _, base := range []string{"0000000000000009.wal.tmp", "notes.txt", "1.wal", "0000000000000001.wal.4096.cut"} {
 		f, err := m.Create(testDir + "/" + base)
 		if err != nil {
@@ -281,7 +281,7 @@ func TestDamage_OpenRemovesOnlyItsOwnTemporaryFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	wantRecords(t, got, flat(batches))
+	wantRecords(t, got, flatten(batches))
 	names, _ := m.List(testDir)
 	if s := strings.Join(names, " "); strings.Contains(s, ".tmp") || !strings.Contains(s, "notes.txt") || !strings.Contains(s, ".cut") {
 		t.Fatalf("files after Open: %s; want the .tmp file removed, and notes.txt and the .cut file kept", s)
@@ -293,20 +293,20 @@ func TestDamage_OpenRemovesOnlyItsOwnTemporaryFiles(t *testing.T) {
 // performing them.
 func TestRepair_KeepsIntactPrefixAndMovesTheRestAside(t *testing.T) {
 	batches := simpleBatches(60, 900)
-	m := builtLog(t, batches)
+	m := buildLog(t, batches)
 	all := extents(t, m)
 	rng := rand.New(rand.NewSource(4))
 	for i := range 40 {
 		c := m.CrashClone(nil)
 		n := rng.Intn(len(all) - 1)
-		wantFirst := n // number of batches that should survive
+		wantBatches := n // number of batches that should survive
 		switch e := all[n]; i % 4 {
 		default:
 			patch(t, c, e.file, e.start+rng.Int63n(20), []byte{0xFF, 0xFE, 0xFD})
 		case 1: // a corrupt header invalidates the whole segment
 			patch(t, c, e.file, 100, []byte{1})
-			for wantFirst > 0 && all[wantFirst-1].file == e.file {
-				wantFirst--
+			for wantBatches > 0 && all[wantBatches-1].file == e.file {
+				wantBatches--
 			}
 		case 2: // a missing segment invalidates all later ones
 			if e.file == all[len(all)-1].file || e.file == all[0].file {
@@ -315,19 +315,19 @@ func TestRepair_KeepsIntactPrefixAndMovesTheRestAside(t *testing.T) {
 			if err := c.Remove(e.file); err != nil {
 				t.Fatal(err)
 			}
-			for wantFirst > 0 && all[wantFirst-1].file == e.file {
-				wantFirst--
+			for wantBatches > 0 && all[wantBatches-1].file == e.file {
+				wantBatches--
 			}
 		}
-		before := tree(t, c)
+		before := dumpDir(t, c)
 		rep, err := Check(c, testDir)
 		if err != nil || rep.Corruption == nil {
 			t.Fatalf("Check() returned error %v and corruption %v, want no error and a corruption", err, rep.Corruption)
 		}
 		dry, err := Repair(c, testDir, true)
-		if err != nil || len(dry.Actions) == 0 || tree(t, c) != before {
+		if err != nil || len(dry.Actions) == 0 || dumpDir(t, c) != before {
 			t.Fatalf("dry run: error = %v, actions = %v, files changed = %v; want no error, some "+
-				"actions and no changes", err, dry.Actions, tree(t, c) != before)
+				"actions and no changes", err, dry.Actions, dumpDir(t, c) != before)
 		}
 		done, err := Repair(c, testDir, false)
 		if err != nil || strings.Join(done.Actions, ";") != strings.Join(dry.Actions, ";") {
@@ -338,7 +338,7 @@ func TestRepair_KeepsIntactPrefixAndMovesTheRestAside(t *testing.T) {
 		if err != nil {
 			t.Fatalf("Open() after repairing %v failed: %v", rep.Corruption, err)
 		}
-		wantRecords(t, got, flat(batches[:wantFirst]))
+		wantRecords(t, got, flatten(batches[:wantBatches]))
 		names, _ := c.List(testDir)
 		if !strings.Contains(strings.Join(names, " "), cutSuffix) {
 			t.Fatalf("files after Repair = %v, want at least one .cut file", names)
@@ -348,14 +348,14 @@ func TestRepair_KeepsIntactPrefixAndMovesTheRestAside(t *testing.T) {
 
 func TestCheck_IntactLogPassesAndNeedsNoRepair(t *testing.T) {
 	batches := simpleBatches(30, 900)
-	m := builtLog(t, batches)
-	before := tree(t, m)
+	m := buildLog(t, batches)
+	before := dumpDir(t, m)
 	rep, err := Check(m, testDir)
-	if err != nil || rep.Corruption != nil || rep.TornBytes != 0 || rep.Batches != 30 || rep.Records != uint64(len(flat(batches))) {
+	if err != nil || rep.Corruption != nil || rep.TornBytes != 0 || rep.Batches != 30 || rep.Records != uint64(len(flatten(batches))) {
 		t.Fatalf("Check() = %+v, %v, want an intact log with 30 batches and all records", rep, err)
 	}
 	rep, err = Repair(m, testDir, false)
-	if err != nil || len(rep.Actions) != 0 || tree(t, m) != before {
+	if err != nil || len(rep.Actions) != 0 || dumpDir(t, m) != before {
 		t.Fatalf("Repair() of an intact log = %v, %v, want no actions, no error and no changes", rep.Actions, err)
 	}
 }
@@ -363,7 +363,7 @@ func TestCheck_IntactLogPassesAndNeedsNoRepair(t *testing.T) {
 // If a crash interrupts Repair at any point, a second Repair must be able to finish the job.
 func TestRepair_SurvivesACrashAtEveryStep(t *testing.T) {
 	batches := simpleBatches(60, 900)
-	m := builtLog(t, batches)
+	m := buildLog(t, batches)
 	all := extents(t, m)
 	patch(t, m, all[10].file, all[10].start+30, []byte("damage"))
 	f, err := m.OpenReadWrite(all[10].file)
@@ -371,19 +371,19 @@ func TestRepair_SurvivesACrashAtEveryStep(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.Close()
-	var at []*vfs.Mem
+	var crashedDisks []*vfs.Mem
 	rng := rand.New(rand.NewSource(5))
 	work := m.CrashClone(nil)
 	fs := vfs.Inject(work, func(op vfs.Op) error {
 		if op.Kind.Changes() {
-			at = append(at, work.CrashClone(nil), work.CrashClone(rng), work.CrashClone(rng))
+			crashedDisks = append(crashedDisks, work.CrashClone(nil), work.CrashClone(rng), work.CrashClone(rng))
 		}
 		return nil
 	})
 	if _, err := Repair(fs, testDir, false); err != nil {
 		t.Fatal(err)
 	}
-	for i, c := range at {
+	for i, c := range crashedDisks {
 		if _, err := Repair(c, testDir, false); err != nil {
 			t.Fatalf("Repair() after crash %d failed: %v", i, err)
 		}
@@ -391,7 +391,7 @@ func TestRepair_SurvivesACrashAtEveryStep(t *testing.T) {
 		if err != nil {
 			t.Fatalf("Open() after crash %d and a second Repair failed: %v", i, err)
 		}
-		wantRecords(t, got, flat(batches[:10]))
+		wantRecords(t, got, flatten(batches[:10]))
 	}
 }
 

@@ -29,17 +29,17 @@ type model struct {
 type call struct{ recs []Record }
 
 // An expectation describes what the log must contain if it crashes at a particular moment.
-type promise struct {
+type expectation struct {
 	durable       int               // number of calls that must survive
 	calls         []call            // all calls that may survive, in order
 	lowWatermarks map[uint32]uint64 // indexes up to which truncation may remove records
 }
 
 // expect returns the expectation for a crash at which the open log is durable up to durablePos.
-func (m *model) promise(durablePos uint64) promise {
+func (m *model) expect(durablePos uint64) expectation {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	p := promise{durable: m.base + int(durablePos), calls: m.calls[:len(m.calls):len(m.calls)], lowWatermarks: map[uint32]uint64{}}
+	p := expectation{durable: m.base + int(durablePos), calls: m.calls[:len(m.calls):len(m.calls)], lowWatermarks: map[uint32]uint64{}}
 	for g, i := range m.lowWatermarks {
 		p.lowWatermarks[g] = i
 	}
@@ -48,7 +48,7 @@ func (m *model) promise(durablePos uint64) promise {
 
 // check compares the records replayed after a crash with the expectation. It returns the number of
 // calls up to and including the last one replayed.
-func (p promise) check(got []Record) (int, error) {
+func (p expectation) check(got []Record) (int, error) {
 	// The replayed records must be a contiguous run of whole calls. Find the first call, then
 	// compare record by record.
 	first := 0
@@ -82,7 +82,7 @@ func (p promise) check(got []Record) (int, error) {
 }
 
 // needed reports whether p.calls[from:to] contains a record that no snapshot covers.
-func (p promise) needed(from, to int) bool {
+func (p expectation) needed(from, to int) bool {
 	for _, c := range p.calls[from:to] {
 		for _, r := range c.recs {
 			if r.Index > p.lowWatermarks[r.Group] {
@@ -96,16 +96,16 @@ func (p promise) needed(from, to int) bool {
 // A crashRun runs one random workload. Before every operation that modifies the disk, it clones the
 // disk as a power failure would leave it and verifies the clone.
 type crashRun struct {
-	t      *testing.T
-	policy SyncPolicy
-	rng    *rand.Rand
-	model  model
-	disk   *vfs.Mem
-	log    *Log
-	next   map[uint32]uint64
+	t         *testing.T
+	policy    SyncPolicy
+	rng       *rand.Rand
+	model     model
+	disk      *vfs.Mem
+	log       *Log
+	lastIndex map[uint32]uint64
 
 	mu         sync.Mutex // guards the fields below
-	crash      *rand.Rand
+	crashRNG   *rand.Rand
 	live       bool // whether crashes are being simulated
 	clones     int
 	durablePos func() uint64 // returns the durable position of the current log
@@ -114,7 +114,7 @@ type crashRun struct {
 // beforeDiskOp is called before each disk operation. If the operation modifies the disk, it
 // simulates a power failure and checks the result of recovery. It tries one clone that loses all
 // unsynced data and one that loses a random part.
-func (r *crashRun) boundary(op vfs.Op) error {
+func (r *crashRun) beforeDiskOp(op vfs.Op) error {
 	if !op.Kind.Changes() {
 		return nil
 	}
@@ -126,20 +126,20 @@ func (r *crashRun) boundary(op vfs.Op) error {
 	// Read the durable position before cloning, so that the clone can only contain more than is
 	// expected, never less.
 	durable := r.durablePos()
-	strict := r.disk.CrashClone(nil)
-	loose := r.disk.CrashClone(r.crash)
-	p := r.model.promise(durable)
-	r.verify(strict, p, op)
-	r.verify(loose, p, op)
+	syncedOnly := r.disk.CrashClone(nil)
+	partlySynced := r.disk.CrashClone(r.crashRNG)
+	p := r.model.expect(durable)
+	r.verify(syncedOnly, p, op)
+	r.verify(partlySynced, p, op)
 	return nil
 }
 
 // verify recovers the log on a crashed disk and checks it against p. It then appends a record,
 // crashes again, and checks the second recovery too.
-func (r *crashRun) verify(disk *vfs.Mem, p promise, op vfs.Op) {
+func (r *crashRun) verify(disk *vfs.Mem, p expectation, op vfs.Op) {
 	r.clones++
 	fail := func(err error) { r.t.Errorf("crash before %v of %s at offset %d: %v", op.Kind, op.Name, op.Off, err) }
-	o := small(disk, r.policy)
+	o := smallOptions(disk, r.policy)
 	var got []Record
 	l, err := Open(o, func(rec Record) error { got = append(got, copyOf(rec)); return nil })
 	if err != nil {
@@ -151,19 +151,19 @@ func (r *crashRun) verify(disk *vfs.Mem, p promise, op vfs.Op) {
 		fail(err)
 	}
 	// Records that recovery has replayed must survive even if another crash follows immediately.
-	p = promise{durable: last, calls: p.calls[:last:last], lowWatermarks: p.lowWatermarks}
+	p = expectation{durable: last, calls: p.calls[:last:last], lowWatermarks: p.lowWatermarks}
 	extra := rec(77, 1, 100)
 	if _, err := l.Append(extra); err == nil {
 		p.calls = append(p.calls, call{[]Record{*extra}})
 	} else if !errors.Is(err, ErrBusy) {
 		fail(err)
 	}
-	again := disk.CrashClone(r.crash)
+	secondCrash := disk.CrashClone(r.crashRNG)
 	if err := l.Close(); err != nil {
 		fail(err)
 	}
 	got = nil
-	l, err = Open(small(again, r.policy), func(rec Record) error { got = append(got, copyOf(rec)); return nil })
+	l, err = Open(smallOptions(secondCrash, r.policy), func(rec Record) error { got = append(got, copyOf(rec)); return nil })
 	if err != nil {
 		fail(fmt.Errorf("second open: %w", err))
 		return
@@ -178,11 +178,11 @@ func (r *crashRun) verify(disk *vfs.Mem, p promise, op vfs.Op) {
 
 // open opens or reopens the log, with crash simulation enabled.
 func (r *crashRun) open() {
-	o := small(vfs.Inject(r.disk, r.boundary), r.policy)
+	o := smallOptions(vfs.Inject(r.disk, r.beforeDiskOp), r.policy)
 	o.OnFatal = func(err error) { r.t.Errorf("unexpected call to OnFatal: %v", err) }
 	o.OnDurable = func(pos uint64) {
 		// Everything that is reported as durable must already be on disk.
-		p := r.model.promise(pos)
+		p := r.model.expect(pos)
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.verify(r.disk.CrashClone(nil), p, vfs.Op{Name: "OnDurable"})
@@ -199,7 +199,7 @@ func (r *crashRun) open() {
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	if _, err := r.model.promise(0).check(got); err != nil {
+	if _, err := r.model.expect(0).check(got); err != nil {
 		r.t.Fatal(err)
 	}
 	r.mu.Lock()
@@ -213,24 +213,24 @@ func (r *crashRun) open() {
 func (r *crashRun) append(large bool) uint64 {
 	count := 1 + r.rng.Intn(3)
 	size := 1200
-	do := r.log.Append
+	appendFunc := r.log.Append
 	if large {
 		count = 1
 		size = 40 << 10
-		do = r.log.AppendReserved
+		appendFunc = r.log.AppendReserved
 	}
 	var recs []*Record
 	var c call
 	for range count {
 		g := uint32(r.rng.Intn(3))
-		rec := rec(g, r.next[g]+1, r.rng.Intn(size))
-		r.next[g]++
+		rec := rec(g, r.lastIndex[g]+1, r.rng.Intn(size))
+		r.lastIndex[g]++
 		recs = append(recs, rec)
 		c.recs = append(c.recs, *rec)
 	}
 	for {
 		r.model.mu.Lock()
-		pos, err := do(recs...)
+		pos, err := appendFunc(recs...)
 		if err == nil {
 			r.model.calls = append(r.model.calls, c)
 		}
@@ -274,7 +274,7 @@ func (r *crashRun) step(pos uint64) uint64 {
 func (r *crashRun) snapshot() {
 	mustSync(r.t, r.log)
 	r.model.mu.Lock()
-	for g, index := range r.next {
+	for g, index := range r.lastIndex {
 		if r.rng.Intn(3) > 0 {
 			r.model.lowWatermarks[g] = index
 			r.log.SetLowWatermark(g, index)
@@ -297,8 +297,8 @@ func TestCrash_DurableRecordsSurviveCrashAtAnyPoint(t *testing.T) {
 			clones := 0
 			for seed := range int64(seeds) {
 				r := &crashRun{
-					t: t, policy: p, rng: rand.New(rand.NewSource(seed)), crash: rand.New(rand.NewSource(seed + 1000)),
-					disk: vfs.NewMem(), next: map[uint32]uint64{}, model: model{lowWatermarks: map[uint32]uint64{}},
+					t: t, policy: p, rng: rand.New(rand.NewSource(seed)), crashRNG: rand.New(rand.NewSource(seed + 1000)),
+					disk: vfs.NewMem(), lastIndex: map[uint32]uint64{}, model: model{lowWatermarks: map[uint32]uint64{}},
 				}
 				r.open()
 				pos := uint64(0)

@@ -62,19 +62,19 @@ func (f *reportedOnceFile) Sync() error {
 // instead of acknowledging the record.
 func TestDescriptors_ZeroingDoesNotHideWriteBackErrors(t *testing.T) {
 	disk := &reportedOnceFS{FS: vfs.NewMem(), failed: map[*reportedOnceFile]bool{}}
-	o := small(disk, Always)
+	o := smallOptions(disk, Always)
 	o.SegmentBytes = 1 << 20 // large enough for zeroing ahead
 	fatal := make(chan error, 1)
 	o.OnFatal = func(err error) { fatal <- err }
-	var zeros sync.WaitGroup
+	var injected sync.WaitGroup
 	armed := atomic.Bool{}
-	zeros.Add(1)
+	injected.Add(1)
 	o.FS = vfs.Inject(disk, func(op vfs.Op) error {
 		// Inject the failure while zeros are being written, so that the prepare goroutine is the
 		// first to sync afterward.
 		if armed.Load() && op.Kind == vfs.OpWrite && op.Off >= zeroChunkBytes && armed.CompareAndSwap(true, false) {
 			disk.fail()
-			zeros.Done()
+			injected.Done()
 		}
 		return nil
 	})
@@ -83,7 +83,7 @@ func TestDescriptors_ZeroingDoesNotHideWriteBackErrors(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	zeros.Wait()
+	injected.Wait()
 	var acknowledged atomic.Bool
 	pos, err := l.Append(rec(1, 1, 100))
 	if err == nil {

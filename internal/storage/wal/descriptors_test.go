@@ -16,25 +16,25 @@ import (
 func TestDescriptors_TooManyOpenFilesIsNotFatal(t *testing.T) {
 	for _, p := range policies {
 		t.Run(p.String(), func(t *testing.T) {
-			var short atomic.Bool
+			var outOfDescriptors atomic.Bool
 			fs := vfs.Inject(vfs.NewMem(), func(op vfs.Op) error {
-				if (op.Kind == vfs.OpOpen || op.Kind == vfs.OpCreate) && strings.Contains(op.Name, segmentSuffix) && short.Load() {
+				if (op.Kind == vfs.OpOpen || op.Kind == vfs.OpCreate) && strings.Contains(op.Name, segmentSuffix) && outOfDescriptors.Load() {
 					return syscall.EMFILE
 				}
 				return nil
 			})
-			o := small(fs, p)
+			o := smallOptions(fs, p)
 			o.OnFatal = func(err error) { t.Errorf("unexpected call to OnFatal: %v", err) }
 			l, err := Open(o, func(Record) error { return nil })
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer mustClose(t, l)
-			short.Store(true)
+			outOfDescriptors.Store(true)
 			index := uint64(0)
 			// appendUntil appends records until Append returns want, which may be nil. It retries
 			// after ErrBusy and ErrNoSpace, which mean that the next segment is not ready yet.
-			fill := func(want error) {
+			appendUntil := func(want error) {
 				for ; ; index++ {
 					switch _, err := l.Append(rec(1, index+1, 1000)); {
 					case errors.Is(err, want):
@@ -46,9 +46,9 @@ func TestDescriptors_TooManyOpenFilesIsNotFatal(t *testing.T) {
 					}
 				}
 			}
-			fill(ErrNoSpace)
-			short.Store(false)
-			fill(nil)
+			appendUntil(ErrNoSpace)
+			outOfDescriptors.Store(false)
+			appendUntil(nil)
 			mustSync(t, l)
 		})
 	}

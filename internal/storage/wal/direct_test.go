@@ -45,10 +45,10 @@ func TestDirectIO_OnlyPolicyAlwaysBypassesThePageCache(t *testing.T) {
 	for _, policy := range []SyncPolicy{Always, EverySec, Never} {
 		fs := &cacheCountingFS{FS: vfs.NewMem()}
 		// Fill several segments, first in a new log and then in a recovered one.
-		for start := range uint64(2) {
-			l, _ := mustOpen(t, small(fs, policy))
+		for run := range uint64(2) {
+			l, _ := mustOpen(t, smallOptions(fs, policy))
 			for i := range uint64(50) {
-				retry(t, func() error { _, err := l.Append(rec(1, 50*start+i+1, 1000)); return err })
+				retry(t, func() error { _, err := l.Append(rec(1, 50*run+i+1, 1000)); return err })
 				mustSync(t, l)
 			}
 			mustClose(t, l)
@@ -65,19 +65,19 @@ func TestDirectIO_OnlyPolicyAlwaysBypassesThePageCache(t *testing.T) {
 // in fsync, so SyncTime must include the write.
 func TestDirectIO_SyncTimeIncludesTheWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const slow = 5 * time.Millisecond
+		const writeDelay = 5 * time.Millisecond
 		fs := vfs.Inject(vfs.NewMem(), func(op vfs.Op) error {
 			if op.Kind == vfs.OpWrite && strings.HasSuffix(op.Name, segmentSuffix) {
-				time.Sleep(slow)
+				time.Sleep(writeDelay)
 			}
 			return nil
 		})
-		l, _ := mustOpen(t, small(fs, Always))
+		l, _ := mustOpen(t, smallOptions(fs, Always))
 		time.Sleep(time.Second) // wait for zeroing to finish
 		retry(t, func() error { _, err := l.Append(rec(1, 1, 10)); return err })
 		mustSync(t, l)
-		if took := l.SyncTime(); took != slow {
-			t.Errorf("SyncTime() = %v, want %v", took, slow)
+		if took := l.SyncTime(); took != writeDelay {
+			t.Errorf("SyncTime() = %v, want %v", took, writeDelay)
 		}
 		mustClose(t, l)
 	})

@@ -34,21 +34,21 @@ func TestDisk_FailedWriteIsFatalAndNothingIsAcknowledgedAfterIt(t *testing.T) {
 // failOnce makes one segment operation of the given kind fail, and checks that the log stops. Later
 // operations would succeed, so a log that retried would wrongly conclude that its data was safe.
 func failOnce(t *testing.T, p SyncPolicy, kind vfs.Kind) {
-	var armed, hit atomic.Bool
-	var after atomic.Int32
+	var armed, injected atomic.Bool
+	var opsAfterFailure atomic.Int32
 	fs := vfs.Inject(vfs.NewMem(), func(op vfs.Op) error {
 		if op.Kind != kind || !strings.HasSuffix(op.Name, segmentSuffix) || !armed.Load() {
 			return nil
 		}
-		if !hit.Swap(true) {
+		if !injected.Swap(true) {
 			return syscall.EIO
 		}
-		after.Add(1)
+		opsAfterFailure.Add(1)
 		return nil
 	})
 	var fatal []error
 	var acknowledged atomic.Bool
-	o := small(fs, p)
+	o := smallOptions(fs, p)
 	o.SegmentBytes = 1 << 20 // large enough that the test never needs a second segment
 	failed := make(chan struct{})
 	o.OnFatal = func(err error) { fatal = append(fatal, err); close(failed) }
@@ -83,7 +83,7 @@ func failOnce(t *testing.T, p SyncPolicy, kind vfs.Kind) {
 	if acknowledged.Load() || l.DurablePos() != pos-1 {
 		t.Errorf("acknowledged = %v, DurablePos() = %d; want false, %d", acknowledged.Load(), l.DurablePos(), pos-1)
 	}
-	if n := after.Load(); n != 0 {
+	if n := opsAfterFailure.Load(); n != 0 {
 		t.Errorf("the log performed %d more operations after the failure, want 0", n)
 	}
 }
@@ -109,7 +109,7 @@ func TestDisk_FullDiskRejectsAppendsUntilSpaceIsFreed(t *testing.T) {
 	for _, p := range policies {
 		t.Run(p.String(), func(t *testing.T) {
 			m := vfs.NewMem()
-			l, _ := mustOpen(t, small(m, p)) // a fatal error fails the test
+			l, _ := mustOpen(t, smallOptions(m, p)) // a fatal error fails the test
 			mustAppend(t, l, rec(1, 1, 100))
 			mustSync(t, l)
 			m.SetLimit(m.Used())
@@ -139,7 +139,7 @@ func TestDisk_FullDiskRejectsAppendsUntilSpaceIsFreed(t *testing.T) {
 				t.Error("Stats().NoSpace = true after space was freed, want false")
 			}
 			mustClose(t, l)
-			l, got := mustOpen(t, small(m, p))
+			l, got := mustOpen(t, smallOptions(m, p))
 			wantRecords(t, got, want)
 			mustClose(t, l)
 		})
@@ -149,7 +149,7 @@ func TestDisk_FullDiskRejectsAppendsUntilSpaceIsFreed(t *testing.T) {
 func TestDisk_TruncationFreesSpaceOnAFullDisk(t *testing.T) {
 	m := vfs.NewMem()
 	m.SetLimit(64 << 10)
-	l, _ := mustOpen(t, small(m, Always))
+	l, _ := mustOpen(t, smallOptions(m, Always))
 	index := uint64(0)
 	fill := func() {
 		for {
@@ -168,13 +168,13 @@ func TestDisk_TruncationFreesSpaceOnAFullDisk(t *testing.T) {
 	}
 	fill()
 	mustSync(t, l)
-	first := index
+	indexWhenFull := index
 	l.SetLowWatermark(1, index)
 	if n, err := l.Truncate(); n == 0 || err != nil {
 		t.Fatalf("Truncate() = %d, %v, want at least one segment removed", n, err)
 	}
 	retry(t, func() error { _, err := l.Append(rec(1, index+1, 1000)); return err })
-	if index++; index <= first {
+	if index++; index <= indexWhenFull {
 		t.Fatal("no record was appended after truncation")
 	}
 	mustClose(t, l)
@@ -183,7 +183,7 @@ func TestDisk_TruncationFreesSpaceOnAFullDisk(t *testing.T) {
 // A node must be able to start on a full disk, so that its data can be read and the problem fixed.
 func TestDisk_LogOnAFullDiskOpens(t *testing.T) {
 	m := vfs.NewMem()
-	o := small(m, Always)
+	o := smallOptions(m, Always)
 	l, _ := mustOpen(t, o)
 	want := []Record{}
 	for i := range 13 { // nearly fill the segment
@@ -206,11 +206,11 @@ func TestDisk_LogOnAFullDiskOpens(t *testing.T) {
 func TestDisk_NewLogOnAFullDiskFailsWithErrNoSpace(t *testing.T) {
 	m := vfs.NewMem()
 	m.SetLimit(4096)
-	if _, err := Open(small(m, Always), func(Record) error { return nil }); !errors.Is(err, ErrNoSpace) {
+	if _, err := Open(smallOptions(m, Always), func(Record) error { return nil }); !errors.Is(err, ErrNoSpace) {
 		t.Fatalf("Open() = %v, want ErrNoSpace", err)
 	}
 	m.SetLimit(1 << 20)
-	l, _ := mustOpen(t, small(m, Always))
+	l, _ := mustOpen(t, smallOptions(m, Always))
 	mustClose(t, l)
 }
 
@@ -222,13 +222,13 @@ func TestDisk_WritesZerosIfAllocateIsUnsupported(t *testing.T) {
 		}
 		return nil
 	})
-	l, _ := mustOpen(t, small(fs, Always))
+	l, _ := mustOpen(t, smallOptions(fs, Always))
 	mustAppend(t, l, rec(1, 1, 100))
 	mustClose(t, l)
 	if info, err := m.Stat(segmentName(testDir, 1)); err != nil || info.Size != 16<<10 {
 		t.Fatalf("Stat() returned size %d and error %v, want a 16 KiB segment", info.Size, err)
 	}
-	l, got := mustOpen(t, small(fs, Always))
+	l, got := mustOpen(t, smallOptions(fs, Always))
 	wantRecords(t, got, []Record{*rec(1, 1, 100)})
 	mustClose(t, l)
 }
@@ -245,7 +245,7 @@ func TestDisk_StalledSyncRejectsAppendsUnderEverySec(t *testing.T) {
 			}
 			return nil
 		})
-		l, _ := mustOpen(t, small(fs, EverySec))
+		l, _ := mustOpen(t, smallOptions(fs, EverySec))
 		stalling.Store(true)
 		pos := mustAppend(t, l, rec(1, 1, 10))
 		<-time.After(syncInterval + stallLimit - 100*time.Millisecond)
@@ -285,7 +285,7 @@ func TestDisk_BackgroundSyncDoesNotBlockAppendOrFlush(t *testing.T) {
 		}
 		return nil
 	})
-	o := small(fs, EverySec)
+	o := smallOptions(fs, EverySec)
 	o.SegmentBytes = 1 << 20
 	l, _ := mustOpen(t, o)
 	armed.Store(true)
@@ -306,7 +306,7 @@ func TestDisk_ReplayedRecordsAreDurable(t *testing.T) {
 	m := vfs.NewMem()
 	var stalling atomic.Bool
 	release := make(chan struct{})
-	killed, _ := mustOpen(t, small(vfs.Inject(m, func(op vfs.Op) error {
+	killed, _ := mustOpen(t, smallOptions(vfs.Inject(m, func(op vfs.Op) error {
 		if op.Kind == vfs.OpSync && stalling.Load() && !strings.HasSuffix(op.Name, tmpSuffix) {
 			<-release
 			return errors.New("killed")
@@ -333,7 +333,7 @@ func TestDisk_ReplayedRecordsAreDurable(t *testing.T) {
 	killed.fail(errors.New("killed"))
 	close(release)
 	killed.done.Wait()
-	l, got := mustOpen(t, small(m, Never))
+	l, got := mustOpen(t, smallOptions(m, Never))
 	wantRecords(t, got, want)
 	got, err := tryOpen(t, m.CrashClone(nil))
 	if err != nil {
@@ -355,7 +355,7 @@ func (l *Log) closeWithoutWriting() {
 // discarded those batches, they must not reappear, even if new batches fill the gap exactly.
 func TestDisk_DiscardedBatchesNeverReappear(t *testing.T) {
 	m := vfs.NewMem()
-	l, _ := mustOpen(t, small(m, Never))
+	l, _ := mustOpen(t, smallOptions(m, Never))
 	for i := range 4 {
 		if err := l.Flush(mustAppend(t, l, rec(1, uint64(i+1), 100))); err != nil {
 			t.Fatal(err)
@@ -372,7 +372,7 @@ func TestDisk_DiscardedBatchesNeverReappear(t *testing.T) {
 	// Open writes a sync mark as batch 2, so the new record goes into batch 3. Size the record so
 	// that batch 3 ends exactly where the old batch 4 began.
 	r := rec(5, 2, int(all[3].start-all[1].start-2*commitBytes-recordHeaderBytes))
-	l, got := mustOpen(t, small(m, Never))
+	l, got := mustOpen(t, smallOptions(m, Never))
 	wantRecords(t, got, []Record{*rec(1, 1, 100)})
 	if err := l.Flush(mustAppend(t, l, r)); err != nil {
 		t.Fatal(err)
@@ -381,7 +381,7 @@ func TestDisk_DiscardedBatchesNeverReappear(t *testing.T) {
 		t.Fatalf("the new batch ends at %d, want %d", e[2].end, all[3].start)
 	}
 	l.closeWithoutWriting()
-	l, got = mustOpen(t, small(m, Never))
+	l, got = mustOpen(t, smallOptions(m, Never))
 	wantRecords(t, got, []Record{*rec(1, 1, 100), *r})
 	mustClose(t, l)
 }

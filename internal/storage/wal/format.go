@@ -65,11 +65,11 @@ func appendRecord(dst []byte, r *Record) []byte {
 func decodeRecord(b []byte) (r Record, size int64) {
 	n := int(le.Uint32(b))
 	// The type occupies the low byte of this word, and the term the other 56 bits.
-	kind := le.Uint64(b[8:])
+	typeAndTerm := le.Uint64(b[8:])
 	r = Record{
 		Group:   le.Uint32(b[4:]),
-		Type:    uint8(kind),
-		Term:    kind >> 8,
+		Type:    uint8(typeAndTerm),
+		Term:    typeAndTerm >> 8,
 		Index:   le.Uint64(b[16:]),
 		Payload: b[recordHeaderBytes : recordHeaderBytes+n : recordHeaderBytes+n],
 	}
@@ -165,17 +165,17 @@ func (h header) encode() []byte {
 // decodeHeader decodes and validates the first block of a segment file. number is the segment
 // number in the file's name, which the header must match.
 func decodeHeader(b []byte, file string, number uint64) (header, error) {
-	bad := func(reason string) (header, error) {
+	corrupt := func(reason string) (header, error) {
 		return header{}, &CorruptError{File: file, Reason: reason}
 	}
 	if len(b) < headerBytes {
-		return bad(fmt.Sprintf("the file is only %d bytes long, too short for a header", len(b)))
+		return corrupt(fmt.Sprintf("the file is only %d bytes long, too short for a header", len(b)))
 	}
 	if string(b[:len(headerMagic)]) != headerMagic {
-		return bad("the file is not a log segment, or its header is corrupt")
+		return corrupt("the file is not a log segment, or its header is corrupt")
 	}
 	if le.Uint32(b[headerOffChecksum:]) != crc32.Checksum(b[:headerOffChecksum], castagnoli) {
-		return bad("the header's checksum does not match")
+		return corrupt("the header's checksum does not match")
 	}
 	if v := le.Uint32(b[headerOffVersion:]); v != formatVersion {
 		return header{}, fmt.Errorf(
@@ -187,7 +187,7 @@ func decodeHeader(b []byte, file string, number uint64) (header, error) {
 		created:  int64(le.Uint64(b[headerOffCreated:])),
 	}
 	if h.number != number {
-		return bad(fmt.Sprintf("the header belongs to segment %d: the file was renamed or overwritten with "+
+		return corrupt(fmt.Sprintf("the header belongs to segment %d: the file was renamed or overwritten with "+
 			"another segment", h.number))
 	}
 	return h, nil

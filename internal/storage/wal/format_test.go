@@ -50,7 +50,7 @@ func TestFormat_BatchIsValidOnlyAtItsOriginalLocation(t *testing.T) {
 	records := appendRecord(nil, rec(1, 1, 50))
 	n := int64(len(records))
 	b := appendCommit(bytes.Clone(records), id, off, 9, 8)
-	for name, place := range map[string]struct {
+	for name, tc := range map[string]struct {
 		id  identity
 		off int64
 		ok  bool
@@ -61,12 +61,12 @@ func TestFormat_BatchIsValidOnlyAtItsOriginalLocation(t *testing.T) {
 		"another segment":   {newIdentity(4, 0xABCDEF), off, false},
 		"another salt":      {newIdentity(3, 0xABCDEE), off, false},
 	} {
-		c, head := decodeCommit(b[n:], place.id, place.off+n)
-		whole := verifyBatch(b, place.id, place.off)
-		if head != place.ok || whole != place.ok {
-			t.Errorf("%s: commit record valid = %v, batch valid = %v, want both %v", name, head, whole, place.ok)
+		c, commitOK := decodeCommit(b[n:], tc.id, tc.off+n)
+		batchOK := verifyBatch(b, tc.id, tc.off)
+		if commitOK != tc.ok || batchOK != tc.ok {
+			t.Errorf("%s: commit record valid = %v, batch valid = %v, want both %v", name, commitOK, batchOK, tc.ok)
 		}
-		if place.ok && (c != commit{bytes: uint32(n), seq: 9, synced: 8}) {
+		if tc.ok && (c != commit{bytes: uint32(n), seq: 9, synced: 8}) {
 			t.Errorf("decodeCommit() = %+v, want bytes %d, seq 9 and synced 8", c, n)
 		}
 	}

@@ -13,10 +13,10 @@ import (
 // ends with a valid commit record, so that the fuzzer also reaches the code that runs after
 // checksum verification.
 func FuzzSegment(f *testing.F) {
-	m := builtLog(f, simpleBatches(6, 60))
+	m := buildLog(f, simpleBatches(6, 60))
 	for _, e := range extents(f, m) {
-		f.Add(contents(f, m, e.file)[headerBytes:e.end], false)
-		f.Add(contents(f, m, e.file)[e.start:e.end-commitBytes], true)
+		f.Add(readFile(f, m, e.file)[headerBytes:e.end], false)
+		f.Add(readFile(f, m, e.file)[e.start:e.end-commitBytes], true)
 	}
 	f.Add([]byte{}, true)
 	f.Add(make([]byte, 100), false)

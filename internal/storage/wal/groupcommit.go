@@ -24,7 +24,7 @@ type groupCommit struct {
 	// expected is a decaying maximum of the number of appends per round, including appends that
 	// arrived during the sync.
 	expected int
-	sync     time.Duration // moving average of the sync duration
+	syncTime time.Duration // moving average of the sync duration
 }
 
 const (
@@ -44,15 +44,15 @@ const (
 // synced updates the estimates after a round. released is the number of appends that the sync made
 // durable, arrived is the number that came in while it ran, and took is its duration.
 func (g *groupCommit) synced(released, arrived int, took time.Duration) {
-	if now := released + arrived; now >= g.expected {
-		g.expected = now
+	if appends := released + arrived; appends >= g.expected {
+		g.expected = appends
 	} else {
-		g.expected -= (g.expected - now + groupCommitDecay - 1) / groupCommitDecay
+		g.expected -= (g.expected - appends + groupCommitDecay - 1) / groupCommitDecay
 	}
-	if g.sync == 0 {
-		g.sync = took
+	if g.syncTime == 0 {
+		g.syncTime = took
 	}
-	g.sync += (took - g.sync) / 8
+	g.syncTime += (took - g.syncTime) / 8
 }
 
 // shouldWait reports whether the writer should keep waiting. pending is the number of appends that
@@ -61,7 +61,7 @@ func (g *groupCommit) synced(released, arrived int, took time.Duration) {
 func (g *groupCommit) shouldWait(pending int, sinceFirst, sinceLast time.Duration) bool {
 	return pending*2 < g.expected &&
 		sinceLast < groupCommitQuiet &&
-		sinceFirst < min(g.sync, groupCommitLimit)
+		sinceFirst < min(g.syncTime, groupCommitLimit)
 }
 
 // pause returns how long the writer of a replicated log (see Options.Replicated) should sleep
@@ -73,10 +73,10 @@ func (g *groupCommit) shouldWait(pending int, sinceFirst, sinceLast time.Duratio
 // two syncs, whereas the pause costs only a fraction of one. With a single client there is no
 // pause.
 func (g *groupCommit) pause() time.Duration {
-	if g.sync < slowSync || g.expected < 2 {
+	if g.syncTime < slowSync || g.expected < 2 {
 		return 0
 	}
-	return min(g.sync/pauseDivisor, maxPause)
+	return min(g.syncTime/pauseDivisor, maxPause)
 }
 
 // slowSync is the sync duration at or above which a disk is considered slow.

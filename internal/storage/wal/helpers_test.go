@@ -16,7 +16,7 @@ import (
 const testDir = "/data/wal"
 
 // smallOptions returns options under which a few records fill a segment.
-func small(fs vfs.FS, policy SyncPolicy) Options {
+func smallOptions(fs vfs.FS, policy SyncPolicy) Options {
 	return Options{FS: fs, Dir: testDir, Policy: policy, SegmentBytes: 16 << 10, MaxRecordBytes: 2 << 10}
 }
 
@@ -150,10 +150,10 @@ func extents(tb testing.TB, fs vfs.FS) []extent {
 // buildLog writes the given batches to a new log and returns the disk as a power failure would
 // leave it. The log is not closed first, so it does not end with the empty batch (the sync mark)
 // that would confirm that its last batch is durable.
-func builtLog(tb testing.TB, batches [][]*Record) *vfs.Mem {
+func buildLog(tb testing.TB, batches [][]*Record) *vfs.Mem {
 	tb.Helper()
 	m := vfs.NewMem()
-	l, _ := mustOpen(tb, small(m, Always))
+	l, _ := mustOpen(tb, smallOptions(m, Always))
 	defer l.Close()
 	for _, b := range batches {
 		retry(tb, func() error { _, err := l.Append(b...); return err })
@@ -177,7 +177,7 @@ func simpleBatches(n, size int) [][]*Record {
 }
 
 // flatten returns the records of all batches, in order.
-func flat(batches [][]*Record) []Record {
+func flatten(batches [][]*Record) []Record {
 	var out []Record
 	for _, b := range batches {
 		for _, r := range b {
@@ -206,7 +206,7 @@ func patch(tb testing.TB, fs vfs.FS, name string, off int64, b []byte) []byte {
 }
 
 // readFile returns the contents of a file.
-func contents(tb testing.TB, fs vfs.FS, name string) []byte {
+func readFile(tb testing.TB, fs vfs.FS, name string) []byte {
 	tb.Helper()
 	f, err := fs.Open(name)
 	if err != nil {
@@ -222,7 +222,7 @@ func contents(tb testing.TB, fs vfs.FS, name string) []byte {
 
 // dumpDir returns the names and contents of all files in the log directory as a string, so that
 // tests can detect changes.
-func tree(tb testing.TB, fs vfs.FS) string {
+func dumpDir(tb testing.TB, fs vfs.FS) string {
 	tb.Helper()
 	names, err := fs.List(testDir)
 	if err != nil {
@@ -230,7 +230,7 @@ func tree(tb testing.TB, fs vfs.FS) string {
 	}
 	out := ""
 	for _, n := range names {
-		out += fmt.Sprintf("%s %x\n", n, contents(tb, fs, testDir+"/"+n))
+		out += fmt.Sprintf("%s %x\n", n, readFile(tb, fs, testDir+"/"+n))
 	}
 	return out
 }

@@ -31,32 +31,32 @@ type Log struct {
 	mu sync.Mutex // held only briefly, and never during I/O
 
 	// The queue of records waiting to be written, and its statistics. Guarded by mu.
-	pos         uint64         // position of the last Append
-	open        *recordBatch   // the batch being filled, or nil
-	ready       []*recordBatch // sealed batches waiting for a writer, oldest first
-	free        []*recordBatch // written batches kept for reuse
-	queued      int64          // bytes of records appended but not yet written
-	busy        uint64
-	rejected    uint64
-	records     uint64
-	recordBytes uint64
+	pos             uint64         // position of the last Append
+	open            *recordBatch   // the batch being filled, or nil
+	ready           []*recordBatch // sealed batches waiting for a writer, oldest first
+	free            []*recordBatch // written batches kept for reuse
+	queued          int64          // bytes of records appended but not yet written
+	rejectedBusy    uint64
+	rejectedNoSpace uint64
+	records         uint64
+	recordBytes     uint64
 
 	// The segments, oldest first: the full segments, then the tail (the segment being appended to),
 	// then the segments prepared in advance. Guarded by mu.
-	segments []*segment
-	tailAt   int    // index of the tail in segments
-	tailEnd  int64  // bytes of the tail in use, including the open batch's commit record
-	retained uint64 // number of the oldest segment that Retain protects, or zero
+	segments  []*segment
+	tailIndex int    // index of the tail in segments
+	tailEnd   int64  // bytes of the tail in use, including the open batch's commit record
+	retained  uint64 // number of the oldest segment that Retain protects, or zero
 
 	// The progress of writing and syncing. Guarded by mu.
-	writtenSeq uint64     // newest batch passed to the operating system
-	syncedSeq  uint64     // newest batch known to be durable
-	marked     bool       // whether the last write was a sync mark; see writeSyncMark
-	sinceOpen  int64      // bytes written since Open
-	batchBytes int64      // moving average of the size of written batches
-	dirty      []*segment // segments written since their last sync, oldest first
-	waiters    []waiter   // callbacks registered by NotifyDurable
-	wantSync   bool       // whether a caller is waiting for a sync
+	writtenSeq     uint64     // newest batch passed to the operating system
+	syncedSeq      uint64     // newest batch known to be durable
+	endsInMark     bool       // whether the last write was a sync mark; see writeSyncMark
+	bytesSinceOpen int64      // bytes written since Open
+	batchBytes     int64      // moving average of the size of written batches
+	dirty          []*segment // segments written since their last sync, oldest first
+	waiters        []waiter   // callbacks registered by NotifyDurable
+	wantSync       bool       // whether a caller is waiting for a sync
 
 	// The state of segment preparation; see prepare.go. Guarded by mu.
 	wantBytes   int64      // segment size that a rejected append needs, or zero
@@ -262,7 +262,7 @@ func (l *Log) Stats() stats.Log {
 		Commits:           l.count.batches.Load(),
 		WrittenBytes:      l.count.writtenBytes.Load(),
 		Fsyncs:            l.count.fsyncs.Load(),
-		Fsync:             l.count.syncTime.read(),
+		Fsync:             l.count.syncTime.snapshot(),
 		TruncatedSegments: l.count.truncated.Load(),
 	}
 	l.mu.Lock()
@@ -270,13 +270,13 @@ func (l *Log) Stats() stats.Log {
 	s.Records = l.records
 	s.RecordBytes = l.recordBytes
 	s.QueueBytes = l.queued
-	s.RejectedBusy = l.busy
+	s.RejectedBusy = l.rejectedBusy
 	s.NoSpace = l.noSpace
-	s.RejectedNoSpace = l.rejected
+	s.RejectedNoSpace = l.rejectedNoSpace
 	s.Segments = len(l.segments)
 	for i, seg := range l.segments {
 		s.DiskBytes += seg.capacity
-		if i < l.tailAt {
+		if i < l.tailIndex {
 			s.LiveBytes += seg.capacity
 		}
 	}

@@ -29,7 +29,7 @@ func TestLog_EverythingAppendedIsReplayedInOrderAfterClose(t *testing.T) {
 			m := vfs.NewMem()
 			var want []Record
 			for round := range 4 {
-				l, got := mustOpen(t, small(m, p))
+				l, got := mustOpen(t, smallOptions(m, p))
 				wantRecords(t, got, want)
 				for i := range 200 {
 					r := rec(uint32(i%7), uint64(round*200+i+1), i%500)
@@ -39,7 +39,7 @@ func TestLog_EverythingAppendedIsReplayedInOrderAfterClose(t *testing.T) {
 				mustClose(t, l)
 				m = m.CrashClone(nil) // Close must have synced everything, under any policy
 			}
-			l, got := mustOpen(t, small(m, p))
+			l, got := mustOpen(t, smallOptions(m, p))
 			wantRecords(t, got, want)
 			if s := l.Stats(); s.Segments < 3 {
 				t.Errorf("the log has %d segments, but the test needs at least 3", s.Segments)
@@ -76,7 +76,7 @@ func TestLog_DurablePositionsAscendAndReachTheEnd(t *testing.T) {
 		t.Run(p.String(), func(t *testing.T) {
 			var mu sync.Mutex
 			var seen []uint64
-			o := small(vfs.NewMem(), p)
+			o := smallOptions(vfs.NewMem(), p)
 			o.OnDurable = func(pos uint64) {
 				mu.Lock()
 				seen = append(seen, pos)
@@ -116,7 +116,7 @@ func TestLog_FlushedRecordsSurviveProcessCrash(t *testing.T) {
 	for _, p := range []SyncPolicy{EverySec, Never} {
 		t.Run(p.String(), func(t *testing.T) {
 			m := vfs.NewMem()
-			l, _ := mustOpen(t, small(m, p))
+			l, _ := mustOpen(t, smallOptions(m, p))
 			var want []Record
 			var wg sync.WaitGroup
 			for i := range 100 {
@@ -158,7 +158,7 @@ func TestLog_FlushedRecordsSurviveProcessCrash(t *testing.T) {
 func TestEverySec_SyncsWithinASecondAndAHalf(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := vfs.NewMem()
-		l, _ := mustOpen(t, small(m, EverySec))
+		l, _ := mustOpen(t, smallOptions(m, EverySec))
 		pos := mustAppend(t, l, rec(1, 1, 10))
 		if l.DurablePos() == pos {
 			t.Fatal("the record was durable immediately, want it to wait for the periodic sync")
@@ -173,7 +173,7 @@ func TestEverySec_SyncsWithinASecondAndAHalf(t *testing.T) {
 
 func TestLog_PolicyNeverSyncsOnlyOnRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l, _ := mustOpen(t, small(vfs.NewMem(), Never))
+		l, _ := mustOpen(t, smallOptions(vfs.NewMem(), Never))
 		pos := mustAppend(t, l, rec(1, 1, 10))
 		if err := l.Flush(pos); err != nil {
 			t.Fatal(err)
@@ -193,7 +193,7 @@ func TestLog_PolicyNeverSyncsOnlyOnRequest(t *testing.T) {
 func TestNotifyDurable_CallsEachWaiterOnce(t *testing.T) {
 	for _, p := range policies {
 		t.Run(p.String(), func(t *testing.T) {
-			l, _ := mustOpen(t, small(vfs.NewMem(), p))
+			l, _ := mustOpen(t, smallOptions(vfs.NewMem(), p))
 			var wg sync.WaitGroup
 			for i := range 50 {
 				pos := mustAppend(t, l, rec(1, uint64(i+1), 10))
@@ -226,7 +226,7 @@ func TestSync_ReturnsWhenContextIsCanceled(t *testing.T) {
 		}
 		return nil
 	}
-	l, _ := mustOpen(t, small(vfs.Inject(vfs.NewMem(), stall), Always))
+	l, _ := mustOpen(t, smallOptions(vfs.Inject(vfs.NewMem(), stall), Always))
 	mustAppend(t, l, rec(1, 1, 10))
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -238,7 +238,7 @@ func TestSync_ReturnsWhenContextIsCanceled(t *testing.T) {
 }
 
 func TestAppend_RejectsOversizedAndInvalidRecords(t *testing.T) {
-	o := small(vfs.NewMem(), Never)
+	o := smallOptions(vfs.NewMem(), Never)
 	l, _ := mustOpen(t, o)
 	if _, err := l.Append(rec(1, 1, int(o.MaxRecordBytes)+1)); !errors.Is(err, ErrTooLarge) {
 		t.Errorf("Append() of a record larger than MaxRecordBytes = %v, want ErrTooLarge", err)
@@ -270,7 +270,7 @@ func TestAppend_RejectsOversizedAndInvalidRecords(t *testing.T) {
 // node's size limits.
 func TestAppend_RecordLargerThanASegmentIsAcceptedAndReplayed(t *testing.T) {
 	for _, p := range policies {
-		o := small(vfs.NewMem(), p)
+		o := smallOptions(vfs.NewMem(), p)
 		l, _ := mustOpen(t, o)
 		want := []Record{*rec(1, 1, 100), *rec(2, 1, int(5*o.SegmentBytes)), *rec(1, 2, 100), *rec(2, 2, int(o.SegmentBytes)), *rec(1, 3, 100)}
 		for i := range want {
@@ -290,7 +290,7 @@ func TestAppend_RecordLargerThanASegmentIsAcceptedAndReplayed(t *testing.T) {
 // AppendReserved may exceed the queue limit by extraRecords records, so that a caller that runs
 // many Raft groups does not immediately have to wait for the disk.
 func TestAppend_ReservedRecordsMayExceedQueueLimit(t *testing.T) {
-	o := small(vfs.NewMem(), Always)
+	o := smallOptions(vfs.NewMem(), Always)
 	o.QueueBytes = 4 << 10
 	o.SegmentBytes = 64 << 10
 	l, _ := mustOpen(t, o)
@@ -317,7 +317,7 @@ func TestAppend_ReservedRecordsMayExceedQueueLimit(t *testing.T) {
 }
 
 func TestAppend_FullQueueReturnsErrBusyAndAppendsNothing(t *testing.T) {
-	o := small(vfs.NewMem(), Never)
+	o := smallOptions(vfs.NewMem(), Never)
 	o.QueueBytes = 4 << 10
 	l, _ := mustOpen(t, o)
 	var want []Record
@@ -383,9 +383,9 @@ func TestAppend_AllocatesNothing(t *testing.T) {
 }
 
 func TestLog_ReplayErrorsStopOpen(t *testing.T) {
-	m := builtLog(t, simpleBatches(3, 50))
+	m := buildLog(t, simpleBatches(3, 50))
 	stop := errors.New("stop")
-	if _, err := Open(small(m, Always), func(r Record) error {
+	if _, err := Open(smallOptions(m, Always), func(r Record) error {
 		if r.Index == 2 {
 			return stop
 		}
@@ -399,7 +399,7 @@ func TestLog_SegmentSizeMayChangeBetweenRuns(t *testing.T) {
 	m := vfs.NewMem()
 	var want []Record
 	for round, size := range []int64{16 << 10, 64 << 10, 16 << 10, 32 << 10} {
-		o := small(m, Always)
+		o := smallOptions(m, Always)
 		o.SegmentBytes = size
 		l, got := mustOpen(t, o)
 		wantRecords(t, got, want)
@@ -410,7 +410,7 @@ func TestLog_SegmentSizeMayChangeBetweenRuns(t *testing.T) {
 		}
 		mustClose(t, l)
 	}
-	l, got := mustOpen(t, small(m, Always))
+	l, got := mustOpen(t, smallOptions(m, Always))
 	wantRecords(t, got, want)
 	mustClose(t, l)
 }
@@ -432,7 +432,7 @@ func TestLog_SurvivesConcurrentUseOfEverything(t *testing.T) {
 	for _, p := range policies {
 		t.Run(p.String(), func(t *testing.T) {
 			m := vfs.NewMem()
-			l, _ := mustOpen(t, small(m, p))
+			l, _ := mustOpen(t, smallOptions(m, p))
 			var wg sync.WaitGroup
 			for g := range uint32(4) {
 				wg.Add(1)
@@ -458,7 +458,7 @@ func TestLog_SurvivesConcurrentUseOfEverything(t *testing.T) {
 			}
 			wg.Wait()
 			mustClose(t, l)
-			l, got := mustOpen(t, small(m, p))
+			l, got := mustOpen(t, smallOptions(m, p))
 			next := map[uint32]uint64{}
 			for _, r := range got {
 				if n := next[r.Group]; n != 0 && r.Index != n {

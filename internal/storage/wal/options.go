@@ -136,9 +136,9 @@ func (o Options) withDefaults() (Options, error) {
 	}
 	// A segment must hold two batches that each contain a record of the maximum size, and the queue
 	// must hold one.
-	frame := recordSize(int(o.MaxRecordBytes)) + commitBytes
-	o.SegmentBytes = alignUp(max(o.SegmentBytes, headerBytes+2*frame), headerBytes)
-	o.QueueBytes = max(o.QueueBytes, frame)
+	batchSize := recordSize(int(o.MaxRecordBytes)) + commitBytes
+	o.SegmentBytes = alignUp(max(o.SegmentBytes, headerBytes+2*batchSize), headerBytes)
+	o.QueueBytes = max(o.QueueBytes, batchSize)
 	o.appendBytes = o.SegmentBytes
 	o.aheadBytes = 2 * max(o.QueueBytes, o.SegmentBytes)
 	// Space is allocated and freed in whole segments, so use smaller segments if a few of them
@@ -170,4 +170,4 @@ func setDefault(v *int64, def int64) {
 }
 
 // alignUp rounds n up to a multiple of align.
-func alignUp(n, to int64) int64 { return (n + to - 1) / to * to }
+func alignUp(n, align int64) int64 { return (n + align - 1) / align * align }

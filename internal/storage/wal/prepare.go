@@ -111,27 +111,27 @@ func (l *Log) needsSegment() bool {
 		return false
 	}
 	limit := l.o.aheadBytes
-	want := max(l.o.SegmentBytes/2, min(l.sinceOpen, limit-l.o.SegmentBytes))
+	target := max(l.o.SegmentBytes/2, min(l.bytesSinceOpen, limit-l.o.SegmentBytes))
 	switch {
 	case l.wantMore, l.wantBytes > l.o.SegmentBytes: // no prepared segment is large enough
 		return true
 	case l.diskIsTight:
 		return l.mustHaveSegment()
 	case l.wantBytes > 0:
-		want = limit
+		target = limit
 	}
-	return l.ahead() < want
+	return l.bytesAhead() < target
 }
 
 // bytesAhead returns the number of prepared bytes that are still unused. l.mu must be held.
-func (l *Log) ahead() int64 {
-	spares := int64(len(l.segments) - 1 - l.tailAt)
+func (l *Log) bytesAhead() int64 {
+	spares := int64(len(l.segments) - 1 - l.tailIndex)
 	return l.tail().capacity - l.tailEnd + spares*l.o.SegmentBytes
 }
 
 // mustHaveSegment reports whether another segment is required now, rather than merely as a
 // precaution. l.mu must be held.
-func (l *Log) mustHaveSegment() bool { return l.wantBytes > 0 || l.ahead() < l.o.SegmentBytes/2 }
+func (l *Log) mustHaveSegment() bool { return l.wantBytes > 0 || l.bytesAhead() < l.o.SegmentBytes/2 }
 
 // addSegment creates a segment of the given size and adds it to the log. Running out of disk space
 // or file descriptors is not an error: addSegment records the condition, and a later call tries
@@ -217,12 +217,12 @@ func isNoSpace(err error) bool {
 // zeroingHelps reports whether zeroing ahead makes the log faster. Zeroing saves one file system
 // journal commit per sync, but causes every byte to be written twice, which is a net loss for large
 // batches. l.mu must be held.
-func (l *Log) zerosHelp() bool { return l.o.Policy == Always && l.batchBytes <= zeroBatchMax }
+func (l *Log) zeroingHelps() bool { return l.o.Policy == Always && l.batchBytes <= zeroBatchMax }
 
 // wantsZeros reports whether the zeroed space ahead of the tail has dropped below half of its
 // target. l.mu must be held.
 func (l *Log) wantsZeros() bool {
-	if !l.zerosHelp() {
+	if !l.zeroingHelps() {
 		return false
 	}
 	next, ahead := l.nextZeros()
@@ -233,14 +233,14 @@ func (l *Log) wantsZeros() bool {
 // number of bytes written since Open, so that a mostly idle node does little extra writing. l.mu
 // must be held.
 func (l *Log) zeroTarget() int64 {
-	return max(zeroAheadMin, min(l.sinceOpen, l.o.SegmentBytes))
+	return max(zeroAheadMin, min(l.bytesSinceOpen, l.o.SegmentBytes))
 }
 
 // nextZeros returns the next range to overwrite with zeros, if any, and the number of bytes already
 // zeroed ahead of the tail. l.mu must be held.
 func (l *Log) nextZeros() (next zeroRange, ahead int64) {
 	from := l.tailEnd
-	for _, s := range l.segments[l.tailAt:] {
+	for _, s := range l.segments[l.tailIndex:] {
 		start := max(s.zeroed, alignUp(from, headerBytes))
 		ahead += max(0, min(start, s.capacity)-from)
 		if start < s.capacity {
@@ -256,9 +256,9 @@ func (l *Log) nextZeros() (next zeroRange, ahead int64) {
 func (l *Log) zeroAhead() (worked bool, err error) {
 	l.mu.Lock()
 	next, ahead := l.nextZeros()
-	wanted := l.zerosHelp() && !l.closing && next.seg != nil && ahead < l.zeroTarget()
+	needed := l.zeroingHelps() && !l.closing && next.seg != nil && ahead < l.zeroTarget()
 	l.mu.Unlock()
-	if !wanted {
+	if !needed {
 		return false, nil
 	}
 	// Open a separate file descriptor. The operating system reports a failed write-back only once
@@ -276,12 +276,12 @@ func (l *Log) zeroAhead() (worked bool, err error) {
 	l.mu.Lock()
 	// Recompute the range, because the tail may have moved while mu was released and zeros must
 	// never overwrite records.
-	now, _ := l.nextZeros()
-	if now.seg != next.seg {
+	current, _ := l.nextZeros()
+	if current.seg != next.seg {
 		l.mu.Unlock()
 		return true, f.Close()
 	}
-	next = now
+	next = current
 	l.zeroing = next
 	l.mu.Unlock()
 	err = writeZeros(f, next.from, next.to, l.zeros)

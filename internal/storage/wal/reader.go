@@ -55,9 +55,9 @@ func (r *reader) view(keep, off, n int64) ([]byte, error) {
 
 // fill moves the window so that it starts at offset keep and extends at least to end.
 func (r *reader) fill(keep, end int64) error {
-	held := 0
+	kept := 0
 	if keep >= r.base && keep < r.base+int64(r.n) {
-		held = copy(r.buf, r.buf[keep-r.base:r.n])
+		kept = copy(r.buf, r.buf[keep-r.base:r.n])
 	}
 	need := end - keep
 	// Shrink the window after a huge batch, because the recovered data may need that memory.
@@ -70,13 +70,13 @@ func (r *reader) fill(keep, end int64) error {
 			}
 		}
 		resized := make([]byte, size)
-		copy(resized, r.buf[:held])
+		copy(resized, r.buf[:kept])
 		r.buf = resized
 	}
 	r.base = keep
 	want := min(int64(len(r.buf)), r.size-keep)
-	m, err := r.f.ReadAt(r.buf[held:want], keep+int64(held))
-	r.n = held + m
+	m, err := r.f.ReadAt(r.buf[kept:want], keep+int64(kept))
+	r.n = kept + m
 	if err != nil && !(errors.Is(err, io.EOF) && r.base+int64(r.n) >= end) {
 		return err
 	}
@@ -152,21 +152,21 @@ func (r *reader) remainderFrom(id identity, off int64) (remainder, error) {
 // commitsIn looks for commit records at each multiple of recordAlign in the block at offset off,
 // and adds the batches that pass verification to out. It ignores batches that would begin before
 // offset minOffset.
-func (r *reader) commitsIn(id identity, watermark, off int64, out *remainder) error {
+func (r *reader) commitsIn(id identity, minOffset, off int64, out *remainder) error {
 	for at := off; at < min(off+headerBytes, r.size); at += recordAlign {
 		h, err := r.view(at, at, commitBytes)
 		if err != nil {
 			return err
 		}
 		c, ok := decodeCommit(h, id, at)
-		if !ok || int64(c.bytes) > at-watermark {
+		if !ok || int64(c.bytes) > at-minOffset {
 			continue
 		}
-		whole := make([]byte, int64(c.bytes)+commitBytes)
-		if _, err := r.f.ReadAt(whole, at-int64(c.bytes)); err != nil && !errors.Is(err, io.EOF) {
+		batch := make([]byte, int64(c.bytes)+commitBytes)
+		if _, err := r.f.ReadAt(batch, at-int64(c.bytes)); err != nil && !errors.Is(err, io.EOF) {
 			return err
 		}
-		if verifyBatch(whole, id, at-int64(c.bytes)) {
+		if verifyBatch(batch, id, at-int64(c.bytes)) {
 			out.batches++
 			out.synced = max(out.synced, c.synced)
 			out.highest = max(out.highest, c.seq)

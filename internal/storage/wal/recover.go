@@ -33,7 +33,7 @@ func (l *Log) load(replay func(Record) error) error {
 		return fmt.Errorf("discard the incomplete end of the log: %w", err)
 	}
 	if len(w.kept) == 0 {
-		return l.begin()
+		return l.createFirstSegment()
 	}
 	if err := l.adopt(w); err != nil {
 		return err
@@ -50,7 +50,7 @@ func (l *Log) load(replay func(Record) error) error {
 }
 
 // createFirstSegment initializes a new log by creating segment 1.
-func (l *Log) begin() error {
+func (l *Log) createFirstSegment() error {
 	s, err := createSegment(l.o.FS, l.o.Dir, 1, l.o.SegmentBytes, l.o.Clock())
 	if isNoSpace(err) {
 		return fmt.Errorf("%w: %w", ErrNoSpace, err)
@@ -126,23 +126,23 @@ func (l *Log) adopt(w *walk) error {
 			s.close()
 			continue
 		}
-		if err := l.reserve(s, found.end); err != nil {
+		if err := l.allocateBlocks(s, found.end); err != nil {
 			return err
 		}
 		l.bypassCache(s.f)
 	}
-	l.tailAt = len(w.kept) - 1
+	l.tailIndex = len(w.kept) - 1
 	l.tailEnd = w.last().end
 	l.writtenSeq = w.next - 1
 	l.syncedSeq = w.next - 1
-	l.marked = w.marked
+	l.endsInMark = w.marked
 	return nil
 }
 
 // allocateBlocks allocates the blocks of a segment that will be written to, because a file that was
 // copied may be sparse. If the disk is full, the segment is treated as ending at offset end, and
 // the log starts out waiting for space.
-func (l *Log) reserve(s *segment, end int64) error {
+func (l *Log) allocateBlocks(s *segment, end int64) error {
 	err := s.f.Allocate(0, s.capacity)
 	switch {
 	case err == nil, errors.Is(err, errors.ErrUnsupported):

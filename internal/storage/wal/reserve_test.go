@@ -19,7 +19,7 @@ func TestReserve_OnlyAppendReservedMayUseTheReserve(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const reserve = 2000
 		disk := vfs.NewMem()
-		o := small(disk, Always)
+		o := smallOptions(disk, Always)
 		o.ReserveBytes = reserve
 		l, _ := mustOpen(t, o)
 		synctest.Wait()
@@ -65,11 +65,11 @@ func TestReserve_OnlyAppendReservedMayUseTheReserve(t *testing.T) {
 func TestReserve_NewSegmentLeavesSpareBytesFree(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := vfs.NewMem()
-		o := small(disk, Always)
-		var spare, told atomic.Int64
+		o := smallOptions(disk, Always)
+		var spare, noSpaceCalls atomic.Int64
 		spare.Store(50_000)
 		o.SpareBytes = func(int64) int64 { return spare.Load() }
-		o.OnNoSpace = func() { told.Add(1) }
+		o.OnNoSpace = func() { noSpaceCalls.Add(1) }
 		l, _ := mustOpen(t, o)
 		synctest.Wait()
 		disk.SetLimit(disk.Used() + o.SegmentBytes + spare.Load() - 1)
@@ -79,9 +79,9 @@ func TestReserve_NewSegmentLeavesSpareBytesFree(t *testing.T) {
 			l.Kick()
 			synctest.Wait()
 		}
-		if free, _ := disk.Free(""); !errors.Is(err, ErrNoSpace) || free < uint64(spare.Load()) || told.Load() != 1 {
+		if free, _ := disk.Free(""); !errors.Is(err, ErrNoSpace) || free < uint64(spare.Load()) || noSpaceCalls.Load() != 1 {
 			t.Fatalf("Append() = %v with %d bytes free and %d calls to OnNoSpace; want ErrNoSpace, the "+
-				"spare bytes still free, and 1 call", err, free, told.Load())
+				"spare bytes still free, and 1 call", err, free, noSpaceCalls.Load())
 		}
 		spare.Add(-1)
 		time.Sleep(2 * spaceRetry) // uses synctest's fake clock
@@ -95,10 +95,10 @@ func TestReserve_NewSegmentLeavesSpareBytesFree(t *testing.T) {
 func TestReserve_SpaceIsPreparedBeforeRecordsAreAccepted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := vfs.NewMem()
-		o := small(disk, Always)
+		o := smallOptions(disk, Always)
 		l, _ := mustOpen(t, o)
 		// prepare calls Prepare, and retries while a segment is being created.
-		prepared := func(size, largest int64) error {
+		prepare := func(size, largest int64) error {
 			for range 100 {
 				if err := l.Prepare(size, largest); !errors.Is(err, ErrBusy) {
 					return err
@@ -108,17 +108,17 @@ func TestReserve_SpaceIsPreparedBeforeRecordsAreAccepted(t *testing.T) {
 			return ErrBusy
 		}
 		largest := 2 * o.SegmentBytes
-		if err := prepared(5*o.SegmentBytes, largest); err != nil {
+		if err := prepare(5*o.SegmentBytes, largest); err != nil {
 			t.Fatal(err)
 		}
 		disk.SetLimit(disk.Used())
 		if _, err := l.AppendReserved(rec(1, 1, int(largest)-recordHeaderBytes)); err != nil {
 			t.Errorf("AppendReserved() after a successful Prepare failed: %v", err)
 		}
-		if err := prepared(6*o.SegmentBytes, 100); !errors.Is(err, ErrNoSpace) {
+		if err := prepare(6*o.SegmentBytes, 100); !errors.Is(err, ErrNoSpace) {
 			t.Errorf("Prepare() for more space on a full disk = %v, want ErrNoSpace", err)
 		}
-		if err := prepared(o.SegmentBytes, 100); err != nil {
+		if err := prepare(o.SegmentBytes, 100); err != nil {
 			t.Errorf("Prepare() for space that is already allocated = %v, want nil", err)
 		}
 		mustClose(t, l)

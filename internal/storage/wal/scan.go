@@ -70,11 +70,11 @@ func (l *Log) Scan(from Position, visit func(Position, Record) bool) error {
 		if number < segments[0].number {
 			return fmt.Errorf("read log segment %d: %w", number, os.ErrNotExist)
 		}
-		at := number - segments[0].number
-		if at >= uint64(len(segments)) {
+		i := number - segments[0].number
+		if i >= uint64(len(segments)) {
 			return nil
 		}
-		if more, err := l.scanSegment(&r, segments[at], offset, visit); !more || err != nil {
+		if more, err := l.scanSegment(&r, segments[i], offset, visit); !more || err != nil {
 			return err
 		}
 		offset = headerBytes

@@ -9,7 +9,7 @@ import (
 
 // find returns the record of group 1 with the given index, and the number of records that the scan
 // visited before it.
-func find(l *Log, index uint64) (found Record, passed int, err error) {
+func find(l *Log, index uint64) (found Record, skipped int, err error) {
 	at, ok := l.Locate(1, index)
 	if !ok {
 		return found, 0, errors.New("truncated")
@@ -19,10 +19,10 @@ func find(l *Log, index uint64) (found Record, passed int, err error) {
 			found = copyOf(r)
 			return false
 		}
-		passed++
+		skipped++
 		return true
 	})
-	return found, passed, err
+	return found, skipped, err
 }
 
 // Snapshots cover the whole log (the low watermarks are at the last index), so only Retain keeps
@@ -31,7 +31,7 @@ func find(l *Log, index uint64) (found Record, passed int, err error) {
 func TestScan_FindsRetainedRecordsQuicklyAndVerifiesThem(t *testing.T) {
 	const count = 1000
 	m := vfs.NewMem()
-	o := small(m, Always)
+	o := smallOptions(m, Always)
 	o.SegmentBytes = 256 << 10
 	l, _ := mustOpen(t, o)
 	for i := range uint64(count) {
@@ -43,19 +43,19 @@ func TestScan_FindsRetainedRecordsQuicklyAndVerifiesThem(t *testing.T) {
 	// check truncates the log, and verifies that every index from firstKept onward can be found and
 	// that index truncated cannot. With two groups, the in-memory index has an entry every 64 KiB,
 	// so a scan should skip fewer than 70 of these 1 KB records.
-	check := func(when string, first, gone uint64) {
+	check := func(when string, firstKept, truncated uint64) {
 		t.Helper()
 		if _, err := l.Truncate(); err != nil {
 			t.Fatal(err)
 		}
-		for i := first; i <= count; i++ {
-			if got, passed, err := find(l, i); err != nil || passed > 70 || !sameRecord(got, *rec(1, i, 1000)) {
+		for i := firstKept; i <= count; i++ {
+			if got, skipped, err := find(l, i); err != nil || skipped > 70 || !sameRecord(got, *rec(1, i, 1000)) {
 				t.Fatalf("%s: find(%d) returned index %d after %d records (error: %v), want the record "+
-					"after at most 70", when, i, got.Index, passed, err)
+					"after at most 70", when, i, got.Index, skipped, err)
 			}
 		}
-		if _, ok := l.Locate(1, gone); ok {
-			t.Errorf("%s: Locate() found index %d, want it truncated", when, gone)
+		if _, ok := l.Locate(1, truncated); ok {
+			t.Errorf("%s: Locate() found index %d, want it truncated", when, truncated)
 		}
 	}
 	at, _ := l.Locate(1, 300)

@@ -30,7 +30,7 @@ func (h *histogram) observe(d time.Duration) {
 
 // snapshot returns a copy of the histogram, converted to seconds. The counters are read one at a
 // time, so the sum and the counts may disagree slightly while observe is running.
-func (h *histogram) read() stats.Histogram {
+func (h *histogram) snapshot() stats.Histogram {
 	out := stats.Histogram{SumSeconds: float64(h.sum.Load()) / 1e6}
 	for _, micros := range syncBuckets {
 		out.BoundsSeconds = append(out.BoundsSeconds, float64(micros)/1e6)

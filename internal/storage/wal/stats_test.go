@@ -15,7 +15,7 @@ func TestStats_HistogramPutsDurationsInTheirBuckets(t *testing.T) {
 	for _, us := range []int64{0, 50, 51, 10_000_000, 10_000_001} {
 		h.observe(time.Duration(us) * time.Microsecond)
 	}
-	got := h.read()
+	got := h.snapshot()
 	n := len(got.Counts)
 	if got.Counts[0] != 2 || got.Counts[1] != 1 || got.Counts[n-2] != 1 || got.Counts[n-1] != 1 || got.Count() != 5 {
 		t.Errorf("Counts = %v, want 2 in the first bucket and 1 each in the second and the last two", got.Counts)
@@ -34,7 +34,7 @@ func TestStats_HistogramPutsDurationsInTheirBuckets(t *testing.T) {
 // One Append of two records stays in the queue until Sync, which writes the records as a single
 // batch (adding one commit record) and calls fsync once.
 func TestStats_CountAppendsWritesAndSyncs(t *testing.T) {
-	l, _ := mustOpen(t, small(vfs.NewMem(), Never))
+	l, _ := mustOpen(t, smallOptions(vfs.NewMem(), Never))
 	mustAppend(t, l, rec(1, 1, 100), rec(1, 2, 4))
 	s := l.Stats()
 	if s.QueueBytes != recordSize(100)+recordSize(4) || s.Records != 2 || l.AppendedPos() != 1 || l.durable.Load() != 0 {

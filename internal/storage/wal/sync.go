@@ -19,10 +19,10 @@ import (
 //
 // started is the time at which the preceding write began. With direct I/O the write also waits for
 // the disk, so its duration is counted as part of the sync.
-func (l *Log) sync(everything bool, started time.Time) error {
+func (l *Log) sync(all bool, started time.Time) error {
 	l.mu.Lock()
 	n := len(l.dirty)
-	if !everything {
+	if !all {
 		n--
 	}
 	if n <= 0 {
@@ -48,14 +48,14 @@ func (l *Log) sync(everything bool, started time.Time) error {
 		}
 	}
 	// Update the moving average, giving the new sample a weight of 1/8.
-	if usual := l.syncTime.Load(); usual == 0 {
+	if avg := l.syncTime.Load(); avg == 0 {
 		l.syncTime.Store(int64(took))
 	} else {
-		l.syncTime.Add((int64(took) - usual) / 8)
+		l.syncTime.Add((int64(took) - avg) / 8)
 	}
 	l.publish(pos, seq, took)
-	if n > 1 || !everything {
-		l.retire()
+	if n > 1 || !all {
+		l.closeFullSegments()
 	}
 	return nil
 }
@@ -88,7 +88,7 @@ func (l *Log) guardStall() (end func()) {
 	l.syncNumber++
 	number := l.syncNumber
 	l.mu.Unlock()
-	guard := time.AfterFunc(stallLimit, func() {
+	timer := time.AfterFunc(stallLimit, func() {
 		l.mu.Lock()
 		l.stalled = l.syncNumber == number
 		stalled := l.stalled
@@ -99,7 +99,7 @@ func (l *Log) guardStall() (end func()) {
 		}
 	})
 	return func() {
-		guard.Stop()
+		timer.Stop()
 		l.mu.Lock()
 		// If the timer has already fired, this turns its callback into a no-op.
 		l.syncNumber++
@@ -145,10 +145,10 @@ func (l *Log) notify(pos uint64) {
 
 // closeFullSegments closes the files of segments that will not be written or synced again, namely
 // the synced segments that precede the one containing the newest written batch.
-func (l *Log) retire() {
+func (l *Log) closeFullSegments() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for i := 0; i < l.tailAt; i++ {
+	for i := 0; i < l.tailIndex; i++ {
 		s := l.segments[i]
 		if s.f == nil || s.lastSeq == l.writtenSeq || s.lastSeq > l.syncedSeq {
 			continue

@@ -15,9 +15,9 @@ import (
 // fails, the log must stop permanently, even when the disk works again.
 func TestSyncHere_SyncsInTheCallersGoroutine(t *testing.T) {
 	disk := vfs.NewMem()
-	var fails atomic.Bool
+	var failSync atomic.Bool
 	fs := vfs.Inject(disk, func(op vfs.Op) error {
-		if fails.Load() && op.Kind == vfs.OpSync && strings.HasSuffix(op.Name, ".wal") {
+		if failSync.Load() && op.Kind == vfs.OpSync && strings.HasSuffix(op.Name, ".wal") {
 			return syscall.EIO
 		}
 		return nil
@@ -42,13 +42,13 @@ func TestSyncHere_SyncsInTheCallersGoroutine(t *testing.T) {
 		t.Error("SyncTime() is not positive after several syncs")
 	}
 	replayed := 0
-	after, err := Open(Options{FS: disk.CrashClone(nil), Dir: "log", SegmentBytes: 1 << 20}, func(Record) error { replayed++; return nil })
+	recovered, err := Open(Options{FS: disk.CrashClone(nil), Dir: "log", SegmentBytes: 1 << 20}, func(Record) error { replayed++; return nil })
 	if err != nil || replayed != 10 {
 		t.Fatalf("after a power failure, Open() replayed %d records with error %v, want 10 records", replayed, err)
 	}
-	after.Close()
+	recovered.Close()
 
-	fails.Store(true)
+	failSync.Store(true)
 	pos, err := l.Append(&Record{Group: 1, Type: 1, Index: 11})
 	if err != nil && !errors.Is(err, syscall.EIO) { // the log's goroutine may have hit the error first
 		t.Fatal(err)
@@ -56,7 +56,7 @@ func TestSyncHere_SyncsInTheCallersGoroutine(t *testing.T) {
 	if l.SyncHere() || (err == nil && l.DurablePos() >= pos) {
 		t.Error("a record was reported as durable although its fsync failed")
 	}
-	fails.Store(false)
+	failSync.Store(false)
 	if l.SyncHere() || (err == nil && l.DurablePos() >= pos) {
 		t.Error("the log synced again after a failed fsync, want it to stay stopped")
 	}

@@ -29,7 +29,7 @@ func (l *Log) Retain(from Position, maxBytes int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.retained = 0
-	for _, s := range slices.Backward(l.segments[:l.tailAt+1]) {
+	for _, s := range slices.Backward(l.segments[:l.tailIndex+1]) {
 		if maxBytes <= 0 || s.number < from.segment() {
 			return
 		}
@@ -63,7 +63,7 @@ func (l *Log) Forget(group uint32) {
 // release the segment. Waiting for 273 would not work, because an idle group might never reach that
 // index again.
 func (l *Log) GroupsBlockingTruncation() []uint32 {
-	s := l.oldest()
+	s := l.oldestRemovable()
 	if s == nil {
 		return nil
 	}
@@ -89,10 +89,10 @@ func (l *Log) GroupsBlockingTruncation() []uint32 {
 // contain a durable batch. The last condition guarantees that a truncated log starts with a batch
 // that was durable, so recovery can treat an invalid first batch as corruption rather than as a
 // torn write.
-func (l *Log) oldest() *segment {
+func (l *Log) oldestRemovable() *segment {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.tailAt == 0 || l.segments[0].number == l.retained {
+	if l.tailIndex == 0 || l.segments[0].number == l.retained {
 		return nil
 	}
 	next := l.segments[1]
@@ -108,11 +108,11 @@ func (l *Log) oldest() *segment {
 func (l *Log) Truncate() (removed int, err error) { return l.TruncateBefore(math.MaxUint64) }
 
 // Truncatable reports whether Truncate would remove anything.
-func (l *Log) Truncatable() bool { return l.oldest() != nil && !l.pinned() }
+func (l *Log) Truncatable() bool { return l.oldestRemovable() != nil && !l.truncationBlocked() }
 
 // truncationBlocked reports whether a group needs the oldest segment because no snapshot covers its
 // records.
-func (l *Log) pinned() bool {
+func (l *Log) truncationBlocked() bool {
 	return len(l.GroupsBlockingTruncation()) > 0
 }
 
@@ -127,8 +127,8 @@ func (l *Log) TruncateBefore(pos uint64) (removed int, err error) {
 	l.truncateMu.Lock()
 	defer l.truncateMu.Unlock()
 	for {
-		s := l.oldest()
-		if s == nil || l.hasRecordsAfter(s, pos) || l.pinned() {
+		s := l.oldestRemovable()
+		if s == nil || l.hasRecordsAfter(s, pos) || l.truncationBlocked() {
 			return removed, nil
 		}
 		if err := l.o.FS.Remove(s.name); err != nil && !isNotExist(err) {
@@ -137,7 +137,7 @@ func (l *Log) TruncateBefore(pos uint64) (removed int, err error) {
 		if err := l.o.FS.SyncDir(l.o.Dir); err != nil {
 			return removed, fmt.Errorf("truncate log: %w", err)
 		}
-		l.forget(s)
+		l.removeFromList(s)
 		l.count.truncated.Add(1)
 		removed++
 		l.wakePreparer() // the disk may have space now
@@ -153,12 +153,12 @@ func (l *Log) hasRecordsAfter(s *segment, pos uint64) bool {
 
 // removeFromList removes s, the oldest segment, from the segment list after its file has been
 // deleted.
-func (l *Log) forget(s *segment) {
+func (l *Log) removeFromList(s *segment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	invariants.Check(l.segments[0] == s && l.tailAt > 0, "segment %d is not the oldest", s.number)
+	invariants.Check(l.segments[0] == s && l.tailIndex > 0, "segment %d is not the oldest", s.number)
 	s.close()
 	l.segments = slices.Clone(l.segments[1:])
-	l.tailAt--
+	l.tailIndex--
 	l.diskIsTight = false
 }

@@ -20,7 +20,7 @@ import (
 // gaps.
 func TestTruncate_FollowsTheLowWatermarks(t *testing.T) {
 	m := vfs.NewMem()
-	l, _ := mustOpen(t, small(m, Always))
+	l, _ := mustOpen(t, smallOptions(m, Always))
 	for i := range 60 {
 		mustAppend(t, l, rec(1, uint64(i+1), 1000))
 		if i == 0 {
@@ -59,7 +59,7 @@ func TestTruncate_FollowsTheLowWatermarks(t *testing.T) {
 		t.Fatalf("GroupsBlockingTruncation() = %v with no full segments, want none", got)
 	}
 	mustClose(t, l)
-	l, got := mustOpen(t, small(m, Always))
+	l, got := mustOpen(t, smallOptions(m, Always))
 	if len(got) == 0 || got[len(got)-1].Index != 60 {
 		t.Fatal("the replay after truncation does not end with index 60")
 	}
@@ -76,7 +76,7 @@ func TestTruncate_FollowsTheLowWatermarks(t *testing.T) {
 // without a valid first batch.
 func TestTruncate_KeepsSegmentUntilNextHasDurableBatch(t *testing.T) {
 	m := vfs.NewMem()
-	l, _ := mustOpen(t, small(m, Never))
+	l, _ := mustOpen(t, smallOptions(m, Never))
 	index := uint64(0)
 	for l.Stats().LiveBytes <= 16<<10 { // write until the second segment is in use
 		index++
@@ -105,7 +105,7 @@ func TestTruncate_KeepsSegmentUntilNextHasDurableBatch(t *testing.T) {
 // contains such a record if it was appended after the given position.
 func TestTruncateBefore_KeepsLaterRecords(t *testing.T) {
 	m := vfs.NewMem()
-	l, _ := mustOpen(t, small(m, Always))
+	l, _ := mustOpen(t, smallOptions(m, Always))
 	index := uint64(0)
 	for l.Stats().LiveBytes <= 32<<10 { // write until the third segment is in use
 		index++
@@ -123,7 +123,7 @@ func TestTruncateBefore_KeepsLaterRecords(t *testing.T) {
 		t.Errorf("TruncateBefore() = %d, %v, want 2, nil", n, err)
 	}
 	mustClose(t, l)
-	l, got := mustOpen(t, small(m, Always))
+	l, got := mustOpen(t, smallOptions(m, Always))
 	if !slices.ContainsFunc(got, func(r Record) bool { return r.Group == 1 && r.Index == 0 }) {
 		t.Error("the record with index 0 was truncated, want it kept")
 	}
@@ -141,7 +141,7 @@ func TestTruncateBefore_KeepsLaterRecords(t *testing.T) {
 func TestTruncate_DoesNotWaitForAnIndexThatWasReplaced(t *testing.T) {
 	for _, restart := range []bool{false, true} {
 		m := vfs.NewMem()
-		l, _ := mustOpen(t, small(m, Never))
+		l, _ := mustOpen(t, smallOptions(m, Never))
 		for i := range 60 {
 			mustAppend(t, l, rec(1, uint64(i+1), 1000))
 			mustSync(t, l)
@@ -159,7 +159,7 @@ func TestTruncate_DoesNotWaitForAnIndexThatWasReplaced(t *testing.T) {
 		mustSync(t, l)
 		if restart {
 			mustClose(t, l)
-			l, _ = mustOpen(t, small(m, Never))
+			l, _ = mustOpen(t, smallOptions(m, Never))
 			l.SetLowWatermark(1, 19)
 			if got := l.GroupsBlockingTruncation(); !slices.Equal(got, []uint32{1}) {
 				t.Fatalf("GroupsBlockingTruncation() = %v with the low watermark below the "+
@@ -212,7 +212,7 @@ func TestGroupIndexes_BehaveLikeAMap(t *testing.T) {
 
 func TestEndSegment_LetsTruncationRemoveEveryRecord(t *testing.T) {
 	m := vfs.NewMem()
-	l, _ := mustOpen(t, small(m, Never))
+	l, _ := mustOpen(t, smallOptions(m, Never))
 	mustAppend(t, l, rec(1, 1, 10))
 	var next uint64
 	retry(t, func() (err error) {
@@ -226,8 +226,8 @@ func TestEndSegment_LetsTruncationRemoveEveryRecord(t *testing.T) {
 			l.FirstSegment(), next, err)
 	}
 	mustClose(t, l)
-	l, left := mustOpen(t, small(m, Never))
-	wantRecords(t, left, nil)
+	l, replayed := mustOpen(t, smallOptions(m, Never))
+	wantRecords(t, replayed, nil)
 	mustClose(t, l)
 }
 

@@ -93,12 +93,12 @@ func (w *walk) readAll(numbers []uint64, visit func(Record) error) error {
 	ended := false
 	for i, number := range numbers {
 		if i > 0 && number != numbers[i-1]+1 {
-			w.missing(numbers[i-1]+1, numbers[i:])
+			w.recordMissing(numbers[i-1]+1, numbers[i:])
 			return nil
 		}
 		s, err := w.readSegment(number, ended, visit)
-		if bad, ok := errors.AsType[*CorruptError](err); ok {
-			w.corruption = bad
+		if corruption, ok := errors.AsType[*CorruptError](err); ok {
+			w.corruption = corruption
 			w.skip(numbers[i:])
 			return nil
 		}
@@ -121,7 +121,7 @@ func (w *walk) readAll(numbers []uint64, visit func(Record) error) error {
 // recordMissing records as corruption that a segment is absent although later segments exist. A
 // crash cannot cause this, because segments are created and removed in order, and each step is made
 // durable before the next.
-func (w *walk) missing(number uint64, after []uint64) {
+func (w *walk) recordMissing(number uint64, after []uint64) {
 	w.corruption = &CorruptError{
 		File:   segmentName(w.dir, number),
 		Reason: fmt.Sprintf("the segment is missing, although segment %d exists", after[0]),
@@ -244,27 +244,27 @@ func (w *walk) classifyEnd() {
 	for _, s := range w.afterEnd() {
 		confirmed = max(confirmed, s.rest.synced)
 	}
-	at := &CorruptError{File: last.name, Offset: last.end}
+	corruption := &CorruptError{File: last.name, Offset: last.end}
 	if last.rest.dirtyFrom == last.rest.dirtyTo && len(w.later) > 0 {
 		// The rest of this segment is empty, so the unreadable batch is at the start of the next
 		// one.
-		at.File = w.later[0].name
-		at.Offset = headerBytes
+		corruption.File = w.later[0].name
+		corruption.Offset = headerBytes
 	}
 	switch {
 	case confirmed >= w.next:
-		at.Reason = fmt.Sprintf(
+		corruption.Reason = fmt.Sprintf(
 			"batch %d is invalid, but later commit records show that everything up to batch %d was durable",
 			w.next, confirmed)
-		w.corruption = at
+		w.corruption = corruption
 	case w.kept[0].batches == 0 && w.kept[0].number > 1:
 		// Truncation removes a segment only after the first batch of the next one is durable, so
 		// this cannot be a torn write.
-		at.File = w.kept[0].name
-		at.Offset = headerBytes
-		at.Reason = "the first batch of the oldest segment is invalid, but it was durable when the " +
+		corruption.File = w.kept[0].name
+		corruption.Offset = headerBytes
+		corruption.Reason = "the first batch of the oldest segment is invalid, but it was durable when the " +
 			"previous segment was removed"
-		w.corruption = at
+		w.corruption = corruption
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 
 const (
 	// hostIP is the address of the only host on the simulated network.
-	machine = "127.0.0.1"
+	hostIP = "127.0.0.1"
 	// latency is the one-way network latency. It limits how many requests a looping client can send
 	// per simulated second, and therefore how much CPU time a test uses.
 	latency = time.Millisecond
@@ -27,8 +27,8 @@ func Test(t *testing.T, test func(t *testing.T)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		simulated := simnet.New(1)
-		simulated.SetPath(machine, machine, simnet.Path{Latency: latency})
-		process := simulated.Start(machine)
+		simulated.SetPath(hostIP, hostIP, simnet.Path{Latency: latency})
+		process := simulated.Start(hostIP)
 		testnet.Assign(t, process)
 		t.Cleanup(func() {
 			process.Kill()

@@ -37,20 +37,20 @@ func Main(m *testing.M) int {
 }
 
 // Server builds vega-server and returns its path.
-func Server(t testing.TB) string { return program(t, builtServer) }
+func Server(t testing.TB) string { return binaryPath(t, builtServer) }
 
 // FaultyServer builds faultyserver, a variant of vega-server that includes package faultfs, and
 // returns its path.
-func FaultyServer(t testing.TB) string { return program(t, builtFaulty) }
+func FaultyServer(t testing.TB) string { return binaryPath(t, builtFaulty) }
 
 // Client builds vega-client and returns its path.
-func Client(t testing.TB) string { return program(t, builtClient) }
+func Client(t testing.TB) string { return binaryPath(t, builtClient) }
 
 // Router builds vega-router and returns its path.
-func Router(t testing.TB) string { return program(t, builtRouter) }
+func Router(t testing.TB) string { return binaryPath(t, builtRouter) }
 
 // binaryPath returns the path that built provides, and fails the test if the build failed.
-func program(t testing.TB, built func() (string, error)) string {
+func binaryPath(t testing.TB, built func() (string, error)) string {
 	t.Helper()
 	path, err := built()
 	if err != nil {

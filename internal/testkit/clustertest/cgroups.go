@@ -16,32 +16,32 @@ import (
 type Cgroups struct {
 	Prefix []string // wrapper command to assign to Options.Prefix
 
-	path   string // path prefix of the cgroups; the process ID is appended
-	events string // name of the file that counts OOM kills
+	path       string // path prefix of the cgroups; the process ID is appended
+	eventsFile string // name of the file that counts OOM kills
 }
 
 // NewCgroups prepares to create cgroups with a memory limit of the given number of bytes. They are
 // created under the directory parent, or under this process's cgroup if parent is empty. The caller
 // must call Close after the processes have exited.
 func NewCgroups(parent string, bytes int) (*Cgroups, error) {
-	own, err := os.ReadFile("/proc/self/cgroup")
+	membership, err := os.ReadFile("/proc/self/cgroup")
 	if err != nil {
 		return nil, err
 	}
 	// Detect the cgroup version, since the two use different control files.
-	v1 := regexp.MustCompile(`(?m)^\d+:memory:(.*)`).FindSubmatch(own)
-	v2 := regexp.MustCompile(`(?m)^0::(.*)`).FindSubmatch(own)
+	v1 := regexp.MustCompile(`(?m)^\d+:memory:(.*)`).FindSubmatch(membership)
+	v2 := regexp.MustCompile(`(?m)^0::(.*)`).FindSubmatch(membership)
 	g := &Cgroups{}
-	var limit string
+	var setLimit string
 	switch {
 	case v1 != nil:
 		parent = cmp.Or(parent, "/sys/fs/cgroup/memory"+string(v1[1]))
-		limit = "echo %d >memory.limit_in_bytes; echo 0 >memory.swappiness"
-		g.events = "memory.oom_control"
+		setLimit = "echo %d >memory.limit_in_bytes; echo 0 >memory.swappiness"
+		g.eventsFile = "memory.oom_control"
 	case v2 != nil:
 		parent = cmp.Or(parent, "/sys/fs/cgroup"+string(v2[1]))
-		limit = "echo %d >memory.max; test ! -e memory.swap.max || echo 0 >memory.swap.max"
-		g.events = "memory.events"
+		setLimit = "echo %d >memory.max; test ! -e memory.swap.max || echo 0 >memory.swap.max"
+		g.eventsFile = "memory.events"
 		if err := os.WriteFile(parent+"/cgroup.subtree_control", []byte("+memory"), 0); err != nil {
 			return nil, fmt.Errorf("%w: cgroup v2 needs a parent without processes, "+
 				`such as ARGS="-cgroup /sys/fs/cgroup"`, err)
@@ -52,7 +52,7 @@ func NewCgroups(parent string, bytes int) (*Cgroups, error) {
 	g.path = fmt.Sprintf("%s/vegadb-%d-", parent, os.Getpid())
 	// The wrapper creates a cgroup named after g.path ($0) and its own process ID ($$), sets the
 	// limit, joins the cgroup, and then replaces itself with the server.
-	script := `mkdir -p "$0$$"; (cd "$0$$"; ` + limit + `; echo $$ >cgroup.procs); exec "$@"`
+	script := `mkdir -p "$0$$"; (cd "$0$$"; ` + setLimit + `; echo $$ >cgroup.procs); exec "$@"`
 	g.Prefix = []string{"sh", "-ec", fmt.Sprintf(script, bytes), g.path}
 	return g, nil
 }
@@ -63,7 +63,7 @@ func (g *Cgroups) Close() error {
 	killed := regexp.MustCompile(`(?m)^oom_kill [1-9]`)
 	groups, err := filepath.Glob(g.path + "*")
 	for _, group := range groups {
-		events, readErr := os.ReadFile(filepath.Join(group, g.events))
+		events, readErr := os.ReadFile(filepath.Join(group, g.eventsFile))
 		if killed.Match(events) {
 			err = errors.Join(err, fmt.Errorf("the kernel killed a process in %s: out of memory", group))
 		}

@@ -61,9 +61,9 @@ const (
 type Cluster struct {
 	Network Network
 
-	options Options
-	dir     string
-	began   time.Time
+	options   Options
+	dir       string
+	startTime time.Time
 
 	mu     sync.Mutex
 	nodes  []*Node  // guarded by mu
@@ -76,10 +76,10 @@ func Start(t testing.TB, o Options) *Cluster {
 	t.Helper()
 	o.Standalone = o.Standalone || o.Nodes == 0 // a server with default settings is standalone
 	if o.Network == Namespaces {
-		need(t, "network namespaces", canUseNamespaces())
+		requireFeature(t, "network namespaces", canUseNamespaces())
 	}
 	if o.DiskBytes > 0 {
-		need(t, "a file system for each node", canMount())
+		requireFeature(t, "a file system for each node", canMount())
 	}
 	c, err := Open(t.Context(), o)
 	if err != nil {
@@ -119,8 +119,8 @@ func newCluster(o Options) (c *Cluster, err error) {
 		o.Replicas = cmp.Or(o.Replicas, min(3, o.Nodes), 1)
 		o.Partitions = cmp.Or(o.Partitions, 8)
 		// Use small files, so that even short tests create new log segments and snapshots.
-		small := strings.Fields("--log-segment-bytes 4MiB --max-value-bytes 1MiB --snapshot-log-bytes 1MiB")
-		o.Args = append(small, o.Args...)
+		smallFiles := strings.Fields("--log-segment-bytes 4MiB --max-value-bytes 1MiB --snapshot-log-bytes 1MiB")
+		o.Args = append(smallFiles, o.Args...)
 	}
 	switch {
 	case o.Server != "":
@@ -132,7 +132,7 @@ func newCluster(o Options) (c *Cluster, err error) {
 	if err != nil {
 		return nil, err
 	}
-	c = &Cluster{options: o, began: time.Now()}
+	c = &Cluster{options: o, startTime: time.Now()}
 	c.Network, err = newNetwork(o.Network)
 	if err != nil {
 		return nil, err
@@ -202,14 +202,14 @@ func (c *Cluster) configure(n *Node) error {
 		return err
 	}
 	n.releasePorts = release
-	at := func(i int) string { return net.JoinHostPort(c.Network.host(n.Number), strconv.Itoa(first+i)) }
-	n.Addr = at(0)
-	n.Admin = at(1)
-	n.Peer = at(2)
-	n.RedisCluster = at(3) // the server's default, so no flag is needed
+	addr := func(i int) string { return net.JoinHostPort(c.Network.host(n.Number), strconv.Itoa(first+i)) }
+	n.Addr = addr(0)
+	n.Admin = addr(1)
+	n.Peer = addr(2)
+	n.RedisCluster = addr(3) // the server's default, so no flag is needed
 	n.args = []string{"--addr", n.Addr, "--admin-addr", n.Admin}
 	if c.options.Discovery {
-		n.Sentinel = at(4)
+		n.Sentinel = addr(4)
 		n.args = append(n.args, "--sentinel-addr", n.Sentinel)
 	}
 	if !slices.Contains(c.options.Args, "--in-memory") {
@@ -219,14 +219,14 @@ func (c *Cluster) configure(n *Node) error {
 		n.args = append(n.args, "--partitions", strconv.Itoa(c.options.Partitions))
 	}
 	if !c.options.Standalone {
-		err = c.join(n)
+		err = c.addPeerFlags(n)
 	}
 	n.args = append(n.args, c.options.Args...)
 	return err
 }
 
 // addPeerFlags adds the flags that let n connect to the other nodes.
-func (c *Cluster) join(n *Node) (err error) {
+func (c *Cluster) addPeerFlags(n *Node) (err error) {
 	n.args = append(n.args, "--peer-addr", n.Peer, "--replicas", strconv.Itoa(cmp.Or(c.options.Replicas, 3)))
 	if c.options.Network == Direct {
 		n.args = append(n.args, "--cluster-secret-file", filepath.Join(c.dir, "cluster.secret"))
@@ -266,7 +266,7 @@ func (c *Cluster) Node(number int) *Node { return c.Nodes()[number-1] }
 func (c *Cluster) Event(format string, args ...any) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.events = append(c.events, fmt.Sprintf("%9.3f s  %s", time.Since(c.began).Seconds(), fmt.Sprintf(format, args...)))
+	c.events = append(c.events, fmt.Sprintf("%9.3f s  %s", time.Since(c.startTime).Seconds(), fmt.Sprintf(format, args...)))
 }
 
 // Close kills all nodes and deletes their files. It returns an error if any node had exited
@@ -282,7 +282,7 @@ func (c *Cluster) Close() (err error) {
 			n.commander.Close() // ignore errors; the socket is deleted below anyway
 		}
 		if n.disk != nil {
-			err = errors.Join(err, command("umount", n.disk.dir))
+			err = errors.Join(err, runCommand("umount", n.disk.dir))
 		}
 		defer n.releasePorts() // deferred until no node can still connect to these ports
 	}

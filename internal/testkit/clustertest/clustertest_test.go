@@ -13,7 +13,7 @@ import (
 func TestMain(m *testing.M) {
 	// The namespace test runs this binary as a helper process, in which case this call never
 	// returns.
-	echoIfAsked()
+	runHelperIfRequested()
 	os.Exit(Main(m))
 }
 

@@ -32,20 +32,20 @@ const mountPrefix = "vegadb-disk-"
 
 // newDisk creates a file system of roughly the given size and mounts it in a subdirectory of
 // parent.
-func newDisk(under string, size int64) (*disk, error) {
+func newDisk(parent string, size int64) (*disk, error) {
 	sweepMounts()
-	image := filepath.Join(under, "disk.img")
-	dir := filepath.Join(under, mountPrefix+strconv.Itoa(os.Getpid()))
+	image := filepath.Join(parent, "disk.img")
+	dir := filepath.Join(parent, mountPrefix+strconv.Itoa(os.Getpid()))
 	err := errors.Join(os.WriteFile(image, nil, 0o600), os.Truncate(image, size), os.Mkdir(dir, 0o700))
 	if err != nil {
 		return nil, err
 	}
 	// Do not reserve blocks for root, and initialize everything now rather than in the background.
-	err = command("mkfs.ext4", "-q", "-m", "0", "-E", "lazy_itable_init=0,lazy_journal_init=0", image)
+	err = runCommand("mkfs.ext4", "-q", "-m", "0", "-E", "lazy_itable_init=0,lazy_journal_init=0", image)
 	if err != nil {
 		return nil, err
 	}
-	return &disk{dir: dir, ballast: filepath.Join(dir, "ballast")}, command("mount", "-o", "loop", image, dir)
+	return &disk{dir: dir, ballast: filepath.Join(dir, "ballast")}, runCommand("mount", "-o", "loop", image, dir)
 }
 
 // canMount returns an error if this process lacks the privileges or tools to create disks.
@@ -63,7 +63,7 @@ func canMount() error {
 }
 
 // runCommand runs a command and includes its output in the error if it fails.
-func command(name string, args ...string) error {
+func runCommand(name string, args ...string) error {
 	if out, err := exec.Command(name, args...).CombinedOutput(); err != nil {
 		return fmt.Errorf("%s %s: %w: %s", name, strings.Join(args, " "), err, strings.TrimSpace(string(out)))
 	}
@@ -118,7 +118,7 @@ func (d *disk) freeze(limit time.Duration) error {
 	}
 	d.thawer = thawer
 	d.thawerInput = input
-	return command("fsfreeze", "--freeze", d.dir)
+	return runCommand("fsfreeze", "--freeze", d.dir)
 }
 
 // thaw unfreezes the disk if it is frozen.
@@ -145,10 +145,10 @@ func sweepMounts() {
 		if len(fields) < 2 {
 			continue
 		}
-		number, ours := strings.CutPrefix(filepath.Base(fields[1]), mountPrefix)
+		number, hasPrefix := strings.CutPrefix(filepath.Base(fields[1]), mountPrefix)
 		pid, err := strconv.Atoi(number)
-		if ours && err == nil && !alive(pid) {
-			command("umount", "--lazy", fields[1])
+		if hasPrefix && err == nil && !alive(pid) {
+			runCommand("umount", "--lazy", fields[1])
 		}
 	}
 }

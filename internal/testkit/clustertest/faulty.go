@@ -68,18 +68,18 @@ func (n *Node) CutPower(rng *rand.Rand) error {
 
 // PowerCut returns a fault that simulates a power failure on the node that pick selects. The node
 // is restarted after downtime.
-func PowerCut(pick Pick, down time.Duration) Fault {
-	return picked("power failure", pick, down, func(_ context.Context, n *Node, rng *rand.Rand) (Heal, error) {
+func PowerCut(pick Pick, downtime time.Duration) Fault {
+	return nodeFault("power failure", pick, downtime, func(_ context.Context, n *Node, rng *rand.Rand) (Heal, error) {
 		return n.cluster.cutPower(rng, n)
 	})
 }
 
 // PowerCutOfAll returns a fault that simulates a simultaneous power failure on all running nodes.
 // They are restarted after downtime.
-func PowerCutOfAll(down time.Duration) Fault {
+func PowerCutOfAll(downtime time.Duration) Fault {
 	return Fault{
 		Name: "power failure on all nodes",
-		For:  down,
+		For:  downtime,
 		Inject: func(_ context.Context, c *Cluster, rng *rand.Rand) (Heal, error) {
 			return c.cutPower(rng, c.running()...)
 		},
@@ -112,9 +112,9 @@ func (c *Cluster) cutPower(rng *rand.Rand, nodes ...*Node) (heal Heal, err error
 
 // ClockSkew returns a fault that shifts the wall clock of the node that pick selects by offset, for
 // the given duration. Healing the fault restores the clock.
-func ClockSkew(pick Pick, during, by time.Duration) Fault {
-	return onNode(fmt.Sprintf("clock off by %v", by), pick, during, func(n *Node) (Heal, error) {
-		correct := func(context.Context) error { return n.Order(faultfs.Orders{}) }
-		return correct, n.Order(faultfs.Orders{ClockMs: by.Milliseconds()})
+func ClockSkew(pick Pick, duration, offset time.Duration) Fault {
+	return onNode(fmt.Sprintf("clock off by %v", offset), pick, duration, func(n *Node) (Heal, error) {
+		restore := func(context.Context) error { return n.Order(faultfs.Orders{}) }
+		return restore, n.Order(faultfs.Orders{ClockMs: offset.Milliseconds()})
 	})
 }

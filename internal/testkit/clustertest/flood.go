@@ -29,11 +29,11 @@ func (n *Node) Flood(
 		return err
 	}
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	sent := make(chan error, 1)
-	go func() { sent <- send(conn, count, request) }()
+	sendErr := make(chan error, 1)
+	go func() { sendErr <- send(conn, count, request) }()
 	err = receive(conn, count, reply)
 	conn.Close() // unblock the sender
-	return cmp.Or(err, <-sent)
+	return cmp.Or(err, <-sendErr)
 }
 
 // send writes the client hello and count requests to conn.
@@ -59,17 +59,17 @@ func receive(conn net.Conn, count int, reply func(i int, r wire.Response)) error
 	// The hello is framed differently from the responses, so parse is replaced once it has been
 	// read.
 	parse := wire.ParseHello
-	in := bufio.NewScanner(conn)
-	in.Buffer(nil, 2*maxReply)
-	in.Split(func(data []byte, _ bool) (int, []byte, error) {
+	scanner := bufio.NewScanner(conn)
+	scanner.Buffer(nil, 2*maxReply)
+	scanner.Split(func(data []byte, _ bool) (int, []byte, error) {
 		message, n, err := parse(data)
 		return n, bytes.Clone(message), err
 	})
-	if !in.Scan() {
-		return cmp.Or(in.Err(), io.EOF)
+	if !scanner.Scan() {
+		return cmp.Or(scanner.Err(), io.EOF)
 	}
 	var hello wire.ServerHello
-	if err := hello.Decode(in.Bytes()); err != nil {
+	if err := hello.Decode(scanner.Bytes()); err != nil {
 		return err
 	}
 	if hello.Status != wire.OK {
@@ -78,11 +78,11 @@ func receive(conn net.Conn, count int, reply func(i int, r wire.Response)) error
 	}
 	parse = func(b []byte) ([]byte, int, error) { return wire.ParseFrame(b, maxReply) }
 	for range count {
-		if !in.Scan() {
-			return cmp.Or(in.Err(), io.EOF)
+		if !scanner.Scan() {
+			return cmp.Or(scanner.Err(), io.EOF)
 		}
 		var r wire.Response
-		if err := r.Decode(in.Bytes()); err != nil {
+		if err := r.Decode(scanner.Bytes()); err != nil {
 			return err
 		}
 		reply(int(r.ID), r)

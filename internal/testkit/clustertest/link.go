@@ -25,11 +25,11 @@ type Link struct {
 	delay   atomic.Int64 // a time.Duration
 	rate    atomic.Int64 // in bytes per second; zero means no limit
 
-	relays  sync.Map     // set of the *relay values that use the link
-	largest atomic.Int64 // size limit set by StallAbove; zero means no limit
+	relays     sync.Map     // set of the *relay values that use the link
+	stallAbove atomic.Int64 // size limit set by StallAbove; zero means no limit
 
-	shuffling atomic.Bool  // whether frames are being duplicated and reordered
-	frames    atomic.Int64 // number of frames duplicated or reordered so far
+	shuffling      atomic.Bool  // whether frames are being duplicated and reordered
+	shuffledFrames atomic.Int64 // number of frames duplicated or reordered so far
 }
 
 // Slow delays the link's data and limits its bandwidth. A zero argument removes the corresponding
@@ -42,12 +42,12 @@ func (l *Link) Slow(delay time.Duration, bytesPerSecond int64) {
 // StallAbove makes a connection stall as soon as a single read exceeds the given number of bytes,
 // which simulates a network that drops large packets. The receiver does not see an error. Passing
 // zero removes the limit, but does not revive stalled connections.
-func (l *Link) StallAbove(bytes int64) { l.largest.Store(bytes) }
+func (l *Link) StallAbove(bytes int64) { l.stallAbove.Store(bytes) }
 
 // Reset closes the link's current connections. The node is free to open new ones.
 func (l *Link) Reset() {
 	for r := range l.relays.Range {
-		r.(*relay).cut()
+		r.(*relay).close()
 	}
 }
 
@@ -61,7 +61,7 @@ type relay struct {
 }
 
 // close closes both ends of the connection.
-func (r *relay) cut() {
+func (r *relay) close() {
 	r.cancel()
 	r.ends[0].Close()
 	r.ends[1].Close()
@@ -70,53 +70,53 @@ func (r *relay) cut() {
 // run forwards data in both directions until both sides have finished or one has failed. first
 // holds the bytes that were already read from the caller.
 func (r *relay) run(first []byte) {
-	defer r.cut()
+	defer r.close()
 	var wg sync.WaitGroup
-	wg.Go(func() { r.carry(r.ends[0], r.ends[1], first, newShuffler(r.link, first)) })
-	wg.Go(func() { r.carry(r.ends[1], r.ends[0], nil, nil) })
+	wg.Go(func() { r.forward(r.ends[0], r.ends[1], first, newShuffler(r.link, first)) })
+	wg.Go(func() { r.forward(r.ends[1], r.ends[0], nil, nil) })
 	wg.Wait()
 }
 
 // A chunk is a run of bytes in flight on a link.
-type piece struct {
+type chunk struct {
 	bytes []byte
 	due   time.Time // earliest delivery time
 }
 
 const (
-	pieceBytes = 32 << 10
-	maxPieces  = 32 // chunks in flight before the sender blocks
+	chunkBytes = 32 << 10
+	maxChunks  = 32 // chunks in flight before the sender blocks
 )
 
 // forward copies data in one direction, starting with first, and applies the link's faults. If s is
 // non-nil, it may duplicate and reorder the frames that follow first.
-func (r *relay) carry(from, to net.Conn, first []byte, s *shuffler) {
-	inFlight := make(chan piece, maxPieces)
+func (r *relay) forward(from, to net.Conn, first []byte, s *shuffler) {
+	inFlight := make(chan chunk, maxChunks)
 	var wg sync.WaitGroup
 	wg.Go(func() { r.deliver(to, inFlight) })
 	if len(first) > 0 {
-		inFlight <- piece{first, r.due()}
+		inFlight <- chunk{first, r.due()}
 	}
 	for {
-		buf := make([]byte, pieceBytes)
+		buf := make([]byte, chunkBytes)
 		n, err := from.Read(buf)
 		buf = buf[:n]
-		if largest := r.link.largest.Load(); largest > 0 && int64(n) > largest {
+		if limit := r.link.stallAbove.Load(); limit > 0 && int64(n) > limit {
 			// TCP would retransmit the dropped packet forever, so no later data can arrive either.
 			<-r.ctx.Done()
 			break
 		}
 		if n > 0 && s != nil {
-			buf = s.pass(buf)
+			buf = s.process(buf)
 		}
-		for part := range slices.Chunk(buf, pieceBytes) {
+		for part := range slices.Chunk(buf, chunkBytes) {
 			// Split large frames, because on a throttled link the receiver would otherwise wait too
 			// long for the first byte.
-			inFlight <- piece{part, r.due()}
+			inFlight <- chunk{part, r.due()}
 		}
 		if err != nil {
 			if err != io.EOF {
-				r.cut()
+				r.close()
 			}
 			break
 		}
@@ -130,13 +130,13 @@ func (r *relay) due() time.Time { return time.Now().Add(time.Duration(r.link.del
 
 // deliver writes each chunk to the connection when it is due, and then closes the connection's
 // write side.
-func (r *relay) deliver(to net.Conn, inFlight <-chan piece) {
+func (r *relay) deliver(to net.Conn, inFlight <-chan chunk) {
 	for p := range inFlight {
 		if !r.awaitDue(p) {
 			continue // the connection is broken, so just drain the channel
 		}
 		if _, err := to.Write(p.bytes); err != nil {
-			r.cut()
+			r.close()
 		}
 	}
 	if r.ctx.Err() == nil {
@@ -146,7 +146,7 @@ func (r *relay) deliver(to net.Conn, inFlight <-chan piece) {
 
 // awaitDue waits until the link's delay, bandwidth limit and blocking allow p to be delivered. It
 // returns false if the connection breaks first.
-func (r *relay) awaitDue(p piece) bool {
+func (r *relay) awaitDue(p chunk) bool {
 	pause := time.Until(p.due)
 	if rate := r.link.rate.Load(); rate > 0 {
 		pause = max(pause, 0) + time.Duration(len(p.bytes))*time.Second/time.Duration(rate)
@@ -154,7 +154,7 @@ func (r *relay) awaitDue(p piece) bool {
 	if pause > 0 {
 		timeutil.Sleep(r.ctx, pause)
 	}
-	for r.link.blocked.Load() && timeutil.Sleep(r.ctx, pollEvery) {
+	for r.link.blocked.Load() && timeutil.Sleep(r.ctx, pollInterval) {
 	}
 	return r.ctx.Err() == nil
 }

@@ -20,7 +20,7 @@ import (
 
 // Drain moves all replicas and leaderships off a node, and waits until no replica is left on it.
 func (c *Cluster) Drain(ctx context.Context, n *Node) error {
-	id, err := c.commandAbout(ctx, n, wire.AdminRequest{Op: wire.AdminDrain})
+	id, err := c.commandForNode(ctx, n, wire.AdminRequest{Op: wire.AdminDrain})
 	if err != nil {
 		return err
 	}
@@ -37,13 +37,13 @@ func (c *Cluster) Drain(ctx context.Context, n *Node) error {
 // Remove removes a node from the cluster. force must be set if the node is dead or still has
 // replicas.
 func (c *Cluster) Remove(ctx context.Context, n *Node, force bool) error {
-	_, err := c.commandAbout(ctx, n, wire.AdminRequest{Op: wire.AdminRemove, Force: force})
+	_, err := c.commandForNode(ctx, n, wire.AdminRequest{Op: wire.AdminRemove, Force: force})
 	return err
 }
 
 // commandForNode sends an administrative request concerning n, retrying until the cluster accepts
 // it. It returns the node's ID.
-func (c *Cluster) commandAbout(ctx context.Context, n *Node, req wire.AdminRequest) (id string, err error) {
+func (c *Cluster) commandForNode(ctx context.Context, n *Node, req wire.AdminRequest) (id string, err error) {
 	c.Event("%s %s", req.Op, n)
 	req.Node, err = n.ID()
 	if err == nil {
@@ -55,7 +55,7 @@ func (c *Cluster) commandAbout(ctx context.Context, n *Node, req wire.AdminReque
 // Replacement returns a fault that replaces the node chosen by pick. It starts a new node, and then
 // drains, removes and stops the old one. The fault lasts until the replacement is complete.
 func Replacement(pick Pick) Fault {
-	return picked("replace a node", pick, 0, func(_ context.Context, old *Node, _ *rand.Rand) (Heal, error) {
+	return nodeFault("replace a node", pick, 0, func(_ context.Context, old *Node, _ *rand.Rand) (Heal, error) {
 		return old.replace, nil // do the work in Heal, which is not interrupted when the test ends
 	})
 }
@@ -63,11 +63,11 @@ func Replacement(pick Pick) Fault {
 // replace adds a new node to the cluster, and then drains, removes and stops n.
 func (n *Node) replace(ctx context.Context) error {
 	c := n.cluster
-	fresh, err := c.Add(ctx)
+	newNode, err := c.Add(ctx)
 	if err != nil {
 		return err
 	}
-	c.Event("%s replaces %s", fresh, n)
+	c.Event("%s replaces %s", newNode, n)
 	if err := errors.Join(c.Drain(ctx, n), c.Remove(ctx, n, false)); err != nil {
 		return err
 	}

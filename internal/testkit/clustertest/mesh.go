@@ -62,9 +62,9 @@ func (m *mesh) accept(l net.Listener, to *Node) {
 // followed by the IDs of the cluster, the caller and the destination, which are 16 bytes each. See
 // package transport.
 const (
-	helloMagic  = "VNODE"
-	helloCaller = 24 // offset of the caller's ID
-	helloPeek   = 40 // offset just past the caller's ID
+	helloMagic        = "VNODE"
+	helloCallerOffset = 24 // offset of the caller's ID
+	helloPeek         = 40 // offset just past the caller's ID
 )
 
 // helloTimeout limits how long the proxy waits for the hello.
@@ -82,13 +82,13 @@ func (m *mesh) serve(caller net.Conn, to *Node) {
 	}
 	caller.SetReadDeadline(time.Time{})
 	link := m.link(m.callerOf(hello), to.Number)
-	called, err := net.Dial("tcp", to.Peer)
+	callee, err := net.Dial("tcp", to.Peer)
 	if err != nil {
 		return
 	}
-	r := &relay{link: link, ends: [2]net.Conn{caller, called}}
+	r := &relay{link: link, ends: [2]net.Conn{caller, callee}}
 	r.ctx, r.cancel = context.WithCancel(m.ctx)
-	defer context.AfterFunc(m.ctx, r.cut)()
+	defer context.AfterFunc(m.ctx, r.close)()
 	link.relays.Store(r, nil)
 	defer link.relays.Delete(r)
 	r.run(hello) // closes both connections
@@ -100,7 +100,7 @@ func (m *mesh) callerOf(hello []byte) int {
 	if string(hello[:len(helloMagic)]) != helloMagic {
 		return 0
 	}
-	id := hex.EncodeToString(hello[helloCaller:helloPeek])
+	id := hex.EncodeToString(hello[helloCallerOffset:helloPeek])
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for number, node := range m.nodes {

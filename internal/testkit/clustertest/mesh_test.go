@@ -19,7 +19,7 @@ import (
 
 // startPeer starts a fake node that has an ID and echoes everything sent to its peer port. It
 // returns the address of the node's proxy.
-func peer(t *testing.T, m *mesh, number int) (advertised string) {
+func startPeer(t *testing.T, m *mesh, number int) (advertised string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -39,7 +39,7 @@ func peer(t *testing.T, m *mesh, number int) (advertised string) {
 		}
 	}()
 	n := &Node{Number: number, Peer: l.Addr().String(), DataDir: t.TempDir()}
-	if err := os.WriteFile(filepath.Join(n.DataDir, "VEGA"), []byte("vega-directory 1\nnode "+identity(number)+"\n"),
+	if err := os.WriteFile(filepath.Join(n.DataDir, "VEGA"), []byte("vega-directory 1\nnode "+fakeNodeID(number)+"\n"),
 		0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -50,27 +50,27 @@ func peer(t *testing.T, m *mesh, number int) (advertised string) {
 }
 
 // fakeNodeID returns the 32-digit ID of the fake node with the given number.
-func identity(number int) string { return strings.Repeat("0", 31) + string(rune('0'+number)) }
+func fakeNodeID(number int) string { return strings.Repeat("0", 31) + string(rune('0'+number)) }
 
 // dialAs connects to the address to and sends a hello that identifies it as node from. The hello
 // ends in "the rest", which tests wait for in the echo.
-func call(t *testing.T, from int, to string) *net.TCPConn {
+func dialAs(t *testing.T, from int, to string) *net.TCPConn {
 	t.Helper()
 	conn, err := net.Dial("tcp", to)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	id, _ := hex.DecodeString(identity(from))
+	id, _ := hex.DecodeString(fakeNodeID(from))
 	// The hello's purpose byte (3) marks this connection as a call, so the proxy forwards its bytes
 	// without parsing frames. The dashed strings fill the 16-byte IDs of the cluster and the
 	// destination.
 	hello := append([]byte("VNODE\x01\x01\x03----the cluster-"), id...)
-	say(t, conn, string(hello)+"----the called---and the rest")
+	mustWrite(t, conn, string(hello)+"----the called---and the rest")
 	return conn.(*net.TCPConn)
 }
 
-func say(t *testing.T, conn net.Conn, text string) {
+func mustWrite(t *testing.T, conn net.Conn, text string) {
 	t.Helper()
 	if _, err := conn.Write([]byte(text)); err != nil {
 		t.Fatal(err)
@@ -78,8 +78,8 @@ func say(t *testing.T, conn net.Conn, text string) {
 }
 
 // receives reports whether want arrives on conn within the given time.
-func receives(conn net.Conn, want string, within time.Duration) bool {
-	conn.SetReadDeadline(time.Now().Add(within))
+func receives(conn net.Conn, want string, timeout time.Duration) bool {
+	conn.SetReadDeadline(time.Now().Add(timeout))
 	got := ""
 	buf := make([]byte, 1024)
 	for !strings.Contains(got, want) {
@@ -94,36 +94,36 @@ func receives(conn net.Conn, want string, within time.Duration) bool {
 
 // longWait is the timeout for data that should arrive, and shortWait for data that should not.
 const (
-	long  = 20 * time.Second
-	short = 100 * time.Millisecond
+	longWait  = 20 * time.Second
+	shortWait = 100 * time.Millisecond
 )
 
 func TestMesh_HoldsOneDirectionAndDeliversLater(t *testing.T) {
 	t.Parallel()
 	m := newMesh()
 	defer m.close()
-	one := peer(t, m, 1)
-	two := peer(t, m, 2)
-	there := call(t, 1, two)
-	back := call(t, 2, one)
-	if !receives(there, "the rest", long) || !receives(back, "the rest", long) {
+	addr1 := startPeer(t, m, 1)
+	addr2 := startPeer(t, m, 2)
+	conn12 := dialAs(t, 1, addr2)
+	conn21 := dialAs(t, 2, addr1)
+	if !receives(conn12, "the rest", longWait) || !receives(conn21, "the rest", longWait) {
 		t.Fatal("the hello was not echoed through a mesh without faults")
 	}
 	m.Block(1, 2)
-	say(t, there, "held")
-	say(t, back, "passes")
-	if !receives(back, "passes", long) {
+	mustWrite(t, conn12, "held")
+	mustWrite(t, conn21, "passes")
+	if !receives(conn21, "passes", longWait) {
 		t.Error("Block(1, 2) also blocked traffic from node 2 to node 1")
 	}
-	if receives(there, "held", short) {
+	if receives(conn12, "held", shortWait) {
 		t.Error("data was delivered over a blocked link")
 	}
-	late := call(t, 1, two)
-	if receives(late, "the rest", short) {
+	newConn := dialAs(t, 1, addr2)
+	if receives(newConn, "the rest", shortWait) {
 		t.Error("data on a new connection was delivered over a blocked link")
 	}
 	m.Unblock(1, 2)
-	if !receives(there, "held", long) || !receives(late, "the rest", long) {
+	if !receives(conn12, "held", longWait) || !receives(newConn, "the rest", longWait) {
 		t.Error("the held data did not arrive after Unblock")
 	}
 }
@@ -132,20 +132,20 @@ func TestMesh_BreaksOnlyTheConnectionsOfOneDirection(t *testing.T) {
 	t.Parallel()
 	m := newMesh()
 	defer m.close()
-	one := peer(t, m, 1)
-	two := peer(t, m, 2)
-	there := call(t, 1, two)
-	back := call(t, 2, one)
-	if !receives(there, "the rest", long) || !receives(back, "the rest", long) {
+	addr1 := startPeer(t, m, 1)
+	addr2 := startPeer(t, m, 2)
+	conn12 := dialAs(t, 1, addr2)
+	conn21 := dialAs(t, 2, addr1)
+	if !receives(conn12, "the rest", longWait) || !receives(conn21, "the rest", longWait) {
 		t.Fatal("the hello was not echoed through a mesh without faults")
 	}
 	m.link(1, 2).Reset()
-	there.SetReadDeadline(time.Now().Add(long))
-	if _, err := there.Read(make([]byte, 1)); err == nil || os.IsTimeout(err) {
+	conn12.SetReadDeadline(time.Now().Add(longWait))
+	if _, err := conn12.Read(make([]byte, 1)); err == nil || os.IsTimeout(err) {
 		t.Errorf("Read after Reset returned %v, want a closed connection", err)
 	}
-	say(t, back, "passes")
-	if !receives(back, "passes", long) || !receives(call(t, 1, two), "the rest", long) {
+	mustWrite(t, conn21, "passes")
+	if !receives(conn21, "passes", longWait) || !receives(dialAs(t, 1, addr2), "the rest", longWait) {
 		t.Error("Reset broke the other direction or a new connection")
 	}
 }
@@ -154,25 +154,25 @@ func TestMesh_DelaysAndSlows(t *testing.T) {
 	t.Parallel()
 	m := newMesh()
 	defer m.close()
-	peer(t, m, 1)
-	conn := call(t, 1, peer(t, m, 2))
-	if !receives(conn, "the rest", long) {
+	startPeer(t, m, 1)
+	conn := dialAs(t, 1, startPeer(t, m, 2))
+	if !receives(conn, "the rest", longWait) {
 		t.Fatal("the hello was not echoed through a mesh without faults")
 	}
-	timed := func(text string) time.Duration {
-		began := time.Now()
-		say(t, conn, text)
-		if !receives(conn, text[len(text)-8:], long) {
+	roundTrip := func(text string) time.Duration {
+		start := time.Now()
+		mustWrite(t, conn, text)
+		if !receives(conn, text[len(text)-8:], longWait) {
 			t.Fatal("the data did not arrive over a slow link")
 		}
-		return time.Since(began)
+		return time.Since(start)
 	}
 	m.link(1, 2).Slow(60*time.Millisecond, 0)
-	if took := timed("delayed, there and back"); took < 120*time.Millisecond {
+	if took := roundTrip("delayed, there and back"); took < 120*time.Millisecond {
 		t.Errorf("the round trip with a 60ms delay took %s, want at least 120ms", took)
 	}
 	m.link(1, 2).Slow(0, 100_000)
-	if took := timed(strings.Repeat("x", 10_000) + "slow end"); took < 200*time.Millisecond {
+	if took := roundTrip(strings.Repeat("x", 10_000) + "slow end"); took < 200*time.Millisecond {
 		t.Errorf("echoing 10 kB at 100 kB/s took %s, want at least 200ms", took)
 	}
 }
@@ -181,10 +181,10 @@ func TestMesh_ForwardsTheEndOfAStream(t *testing.T) {
 	t.Parallel()
 	m := newMesh()
 	defer m.close()
-	conn := call(t, 1, peer(t, m, 2))
-	say(t, conn, "the end")
+	conn := dialAs(t, 1, startPeer(t, m, 2))
+	mustWrite(t, conn, "the end")
 	conn.CloseWrite()
-	conn.SetReadDeadline(time.Now().Add(long))
+	conn.SetReadDeadline(time.Now().Add(longWait))
 	all, err := io.ReadAll(conn)
 	if err != nil || !strings.HasSuffix(string(all), "the end") {
 		t.Errorf("reading to the end of the stream returned %q, %v; want all that was sent", all, err)
@@ -196,10 +196,10 @@ func TestMesh_ForwardsTheEndOfAStream(t *testing.T) {
 func TestMesh_CloseStopsAllGoroutines(t *testing.T) {
 	t.Parallel()
 	m := newMesh()
-	to := peer(t, m, 2)
-	held := call(t, 1, to)
+	to := startPeer(t, m, 2)
+	held := dialAs(t, 1, to)
 	m.Block(1, 2)
-	say(t, held, "held")
+	mustWrite(t, held, "held")
 	silent, err := net.Dial("tcp", to)
 	if err != nil {
 		t.Fatal(err)
@@ -212,7 +212,7 @@ func TestMesh_CloseStopsAllGoroutines(t *testing.T) {
 	}()
 	select {
 	case <-closed:
-	case <-time.After(long):
-		t.Fatalf("close() did not return within %v", long)
+	case <-time.After(longWait):
+		t.Fatalf("close() did not return within %v", longWait)
 	}
 }

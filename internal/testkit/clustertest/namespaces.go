@@ -30,7 +30,7 @@ type namespaces struct {
 }
 
 // blackholeMAC is a hardware address that does not belong to any interface.
-const nowhere = "02:00:00:00:ff:ff"
+const blackholeMAC = "02:00:00:00:ff:ff"
 
 // newNamespaces creates the bridge, on a subnet that is not in use. The bridge is named "vg",
 // followed by the process ID in hexadecimal and a random letter, so that sweepNamespaces can tell
@@ -66,16 +66,16 @@ func canUseNamespaces() error {
 // first error.
 func IP(commands ...string) error {
 	for _, c := range commands {
-		if err := command("ip", strings.Fields(c)...); err != nil {
+		if err := runCommand("ip", strings.Fields(c)...); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (n *namespaces) address(last int) string  { return fmt.Sprintf("198.18.%d.%d", n.subnet, last) }
+func (n *namespaces) address(octet int) string { return fmt.Sprintf("198.18.%d.%d", n.subnet, octet) }
 func (n *namespaces) host(node int) string     { return n.address(10 + node) }
-func (n *namespaces) hardware(node int) string { return fmt.Sprintf("02:00:00:00:00:%02x", node) }
+func (n *namespaces) mac(node int) string      { return fmt.Sprintf("02:00:00:00:00:%02x", node) }
 
 // enter returns the command prefix that runs a command in the node's namespace. It uses nsenter
 // because, unlike "ip netns exec", nsenter leaves the cgroups under /sys visible.
@@ -86,26 +86,26 @@ func (n *namespaces) enter(node *Node) []string {
 // prepare creates a node's namespace and connects it to the bridge.
 func (n *namespaces) prepare(node int) error {
 	name := n.name(node)
-	outside := fmt.Sprintf("%s%d", n.bridge, node)
+	hostVeth := fmt.Sprintf("%s%d", n.bridge, node)
 	n.nodes.Store(int64(node))
 	return IP(
 		"netns add "+name,
-		"link add "+outside+" type veth peer name eth0 netns "+name,
-		"link set "+outside+" master "+n.bridge+" up",
+		"link add "+hostVeth+" type veth peer name eth0 netns "+name,
+		"link set "+hostVeth+" master "+n.bridge+" up",
 		"-n "+name+" link set lo up",
-		"-n "+name+" link set eth0 address "+n.hardware(node),
+		"-n "+name+" link set eth0 address "+n.mac(node),
 		"-n "+name+" address add "+n.host(node)+"/24 dev eth0",
 		"-n "+name+" link set eth0 up",
 	)
 }
 
-func (n *namespaces) Block(from, to int) error   { return n.neighbor(from, to, nowhere) }
-func (n *namespaces) Unblock(from, to int) error { return n.neighbor(from, to, n.hardware(to)) }
+func (n *namespaces) Block(from, to int) error   { return n.setNeighbor(from, to, blackholeMAC) }
+func (n *namespaces) Unblock(from, to int) error { return n.setNeighbor(from, to, n.mac(to)) }
 
 // setNeighbor sets the hardware address that node from uses to reach node to.
-func (n *namespaces) neighbor(from, to int, hardware string) error {
+func (n *namespaces) setNeighbor(from, to int, mac string) error {
 	name := n.name(from)
-	return IP("-n " + name + " neighbour replace " + n.host(to) + " lladdr " + hardware + " dev eth0 nud permanent")
+	return IP("-n " + name + " neighbour replace " + n.host(to) + " lladdr " + mac + " dev eth0 nud permanent")
 }
 
 func (n *namespaces) close() {
@@ -124,8 +124,8 @@ func sweepNamespaces() {
 	for line := range strings.Lines(string(list)) {
 		name, _, _ := strings.Cut(strings.TrimSpace(line), " ")
 		bridge, _, ok := strings.Cut(name, "-")
-		hex, ours := strings.CutPrefix(bridge, "vg")
-		if !ok || !ours || len(hex) < 2 {
+		hex, hasPrefix := strings.CutPrefix(bridge, "vg")
+		if !ok || !hasPrefix || len(hex) < 2 {
 			continue
 		}
 		pid, err := strconv.ParseInt(hex[:len(hex)-1], 16, 32)

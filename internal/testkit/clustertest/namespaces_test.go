@@ -17,12 +17,12 @@ import (
 // address and exits with status 0 if its message is echoed.
 const (
 	echoEnv = "VEGADB_TEST_ECHO"
-	sayEnv  = "VEGADB_TEST_SAY"
+	dialEnv = "VEGADB_TEST_SAY"
 )
 
 // runHelperIfRequested runs the helper selected by echoEnv or dialEnv, and returns only if neither
 // is set.
-func echoIfAsked() {
+func runHelperIfRequested() {
 	if addr := os.Getenv(echoEnv); addr != "" {
 		l, err := net.Listen("tcp", addr)
 		fmt.Println("listening", err)
@@ -34,7 +34,7 @@ func echoIfAsked() {
 			go io.Copy(conn, conn)
 		}
 	}
-	if addr := os.Getenv(sayEnv); addr != "" {
+	if addr := os.Getenv(dialEnv); addr != "" {
 		conn, err := net.DialTimeout("tcp", addr, time.Second)
 		if err != nil {
 			os.Exit(2)
@@ -52,13 +52,13 @@ func echoIfAsked() {
 // break TCP between those two nodes, without affecting node 3 or the test's own connections.
 func TestNamespaces_DropPacketsInOneDirection(t *testing.T) {
 	t.Parallel()
-	need(t, "network namespaces", canUseNamespaces())
+	requireFeature(t, "network namespaces", canUseNamespaces())
 	ns, err := newNamespaces()
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(ns.close)
-	in := func(node int, env, addr string) *exec.Cmd {
+	helperIn := func(node int, env, addr string) *exec.Cmd {
 		command := ns.enter(&Node{Number: node})
 		cmd := exec.CommandContext(t.Context(), command[0], append(command[1:], os.Args[0])...)
 		cmd.Env = append(os.Environ(), env+"="+addr)
@@ -69,7 +69,7 @@ func TestNamespaces_DropPacketsInOneDirection(t *testing.T) {
 		if err := ns.prepare(node); err != nil {
 			t.Fatal(err)
 		}
-		server := in(node, echoEnv, addr(node))
+		server := helperIn(node, echoEnv, addr(node))
 		out, err := server.StdoutPipe()
 		if err != nil {
 			t.Fatal(err)
@@ -83,20 +83,20 @@ func TestNamespaces_DropPacketsInOneDirection(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	reaches := func(from, to int, want bool) {
+	checkReachable := func(from, to int, want bool) {
 		t.Helper()
-		if got := in(from, sayEnv, addr(to)).Run() == nil; got != want {
+		if got := helperIn(from, dialEnv, addr(to)).Run() == nil; got != want {
 			t.Errorf("node %d can reach node %d = %v, want %v", from, to, got, want)
 		}
 	}
-	reaches(1, 2, true)
+	checkReachable(1, 2, true)
 	if err := ns.Block(1, 2); err != nil {
 		t.Fatal(err)
 	}
-	reaches(1, 2, false)
-	reaches(2, 1, false) // node 2's packets arrive, but the replies are dropped
-	reaches(1, 3, true)
-	reaches(3, 2, true)
+	checkReachable(1, 2, false)
+	checkReachable(2, 1, false) // node 2's packets arrive, but the replies are dropped
+	checkReachable(1, 3, true)
+	checkReachable(3, 2, true)
 	conn, err := net.DialTimeout("tcp", addr(1), time.Second)
 	if err != nil {
 		t.Errorf("dialing node 1 from the test's namespace failed: %v", err)
@@ -106,6 +106,6 @@ func TestNamespaces_DropPacketsInOneDirection(t *testing.T) {
 	if err := ns.Unblock(1, 2); err != nil {
 		t.Fatal(err)
 	}
-	reaches(1, 2, true)
-	reaches(2, 1, true)
+	checkReachable(1, 2, true)
+	checkReachable(2, 1, true)
 }

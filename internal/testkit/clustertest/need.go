@@ -14,13 +14,13 @@ const requireEnv = "VEGADB_TEST_REQUIRE"
 // requireFeature skips the test if the machine does not provide a feature, such as network
 // namespaces. err is the result of checking for the feature, and is nil if it is available. If the
 // variable named by requireEnv is set, the test fails instead.
-func need(t testing.TB, what string, missing error) {
+func requireFeature(t testing.TB, feature string, err error) {
 	t.Helper()
-	if missing == nil {
+	if err == nil {
 		return
 	}
 	if os.Getenv(requireEnv) != "" {
-		t.Fatalf("%s: %v (failing instead of skipping because %s is set)", what, missing, requireEnv)
+		t.Fatalf("%s: %v (failing instead of skipping because %s is set)", feature, err, requireEnv)
 	}
-	t.Skipf("%s: %v", what, missing)
+	t.Skipf("%s: %v", feature, err)
 }

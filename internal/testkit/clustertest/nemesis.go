@@ -49,7 +49,7 @@ func (n Nemesis) Run(ctx context.Context, c *Cluster) (injected int, err error) 
 	rng := rand.New(rand.NewPCG(n.Seed, 0xfa17))
 	interval := cmp.Or(n.Pause, 500*time.Millisecond)
 	for n.Count == 0 || injected < n.Count {
-		if !timeutil.Sleep(ctx, around(rng, interval)) {
+		if !timeutil.Sleep(ctx, jitter(rng, interval)) {
 			return injected, nil
 		}
 		if err := n.injectOnce(ctx, c, n.Faults[rng.IntN(len(n.Faults))], rng); err != nil {
@@ -69,12 +69,12 @@ func (n Nemesis) injectOnce(ctx context.Context, c *Cluster, f Fault, rng *rand.
 		err = nil // the injection was merely interrupted
 	}
 	if err == nil {
-		timeutil.Sleep(ctx, around(rng, f.For))
+		timeutil.Sleep(ctx, jitter(rng, f.For))
 	}
 	if heal != nil {
-		within, cancel := context.WithTimeout(context.WithoutCancel(ctx), healTimeout)
+		healCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), healTimeout)
 		defer cancel()
-		err = errors.Join(err, heal(within))
+		err = errors.Join(err, heal(healCtx))
 	}
 	c.Event("%s healed", f.Name)
 	if err != nil {
@@ -84,7 +84,7 @@ func (n Nemesis) injectOnce(ctx context.Context, c *Cluster, f Fault, rng *rand.
 }
 
 // jitter returns a random duration between 0.5*d and 1.5*d.
-func around(rng *rand.Rand, d time.Duration) time.Duration {
+func jitter(rng *rand.Rand, d time.Duration) time.Duration {
 	return d/2 + time.Duration(rng.Int64N(int64(d)+1))
 }
 
@@ -94,7 +94,7 @@ type Pick func(ctx context.Context, c *Cluster, rng *rand.Rand) (*Node, error)
 // AnyNode is a Pick that chooses a random running node. It skips nodes that have never been ready,
 // because the test is still waiting for them to start.
 func AnyNode(_ context.Context, c *Cluster, rng *rand.Rand) (*Node, error) {
-	running := slices.DeleteFunc(c.running(), func(n *Node) bool { return !n.served.Load() })
+	running := slices.DeleteFunc(c.running(), func(n *Node) bool { return !n.wasReady.Load() })
 	if len(running) == 0 {
 		return nil, errors.New("no node is running")
 	}
@@ -106,16 +106,16 @@ func (c *Cluster) running() []*Node {
 }
 
 // Kill returns a fault that kills a node with SIGKILL and later restarts it.
-func Kill(pick Pick, down time.Duration) Fault {
-	return onNode("kill -9", pick, down, func(n *Node) (Heal, error) {
+func Kill(pick Pick, downtime time.Duration) Fault {
+	return onNode("kill -9", pick, downtime, func(n *Node) (Heal, error) {
 		n.Kill()
 		return n.Start, nil
 	})
 }
 
 // Terminate returns a fault that shuts a node down gracefully and later restarts it.
-func Terminate(pick Pick, down time.Duration) Fault {
-	return onNode("stop", pick, down, func(n *Node) (Heal, error) {
+func Terminate(pick Pick, downtime time.Duration) Fault {
+	return onNode("stop", pick, downtime, func(n *Node) (Heal, error) {
 		// Use a separate context, so that the end of the test does not interrupt the shutdown.
 		ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 		defer cancel()
@@ -125,39 +125,39 @@ func Terminate(pick Pick, down time.Duration) Fault {
 
 // Pause returns a fault that suspends a node with SIGSTOP, simulating a long runtime pause or CPU
 // starvation.
-func Pause(pick Pick, during time.Duration) Fault { return onNode("pause", pick, during, pause) }
+func Pause(pick Pick, duration time.Duration) Fault { return onNode("pause", pick, duration, pause) }
 
 // Stutter returns a fault that suspends and resumes a node once per interval, for the given total
 // duration. It simulates a slow disk or a busy machine.
-func Stutter(pick Pick, during, each time.Duration) Fault {
-	return repeated("stutter", pick, during, each, pause)
+func Stutter(pick Pick, duration, interval time.Duration) Fault {
+	return repeatedFault("stutter", pick, duration, interval, pause)
 }
 
-func pause(n *Node) (Heal, error) { return healBy(n.Resume), n.Pause() }
+func pause(n *Node) (Heal, error) { return asHeal(n.Resume), n.Pause() }
 
 // FullDisk returns a fault that fills a node's disk. It requires Options.DiskBytes.
-func FullDisk(pick Pick, full time.Duration) Fault {
-	return onNode("full disk", pick, full, func(n *Node) (Heal, error) { return healBy(n.FreeDisk), n.FillDisk() })
+func FullDisk(pick Pick, duration time.Duration) Fault {
+	return onNode("full disk", pick, duration, func(n *Node) (Heal, error) { return asHeal(n.FreeDisk), n.FillDisk() })
 }
 
 // StalledDisk returns a fault that blocks all writes and fsyncs on a node. It requires
 // Options.DiskBytes.
-func StalledDisk(pick Pick, stalled time.Duration) Fault {
-	return onNode("stalled disk", pick, stalled, func(n *Node) (Heal, error) {
-		return healBy(n.ThawDisk), n.FreezeDisk(2*stalled + healTimeout)
+func StalledDisk(pick Pick, duration time.Duration) Fault {
+	return onNode("stalled disk", pick, duration, func(n *Node) (Heal, error) {
+		return asHeal(n.ThawDisk), n.FreezeDisk(2*duration + healTimeout)
 	})
 }
 
 // asHeal adapts a function that does not take a context to a Heal.
-func healBy(end func() error) Heal { return func(context.Context) error { return end() } }
+func asHeal(undo func() error) Heal { return func(context.Context) error { return undo() } }
 
 // nodeFault returns a fault that applies inject to the node chosen by pick.
-func picked(
-	name string, pick Pick, during time.Duration, inject func(context.Context, *Node, *rand.Rand) (Heal, error),
+func nodeFault(
+	name string, pick Pick, duration time.Duration, inject func(context.Context, *Node, *rand.Rand) (Heal, error),
 ) Fault {
 	return Fault{
 		Name: name,
-		For:  during,
+		For:  duration,
 		Inject: func(ctx context.Context, c *Cluster, rng *rand.Rand) (Heal, error) {
 			n, err := pick(ctx, c, rng)
 			if err != nil {
@@ -171,23 +171,23 @@ func picked(
 
 // repeatedFault returns a fault that is injected and healed over and over for the given duration.
 // The faulty and healthy phases each last for interval.
-func repeated(name string, pick Pick, during, each time.Duration, inject func(*Node) (Heal, error)) Fault {
-	return picked(name, pick, 0, func(ctx context.Context, n *Node, _ *rand.Rand) (Heal, error) {
-		ctx, cancel := context.WithTimeout(ctx, during)
+func repeatedFault(name string, pick Pick, duration, interval time.Duration, inject func(*Node) (Heal, error)) Fault {
+	return nodeFault(name, pick, 0, func(ctx context.Context, n *Node, _ *rand.Rand) (Heal, error) {
+		ctx, cancel := context.WithTimeout(ctx, duration)
 		defer cancel()
 		for ctx.Err() == nil {
 			heal, err := inject(n)
-			timeutil.Sleep(ctx, each)
+			timeutil.Sleep(ctx, interval)
 			if err := errors.Join(err, heal(ctx)); err != nil {
 				return nil, err
 			}
-			timeutil.Sleep(ctx, each)
+			timeutil.Sleep(ctx, interval)
 		}
 		return nil, nil
 	})
 }
 
 // onNode is like nodeFault, for faults that need neither a context nor random numbers.
-func onNode(name string, pick Pick, during time.Duration, inject func(*Node) (Heal, error)) Fault {
-	return picked(name, pick, during, func(_ context.Context, n *Node, _ *rand.Rand) (Heal, error) { return inject(n) })
+func onNode(name string, pick Pick, duration time.Duration, inject func(*Node) (Heal, error)) Fault {
+	return nodeFault(name, pick, duration, func(_ context.Context, n *Node, _ *rand.Rand) (Heal, error) { return inject(n) })
 }

@@ -47,7 +47,7 @@ type Node struct {
 	mu           sync.Mutex
 	process      *Program    // current or most recent process, or nil; guarded by mu
 	exitExpected bool        // whether the process is expected to exit; guarded by mu
-	served       atomic.Bool // whether the node has ever been ready
+	wasReady     atomic.Bool // whether the node has ever been ready
 	retired      atomic.Bool // whether the node was removed and must not be restarted
 }
 
@@ -117,7 +117,7 @@ func (n *Node) WaitReady(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("%s is not ready: %w", n, err)
 	}
-	n.served.Store(true)
+	n.wasReady.Store(true)
 	return nil
 }
 
@@ -143,10 +143,10 @@ func Fetch(ctx context.Context, address string) ([]byte, error) {
 // current returns the node's most recent process, or nil if it has never been started. If
 // expectExit is true, it also records that the process is about to be stopped, so that
 // Cluster.Close does not report its exit as a failure.
-func (n *Node) current(end bool) *Program {
+func (n *Node) current(expectExit bool) *Program {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.exitExpected = n.exitExpected || end
+	n.exitExpected = n.exitExpected || expectExit
 	return n.process
 }
 

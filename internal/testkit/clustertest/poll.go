@@ -12,7 +12,7 @@ import (
 )
 
 // pollInterval is the time between Poll's attempts.
-const pollEvery = 10 * time.Millisecond
+const pollInterval = 10 * time.Millisecond
 
 // A stopError wraps an error that makes Poll give up.
 type stopError struct{ error }
@@ -32,7 +32,7 @@ func Poll(ctx context.Context, try func() error) error {
 		if s, ok := errors.AsType[stopError](err); ok {
 			return s.error
 		}
-		if !timeutil.Sleep(ctx, pollEvery) {
+		if !timeutil.Sleep(ctx, pollInterval) {
 			return fmt.Errorf("%w (%w)", err, context.Cause(ctx))
 		}
 	}

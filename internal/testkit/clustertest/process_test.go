@@ -46,8 +46,8 @@ func TestServer_DiesWithATestThatPanics(t *testing.T) {
 		t.Fatal(err)
 	}
 	pid := 0
-	for in := bufio.NewScanner(out); pid == 0 && in.Scan(); {
-		if number, ok := strings.CutPrefix(in.Text(), "server "); ok {
+	for scanner := bufio.NewScanner(out); pid == 0 && scanner.Scan(); {
+		if number, ok := strings.CutPrefix(scanner.Text(), "server "); ok {
 			pid, _ = strconv.Atoi(number)
 		}
 	}

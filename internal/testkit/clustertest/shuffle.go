@@ -12,47 +12,47 @@ import (
 // A peer connection that carries frames begins with a hello. Each frame that follows has an 8-byte
 // header, which starts with the length of the rest of the frame. See package transport.
 const (
-	helloPurpose = 7 // offset of the hello's purpose field
-	forFrames    = 1
-	helloBytes   = 68
-	frameHeader  = 8
+	helloPurpose  = 7 // offset of the hello's purpose field
+	purposeFrames = 1
+	helloBytes    = 68
+	frameHeader   = 8
 )
 
 // A shuffler tests that nodes tolerate duplicated and reordered messages. It runs inside the proxy
 // between two nodes, and parses the byte stream of their connection into frames. While shuffling is
 // enabled on its link, it duplicates some frames and swaps others with their successors.
 type shuffler struct {
-	link   *Link
-	rng    *rand.Rand
-	buf    []byte
-	passed int    // number of hello bytes forwarded so far
-	kept   []byte // a frame held back until after the next one
+	link      *Link
+	rng       *rand.Rand
+	buf       []byte
+	helloSent int    // number of hello bytes forwarded so far
+	held      []byte // a frame held back until after the next one
 	// handshakeDone is set once the first frame has been forwarded. That frame completes the
 	// handshake, so it is never duplicated or reordered.
-	greeted bool
+	handshakeDone bool
 }
 
 // newShuffler returns a shuffler for the connection whose hello begins with the given bytes, or nil
 // if the connection does not carry frames.
 func newShuffler(l *Link, hello []byte) *shuffler {
-	if hello[helloPurpose] != forFrames {
+	if hello[helloPurpose] != purposeFrames {
 		return nil
 	}
 	// The seed is the last 8 bytes of the calling node's ID.
 	return &shuffler{
-		link:   l,
-		rng:    rand.New(rand.NewPCG(binary.LittleEndian.Uint64(hello[helloPeek-8:]), 0x5f)),
-		passed: len(hello),
+		link:      l,
+		rng:       rand.New(rand.NewPCG(binary.LittleEndian.Uint64(hello[helloPeek-8:]), 0x5f)),
+		helloSent: len(hello),
 	}
 }
 
 // process consumes received bytes and returns the bytes to forward. An incomplete frame is buffered
 // until the rest arrives.
-func (s *shuffler) pass(b []byte) (out []byte) {
-	if n := min(len(b), helloBytes-s.passed); n > 0 {
+func (s *shuffler) process(b []byte) (out []byte) {
+	if n := min(len(b), helloBytes-s.helloSent); n > 0 {
 		out = append(out, b[:n]...)
 		b = b[n:]
-		s.passed += n
+		s.helloSent += n
 	}
 	s.buf = append(s.buf, b...)
 	for len(s.buf) >= frameHeader {
@@ -60,7 +60,7 @@ func (s *shuffler) pass(b []byte) (out []byte) {
 		if len(s.buf) < size {
 			break
 		}
-		out = s.frame(out, s.buf[:size])
+		out = s.processFrame(out, s.buf[:size])
 		s.buf = s.buf[size:]
 	}
 	return out
@@ -68,25 +68,25 @@ func (s *shuffler) pass(b []byte) (out []byte) {
 
 // processFrame duplicates, holds back or simply forwards one frame, and appends the resulting bytes
 // to out.
-func (s *shuffler) frame(out, frame []byte) []byte {
+func (s *shuffler) processFrame(out, frame []byte) []byte {
 	// A draw of 0 duplicates the frame, 1 holds it back, and any other value forwards it unchanged.
 	draw := 10
-	if s.greeted && s.link.shuffling.Load() {
+	if s.handshakeDone && s.link.shuffling.Load() {
 		draw = s.rng.IntN(10)
 	}
-	s.greeted = true
+	s.handshakeDone = true
 	switch {
 	case draw == 0:
-		s.link.frames.Add(1)
+		s.link.shuffledFrames.Add(1)
 		out = append(out, frame...)
-	case draw == 1 && s.kept == nil:
-		s.link.frames.Add(1)
-		s.kept = slices.Clone(frame)
+	case draw == 1 && s.held == nil:
+		s.link.shuffledFrames.Add(1)
+		s.held = slices.Clone(frame)
 		return out
 	}
 	out = append(out, frame...)
-	out = append(out, s.kept...)
-	s.kept = nil
+	out = append(out, s.held...)
+	s.held = nil
 	return out
 }
 
@@ -96,7 +96,7 @@ func (s *shuffler) frame(out, frame []byte) []byte {
 func (c *Cluster) ShuffleFrames(on bool) (frames int64) {
 	for _, l := range c.links() {
 		l.shuffling.Store(on)
-		frames += l.frames.Load()
+		frames += l.shuffledFrames.Load()
 	}
 	return frames
 }

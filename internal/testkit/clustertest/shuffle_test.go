@@ -16,7 +16,7 @@ import (
 func TestShuffle_DuplicatesAndReordersWholeFramesWithoutLoss(t *testing.T) {
 	hello := make([]byte, helloBytes)
 	copy(hello, helloMagic)
-	hello[helloPurpose] = forFrames
+	hello[helloPurpose] = purposeFrames
 	stream := slices.Clone(hello)
 	const count = 500
 	for i := range count {
@@ -31,18 +31,18 @@ func TestShuffle_DuplicatesAndReordersWholeFramesWithoutLoss(t *testing.T) {
 	out := slices.Clone(stream[:helloPeek])
 	for rest := stream[helloPeek:]; len(rest) > 0; {
 		n := min(len(rest), 7)
-		out = append(out, s.pass(rest[:n])...)
+		out = append(out, s.process(rest[:n])...)
 		rest = rest[n:]
 	}
 	// Send a final, empty frame to flush any frame that is still held back.
 	l.shuffling.Store(false)
-	out = append(out, s.frame(nil, append(make([]byte, 4), "end!"...))...)
+	out = append(out, s.processFrame(nil, append(make([]byte, 4), "end!"...))...)
 	if string(out[:helloBytes]) != string(hello) {
 		t.Fatal("the shuffler modified the hello")
 	}
 	seen := map[string]int{}
-	doubled := 0
-	late := 0
+	duplicated := 0
+	reordered := 0
 	last := ""
 	for rest := out[helloBytes:]; len(rest) > 0; {
 		size := frameHeader + int(binary.LittleEndian.Uint32(rest))
@@ -52,20 +52,20 @@ func TestShuffle_DuplicatesAndReordersWholeFramesWithoutLoss(t *testing.T) {
 			continue
 		}
 		if seen[frame]++; seen[frame] == 2 {
-			doubled++
+			duplicated++
 		} else if frame < last {
-			late++
+			reordered++
 		}
 		last = max(last, frame)
 	}
 	if len(seen) != count {
 		t.Errorf("%d frames were sent, but %d arrived", count, len(seen))
 	}
-	if doubled < count/20 || late < count/20 {
-		t.Errorf("%d frames were duplicated and %d reordered, want at least %d of each", doubled, late, count/20)
+	if duplicated < count/20 || reordered < count/20 {
+		t.Errorf("%d frames were duplicated and %d reordered, want at least %d of each", duplicated, reordered, count/20)
 	}
-	if frames := int(l.frames.Load()); frames != doubled+late {
-		t.Errorf("the link counted %d frames, want %d duplicated + %d reordered", frames, doubled, late)
+	if frames := int(l.shuffledFrames.Load()); frames != duplicated+reordered {
+		t.Errorf("the link counted %d frames, want %d duplicated + %d reordered", frames, duplicated, reordered)
 	}
 	if newShuffler(l, append([]byte("VNODE\x01\x01\x02"), make([]byte, helloPeek-8)...)) != nil {
 		t.Error("newShuffler() returned a shuffler for a snapshot connection, want nil")

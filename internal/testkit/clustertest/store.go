@@ -49,7 +49,7 @@ func (c *Cluster) ClientOptions() client.Options {
 // lossyDial returns a dial function whose connections are closed after a random time that averages
 // lifetime. A connection can break in the middle of a request, so replies get lost.
 func lossyDial(
-	rng *rand.Rand, life time.Duration,
+	rng *rand.Rand, lifetime time.Duration,
 ) func(ctx context.Context, network, address string) (net.Conn, error) {
 	var mu sync.Mutex
 	var dialer net.Dialer
@@ -60,7 +60,7 @@ func lossyDial(
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		time.AfterFunc(around(rng, life), func() { conn.Close() })
+		time.AfterFunc(jitter(rng, lifetime), func() { conn.Close() })
 		return conn, nil
 	}
 }

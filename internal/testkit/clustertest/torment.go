@@ -37,23 +37,23 @@ const minSuccesses = 100
 //
 // If every nemesis has a Count, the workload stops early, once the nemeses have finished and
 // minSuccesses operations have succeeded. The second condition allows for a busy machine.
-func (c *Cluster) Torment(t testing.TB, w history.Workload, during time.Duration, nemeses ...Nemesis) history.Report {
+func (c *Cluster) Torment(t testing.TB, w history.Workload, duration time.Duration, nemeses ...Nemesis) history.Report {
 	t.Helper()
 	rec := history.NewRecorder(history.Monotonic())
-	ctx, cancel := context.WithTimeout(t.Context(), during)
+	ctx, cancel := context.WithTimeout(t.Context(), duration)
 	defer cancel()
 	stores := c.stores(t, w.Clients)
 	var work sync.WaitGroup
 	work.Go(func() { w.Run(ctx, rec, func(i int) history.Store { return stores[i%len(stores)] }) })
 	injected := c.runNemeses(ctx, t, nemeses)
 	if !slices.ContainsFunc(nemeses, func(n Nemesis) bool { return n.Count == 0 }) {
-		for succeeded(rec) < minSuccesses && timeutil.Sleep(ctx, 20*time.Millisecond) {
+		for countSuccesses(rec) < minSuccesses && timeutil.Sleep(ctx, 20*time.Millisecond) {
 		}
 		cancel()
 	}
 	work.Wait()
 	c.Event("the workload has finished")
-	if n := succeeded(rec); n < minSuccesses {
+	if n := countSuccesses(rec); n < minSuccesses {
 		t.Errorf("clustertest: %d operations succeeded, want at least %d", n, minSuccesses)
 	}
 	c.ReadAll(t, rec)
@@ -63,7 +63,7 @@ func (c *Cluster) Torment(t testing.TB, w history.Workload, during time.Duration
 }
 
 // countSuccesses returns the number of recorded operations that have succeeded.
-func succeeded(rec *history.Recorder) (n int) {
+func countSuccesses(rec *history.Recorder) (n int) {
 	for _, op := range rec.History() {
 		if op.Outcome == history.OK {
 			n++
@@ -74,10 +74,10 @@ func succeeded(rec *history.Recorder) (n int) {
 
 // runNemeses runs the nemeses concurrently and returns the total number of faults injected.
 func (c *Cluster) runNemeses(ctx context.Context, t testing.TB, nemeses []Nemesis) int {
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	var injected atomic.Int64
 	for _, n := range nemeses {
-		all.Go(func() {
+		wg.Go(func() {
 			count, err := n.Run(ctx, c)
 			injected.Add(int64(count))
 			if err != nil {
@@ -85,7 +85,7 @@ func (c *Cluster) runNemeses(ctx context.Context, t testing.TB, nemeses []Nemesi
 			}
 		})
 	}
-	all.Wait()
+	wg.Wait()
 	return int(injected.Load())
 }
 

@@ -102,10 +102,10 @@ func Write(t testing.TB, data *dataset.Dataset, line string) {
 // key does not exist.
 func Lookup(data *dataset.Dataset, key string) (value string, version uint64) {
 	var e store.Entry
-	at := data.Locate(data.Slots.Load(), []byte(key))
-	at.Stripe().Lock()
-	defer at.Stripe().Unlock()
-	version = dataset.LiveVersion(at, []byte(key), &e, data.Node.Now())
+	loc := data.Locate(data.Slots.Load(), []byte(key))
+	loc.Stripe().Lock()
+	defer loc.Stripe().Unlock()
+	version = dataset.LiveVersion(loc, []byte(key), &e, data.Node.Now())
 	return string(e.Value), version
 }
 
@@ -150,11 +150,11 @@ func (c *Client) Request(lines ...string) *request.Request {
 
 // Route computes the route for a request in the same way as the engine.
 func (c *Client) Route(r *request.Request) *dataset.Route {
-	at := &dataset.Route{Slots: c.data.Slots.Load(), Slot: request.NoSlot}
+	route := &dataset.Route{Slots: c.data.Slots.Load(), Slot: request.NoSlot}
 	if c.data.Clustered && len(r.Commands) > 0 {
-		at.Partition = c.data.Partition(r.FirstKey())
+		route.Partition = c.data.Partition(r.FirstKey())
 	}
-	return at
+	return route
 }
 
 // NewReply returns an empty RESP2 reply.
@@ -181,15 +181,15 @@ func (c *Client) Finish(*partition.Partition) { c.Finished++ }
 // Defer implements request.Client.
 func (c *Client) Defer() *request.Reply {
 	out := NewReply()
-	out.Owner = deliverer(func() { c.Delivered <- out })
+	out.Owner = deliverFunc(func() { c.Delivered <- out })
 	return out
 }
 
 // deliverFunc adapts a function to the interface through which the engine delivers a deferred
 // reply.
-type deliverer func()
+type deliverFunc func()
 
-func (deliver deliverer) Deliver() { deliver() }
+func (deliver deliverFunc) Deliver() { deliver() }
 
 // The remaining methods implement request.Client.
 

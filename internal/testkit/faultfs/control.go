@@ -61,11 +61,11 @@ func Connect(socket, root string) (World, error) {
 		}
 		conn.Close()
 	}()
-	began := time.Now()
+	start := time.Now()
 	return World{
 		FS:      vfs.Inject(journaled, r.before),
 		Clock:   func() time.Time { return time.Now().Round(0).Add(r.clockOffset()) },
-		Elapsed: func() time.Duration { return time.Since(began) },
+		Elapsed: func() time.Duration { return time.Since(start) },
 	}, nil
 }
 
@@ -113,12 +113,12 @@ func (c *Commander) accept() {
 		if err != nil {
 			return // the listener was closed
 		}
-		c.greet(conn)
+		c.attach(conn)
 	}
 }
 
 // attach makes conn the current connection and sends the current orders to the new process.
-func (c *Commander) greet(conn net.Conn) {
+func (c *Commander) attach(conn net.Conn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed {

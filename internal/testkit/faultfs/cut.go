@@ -24,7 +24,7 @@ import (
 func Cut(root string, rng *rand.Rand) error {
 	disk, _, err := replay(root)
 	if err == nil {
-		err = export(disk.CrashClone(rng), root)
+		err = writeBack(disk.CrashClone(rng), root)
 	}
 	if err != nil {
 		return fmt.Errorf("simulate a power failure in %s: %w", root, err)
@@ -92,7 +92,7 @@ func replayProcess(disk vfs.FS, in *gob.Decoder) error {
 }
 
 // writeBack replaces the real data directory with the contents of its in-memory model.
-func export(disk vfs.FS, root string) error {
+func writeBack(disk vfs.FS, root string) error {
 	return errors.Join(os.RemoveAll(root), copyTree(disk, root, vfs.OS(), root))
 }
 

@@ -136,8 +136,8 @@ func (d *disks) step(rng *rand.Rand) string {
 		return fmt.Sprintf("truncate %s to %d", name, size)
 	case 8, 9:
 		if f, ok := d.file(name); ok {
-			for _, one := range f {
-				if err := one.Sync(); err != nil {
+			for _, handle := range f {
+				if err := handle.Sync(); err != nil {
 					d.t.Fatal(err)
 				}
 			}
@@ -147,8 +147,8 @@ func (d *disks) step(rng *rand.Rand) string {
 		data := []byte(strings.Repeat(string(rune('A'+rng.IntN(26))), 1+rng.IntN(1500)))
 		off := rng.Int64N(2000)
 		if f, ok := d.file(name); ok {
-			for _, one := range f {
-				if _, err := one.WriteAt(data, off); err != nil {
+			for _, handle := range f {
+				if _, err := handle.WriteAt(data, off); err != nil {
 					d.t.Fatal(err)
 				}
 			}
@@ -189,7 +189,7 @@ func contents(t *testing.T, fs vfs.FS, dir string, all map[string]string) map[st
 }
 
 // formatFiles summarizes a result of contents for a failure message.
-func show(all map[string]string) string {
+func formatFiles(all map[string]string) string {
 	var lines []string
 	for name, text := range all {
 		lines = append(lines, fmt.Sprintf("%s: %d bytes, %.8q…", name, len(text), text))
@@ -217,7 +217,7 @@ func TestCut_LeavesTheSameFilesAsTheModel(t *testing.T) {
 			got, want := contents(t, vfs.OS(), d.root, map[string]string{}), contents(t, d.model, d.root, map[string]string{})
 			if !maps.Equal(got, want) {
 				t.Fatalf("after these steps:\n%s\nthe directory contains:\n%s\nwant:\n%s",
-					strings.Join(steps, "\n"), show(got), show(want))
+					strings.Join(steps, "\n"), formatFiles(got), formatFiles(want))
 			}
 			steps = append(steps, "power failure")
 			d.restart()
@@ -272,7 +272,7 @@ func TestCut_TearsWritesButNotRenames(t *testing.T) {
 			}
 		}
 		if (final == "old") != hasTmp {
-			t.Fatalf("seed %d: the rename was applied only partially, want it to be atomic:\n%s", seed, show(all))
+			t.Fatalf("seed %d: the rename was applied only partially, want it to be atomic:\n%s", seed, formatFiles(all))
 		}
 		text := all[filepath.Join(root, "big")]
 		for _, r := range text {
@@ -295,7 +295,7 @@ func TestCut_TearsWritesButNotRenames(t *testing.T) {
 
 // newJournaledFile creates a journaled directory that contains one empty file, and syncs the file's
 // directory entry.
-func journaled(t *testing.T) (root string, f vfs.File) {
+func newJournaledFile(t *testing.T) (root string, f vfs.File) {
 	t.Helper()
 	root = filepath.Join(t.TempDir(), "data")
 	j, err := openJournal(root, func(vfs.Op) {})
@@ -324,11 +324,11 @@ func wantFile(t *testing.T, root, want string) {
 // slowSync is a file that calls a hook in the middle of every sync.
 type slowSync struct {
 	vfs.File
-	during func()
+	hook func()
 }
 
 func (s *slowSync) Sync() error {
-	s.during()
+	s.hook()
 	return s.File.Sync()
 }
 
@@ -336,10 +336,10 @@ func (s *slowSync) Sync() error {
 // failure only if the file is synced again.
 func TestCut_KeepsAWriteDuringASyncOnlyAfterTheNextSync(t *testing.T) {
 	for syncAgain, want := range map[bool]string{false: "", true: "late"} {
-		root, f := journaled(t)
+		root, f := newJournaledFile(t)
 		written := make(chan error)
 		slow := &slowSync{File: f.(*journaledFile).File}
-		slow.during = sync.OnceFunc(func() {
+		slow.hook = sync.OnceFunc(func() {
 			go func() {
 				_, err := f.WriteAt([]byte("late"), 0)
 				written <- err
@@ -359,7 +359,7 @@ func TestCut_KeepsAWriteDuringASyncOnlyAfterTheNextSync(t *testing.T) {
 }
 
 func TestCut_KeepsSequentialWritesAtTheirOffsets(t *testing.T) {
-	root, f := journaled(t)
+	root, f := newJournaledFile(t)
 	_, err1 := f.WriteAt([]byte("abcdef"), 0)
 	_, err2 := f.Read(make([]byte, 2))
 	_, err3 := f.Write([]byte("X"))
@@ -373,7 +373,7 @@ func TestCut_KeepsSequentialWritesAtTheirOffsets(t *testing.T) {
 // Truncating the journal simulates a process that was killed while recording its second write. The
 // next process must roll that write back.
 func TestJournal_NextProcessUndoesAnOperationWithATornRecord(t *testing.T) {
-	root, f := journaled(t)
+	root, f := newJournaledFile(t)
 	_, err1 := f.Write([]byte("whole"))
 	_, err2 := f.Write([]byte(", torn"))
 	info, err := os.Stat(journalFile(root, 0))

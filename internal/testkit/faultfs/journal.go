@@ -69,8 +69,8 @@ type journal struct {
 	after func(vfs.Op) // called once an operation has been recorded
 	out   *gob.Encoder // safe for concurrent use
 
-	names  sync.Mutex // serializes directory operations
-	opened atomic.Int64
+	dirMu          sync.Mutex // serializes directory operations
+	lastFileNumber atomic.Int64
 }
 
 // openJournal starts the journal of a new process for the data directory root.
@@ -81,7 +81,7 @@ func openJournal(root string, after func(vfs.Op)) (*journal, error) {
 		// recording it. Rolling that operation back is safe because it never returned. It is also
 		// necessary, because otherwise this process would see data that is missing from the
 		// journal.
-		err = export(disk, root)
+		err = writeBack(disk, root)
 	}
 	if err != nil {
 		return nil, err
@@ -92,11 +92,11 @@ func openJournal(root string, after func(vfs.Op)) (*journal, error) {
 
 // do performs an operation and records it if it succeeds and its path is under root. It holds mu
 // across both steps, so that records appear in the order in which the operations ran.
-func (j *journal) do(order *sync.Mutex, r record, file *vfs.File) error {
-	order.Lock()
-	defer order.Unlock()
+func (j *journal) do(mu *sync.Mutex, r record, file *vfs.File) error {
+	mu.Lock()
+	defer mu.Unlock()
 	err := r.execute(j.FS, file)
-	if _, isData := inside(j.root, r.Name); err != nil || !isData {
+	if _, isData := relativePath(j.root, r.Name); err != nil || !isData {
 		return err
 	}
 	if err := j.out.Encode(r); err != nil {
@@ -107,14 +107,14 @@ func (j *journal) do(order *sync.Mutex, r record, file *vfs.File) error {
 }
 
 // doPathOp performs an operation that refers to a path rather than to an open file.
-func (j *journal) onName(kind vfs.Kind, name, to string) error {
-	return j.do(&j.names, record{Kind: kind, Name: name, To: to}, new(vfs.File))
+func (j *journal) doPathOp(kind vfs.Kind, name, to string) error {
+	return j.do(&j.dirMu, record{Kind: kind, Name: name, To: to}, new(vfs.File))
 }
 
 // open opens or creates a file, and assigns it the number by which later records refer to it.
 func (j *journal) open(kind vfs.Kind, name string) (vfs.File, error) {
-	f := &journaledFile{journal: j, number: j.opened.Add(1)}
-	if err := j.do(&j.names, record{Kind: kind, Name: name, File: f.number}, &f.File); err != nil {
+	f := &journaledFile{journal: j, number: j.lastFileNumber.Add(1)}
+	if err := j.do(&j.dirMu, record{Kind: kind, Name: name, File: f.number}, &f.File); err != nil {
 		return nil, err
 	}
 	return f, nil
@@ -123,10 +123,10 @@ func (j *journal) open(kind vfs.Kind, name string) (vfs.File, error) {
 // The following vfs.FS methods must be journaled. Open is included because a file that was opened
 // for reading can still be synced.
 
-func (j *journal) Remove(name string) error     { return j.onName(vfs.OpRemove, name, "") }
-func (j *journal) Rename(from, to string) error { return j.onName(vfs.OpRename, from, to) }
-func (j *journal) MkdirAll(dir string) error    { return j.onName(vfs.OpMkdir, dir, "") }
-func (j *journal) SyncDir(dir string) error     { return j.onName(vfs.OpSyncDir, dir, "") }
+func (j *journal) Remove(name string) error     { return j.doPathOp(vfs.OpRemove, name, "") }
+func (j *journal) Rename(from, to string) error { return j.doPathOp(vfs.OpRename, from, to) }
+func (j *journal) MkdirAll(dir string) error    { return j.doPathOp(vfs.OpMkdir, dir, "") }
+func (j *journal) SyncDir(dir string) error     { return j.doPathOp(vfs.OpSyncDir, dir, "") }
 
 func (j *journal) Create(name string) (vfs.File, error)        { return j.open(vfs.OpCreate, name) }
 func (j *journal) Open(name string) (vfs.File, error)          { return j.open(vfs.OpOpen, name) }
@@ -145,14 +145,14 @@ type journaledFile struct {
 	number  int64
 	// mu serializes changes to the file. A write waits for a sync in progress, so the journal never
 	// shows the write as covered by that sync.
-	changing sync.Mutex
-	offset   int64 // position of the next Read or Write
+	mu     sync.Mutex
+	offset int64 // position of the next Read or Write
 }
 
 func (f *journaledFile) do(r record) error {
 	r.Name = f.Name()
 	r.File = f.number
-	return f.journal.do(&f.changing, r, &f.File)
+	return f.journal.do(&f.mu, r, &f.File)
 }
 
 // Read implements [vfs.File].

@@ -48,9 +48,9 @@ type Rule struct {
 
 // matches reports whether the rule selects op. relPath is the file's path relative to the data
 // directory, and after is true if the operation has already been performed.
-func (r *Rule) matches(op vfs.Op, within string, after bool) bool {
+func (r *Rule) matches(op vfs.Op, relPath string, after bool) bool {
 	hasKind := slices.Contains(r.Kinds, op.Kind) || (len(r.Kinds) == 0 && op.Kind.Changes())
-	hasPath, _ := path.Match(r.Path, within) // an invalid pattern matches nothing
+	hasPath, _ := path.Match(r.Path, relPath) // an invalid pattern matches nothing
 	return r.After == after && hasKind && (hasPath || r.Path == "")
 }
 
@@ -111,14 +111,14 @@ func (r *rules) after(op vfs.Op) { r.inject(op, true) }
 // inject applies the fault, if any, that the rules specify for op. Operations outside the data
 // directory are never affected.
 func (r *rules) inject(op vfs.Op, after bool) error {
-	within, ok := inside(r.root, op.Name)
+	relPath, ok := relativePath(r.root, op.Name)
 	if op.Kind == vfs.OpRename {
-		within, ok = inside(r.root, op.To)
+		relPath, ok = relativePath(r.root, op.To)
 	}
 	if !ok {
 		return nil
 	}
-	rule := r.find(op, filepath.ToSlash(within), after)
+	rule := r.find(op, filepath.ToSlash(relPath), after)
 	switch rule.Action {
 	case Fail:
 		return fmt.Errorf("%s %s: %w (injected by a test)", op.Kind, op.Name, rule.Errno)
@@ -132,14 +132,14 @@ func (r *rules) inject(op vfs.Op, after bool) error {
 
 // find counts op against every matching rule and returns the first rule that is active. If there is
 // none, it returns the zero Rule.
-func (r *rules) find(op vfs.Op, within string, after bool) (found Rule) {
+func (r *rules) find(op vfs.Op, relPath string, after bool) (found Rule) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if op.Kind.Changes() && !after {
 		r.ops++
 	}
 	for i, rule := range r.orders.Rules {
-		if !rule.matches(op, within, after) {
+		if !rule.matches(op, relPath, after) {
 			continue
 		}
 		r.seen[i]++
@@ -153,7 +153,7 @@ func (r *rules) find(op vfs.Op, within string, after bool) (found Rule) {
 }
 
 // relativePath returns the path of name relative to root, and reports whether name is inside root.
-func inside(root, name string) (string, bool) {
-	within, err := filepath.Rel(root, name)
-	return within, err == nil && filepath.IsLocal(within)
+func relativePath(root, name string) (string, bool) {
+	relPath, err := filepath.Rel(root, name)
+	return relPath, err == nil && filepath.IsLocal(relPath)
 }

@@ -16,7 +16,7 @@ import (
 // connect sets up both ends of a control socket in this process. It returns the Commander that the
 // test uses to send orders (the faults to inject), starting with o, and the World that holds the
 // affected file system and clocks.
-func connected(t *testing.T, root string, o Orders) (*Commander, World) {
+func connect(t *testing.T, root string, o Orders) (*Commander, World) {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "faultfs-") // socket paths must be short
 	if err != nil {
@@ -40,7 +40,7 @@ func connected(t *testing.T, root string, o Orders) (*Commander, World) {
 // fail.
 func TestRules_ApplyOnlyToMatchingOperations(t *testing.T) {
 	root := t.TempDir()
-	c, w := connected(t, root, Orders{Rules: []Rule{
+	c, w := connect(t, root, Orders{Rules: []Rule{
 		{Kinds: []vfs.Kind{vfs.OpSync}, Path: "log/*", Skip: 1, Count: 1, Action: Fail, Errno: syscall.EIO},
 	}})
 	if err := w.FS.MkdirAll(filepath.Join(root, "log")); err != nil {
@@ -90,11 +90,11 @@ func TestRules_KillHappensBeforeOrAfterTheOperation(t *testing.T) {
 			t.Fatal(err)
 		}
 		f.Close()
-		there := ""
+		nameAtKill := ""
 		r.kill = func() {
 			for _, name := range []string{"old", "new"} {
 				if _, err := os.Stat(filepath.Join(root, name)); err == nil {
-					there += name
+					nameAtKill += name
 				}
 			}
 		}
@@ -102,19 +102,19 @@ func TestRules_KillHappensBeforeOrAfterTheOperation(t *testing.T) {
 		if err := fs.Rename(filepath.Join(root, "old"), filepath.Join(root, "new")); err != nil {
 			t.Fatal(err)
 		}
-		if want := map[bool]string{false: "old", true: "new"}[after]; there != want {
-			t.Errorf("After = %v: at the kill, the file was named %q, want %q", after, there, want)
+		if want := map[bool]string{false: "old", true: "new"}[after]; nameAtKill != want {
+			t.Errorf("After = %v: at the kill, the file was named %q, want %q", after, nameAtKill, want)
 		}
 	}
 }
 
 func TestRules_ShiftOnlyTheWallClock(t *testing.T) {
-	c, w := connected(t, t.TempDir(), Orders{})
+	c, w := connect(t, t.TempDir(), Orders{})
 	before := w.Elapsed()
 	c.Order(Orders{ClockMs: -time.Hour.Milliseconds()})
-	off := time.Since(w.Clock())
-	if off < 59*time.Minute || off > 61*time.Minute {
-		t.Errorf("the wall clock is behind by %v, want about an hour", off)
+	behind := time.Since(w.Clock())
+	if behind < 59*time.Minute || behind > 61*time.Minute {
+		t.Errorf("the wall clock is behind by %v, want about an hour", behind)
 	}
 	if took := w.Elapsed() - before; took < 0 || took > 10*time.Minute {
 		t.Errorf("Elapsed advanced by %v, want it to ignore the wall clock", took)

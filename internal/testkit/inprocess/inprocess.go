@@ -25,8 +25,8 @@ func OneServer(t testing.TB, nodes int, options ...func(*vegadb.Config)) (addres
 	if nodes == 1 {
 		return vegadbtest.Start(t, options...).Addr()
 	}
-	divide := func(c *vegadb.Config) { c.Partitions = partitions }
-	cluster := vegadbtest.StartCluster(t, nodes, append([]func(*vegadb.Config){divide}, options...)...)
+	setPartitions := func(c *vegadb.Config) { c.Partitions = partitions }
+	cluster := vegadbtest.StartCluster(t, nodes, append([]func(*vegadb.Config){setPartitions}, options...)...)
 	return cluster.Nodes()[nodes-1].Addr()
 }
 

@@ -47,12 +47,12 @@ func TestCommand_SplitsOnlyItsFirstArgument(t *testing.T) {
 }
 
 // failures is a testing.TB that counts calls to Fatalf instead of stopping the test.
-type failures struct {
+type fatalCounter struct {
 	testing.TB
 	count int
 }
 
-func (f *failures) Fatalf(string, ...any) { f.count++ }
+func (f *fatalCounter) Fatalf(string, ...any) { f.count++ }
 
 // The fake server ignores its input, sends "+first" and "+second", and keeps the connection open.
 // Each check expects something else, so it must fail exactly once.
@@ -71,7 +71,7 @@ func TestClient_ChecksFailOnAWrongReply(t *testing.T) {
 			defer conn.Close()
 			go io.Copy(io.Discard, server)
 			go io.WriteString(server, "+first\r\n+second\r\n")
-			failed := &failures{TB: t}
+			failed := &fatalCounter{TB: t}
 			check(New(failed, conn))
 			if failed.count != 1 {
 				t.Errorf("%s failed %d times, want once", name, failed.count)

@@ -17,20 +17,20 @@ type conn struct {
 	host          *host
 	local, remote netip.AddrPort
 	keepAlive     net.KeepAliveConfig
-	writing       sync.Mutex // keeps concurrent writes from interleaving
+	writeMu       sync.Mutex // keeps concurrent writes from interleaving
 
 	// The remaining fields are guarded by Network.mu.
-	readable, writable sync.Cond
-	readBy, writeBy    deadline
-	peer               *conn   // nil until the remote machine responds
-	in, out            *stream // nil while peer is nil
-	established        bool
-	accepted           bool  // counts toward the process's socket limit
-	closed             bool  // closed by the process
-	err                error // non-nil if the connection is broken
+	readable, writable          sync.Cond
+	readDeadline, writeDeadline deadline
+	peer                        *conn   // nil until the remote machine responds
+	in, out                     *stream // nil while peer is nil
+	established                 bool
+	accepted                    bool  // counts toward the process's socket limit
+	closed                      bool  // closed by the process
+	err                         error // non-nil if the connection is broken
 	// lastActive is when the peer was last heard from, measured from the creation of the network.
-	heard  time.Duration
-	probes int // unacknowledged keepalive probes
+	lastActive time.Duration
+	probes     int // unacknowledged keepalive probes
 }
 
 // newConn creates a connection endpoint that has no peer yet. The caller must hold Network.mu.
@@ -53,38 +53,38 @@ func (c *conn) Read(b []byte) (int, error) {
 	for {
 		switch {
 		case c.closed:
-			return 0, c.failure("read", net.ErrClosed)
-		case c.readBy.passed():
-			return 0, c.failure("read", os.ErrDeadlineExceeded)
+			return 0, c.opError("read", net.ErrClosed)
+		case c.readDeadline.passed():
+			return 0, c.opError("read", os.ErrDeadlineExceeded)
 		case len(b) == 0:
 			return 0, nil
 		case c.in.size > 0:
 			return c.in.take(b), nil
 		case c.err != nil:
-			return 0, c.failure("read", os.NewSyscallError("read", c.err))
+			return 0, c.opError("read", os.NewSyscallError("read", c.err))
 		case c.in.ended:
 			return 0, io.EOF
 		}
-		c.await(&c.readable, &c.readBy)
+		c.await(&c.readable, &c.readDeadline)
 	}
 }
 
 func (c *conn) Write(b []byte) (written int, err error) {
-	c.writing.Lock()
-	defer c.writing.Unlock()
+	c.writeMu.Lock()
+	defer c.writeMu.Unlock()
 	n := c.host.net
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for {
 		switch remaining := sendBuffer - c.unacked(); {
 		case c.closed:
-			return written, c.failure("write", net.ErrClosed)
-		case c.writeBy.passed():
-			return written, c.failure("write", os.ErrDeadlineExceeded)
+			return written, c.opError("write", net.ErrClosed)
+		case c.writeDeadline.passed():
+			return written, c.opError("write", os.ErrDeadlineExceeded)
 		case c.err != nil:
-			return written, c.failure("write", os.NewSyscallError("write", c.err))
+			return written, c.opError("write", os.NewSyscallError("write", c.err))
 		case c.out.closed:
-			return written, c.failure("write", os.NewSyscallError("write", syscall.EPIPE))
+			return written, c.opError("write", os.NewSyscallError("write", syscall.EPIPE))
 		case written == len(b):
 			return written, nil
 		case remaining > 0:
@@ -93,7 +93,7 @@ func (c *conn) Write(b []byte) (written int, err error) {
 			written += size
 			continue
 		}
-		c.await(&c.writable, &c.writeBy)
+		c.await(&c.writable, &c.writeDeadline)
 	}
 }
 
@@ -102,10 +102,10 @@ func (c *conn) Write(b []byte) (written int, err error) {
 // must hold Network.mu.
 func (c *conn) await(cond *sync.Cond, d *deadline) {
 	n := c.host.net
-	if moment := d.at.Sub(n.began); !d.at.IsZero() && (d.event == 0 || moment < d.event) {
-		d.event = moment
-		n.at(moment, func() {
-			if d.event == moment {
+	if wakeAt := d.at.Sub(n.began); !d.at.IsZero() && (d.event == 0 || wakeAt < d.event) {
+		d.event = wakeAt
+		n.at(wakeAt, func() {
+			if d.event == wakeAt {
 				d.event = 0
 			}
 			cond.Broadcast()
@@ -123,15 +123,17 @@ type deadline struct {
 
 func (d *deadline) passed() bool { return !d.at.IsZero() && !time.Now().Before(d.at) }
 
-func (c *conn) SetDeadline(t time.Time) error      { return c.setDeadlines(t, &c.readBy, &c.writeBy) }
-func (c *conn) SetReadDeadline(t time.Time) error  { return c.setDeadlines(t, &c.readBy) }
-func (c *conn) SetWriteDeadline(t time.Time) error { return c.setDeadlines(t, &c.writeBy) }
+func (c *conn) SetDeadline(t time.Time) error {
+	return c.setDeadlines(t, &c.readDeadline, &c.writeDeadline)
+}
+func (c *conn) SetReadDeadline(t time.Time) error  { return c.setDeadlines(t, &c.readDeadline) }
+func (c *conn) SetWriteDeadline(t time.Time) error { return c.setDeadlines(t, &c.writeDeadline) }
 
 func (c *conn) setDeadlines(t time.Time, all ...*deadline) error {
 	c.host.net.mu.Lock()
 	defer c.host.net.mu.Unlock()
 	if c.closed {
-		return c.failure("set", net.ErrClosed)
+		return c.opError("set", net.ErrClosed)
 	}
 	for _, d := range all {
 		d.at = t
@@ -148,7 +150,7 @@ func (c *conn) wakeAll() {
 func (c *conn) LocalAddr() net.Addr  { return net.TCPAddrFromAddrPort(c.local) }
 func (c *conn) RemoteAddr() net.Addr { return net.TCPAddrFromAddrPort(c.remote) }
 
-func (c *conn) failure(op string, err error) error {
+func (c *conn) opError(op string, err error) error {
 	return &net.OpError{Op: op, Net: "tcp", Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: err}
 }
 

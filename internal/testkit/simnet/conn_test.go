@@ -10,20 +10,20 @@ import (
 
 // The addresses of the two machines used in the tests.
 const (
-	one = "10.0.0.1"
-	two = "10.0.0.2"
+	serverIP = "10.0.0.1"
+	clientIP = "10.0.0.2"
 )
 
 // connect dials from the client machine to the server machine and returns both ends of the
 // connection.
 func connect(t testing.TB, n *Network) (server, caller net.Conn) {
 	t.Helper()
-	l, err := n.Start(one).Listen(one+":0", net.KeepAliveConfig{})
+	l, err := n.Start(serverIP).Listen(serverIP+":0", net.KeepAliveConfig{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	if caller, err = n.Start(two).Dial(context.Background(), l.Addr().String(), net.KeepAliveConfig{}); err != nil {
+	if caller, err = n.Start(clientIP).Dial(context.Background(), l.Addr().String(), net.KeepAliveConfig{}); err != nil {
 		t.Fatal(err)
 	}
 	if server, err = l.Accept(); err != nil {

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	connectPause = time.Second // initial SYN timeout; doubles on each retry
+	synTimeout   = time.Second // initial SYN timeout; doubles on each retry
 	connectTries = 7           // about two minutes in total, as on Linux
 )
 
@@ -67,16 +67,16 @@ func (p *Process) Dial(ctx context.Context, address string, keepAlive net.KeepAl
 // caller must hold Network.mu.
 func (c *conn) sendSYN(to netip.AddrPort, try int) {
 	n := c.host.net
-	way := route{c.host.address, to.Addr()}
+	r := route{c.host.address, to.Addr()}
 	if to.Addr().IsLoopback() {
-		way.to = c.host.address
+		r.to = c.host.address
 	}
-	n.after(n.latency(way), func() {
-		if c.connecting() && !n.loses(way, 0) && !n.state(way).NoDial {
-			c.receiveSYN(way, to)
+	n.after(n.latency(r), func() {
+		if c.connecting() && !n.loses(r, 0) && !n.conditions(r).NoDial {
+			c.receiveSYN(r, to)
 		}
 	})
-	n.after(connectPause<<try, func() {
+	n.after(synTimeout<<try, func() {
 		switch {
 		case !c.connecting():
 		case try+1 == connectTries:
@@ -94,9 +94,9 @@ func (c *conn) connecting() bool { return !c.established && !c.gone() }
 // receiveSYN handles the arrival of c's SYN at the destination machine, which either accepts or
 // refuses the connection. The SYN is dropped if the machine is off or the listener's backlog is
 // full. The caller must hold Network.mu.
-func (c *conn) receiveSYN(way route, to netip.AddrPort) {
+func (c *conn) receiveSYN(r route, to netip.AddrPort) {
 	n := c.host.net
-	h := n.hosts[way.to]
+	h := n.hosts[r.to]
 	if h == nil {
 		return
 	}
@@ -104,7 +104,7 @@ func (c *conn) receiveSYN(way route, to netip.AddrPort) {
 	if l != nil && len(l.queue) >= backlog {
 		return
 	}
-	back := route{way.to, way.from}
+	back := route{r.to, r.from}
 	n.after(n.latency(back), func() {
 		switch {
 		case !c.connecting() || n.loses(back, 0):
@@ -119,26 +119,26 @@ func (c *conn) receiveSYN(way route, to netip.AddrPort) {
 // establish creates the server end of the connection and links it to c. The listener can accept
 // that end once the final ACK of the handshake arrives. The caller must hold Network.mu.
 func (c *conn) establish(l *listener, to netip.AddrPort) {
-	other := l.process.newConn(to, c.local, l.keepAlive)
-	join(c, other)
+	server := l.process.newConn(to, c.local, l.keepAlive)
+	join(c, server)
 	c.established = true
-	other.established = true
+	server.established = true
 	c.readable.Broadcast()
 	c.startKeepAlive()
-	other.startKeepAlive()
-	c.confirm(l, 0)
+	server.startKeepAlive()
+	c.sendFinalACK(l, 0)
 }
 
 // sendFinalACK sends the final ACK of the handshake, retransmitting it if it is lost. On arrival,
 // it adds the server end to the listener's accept queue.
-func (c *conn) confirm(l *listener, try int) {
+func (c *conn) sendFinalACK(l *listener, try int) {
 	n := c.host.net
-	way := c.out.way
-	n.after(n.latency(way), func() {
+	r := c.out.route
+	n.after(n.latency(r), func() {
 		switch {
 		case c.peer.err != nil || c.host.off:
-		case n.loses(way, 0):
-			n.after(pauseAfter(try), func() { c.confirm(l, try+1) })
+		case n.loses(r, 0):
+			n.after(retransmitDelay(try), func() { c.sendFinalACK(l, try+1) })
 		case l.closed:
 			c.peer.abort()
 		default:

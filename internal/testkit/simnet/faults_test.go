@@ -15,16 +15,16 @@ import (
 
 // fixture consists of a network running on simulated time and one established connection. Because
 // time is simulated, the tests can check exactly how long each operation takes.
-type world struct {
+type fixture struct {
 	*testing.T
 	net            *Network
 	server, caller net.Conn // on serverIP and clientIP, respectively
 }
 
 // simulate runs f inside a testing/synctest bubble, on a network with a latency of one millisecond.
-func simulate(t *testing.T, f func(w *world)) {
+func simulate(t *testing.T, f func(w *fixture)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{T: t, net: New(1)}
+		w := &fixture{T: t, net: New(1)}
 		w.net.SetDefault(Path{Latency: time.Millisecond})
 		w.server, w.caller = connect(t, w.net)
 		f(w)
@@ -35,7 +35,7 @@ func simulate(t *testing.T, f func(w *world)) {
 }
 
 // send writes size bytes.
-func (w *world) send(c net.Conn, size int) {
+func (w *fixture) send(c net.Conn, size int) {
 	w.Helper()
 	if _, err := c.Write(make([]byte, size)); err != nil {
 		w.Error(err)
@@ -43,7 +43,7 @@ func (w *world) send(c net.Conn, size int) {
 }
 
 // receive reads size bytes, and returns how long that took.
-func (w *world) receive(c net.Conn, size int) time.Duration {
+func (w *fixture) receive(c net.Conn, size int) time.Duration {
 	w.Helper()
 	began := time.Now()
 	if _, err := io.ReadFull(c, make([]byte, size)); err != nil {
@@ -53,7 +53,7 @@ func (w *world) receive(c net.Conn, size int) time.Duration {
 }
 
 // wantSilence fails the test unless a read from c times out after the given duration.
-func (w *world) wantSilence(c net.Conn, within time.Duration) {
+func (w *fixture) wantSilence(c net.Conn, within time.Duration) {
 	w.Helper()
 	c.SetReadDeadline(time.Now().Add(within))
 	if n, err := c.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
@@ -63,7 +63,7 @@ func (w *world) wantSilence(c net.Conn, within time.Duration) {
 }
 
 // wantDuration fails the test unless got is equal to want or at most 1% longer.
-func (w *world) wantDuration(got, want time.Duration) {
+func (w *fixture) wantDuration(got, want time.Duration) {
 	w.Helper()
 	if got < want || got > want+want/100 {
 		w.Errorf("took %v, want %v", got, want)
@@ -72,7 +72,7 @@ func (w *world) wantDuration(got, want time.Duration) {
 
 // wantEnd reads c to the end, and checks the resulting error and how long it took to appear. A nil
 // want stands for a clean EOF.
-func (w *world) wantEnd(c net.Conn, want error, after time.Duration) {
+func (w *fixture) wantEnd(c net.Conn, want error, after time.Duration) {
 	w.Helper()
 	began := time.Now()
 	if _, err := io.Copy(io.Discard, c); !errors.Is(err, want) {
@@ -82,10 +82,10 @@ func (w *world) wantEnd(c net.Conn, want error, after time.Duration) {
 }
 
 func TestFaults_LatencyAndBandwidthDelayDelivery(t *testing.T) {
-	simulate(t, func(w *world) {
+	simulate(t, func(w *fixture) {
 		w.send(w.caller, 1)
 		w.wantDuration(w.receive(w.server, 1), time.Millisecond)
-		w.net.SetPath(two, one, Path{Latency: time.Second, Bandwidth: 100_000})
+		w.net.SetPath(clientIP, serverIP, Path{Latency: time.Second, Bandwidth: 100_000})
 		go w.send(w.caller, 1_000_000)
 		// Sending takes 10 s at this bandwidth, and the latency adds 1 s.
 		w.wantDuration(w.receive(w.server, 1_000_000), 11*time.Second)
@@ -95,14 +95,14 @@ func TestFaults_LatencyAndBandwidthDelayDelivery(t *testing.T) {
 }
 
 func TestFaults_DataArrivesLateAfterAOneWayCut(t *testing.T) {
-	simulate(t, func(w *world) {
-		w.net.SetPath(two, one, Path{Latency: time.Millisecond, Cut: true})
+	simulate(t, func(w *fixture) {
+		w.net.SetPath(clientIP, serverIP, Path{Latency: time.Millisecond, Cut: true})
 		w.send(w.caller, 3)
 		w.send(w.caller, 4)
 		w.send(w.server, 1)
 		w.receive(w.caller, 1)
 		w.wantSilence(w.server, 10*time.Second)
-		w.net.SetPath(two, one, Path{Latency: time.Millisecond})
+		w.net.SetPath(clientIP, serverIP, Path{Latency: time.Millisecond})
 		if late := w.receive(w.server, 7); late < time.Second || late > 10*time.Second {
 			w.Errorf("the data arrived %v after the path was restored, want between 1s and 10s", late)
 		}
@@ -110,8 +110,8 @@ func TestFaults_DataArrivesLateAfterAOneWayCut(t *testing.T) {
 }
 
 func TestFaults_LongCutTimesOutTheSender(t *testing.T) {
-	simulate(t, func(w *world) {
-		w.net.SetPath(two, one, Path{Cut: true})
+	simulate(t, func(w *fixture) {
+		w.net.SetPath(clientIP, serverIP, Path{Cut: true})
 		w.send(w.caller, 1)
 		// The sender gives up after 16 retransmission timeouts, which double from 0.2 s up to a
 		// limit of 120 s.
@@ -120,8 +120,8 @@ func TestFaults_LongCutTimesOutTheSender(t *testing.T) {
 }
 
 func TestFaults_WithoutAcknowledgementsWritesBlock(t *testing.T) {
-	simulate(t, func(w *world) {
-		w.net.SetPath(one, two, Path{Cut: true})
+	simulate(t, func(w *fixture) {
+		w.net.SetPath(serverIP, clientIP, Path{Cut: true})
 		w.caller.SetWriteDeadline(time.Now().Add(time.Minute))
 		n, err := w.caller.Write(make([]byte, 2*sendBuffer))
 		if n != sendBuffer || !errors.Is(err, os.ErrDeadlineExceeded) {
@@ -132,7 +132,7 @@ func TestFaults_WithoutAcknowledgementsWritesBlock(t *testing.T) {
 }
 
 func TestFaults_SlowReaderSlowsTheWriter(t *testing.T) {
-	simulate(t, func(w *world) {
+	simulate(t, func(w *fixture) {
 		w.caller.SetWriteDeadline(time.Now().Add(time.Second))
 		n, _ := w.caller.Write(make([]byte, 10<<20))
 		if n < receiveBuffer || n > receiveBuffer+sendBuffer+segmentBytes {
@@ -146,21 +146,21 @@ func TestFaults_SlowReaderSlowsTheWriter(t *testing.T) {
 }
 
 func TestFaults_LargePacketsVanishAndSmallOnesArrive(t *testing.T) {
-	simulate(t, func(w *world) {
-		w.net.SetPath(two, one, Path{Latency: time.Millisecond, MTU: 1400})
+	simulate(t, func(w *fixture) {
+		w.net.SetPath(clientIP, serverIP, Path{Latency: time.Millisecond, MTU: 1400})
 		w.send(w.caller, 1000)
 		w.receive(w.server, 1000)
 		w.send(w.caller, 2000)
 		w.send(w.caller, 1) // queued behind the oversized segment
 		w.wantSilence(w.server, time.Minute)
-		w.net.SetPath(two, one, Path{Latency: time.Millisecond, MTU: 1500})
+		w.net.SetPath(clientIP, serverIP, Path{Latency: time.Millisecond, MTU: 1500})
 		w.receive(w.server, 2001)
 	})
 }
 
 func TestFaults_KeepaliveDetectsAPoweredOffMachine(t *testing.T) {
-	simulate(t, func(w *world) {
-		w.net.PowerOff(one)
+	simulate(t, func(w *fixture) {
+		w.net.PowerOff(serverIP)
 		w.wantEnd(w.caller, syscall.ETIMEDOUT, defaultIdle+defaultProbes*defaultIdle-time.Millisecond)
 		if _, err := w.server.Read(make([]byte, 1)); !errors.Is(err, net.ErrClosed) {
 			w.Errorf("Read on a powered-off machine returned %v, want net.ErrClosed", err)
@@ -169,23 +169,23 @@ func TestFaults_KeepaliveDetectsAPoweredOffMachine(t *testing.T) {
 }
 
 func TestFaults_RestartedMachineResetsOldConnections(t *testing.T) {
-	simulate(t, func(w *world) {
-		w.net.PowerOff(one)
+	simulate(t, func(w *fixture) {
+		w.net.PowerOff(serverIP)
 		w.send(w.caller, 1)
 		time.Sleep(time.Minute)
-		w.net.Start(one)
+		w.net.Start(serverIP)
 		w.wantEnd(w.caller, syscall.ECONNRESET, 42200*time.Millisecond) // at the ninth retransmission
 	})
 }
 
 func TestFaults_KilledProcessHasItsSocketsClosed(t *testing.T) {
-	simulate(t, func(w *world) {
+	simulate(t, func(w *fixture) {
 		w.send(w.server, 100_000)
 		w.server.(*conn).process.Kill()
 		w.receive(w.caller, 100_000)
 		w.wantEnd(w.caller, nil, 0)
 	})
-	simulate(t, func(w *world) {
+	simulate(t, func(w *fixture) {
 		w.send(w.caller, 1)
 		time.Sleep(time.Second)
 		w.server.(*conn).process.Kill() // with unread input
@@ -194,7 +194,7 @@ func TestFaults_KilledProcessHasItsSocketsClosed(t *testing.T) {
 }
 
 func TestFaults_ClosedConnectionRespondsWithAReset(t *testing.T) {
-	simulate(t, func(w *world) {
+	simulate(t, func(w *fixture) {
 		w.server.Close()
 		w.wantEnd(w.caller, nil, time.Millisecond)
 		w.send(w.caller, 1)
@@ -206,7 +206,7 @@ func TestFaults_ClosedConnectionRespondsWithAReset(t *testing.T) {
 }
 
 func TestFaults_HalfClosedConnectionCanStillRead(t *testing.T) {
-	simulate(t, func(w *world) {
+	simulate(t, func(w *fixture) {
 		w.caller.(*conn).CloseWrite()
 		w.wantEnd(w.server, nil, time.Millisecond)
 		w.send(w.server, 5)
@@ -218,17 +218,17 @@ func TestFaults_HalfClosedConnectionCanStillRead(t *testing.T) {
 }
 
 func TestFaults_ResetBreaksBothSides(t *testing.T) {
-	simulate(t, func(w *world) {
-		w.net.Reset(one, two)
+	simulate(t, func(w *fixture) {
+		w.net.Reset(serverIP, clientIP)
 		w.wantEnd(w.caller, syscall.ECONNRESET, 0)
 		w.wantEnd(w.server, syscall.ECONNRESET, 0)
 	})
 }
 
 func TestDial_FailsAsInARealNetwork(t *testing.T) {
-	simulate(t, func(w *world) {
-		server := w.net.Start(one)
-		caller := w.net.Start(two)
+	simulate(t, func(w *fixture) {
+		server := w.net.Start(serverIP)
+		caller := w.net.Start(clientIP)
 		l, err := server.Listen(":700", net.KeepAliveConfig{})
 		if err != nil {
 			w.Fatal(err)
@@ -240,13 +240,13 @@ func TestDial_FailsAsInARealNetwork(t *testing.T) {
 			want          error
 			after         time.Duration
 		}{
-			{"an open port", one + ":700", Path{}, nil, 2 * time.Millisecond},
-			{"a closed port", one + ":701", Path{}, syscall.ECONNREFUSED, 2 * time.Millisecond},
+			{"an open port", serverIP + ":700", Path{}, nil, 2 * time.Millisecond},
+			{"a closed port", serverIP + ":701", Path{}, syscall.ECONNREFUSED, 2 * time.Millisecond},
 			{"no machine", "10.0.0.9:700", Path{}, syscall.ETIMEDOUT, 127 * time.Second},
-			{"a cut path", one + ":700", Path{Cut: true}, syscall.ETIMEDOUT, 127 * time.Second},
+			{"a cut path", serverIP + ":700", Path{Cut: true}, syscall.ETIMEDOUT, 127 * time.Second},
 		} {
 			c.path.Latency = time.Millisecond
-			w.net.SetPath(two, one, c.path)
+			w.net.SetPath(clientIP, serverIP, c.path)
 			began := time.Now()
 			conn, err := caller.Dial(w.Context(), c.address, net.KeepAliveConfig{})
 			if !errors.Is(err, c.want) {
@@ -266,10 +266,10 @@ func TestDial_FailsAsInARealNetwork(t *testing.T) {
 }
 
 func TestFaults_PortIsFreeAgainAfterClose(t *testing.T) {
-	simulate(t, func(w *world) {
-		p := w.net.Start(one)
+	simulate(t, func(w *fixture) {
+		p := w.net.Start(serverIP)
 		for range 2 {
-			l, err := p.Listen(one+":700", net.KeepAliveConfig{})
+			l, err := p.Listen(serverIP+":700", net.KeepAliveConfig{})
 			if err != nil {
 				w.Fatal(err)
 			}
@@ -278,16 +278,16 @@ func TestFaults_PortIsFreeAgainAfterClose(t *testing.T) {
 			}
 			l.Close()
 		}
-		if _, err := p.Listen(two+":700", net.KeepAliveConfig{}); !errors.Is(err, syscall.EADDRNOTAVAIL) {
+		if _, err := p.Listen(clientIP+":700", net.KeepAliveConfig{}); !errors.Is(err, syscall.EADDRNOTAVAIL) {
 			w.Errorf("Listen on another machine's address returned %v, want EADDRNOTAVAIL", err)
 		}
 	})
 }
 
 func TestFaults_DescriptorLimitIsEnforced(t *testing.T) {
-	simulate(t, func(w *world) {
-		server := w.net.Start(one)
-		caller := w.net.Start(two)
+	simulate(t, func(w *fixture) {
+		server := w.net.Start(serverIP)
+		caller := w.net.Start(clientIP)
 		server.SetDescriptors(2)
 		l, err := server.Listen(":700", net.KeepAliveConfig{})
 		if err != nil {
@@ -295,7 +295,7 @@ func TestFaults_DescriptorLimitIsEnforced(t *testing.T) {
 		}
 		defer l.Close()
 		dial := func() net.Conn {
-			c, err := caller.Dial(w.Context(), one+":700", net.KeepAliveConfig{})
+			c, err := caller.Dial(w.Context(), serverIP+":700", net.KeepAliveConfig{})
 			if err != nil {
 				w.Fatal(err)
 			}
@@ -310,7 +310,7 @@ func TestFaults_DescriptorLimitIsEnforced(t *testing.T) {
 		if _, err := l.Accept(); !errors.Is(err, syscall.EMFILE) {
 			w.Errorf("Accept at the descriptor limit returned %v, want EMFILE", err)
 		}
-		if _, err := server.Dial(w.Context(), two+":1", net.KeepAliveConfig{}); !errors.Is(err, syscall.EMFILE) {
+		if _, err := server.Dial(w.Context(), clientIP+":1", net.KeepAliveConfig{}); !errors.Is(err, syscall.EMFILE) {
 			w.Errorf("Dial at the descriptor limit returned %v, want EMFILE", err)
 		}
 		first.Close()
@@ -325,7 +325,7 @@ func TestFaults_DescriptorLimitIsEnforced(t *testing.T) {
 func TestFaults_SeedDeterminesTheJitter(t *testing.T) {
 	arrivals := func(seed uint64) (all []byte) {
 		synctest.Test(t, func(t *testing.T) {
-			w := &world{T: t, net: New(seed)}
+			w := &fixture{T: t, net: New(seed)}
 			w.net.SetDefault(Path{Jitter: time.Second, Loss: 0.1})
 			w.server, w.caller = connect(t, w.net)
 			for range 20 {

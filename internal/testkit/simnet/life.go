@@ -16,7 +16,7 @@ func (c *conn) Close() error {
 	c.host.net.mu.Lock()
 	defer c.host.net.mu.Unlock()
 	if c.closed {
-		return c.failure("close", net.ErrClosed)
+		return c.opError("close", net.ErrClosed)
 	}
 	c.close()
 	return nil
@@ -27,7 +27,7 @@ func (c *conn) CloseWrite() error {
 	c.host.net.mu.Lock()
 	defer c.host.net.mu.Unlock()
 	if c.gone() {
-		return c.failure("close", net.ErrClosed)
+		return c.opError("close", net.ErrClosed)
 	}
 	c.out.end()
 	return nil
@@ -59,8 +59,8 @@ func (c *conn) close() {
 func (c *conn) abort() {
 	n := c.host.net
 	c.fail(syscall.ECONNRESET)
-	if !n.loses(c.out.way, 0) {
-		n.after(n.latency(c.out.way), func() { c.peer.fail(syscall.ECONNRESET) })
+	if !n.loses(c.out.route, 0) {
+		n.after(n.latency(c.out.route), func() { c.peer.fail(syscall.ECONNRESET) })
 	}
 }
 
@@ -124,7 +124,7 @@ func (c *conn) startKeepAlive() {
 }
 
 // markActive records that something has arrived from the peer, which restarts the keepalive timer.
-func (c *conn) markActive() { c.heard, c.probes = c.host.net.now(), 0 }
+func (c *conn) markActive() { c.lastActive, c.probes = c.host.net.now(), 0 }
 
 // probe sends a keepalive probe if the connection has been idle for long enough, and schedules the
 // next check. It breaks the connection if the remote machine no longer recognizes it, or if too
@@ -135,13 +135,13 @@ func (c *conn) probe() {
 	if c.err != nil || c.host.off || (c.closed && c.out.ended) {
 		return
 	}
-	quiet := n.now() - c.heard
+	idle := n.now() - c.lastActive
 	// While data is unacknowledged, retransmissions detect a dead peer, so no probe is needed.
-	if (quiet < k.Idle && c.probes == 0) || c.unacked() > 0 {
-		n.after(max(k.Idle-quiet, k.Interval), c.probe)
+	if (idle < k.Idle && c.probes == 0) || c.unacked() > 0 {
+		n.after(max(k.Idle-idle, k.Interval), c.probe)
 		return
 	}
-	reached := !n.loses(c.out.way, 0) && !n.loses(c.in.way, 0) && n.hosts[c.out.way.to] != nil
+	reached := !n.loses(c.out.route, 0) && !n.loses(c.in.route, 0) && n.hosts[c.out.route.to] != nil
 	switch {
 	case reached && (c.peer.host.off || c.peer.err != nil):
 		c.fail(syscall.ECONNRESET)

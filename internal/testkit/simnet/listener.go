@@ -17,7 +17,7 @@ const backlog = 4096
 // the handshake and adds the established connection to queue, from which Accept removes it.
 type listener struct {
 	process   *Process
-	at        netip.AddrPort
+	addr      netip.AddrPort
 	keepAlive net.KeepAliveConfig
 
 	ready  sync.Cond // uses Network.mu, which guards the fields below
@@ -28,25 +28,25 @@ type listener struct {
 // Listen implements network.Network.
 func (p *Process) Listen(address string, keepAlive net.KeepAliveConfig) (net.Listener, error) {
 	h := p.host
-	at, err := h.resolve(address)
+	addr, err := h.resolve(address)
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
 	switch {
 	case err != nil:
-	case at.Addr() != h.address && !at.Addr().IsLoopback() && !at.Addr().IsUnspecified():
+	case addr.Addr() != h.address && !addr.Addr().IsLoopback() && !addr.Addr().IsUnspecified():
 		err = syscall.EADDRNOTAVAIL
-	case at.Port() != 0 && h.listener(at) != nil:
+	case addr.Port() != 0 && h.listener(addr) != nil:
 		err = syscall.EADDRINUSE
 	default:
 		err = p.acquire()
 	}
 	if err != nil {
-		return nil, &net.OpError{Op: "listen", Net: "tcp", Addr: net.TCPAddrFromAddrPort(at), Err: err}
+		return nil, &net.OpError{Op: "listen", Net: "tcp", Addr: net.TCPAddrFromAddrPort(addr), Err: err}
 	}
-	if at.Port() == 0 {
-		at = netip.AddrPortFrom(at.Addr(), h.freePort())
+	if addr.Port() == 0 {
+		addr = netip.AddrPortFrom(addr.Addr(), h.freePort())
 	}
-	l := &listener{process: p, at: at, keepAlive: keepAlive, ready: sync.Cond{L: &h.net.mu}}
+	l := &listener{process: p, addr: addr, keepAlive: keepAlive, ready: sync.Cond{L: &h.net.mu}}
 	h.listeners = append(h.listeners, l)
 	return l, nil
 }
@@ -57,14 +57,14 @@ func (h *host) resolve(address string) (netip.AddrPort, error) {
 	if err != nil {
 		return netip.AddrPort{}, err
 	}
-	at, err := netip.ParseAddrPort(net.JoinHostPort(cmp.Or(host, "0.0.0.0"), port))
+	addr, err := netip.ParseAddrPort(net.JoinHostPort(cmp.Or(host, "0.0.0.0"), port))
 	if err != nil {
-		return at, &net.DNSError{Err: "no such host", Name: host, IsNotFound: true}
+		return addr, &net.DNSError{Err: "no such host", Name: host, IsNotFound: true}
 	}
-	return at, nil
+	return addr, nil
 }
 
-func (l *listener) Addr() net.Addr { return net.TCPAddrFromAddrPort(l.at) }
+func (l *listener) Addr() net.Addr { return net.TCPAddrFromAddrPort(l.addr) }
 
 func (l *listener) Accept() (net.Conn, error) {
 	n := l.process.host.net
@@ -73,7 +73,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	for !l.closed {
 		// Like Linux, allocate the file descriptor before checking for a pending connection.
 		if err := l.process.acquire(); err != nil {
-			return nil, l.failure(err)
+			return nil, l.acceptError(err)
 		}
 		if len(l.queue) > 0 {
 			c := l.queue[0]
@@ -84,10 +84,10 @@ func (l *listener) Accept() (net.Conn, error) {
 		l.process.open--
 		l.ready.Wait()
 	}
-	return nil, l.failure(net.ErrClosed)
+	return nil, l.acceptError(net.ErrClosed)
 }
 
-func (l *listener) failure(err error) error {
+func (l *listener) acceptError(err error) error {
 	return &net.OpError{Op: "accept", Net: "tcp", Addr: l.Addr(), Err: err}
 }
 

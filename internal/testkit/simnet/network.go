@@ -18,7 +18,7 @@ type Network struct {
 	began time.Time
 	wake  chan struct{} // capacity 1; signals a new earliest event
 	stop  chan struct{}
-	ended chan struct{}
+	done  chan struct{}
 
 	// mu guards the fields below, as well as the state of every host, process, listener and
 	// connection.
@@ -29,7 +29,7 @@ type Network struct {
 	defaultPath Path          // default for routes without their own Path
 	tap         func(Segment) // nil if no tap is installed
 	events      *btree.BTreeG[event]
-	number      uint64 // sequence number of the newest event
+	lastSeq     uint64 // sequence number of the newest event
 }
 
 // defaultLatency is the latency between machines until a test sets another.
@@ -41,7 +41,7 @@ func New(seed uint64) *Network {
 		began:       time.Now(),
 		wake:        make(chan struct{}, 1),
 		stop:        make(chan struct{}),
-		ended:       make(chan struct{}),
+		done:        make(chan struct{}),
 		random:      rand.New(rand.NewPCG(seed, 0x6e6574)),
 		hosts:       map[netip.Addr]*host{},
 		paths:       map[route]*path{},
@@ -56,20 +56,20 @@ func New(seed uint64) *Network {
 // connection stay blocked until that connection is closed.
 func (n *Network) Close() {
 	close(n.stop)
-	<-n.ended
+	<-n.done
 }
 
 // An event is a function that is scheduled to run at a given time, measured from the creation of
 // the network.
 type event struct {
-	at     time.Duration
-	number uint64 // breaks ties in order of creation
-	do     func() // called with mu held
+	at  time.Duration
+	seq uint64 // breaks ties in order of creation
+	do  func() // called with mu held
 }
 
 // before orders events by time, and then by order of creation.
 func (e event) before(other event) bool {
-	return e.at < other.at || (e.at == other.at && e.number < other.number)
+	return e.at < other.at || (e.at == other.at && e.seq < other.seq)
 }
 
 // now returns the time elapsed since the network was created.
@@ -77,9 +77,9 @@ func (n *Network) now() time.Duration { return time.Since(n.began) }
 
 // at schedules do to run at the given moment. The caller must hold mu, and do runs with mu held.
 func (n *Network) at(moment time.Duration, do func()) {
-	n.number++
-	n.events.Set(event{moment, n.number, do})
-	if first, _ := n.events.Min(); first.number == n.number {
+	n.lastSeq++
+	n.events.Set(event{moment, n.lastSeq, do})
+	if first, _ := n.events.Min(); first.seq == n.lastSeq {
 		timeutil.Signal(n.wake)
 	}
 }
@@ -90,12 +90,12 @@ func (n *Network) after(d time.Duration, do func()) { n.at(n.now()+d, do) }
 // run is the network's event loop. It avoids time.AfterFunc because, in the simulator, the
 // callback's goroutine would belong to whichever simulated machine had scheduled it.
 func (n *Network) run() {
-	defer close(n.ended)
+	defer close(n.done)
 	timer := time.NewTimer(0)
 	defer func() { timer.Stop() }()
 	for {
 		timer.Stop()
-		if next, some := n.runDue(); some {
+		if next, ok := n.runDue(); ok {
 			// Create a new timer, because Reset would make the runtime scan the timers of all
 			// simulated machines.
 			timer = time.NewTimer(next)
@@ -111,7 +111,7 @@ func (n *Network) run() {
 
 // runDue runs all events that are due. It returns the time until the next event, and reports
 // whether there is one.
-func (n *Network) runDue() (next time.Duration, some bool) {
+func (n *Network) runDue() (next time.Duration, pending bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for first, ok := n.events.Min(); ok; first, ok = n.events.Min() {

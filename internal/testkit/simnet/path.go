@@ -25,8 +25,8 @@ type route struct{ from, to netip.Addr }
 
 // path holds the mutable state of a route.
 type path struct {
-	own  *Path         // nil to use the network's default
-	free time.Duration // when the link can send the next segment
+	override *Path         // nil to use the network's default
+	freeAt   time.Duration // when the link can send the next segment
 }
 
 // SetPath sets the conditions for traffic from one machine to another. It also affects existing
@@ -34,7 +34,7 @@ type path struct {
 func (n *Network) SetPath(from, to string, p Path) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.path(route{netip.MustParseAddr(from), netip.MustParseAddr(to)}).own = &p
+	n.path(route{netip.MustParseAddr(from), netip.MustParseAddr(to)}).override = &p
 }
 
 // SetDefault sets the conditions for every route that has not been configured with SetPath.
@@ -57,10 +57,10 @@ func (n *Network) path(r route) *path {
 var loopback = Path{Latency: 10 * time.Microsecond}
 
 // conditions returns the Path that currently applies to r.
-func (n *Network) state(r route) Path {
-	switch own := n.path(r).own; {
-	case own != nil:
-		return *own
+func (n *Network) conditions(r route) Path {
+	switch override := n.path(r).override; {
+	case override != nil:
+		return *override
 	case r.from == r.to:
 		return loopback
 	}
@@ -69,19 +69,19 @@ func (n *Network) state(r route) Path {
 
 // reserveBandwidth reserves the link for size bytes sent now, and returns the time at which they
 // will have left the sender.
-func (n *Network) leave(r route, size int) time.Duration {
+func (n *Network) reserveBandwidth(r route, size int) time.Duration {
 	p := n.path(r)
 	now := n.now()
-	if width := n.state(r).Bandwidth; width > 0 {
-		p.free = max(p.free, now) + time.Duration(float64(size)/float64(width)*float64(time.Second))
-		return p.free
+	if bandwidth := n.conditions(r).Bandwidth; bandwidth > 0 {
+		p.freeAt = max(p.freeAt, now) + time.Duration(float64(size)/float64(bandwidth)*float64(time.Second))
+		return p.freeAt
 	}
 	return now
 }
 
 // latency returns the delay for one transmission along r, including random jitter.
 func (n *Network) latency(r route) time.Duration {
-	p := n.state(r)
+	p := n.conditions(r)
 	if p.Jitter > 0 {
 		return p.Latency + time.Duration(n.random.Int64N(int64(p.Jitter)))
 	}
@@ -95,7 +95,7 @@ const (
 
 // loses decides whether a segment of the given size is lost along r.
 func (n *Network) loses(r route, size int) bool {
-	p := n.state(r)
+	p := n.conditions(r)
 	tooLarge := p.MTU > 0 && min(size, packetData)+packetHeader > p.MTU
 	return p.Cut || tooLarge || (p.Loss > 0 && n.random.Float64() < p.Loss)
 }

@@ -23,10 +23,10 @@ type host struct {
 
 // A Process is a simulated process that owns sockets on one machine. It implements network.Network.
 type Process struct {
-	host  *host
-	ended bool // guarded by Network.mu, like the fields below
-	open  int  // number of open sockets
-	limit int  // maximum for open; zero means no limit
+	host   *host
+	exited bool // guarded by Network.mu, like the fields below
+	open   int  // number of open sockets
+	limit  int  // maximum for open; zero means no limit
 }
 
 var _ network.Network = (*Process)(nil)
@@ -51,7 +51,7 @@ func (p *Process) Kill() {
 	n := p.host.net
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	p.ended = true
+	p.exited = true
 	for _, l := range slices.Clone(p.host.listeners) {
 		if l.process == p {
 			l.close()
@@ -75,7 +75,7 @@ func (p *Process) SetDescriptors(limit int) {
 // acquire allocates a descriptor for a new socket. The caller must hold Network.mu.
 func (p *Process) acquire() error {
 	switch {
-	case p.ended:
+	case p.exited:
 		return net.ErrClosed
 	case p.limit > 0 && p.open >= p.limit:
 		return syscall.EMFILE
@@ -97,11 +97,11 @@ func (n *Network) PowerOff(address string) {
 	h.off = true
 	delete(n.hosts, ip)
 	for _, l := range slices.Clone(h.listeners) {
-		l.process.ended = true
+		l.process.exited = true
 		l.close()
 	}
 	for _, c := range slices.Clone(h.conns) {
-		c.process.ended = true
+		c.process.exited = true
 		c.vanish()
 	}
 }
@@ -145,8 +145,8 @@ func (h *host) freePort() uint16 {
 // must hold Network.mu.
 func (h *host) listener(at netip.AddrPort) *listener {
 	for _, l := range h.listeners {
-		anyAddress := l.at.Addr().IsUnspecified() || at.Addr().IsUnspecified()
-		if l.at == at || (anyAddress && l.at.Port() == at.Port()) {
+		anyAddress := l.addr.Addr().IsUnspecified() || at.Addr().IsUnspecified()
+		if l.addr == at || (anyAddress && l.addr.Port() == at.Port()) {
 			return l
 		}
 	}

@@ -10,21 +10,21 @@ const (
 	sendBuffer    = 256 << 10 // limit on unacknowledged bytes
 	receiveBuffer = 256 << 10 // delivery pauses at this many unread bytes
 
-	firstPause  = 200 * time.Millisecond // initial retransmission timeout
-	longestWait = 120 * time.Second
-	maxTries    = 16 // about 15 minutes in total, as on Linux
+	initialRTO = 200 * time.Millisecond // initial retransmission timeout
+	maxRTO     = 120 * time.Second
+	maxTries   = 16 // about 15 minutes in total, as on Linux
 )
 
 // retransmitDelay returns the delay before the next retransmission. The delay doubles with each
 // try, up to maxRTO.
-func pauseAfter(try int) time.Duration { return min(firstPause<<min(try, 20), longestWait) }
+func retransmitDelay(try int) time.Duration { return min(initialRTO<<min(try, 20), maxRTO) }
 
 // A stream carries one direction of a connection. Segments wait in queue until they arrive, and
 // then in unread until the receiving process reads them. All methods must be called with Network.mu
 // held.
 type stream struct {
 	net      *Network
-	way      route
+	route    route
 	from, to *conn
 
 	queue []segment     // segments in flight, oldest first
@@ -54,20 +54,20 @@ type segment struct {
 func join(a, b *conn) {
 	n := a.host.net
 	a.peer, b.peer = b, a
-	a.out = &stream{net: n, way: route{a.host.address, b.host.address}, from: a, to: b}
-	b.out = &stream{net: n, way: route{b.host.address, a.host.address}, from: b, to: a}
+	a.out = &stream{net: n, route: route{a.host.address, b.host.address}, from: a, to: b}
+	b.out = &stream{net: n, route: route{b.host.address, a.host.address}, from: b, to: a}
 	a.in = b.out
 	b.in = a.out
 }
 
-func (s *stream) back() route { return route{s.way.to, s.way.from} }
+func (s *stream) reverseRoute() route { return route{s.route.to, s.route.from} }
 
 // send queues a segment and schedules its arrival. Jitter never lets it overtake an earlier
 // segment.
 func (s *stream) send(data []byte) {
 	s.tap(data, false)
-	leaves := s.net.leave(s.way, len(data)+packetHeader)
-	s.last = max(s.last, leaves+s.net.latency(s.way))
+	leaves := s.net.reserveBandwidth(s.route, len(data)+packetHeader)
+	s.last = max(s.last, leaves+s.net.latency(s.route))
 	s.queue = append(s.queue, segment{data, leaves, s.last})
 	s.sent += int64(len(data))
 	s.net.at(s.last, s.advance)
@@ -85,26 +85,26 @@ func (s *stream) end() {
 // segment that is lost, that does not fit in the receive buffer, or that triggers a reset.
 func (s *stream) advance() {
 	for len(s.queue) > 0 && !s.stuck && !s.full {
-		g := s.queue[0]
-		if g.arrives > s.net.now() {
+		seg := s.queue[0]
+		if seg.arrives > s.net.now() {
 			return // its own event will deliver it
 		}
 		if s.size >= receiveBuffer && !s.to.gone() {
 			s.full = true
 			return
 		}
-		if (s.to.host.off && s.net.hosts[s.way.to] == nil) || s.net.loses(s.way, len(g.data)) {
+		if (s.to.host.off && s.net.hosts[s.route.to] == nil) || s.net.loses(s.route, len(seg.data)) {
 			s.retransmit()
 			return
 		}
-		if s.to.host.off || (s.to.gone() && g.data != nil) {
+		if s.to.host.off || (s.to.gone() && seg.data != nil) {
 			s.sendReset()
 			return
 		}
 		s.queue[0] = segment{}
 		s.queue = s.queue[1:]
 		s.tries = 0
-		s.deliver(g)
+		s.deliver(seg)
 	}
 }
 
@@ -120,7 +120,7 @@ func (s *stream) retransmit() {
 		s.from.fail(syscall.ETIMEDOUT)
 		return
 	}
-	s.net.after(pauseAfter(s.tries-1), func() {
+	s.net.after(retransmitDelay(s.tries-1), func() {
 		s.stuck = false
 		s.advance()
 	})
@@ -129,26 +129,26 @@ func (s *stream) retransmit() {
 // sendReset responds to a segment with a reset, because the receiver no longer recognizes the
 // connection.
 func (s *stream) sendReset() {
-	if s.net.loses(s.back(), 0) {
+	if s.net.loses(s.reverseRoute(), 0) {
 		s.retransmit()
 		return
 	}
 	s.to.fail(syscall.ECONNRESET)
-	s.net.after(s.net.latency(s.back()), func() { s.from.fail(syscall.ECONNRESET) })
+	s.net.after(s.net.latency(s.reverseRoute()), func() { s.from.fail(syscall.ECONNRESET) })
 }
 
 // deliver makes a segment, or the end of the stream, available to the receiver and wakes any
 // blocked readers.
-func (s *stream) deliver(g segment) {
-	s.tap(g.data, true)
+func (s *stream) deliver(seg segment) {
+	s.tap(seg.data, true)
 	s.to.markActive()
-	if g.data == nil {
+	if seg.data == nil {
 		s.ended = true
 		s.from.release()
 	} else {
-		s.unread = append(s.unread, g.data)
-		s.size += len(g.data)
-		s.received += int64(len(g.data))
+		s.unread = append(s.unread, seg.data)
+		s.size += len(seg.data)
+		s.received += int64(len(seg.data))
 		s.acknowledge()
 	}
 	s.to.readable.Broadcast()
@@ -162,14 +162,14 @@ func (s *stream) acknowledge() {
 	}
 	s.acking = true
 	received := s.received
-	s.net.after(s.net.latency(s.back()), func() {
+	s.net.after(s.net.latency(s.reverseRoute()), func() {
 		switch {
 		case s.from.err != nil || s.from.host.off:
 		// If the receiving machine has rebooted, it responds to the retransmitted data with a
 		// reset.
-		case s.to.host.off && s.net.hosts[s.way.to] != nil && !s.net.loses(s.way, 0):
+		case s.to.host.off && s.net.hosts[s.route.to] != nil && !s.net.loses(s.route, 0):
 			s.from.fail(syscall.ECONNRESET)
-		case !s.to.host.off && !s.net.loses(s.back(), 0):
+		case !s.to.host.off && !s.net.loses(s.reverseRoute(), 0):
 			s.ackTries = 0
 			s.acking = false
 			s.acked = received
@@ -180,7 +180,7 @@ func (s *stream) acknowledge() {
 			s.from.fail(syscall.ETIMEDOUT)
 		default:
 			// The acknowledgment was lost. The sender retransmits, which triggers another one.
-			s.net.after(pauseAfter(s.ackTries), func() { s.acking = false; s.acknowledge() })
+			s.net.after(retransmitDelay(s.ackTries), func() { s.acking = false; s.acknowledge() })
 			s.ackTries++
 		}
 	})
@@ -202,7 +202,7 @@ func (s *stream) take(b []byte) int {
 	s.size -= total
 	if s.full && s.size < receiveBuffer/2 {
 		s.full = false
-		s.net.after(s.net.latency(s.back()), s.advance)
+		s.net.after(s.net.latency(s.reverseRoute()), s.advance)
 	}
 	return total
 }

@@ -34,13 +34,13 @@ func Seed(t testing.TB) uint64 {
 
 // Eventually polls cond until it returns true. If that takes more than a minute, it fails the test
 // with a message that includes description.
-func Eventually(t testing.TB, what string, holds func() bool) {
+func Eventually(t testing.TB, description string, cond func() bool) {
 	t.Helper()
 	EventuallySucceeds(t, func() error {
-		if holds() {
+		if cond() {
 			return nil
 		}
-		return errors.New(what)
+		return errors.New(description)
 	})
 }
 

@@ -11,8 +11,8 @@ import (
 const (
 	// The range is below the ephemeral ports that operating systems assign to outgoing connections,
 	// since those connections would ignore our claims.
-	lowest, end = 20_000, 32_000
-	blockSize   = 10
+	rangeStart, rangeEnd = 20_000, 32_000
+	blockSize            = 10
 )
 
 // Take reserves n consecutive free TCP ports on the loopback interface and returns the first one.
@@ -31,7 +31,7 @@ func Take(t testing.TB, n int) (first int) {
 func Claim(n int) (first int, release func(), err error) {
 	blocks := (n + blockSize - 1) / blockSize
 	for range 1000 {
-		first = lowest + blockSize*rand.IntN((end-lowest)/blockSize-blocks+1)
+		first = rangeStart + blockSize*rand.IntN((rangeEnd-rangeStart)/blockSize-blocks+1)
 		release, ok := claim(first, blocks)
 		if ok && areFree(first, n) {
 			return first, release, nil

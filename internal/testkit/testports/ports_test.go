@@ -14,7 +14,7 @@ func TestTake_KeepsPortsWithoutAListenerUntilTheTestEnds(t *testing.T) {
 			}
 		}
 	})
-	if first < lowest || first+15 > end {
-		t.Errorf("Take(15) = %d, want all ports within [%d, %d)", first, lowest, end)
+	if first < rangeStart || first+15 > rangeEnd {
+		t.Errorf("Take(15) = %d, want all ports within [%d, %d)", first, rangeStart, rangeEnd)
 	}
 }

@@ -27,9 +27,9 @@ type Options struct {
 }
 
 const (
-	callers     = 4
-	requestTime = 10 * time.Second
-	timeout     = 3 * time.Minute // generous, since the machine may be busy
+	callers        = 4
+	requestTimeout = 10 * time.Second
+	waitTimeout    = 3 * time.Minute // generous, since the machine may be busy
 	// ClockError is the maximum difference between the system clock and a node's clock, which the
 	// node corrects in steps.
 	ClockError = 25 * time.Millisecond
@@ -69,7 +69,7 @@ func Start(t testing.TB, db *client.Client, o Options) *Traffic {
 				return new(net.Dialer).DialContext(ctx, "tcp", o.RESP[rng.IntN(len(o.RESP))])
 			})
 		}
-		w.running.Go(func() { w.call(ctx, caller, cmp.Or(o.Pause, 5*time.Millisecond)) })
+		w.running.Go(func() { w.runCaller(ctx, caller, cmp.Or(o.Pause, 5*time.Millisecond)) })
 	}
 	w.running.Go(func() {
 		for timeutil.Sleep(ctx, 50*time.Millisecond) {
@@ -81,10 +81,10 @@ func Start(t testing.TB, db *client.Client, o Options) *Traffic {
 
 func (w *Traffic) now() time.Duration { return time.Since(w.Began) }
 
-func (w *Traffic) call(ctx context.Context, c *checker.Caller, pause time.Duration) {
+func (w *Traffic) runCaller(ctx context.Context, c *checker.Caller, pause time.Duration) {
 	defer c.Close()
 	for timeutil.Sleep(ctx, pause) {
-		request, cancel := context.WithTimeout(w.t.Context(), requestTime)
+		request, cancel := context.WithTimeout(w.t.Context(), requestTimeout)
 		if c.Step(request) == history.OK {
 			w.succeeded.Add(1)
 		} else {
@@ -98,11 +98,11 @@ func (w *Traffic) call(ctx context.Context, c *checker.Caller, pause time.Durati
 // Await waits until the given number of additional requests have succeeded.
 func (w *Traffic) Await(requests int) {
 	w.t.Helper()
-	ctx, cancel := context.WithTimeout(w.t.Context(), timeout)
+	ctx, cancel := context.WithTimeout(w.t.Context(), waitTimeout)
 	defer cancel()
 	for goal := w.succeeded.Load() + int64(requests); w.succeeded.Load() < goal; {
 		if !timeutil.Sleep(ctx, 5*time.Millisecond) {
-			w.t.Fatalf("traffic: fewer than %d requests succeeded within %v", requests, timeout)
+			w.t.Fatalf("traffic: fewer than %d requests succeeded within %v", requests, waitTimeout)
 		}
 	}
 }
@@ -122,7 +122,7 @@ func (w *Traffic) Halt() {
 func (w *Traffic) Stop() {
 	w.t.Helper()
 	w.Halt()
-	ctx, cancel := context.WithTimeout(w.t.Context(), timeout)
+	ctx, cancel := context.WithTimeout(w.t.Context(), waitTimeout)
 	defer cancel()
 	if unread := w.reader.ReadAll(ctx); unread > 0 {
 		w.t.Fatalf("traffic: the final read failed for %d keys", unread)

@@ -73,7 +73,7 @@ var errSlowStore = errors.New("the object store did not respond in time: check t
 
 // problemNotStarted is the problem reported between a change of the "archive" setting and the
 // node's first uploads to the new location.
-const notBegun = "the location is new, and the first uploads have not finished yet"
+const problemNotStarted = "the location is new, and the first uploads have not finished yet"
 
 // An Archiver uploads the change logs of the partitions that its node leads, so that the data can
 // be restored even if every node is lost.
@@ -94,8 +94,8 @@ type Archiver struct {
 
 	uploaded, failures, gaps atomic.Uint64 // see Counts
 
-	mu    sync.Mutex
-	place string // guarded by mu; where the jobs upload to
+	mu       sync.Mutex
+	location string // guarded by mu; where the jobs upload to
 	// jobs is keyed by partition number or by one of the job IDs below. It is nil until Start, and
 	// is guarded by mu.
 	jobs     map[int]job
@@ -115,9 +115,9 @@ const (
 type job struct {
 	// since is the time, in Unix milliseconds, before which the job has uploaded everything. It is
 	// zero if the job does not contribute to the archive's lag.
-	since int64
-	whole bool  // see wire.ArchiveStatus.Complete
-	err   error // result of the most recent pass
+	since    int64
+	complete bool  // see wire.ArchiveStatus.Complete
+	err      error // result of the most recent pass
 	// problem, if not empty, explains why the archive is unusable regardless of its lag.
 	problem string
 
@@ -143,7 +143,7 @@ func New(o Options) *Archiver {
 
 // Claim marks location as the archive of this node's cluster. The location must be empty or already
 // belong to the cluster.
-func (a *Archiver) Claim(ctx context.Context, place string) error {
+func (a *Archiver) Claim(ctx context.Context, location string) error {
 	m, err := a.newMarker()
 	if err != nil {
 		return err
@@ -151,20 +151,20 @@ func (a *Archiver) Claim(ctx context.Context, place string) error {
 	result := make(chan error, 1)
 	// The goroutine may outlive a timeout, but exits soon after ctx is canceled.
 	go func() {
-		dir, err := a.o.Open(ctx, place)
+		dir, err := a.o.Open(ctx, location)
 		if err == nil {
 			err = claim(dir, m)
 		}
 		result <- err
 	}()
-	var limit <-chan time.Time
-	if backup.IsObjectURL(place) {
-		limit = time.After(claimTimeout)
+	var timeout <-chan time.Time
+	if backup.IsObjectURL(location) {
+		timeout = time.After(claimTimeout)
 	}
 	select {
 	case err := <-result:
 		return err
-	case <-limit:
+	case <-timeout:
 		return errSlowStore
 	}
 }
@@ -184,10 +184,10 @@ func (a *Archiver) Start() {
 	a.running.Go(func() {
 		tick := time.Tick(uploadEvery)
 		for {
-			place, _ := a.o.Node.ArchiveSettings()
-			a.resetJobs(place)
-			if place != "" {
-				a.serve(place)
+			location, _ := a.o.Node.ArchiveSettings()
+			a.resetJobs(location)
+			if location != "" {
+				a.serve(location)
 			}
 			select {
 			case <-tick:
@@ -202,21 +202,21 @@ func (a *Archiver) Start() {
 // called exactly once, before the node closes.
 func (a *Archiver) Stop() {
 	close(a.stopping)
-	limit := time.AfterFunc(finalUploadTimeout, a.cancel)
+	timer := time.AfterFunc(finalUploadTimeout, a.cancel)
 	a.running.Wait()
-	limit.Stop()
+	timer.Stop()
 	a.cancel()
 }
 
 // resetJobs discards the job state of the previous session. If the location is unchanged, the
 // accumulated lag carries over, so that reopening a failing archive does not hide how far behind it
 // is.
-func (a *Archiver) resetJobs(place string) {
+func (a *Archiver) resetJobs(location string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	open := job{since: a.o.Node.Now()}
 	node := job{}
-	if place == a.place {
+	if location == a.location {
 		open.err = a.jobs[jobOpen].err
 		node.problem = a.jobs[jobNode].problem
 		for _, p := range a.jobs {
@@ -227,9 +227,9 @@ func (a *Archiver) resetJobs(place string) {
 	} else if a.jobs != nil {
 		// The setting changed while the node was running, as opposed to being read at startup.
 		a.heads = map[int]head{}
-		node.problem = notBegun
+		node.problem = problemNotStarted
 	}
-	a.place = place
+	a.location = location
 	a.jobs = map[int]job{jobOpen: open, jobNode: node}
 }
 
@@ -262,7 +262,7 @@ func (a *Archiver) recordResult(id int, err error) {
 		if now := a.o.Node.Now(); now-a.warnedAt >= warnEvery.Milliseconds() {
 			a.warnedAt = now
 			a.o.Logger.Warn("the archive is falling behind; the node will keep retrying",
-				"place", a.place, "err", err)
+				"place", a.location, "err", err)
 		}
 	})
 }
@@ -275,30 +275,30 @@ func (a *Archiver) Counts() Counts {
 // Status reports the state of this node's uploads. It returns nil if the cluster has no archive
 // configured.
 func (a *Archiver) Status() *wire.ArchiveStatus {
-	place, _ := a.o.Node.ArchiveSettings()
-	if place == "" {
+	location, _ := a.o.Node.ArchiveSettings()
+	if location == "" {
 		return nil
 	}
 	led := a.o.Node.Led()
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	s := &wire.ArchiveStatus{Place: place}
-	if place != a.place {
+	s := &wire.ArchiveStatus{Place: location}
+	if location != a.location {
 		if a.jobs != nil {
-			s.Problem = notBegun
+			s.Problem = problemNotStarted
 		}
 		return s
 	}
 	if slices.Contains(led, 0) {
 		led = append(led, jobSurvey)
 	}
-	s.Complete = !slices.ContainsFunc(led, func(id int) bool { return !a.jobs[id].whole })
+	s.Complete = !slices.ContainsFunc(led, func(id int) bool { return !a.jobs[id].complete })
 	now := a.o.Node.Now()
 	for _, id := range slices.Sorted(maps.Keys(a.jobs)) {
 		j := a.jobs[id]
 		lag := time.Duration(0)
 		if j.since != 0 {
-			s.Complete = s.Complete && j.whole
+			s.Complete = s.Complete && j.complete
 			lag = time.Duration(now-j.since) * time.Millisecond
 			s.LagMs = max(s.LagMs, lag.Milliseconds())
 		}

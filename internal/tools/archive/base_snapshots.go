@@ -29,7 +29,7 @@ const (
 	minBaseWeight = 64 << 20
 	// minBaseInterval is the minimum delay between base snapshot uploads. It is needed because a
 	// node with a full disk can produce one gap after another.
-	basePause = 3 * time.Second
+	minBaseInterval = 3 * time.Second
 )
 
 // baseUploads tracks a partition's base snapshots. Each snapshot is uploaded on its own goroutine
@@ -65,14 +65,14 @@ func (u *uploader) isChildWithoutBase() bool {
 
 // wantsBase decides whether to upload a new base snapshot. It returns the lowest acceptable
 // snapshot index, or 0 if no snapshot is needed.
-func (u *uploader) wantsBase() (atLeast uint64) {
+func (u *uploader) wantsBase() (minIndex uint64) {
 	if u.needsBase() || u.isChildWithoutBase() {
 		return u.from
 	}
 	base := u.bases.newest
 	age := time.Duration(u.node.Now()-max(base.at, u.marker.Begun.UnixMilli())) * time.Millisecond
-	_, keep := u.node.ArchiveSettings()
-	if u.cursor > base.file.index && age >= min(keep/2, maxBaseAge) {
+	_, retention := u.node.ArchiveSettings()
+	if u.cursor > base.file.index && age >= min(retention/2, maxBaseAge) {
 		return u.cursor
 	}
 	// Take a new base snapshot if a restore would have to read more records than snapshot data, or
@@ -114,14 +114,14 @@ func (u *uploader) advanceBaseUpload(leads bool) error {
 		}
 		b.waiting = nil
 	}
-	if b.busy() || !leads || u.isStopping() || time.Since(b.endedAt) < basePause {
+	if b.busy() || !leads || u.isStopping() || time.Since(b.endedAt) < minBaseInterval {
 		return nil
 	}
-	if atLeast := u.wantsBase(); atLeast > 0 {
+	if minIndex := u.wantsBase(); minIndex > 0 {
 		result := make(chan baseResult, 1)
 		b.result = result
-		u.all.Go(func() {
-			base, err := u.uploadSnapshot(u.partition, atLeast)
+		u.wg.Go(func() {
+			base, err := u.uploadSnapshot(u.partition, minIndex)
 			if err != nil {
 				err = fmt.Errorf("upload a base snapshot of partition %d: %w", u.partition, err)
 			}
@@ -133,12 +133,12 @@ func (u *uploader) advanceBaseUpload(leads bool) error {
 
 // uploadSnapshot uploads the data file of a partition snapshot whose index is at least minIndex. It
 // returns the snapshot's descriptor, which the caller writes later.
-func (s *session) uploadSnapshot(partition int, atLeast uint64) (Base, error) {
+func (s *session) uploadSnapshot(partition int, minIndex uint64) (Base, error) {
 	if err := s.acquire(s.baseSemaphore); err != nil {
 		return Base{}, err
 	}
 	defer func() { <-s.baseSemaphore }()
-	opened, f, err := s.node.OpenNewest(s.ctx, partition, atLeast)
+	opened, f, err := s.node.OpenNewest(s.ctx, partition, minIndex)
 	base := Base(opened)
 	if err != nil {
 		return Base{}, err
@@ -158,11 +158,11 @@ func (s *session) uploadSnapshot(partition int, atLeast uint64) (Base, error) {
 // copyAll copies size bytes from in to out, stopping early if ctx is canceled.
 func copyAll(ctx context.Context, out io.Writer, in io.ReaderAt, size int64) error {
 	const step = 1 << 20
-	for at := int64(0); at < size; at += step {
+	for offset := int64(0); offset < size; offset += step {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if _, err := io.CopyN(out, io.NewSectionReader(in, at, step), min(step, size-at)); err != nil {
+		if _, err := io.CopyN(out, io.NewSectionReader(in, offset, step), min(step, size-offset)); err != nil {
 			return err
 		}
 	}

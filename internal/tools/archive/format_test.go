@@ -56,18 +56,18 @@ func FuzzUnseal_RejectsAnyChange(f *testing.F) {
 // win the race to claim it.
 type racingFolder struct {
 	backup.Folder
-	other func()
+	beforePut func()
 }
 
 func (o racingFolder) Put(name string, write func(io.Writer) error) error {
-	o.other()
+	o.beforePut()
 	return o.Folder.Put(name, write)
 }
 
 func TestClaim_ConcurrentClaimsLeaveOneOwner(t *testing.T) {
 	dir := backup.Local(vfs.NewMem(), "/archive")
 	markerOf := func(digit string) marker {
-		return marker{Format: formatName, Version: 1, ClusterID: strings.Repeat(digit, clusterDigits), Partitions: 1}
+		return marker{Format: formatName, Version: 1, ClusterID: strings.Repeat(digit, clusterIDLen), Partitions: 1}
 	}
 	var faster error
 	slower := claim(racingFolder{dir, func() { faster = claim(dir, markerOf("a")) }}, markerOf("b"))
@@ -117,17 +117,17 @@ func TestRetention_KeepsABaseUntilTheNextOneIsUsable(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		newer Base
-		other aged
+		other trimState
 		want  uint64
 	}{
-		"the newer base is usable":           {base(9, []int{1}), aged{old: []Base{base(8, nil)}}, 9},
-		"its child has no old base snapshot": {base(9, []int{1}), aged{}, 5},
-		"its child has no folder":            {base(9, []int{2}), aged{}, 5},
-		"a transaction may be partial":       {base(9, nil, changelog.Cursor{Partition: 1, Index: 4}), aged{}, 5},
+		"the newer base is usable":           {base(9, []int{1}), trimState{old: []Base{base(8, nil)}}, 9},
+		"its child has no old base snapshot": {base(9, []int{1}), trimState{}, 5},
+		"its child has no folder":            {base(9, []int{2}), trimState{}, 5},
+		"a transaction may be partial":       {base(9, nil, changelog.Cursor{Partition: 1, Index: 4}), trimState{}, 5},
 		"the other part is in a base snapshot": {
-			base(9, nil, changelog.Cursor{Partition: 1, Index: 4}), aged{newest: changelog.Cursor{Index: 4}}, 9},
+			base(9, nil, changelog.Cursor{Partition: 1, Index: 4}), trimState{newest: changelog.Cursor{Index: 4}}, 9},
 	} {
-		all := []aged{{old: []Base{base(5, nil), c.newer}}, c.other}
+		all := []trimState{{old: []Base{base(5, nil), c.newer}}, c.other}
 		dropUnusable(all)
 		if got := all[0].old[len(all[0].old)-1].Index; got != c.want {
 			t.Errorf("%s: dropUnusable kept the base snapshot at index %d, want %d", name, got, c.want)

@@ -18,14 +18,14 @@ import (
 // The compressed size is part of the object's name, so it must be known before the upload begins. A
 // node at its memory limit cannot buffer the compressed data, so putLarge compresses the content
 // twice: once to measure it and once to upload it.
-func (u *uploader) putLarge(o *object, start []byte, unread *io.SectionReader) error {
+func (u *uploader) putLarge(o *object, prefix []byte, unread *io.SectionReader) error {
 	if err := u.acquire(u.largeSemaphore); err != nil {
 		return err
 	}
 	defer func() { <-u.largeSemaphore }()
 	compressTo := func(out io.Writer) (int64, error) {
-		content := io.MultiReader(bytes.NewReader(start), io.NewSectionReader(unread, 0, unread.Size()))
-		return writeBlock(out, content, int64(len(start))+unread.Size())
+		content := io.MultiReader(bytes.NewReader(prefix), io.NewSectionReader(unread, 0, unread.Size()))
+		return writeBlock(out, content, int64(len(prefix))+unread.Size())
 	}
 	size, err := compressTo(io.Discard)
 	if err != nil {
@@ -56,8 +56,8 @@ func writeBlock(out io.Writer, content io.Reader, size int64) (written int64, er
 	buffer := make([]byte, s2.MaxEncodedLen(chunkBytes))
 	n, err := out.Write(binary.AppendUvarint(nil, uint64(size)))
 	written = int64(n)
-	for left := size; left > 0 && err == nil; left -= chunkBytes {
-		chunk = chunk[:min(left, chunkBytes)]
+	for remaining := size; remaining > 0 && err == nil; remaining -= chunkBytes {
+		chunk = chunk[:min(remaining, chunkBytes)]
 		if _, err := io.ReadFull(content, chunk); err != nil {
 			return written, err
 		}

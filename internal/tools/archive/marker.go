@@ -20,7 +20,7 @@ const (
 
 	markerPrefix, markerSuffix = "cluster-", ".json"
 	maxMarkerBytes             = 4 << 10
-	clusterDigits              = 32
+	clusterIDLen               = 32
 )
 
 // ErrNoArchive is returned for a folder that does not contain an archive.
@@ -42,7 +42,7 @@ type marker struct {
 func owners(names []string) (clusters []string) {
 	for _, name := range names {
 		id := strings.TrimSuffix(strings.TrimPrefix(name, markerPrefix), markerSuffix)
-		if len(id) == clusterDigits && name == markerName(id) {
+		if len(id) == clusterIDLen && name == markerName(id) {
 			clusters = append(clusters, id)
 		}
 	}

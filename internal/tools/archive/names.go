@@ -70,11 +70,11 @@ type object struct {
 }
 
 func (o object) String() string {
-	ending := "records"
+	ext := "records"
 	if o.events {
-		ending = "events"
+		ext = "events"
 	}
-	return fmt.Sprintf("%020d-%020d-%d-%d-%v.%s", o.after, o.last, o.complete, o.bytes, o.origin, ending)
+	return fmt.Sprintf("%020d-%020d-%d-%d-%v.%s", o.after, o.last, o.complete, o.bytes, o.origin, ext)
 }
 
 func (o object) path(partition int) string {
@@ -86,8 +86,8 @@ func (o object) beginsPartition() bool {
 	return o.chapter.startsAtBeginning && o.after == o.chapter.start
 }
 
-func parseObject(in chapter, name string) (o object, ok bool) {
-	o = object{chapter: in, events: strings.HasSuffix(name, ".events")}
+func parseObject(c chapter, name string) (o object, ok bool) {
+	o = object{chapter: c, events: strings.HasSuffix(name, ".events")}
 	_, _ = fmt.Sscanf(name, "%d-%d-%d-%d-%x-%x", &o.after, &o.last, &o.complete, &o.bytes, &o.timeline, &o.process)
 	return o, o.String() == name && o.after <= o.last
 }

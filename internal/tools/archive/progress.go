@@ -38,9 +38,9 @@ func (h head) has(index uint64, timeline changelog.Timeline) bool {
 func (h head) forkFrom(other head) (index uint64, forked bool) {
 	index = min(h.Index, other.Index)
 	for _, b := range slices.Concat(h.Lineage, other.Lineage) {
-		mine := h.Lineage.At(b.From)
-		theirs := other.Lineage.At(b.From)
-		if b.From <= index && mine != theirs && min(mine, theirs) != 0 {
+		timeline := h.Lineage.At(b.From)
+		otherTimeline := other.Lineage.At(b.From)
+		if b.From <= index && timeline != otherTimeline && min(timeline, otherTimeline) != 0 {
 			index = b.From - 1
 			forked = true
 		}

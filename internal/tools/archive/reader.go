@@ -15,7 +15,7 @@ import (
 )
 
 // readAheadBytes limits the read-ahead for each partition, in compressed bytes.
-const aheadBytes = 256 << 10
+const readAheadBytes = 256 << 10
 
 // A Reader reads one timeline of an archive (one branch of the cluster's history), as it was when
 // the Reader was opened. Open builds an in-memory index from the object listings and the nodes'
@@ -44,9 +44,9 @@ type track struct {
 	// base snapshot.
 	lost bool
 
-	mu    sync.Mutex
-	ahead map[object]changelog.Page // guarded by mu
-	after uint64                    // guarded by mu; argument of the previous Read
+	mu         sync.Mutex
+	prefetched map[object]changelog.Page // guarded by mu
+	after      uint64                    // guarded by mu; argument of the previous Read
 }
 
 // Open lists the objects that belong to the named timeline of the archive in dir. If timeline is
@@ -236,14 +236,14 @@ func (r *Reader) readRequests() error {
 		if isTemporary(name) {
 			continue
 		}
-		var some []changelog.Request
-		if err := r.getJSON(requestsDir+"/"+name, &some); ignoreCorrupt(err) != nil {
+		var requests []changelog.Request
+		if err := r.getJSON(requestsDir+"/"+name, &requests); ignoreCorrupt(err) != nil {
 			return err
 		} else if err != nil {
 			r.problems = append(r.problems, err)
 		}
-		known := func(one changelog.Request) bool { return slices.Contains(r.Requests, one) }
-		r.Requests = append(r.Requests, slices.DeleteFunc(some, known)...)
+		known := func(req changelog.Request) bool { return slices.Contains(r.Requests, req) }
+		r.Requests = append(r.Requests, slices.DeleteFunc(requests, known)...)
 	}
 	return nil
 }
@@ -276,7 +276,7 @@ func (r *Reader) Read(ctx context.Context, partition int, after uint64) (changel
 	defer t.mu.Unlock()
 	backward := after < t.after
 	t.after = after
-	if _, ok := t.ahead[rest[0]]; !ok {
+	if _, ok := t.prefetched[rest[0]]; !ok {
 		// Package undo also reads from newest to oldest, so prefetch in that direction.
 		if backward {
 			end := len(t.objects) - len(rest) + 1
@@ -287,8 +287,8 @@ func (r *Reader) Read(ctx context.Context, partition int, after uint64) (changel
 			return changelog.Page{}, err
 		}
 	}
-	page := t.ahead[rest[0]]
-	delete(t.ahead, rest[0])
+	page := t.prefetched[rest[0]]
+	delete(t.prefetched, rest[0])
 	page.Skip(after)
 	return page, nil
 }
@@ -297,7 +297,7 @@ func (r *Reader) Read(ctx context.Context, partition int, after uint64) (changel
 // The caller must hold the track's mutex.
 func (r *Reader) readAhead(ctx context.Context, partition int, objects []object) error {
 	count := 1
-	for bytes := int64(0); count < min(len(objects), maxConcurrency) && bytes+objects[count].bytes <= aheadBytes; count++ {
+	for bytes := int64(0); count < min(len(objects), maxConcurrency) && bytes+objects[count].bytes <= readAheadBytes; count++ {
 		bytes += objects[count].bytes
 	}
 	pages := make([]changelog.Page, count)
@@ -307,11 +307,11 @@ func (r *Reader) readAhead(ctx context.Context, partition int, objects []object)
 		return nil
 	})
 	t := r.tracks[partition]
-	t.ahead = map[object]changelog.Page{}
+	t.prefetched = map[object]changelog.Page{}
 	for i := 0; i < count && err == nil; i++ {
 		// A failed prefetch is ignored. The error resurfaces if the object is ever needed.
 		if errs[i] == nil {
-			t.ahead[objects[i]] = pages[i]
+			t.prefetched[objects[i]] = pages[i]
 		}
 	}
 	return cmp.Or(err, errs[0])
@@ -337,9 +337,9 @@ func (r *Reader) ReadEvents(partition int, after uint64) (changelog.Page, error)
 // in the inventory.
 func (r *Reader) Base(b changelog.BaseSnapshot) Base {
 	if b.Partition < len(r.tracks) {
-		for _, whole := range r.tracks[b.Partition].bases {
-			if whole.Index == b.Index && whole.Holder == b.Holder {
-				return whole
+		for _, base := range r.tracks[b.Partition].bases {
+			if base.Index == b.Index && base.Holder == b.Holder {
+				return base
 			}
 		}
 	}

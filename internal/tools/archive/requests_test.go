@@ -41,7 +41,7 @@ func (*idleNode) AwaitDurable(context.Context, int) error  { return nil }
 func (*idleNode) FlushRequests() []changelog.Request       { return nil }
 
 func (*idleNode) Inventory() (changelog.Inventory, error) {
-	return changelog.Inventory{ClusterID: strings.Repeat("a", clusterDigits), Roots: 1}, nil
+	return changelog.Inventory{ClusterID: strings.Repeat("a", clusterIDLen), Roots: 1}, nil
 }
 
 func (n *idleNode) End(context.Context, int) (changelog.End, bool, error) {
@@ -63,37 +63,39 @@ func (*idleNode) DumpFunctions(context.Context) (uint64, func() []byte, error) {
 }
 
 // countingFolder is a Folder that counts the requests that its operations would send to S3.
-type metered struct {
+type countingFolder struct {
 	backup.Folder
 	requests *atomic.Int64
 }
 
-func (m metered) Sub(name string) backup.Folder { return metered{m.Folder.Sub(name), m.requests} }
+func (m countingFolder) Sub(name string) backup.Folder {
+	return countingFolder{m.Folder.Sub(name), m.requests}
+}
 
-func (m metered) List() ([]string, error) {
+func (m countingFolder) List() ([]string, error) {
 	names, err := m.Folder.List()
 	m.requests.Add(1 + int64(len(names))/1000)
 	return names, err
 }
 
-func (m metered) Put(name string, write func(io.Writer) error) error {
+func (m countingFolder) Put(name string, write func(io.Writer) error) error {
 	m.requests.Add(1)
 	return m.Folder.Put(name, write)
 }
 
-func (m metered) Open(name string) (snapshot.File, error) {
+func (m countingFolder) Open(name string) (snapshot.File, error) {
 	m.requests.Add(1)
 	f, err := m.Folder.Open(name)
-	return meteredFile{f, sync.OnceFunc(func() { m.requests.Add(1) })}, err
+	return countingFile{f, sync.OnceFunc(func() { m.requests.Add(1) })}, err
 }
 
 // countingFile counts one download request when it is first read.
-type meteredFile struct {
+type countingFile struct {
 	snapshot.File
 	download func()
 }
 
-func (f meteredFile) ReadAt(p []byte, offset int64) (int, error) {
+func (f countingFile) ReadAt(p []byte, offset int64) (int, error) {
 	f.download()
 	return f.File.ReadAt(p, offset)
 }
@@ -117,7 +119,7 @@ func TestCheck_NeedsFewRequestsInAnOldArchive(t *testing.T) {
 			requests := new(atomic.Int64)
 			s := store{backup.Local(vfs.NewMem(), "/archive")}
 			a := New(Options{Node: node, Logger: slog.New(slog.DiscardHandler),
-				Open: func(context.Context, string) (backup.Folder, error) { return metered{s.root, requests}, nil }})
+				Open: func(context.Context, string) (backup.Folder, error) { return countingFolder{s.root, requests}, nil }})
 			if err := a.Claim(t.Context(), "/archive"); err != nil {
 				t.Fatal(err)
 			}

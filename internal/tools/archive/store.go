@@ -202,7 +202,7 @@ func (s store) getBase(partition int, name baseName) (b Base, err error) {
 }
 
 // listing holds the parsed names in a partition's folder, each list sorted by index.
-type contents struct {
+type listing struct {
 	chapters  []chapter
 	bases     []baseName
 	snapshots []snapshotName
@@ -210,15 +210,15 @@ type contents struct {
 
 // list lists a partition's folder, omitting base snapshot descriptors that belong to a different
 // timeline than the log described by h.
-func (s store) list(partition int, in head) (c contents, err error) {
+func (s store) list(partition int, h head) (c listing, err error) {
 	names, err := s.folder(partitionDir(partition)).List()
 	for _, name := range names {
-		if one, ok := parseChapter(name); ok {
-			c.chapters = append(c.chapters, one)
-		} else if one, ok := parseBaseName(name); ok && in.has(one.file.index, one.file.timeline) {
-			c.bases = append(c.bases, one)
-		} else if one, ok := parseSnapshotName(name); ok {
-			c.snapshots = append(c.snapshots, one)
+		if parsed, ok := parseChapter(name); ok {
+			c.chapters = append(c.chapters, parsed)
+		} else if parsed, ok := parseBaseName(name); ok && h.has(parsed.file.index, parsed.file.timeline) {
+			c.bases = append(c.bases, parsed)
+		} else if parsed, ok := parseSnapshotName(name); ok {
+			c.snapshots = append(c.snapshots, parsed)
 		}
 	}
 	return c, err
@@ -231,19 +231,19 @@ func (s store) chapter(partition int, c chapter) backup.Folder {
 // listChapters returns the record objects in the given chapters (directories of record objects)
 // that are part of the log described by h. They are sorted by index, and redundant objects are
 // omitted.
-func (s store) listChapters(ctx context.Context, partition int, in head, chapters []chapter) ([]object, error) {
+func (s store) listChapters(ctx context.Context, partition int, h head, chapters []chapter) ([]object, error) {
 	objects := make([][]object, len(chapters))
 	err := forEach(ctx, len(chapters), func(i int) (err error) {
-		objects[i], err = s.listChapter(partition, in, chapters[i])
+		objects[i], err = s.listChapter(partition, h, chapters[i])
 		return err
 	})
 	return removeRedundant(slices.Concat(objects...)), err
 }
 
-func (s store) listChapter(partition int, in head, c chapter) (objects []object, err error) {
+func (s store) listChapter(partition int, h head, c chapter) (objects []object, err error) {
 	names, err := s.chapter(partition, c).List()
 	for _, name := range names {
-		if o, ok := parseObject(c, name); ok && in.has(o.last, o.timeline) {
+		if o, ok := parseObject(c, name); ok && h.has(o.last, o.timeline) {
 			objects = append(objects, o)
 		}
 	}

@@ -35,17 +35,17 @@ func (s *session) ownTimeline() (own, all *timeline, reports []*report, err erro
 	if own == nil {
 		return &timeline{}, &timeline{}, reports, err
 	}
-	return own, follow(own, groups), reports, err
+	return own, timelineEndingAt(own, groups), reports, err
 }
 
 // runOnce runs one survey if one is due. It checks that the archive has not forked and that every
 // partition has made progress since the last successful survey.
-func (s *surveyor) round() (done bool, err error) {
+func (s *surveyor) runOnce() (done bool, err error) {
 	if !s.leads(0) || s.isStopping() {
 		s.sums = nil
 		s.times = nil
 		s.healthyAt = time.Now()
-		s.update(jobSurvey, func(j *job) { j.whole, j.problem = false, "" })
+		s.update(jobSurvey, func(j *job) { j.complete, j.problem = false, "" })
 		return false, nil
 	}
 	if s.sums != nil && time.Since(s.healthyAt) < checkEvery {
@@ -61,7 +61,7 @@ func (s *surveyor) round() (done bool, err error) {
 	// Node clocks may disagree, so do not compare the reported times with the local clock. Only
 	// check that each partition's times have changed.
 	sums := map[int]int64{}
-	silent := -1
+	stalled := -1
 	for _, r := range own.reports {
 		for partition, h := range r.Heads {
 			sums[partition] += h.Complete
@@ -69,18 +69,18 @@ func (s *surveyor) round() (done bool, err error) {
 	}
 	for partition := range s.node.PartitionCount() {
 		if sums[partition] == 0 || sums[partition] == s.sums[partition] {
-			silent = partition
+			stalled = partition
 		}
 	}
 	s.update(jobSurvey, func(j *job) {
-		j.whole = silent < 0
+		j.complete = stalled < 0
 		j.problem = ""
-		if silent >= 0 && time.Since(s.healthyAt) > maxLag {
+		if stalled >= 0 && time.Since(s.healthyAt) > maxLag {
 			j.problem = fmt.Sprintf("no uploads are arriving for partition %d: each partition needs a "+
-				"leader, and all nodes must have access to the same location", silent)
+				"leader, and all nodes must have access to the same location", stalled)
 		}
 	})
-	if silent >= 0 {
+	if stalled >= 0 {
 		return false, nil
 	}
 	s.sums = sums
@@ -105,7 +105,7 @@ func (s *surveyor) reportFork(own *timeline) error {
 		"timeline %v. If a copy of the cluster is running, stop it. To keep this cluster's timeline, run: "+
 		"vega-client backup choose %s %[1]v",
 		own.named.Timeline, other.Addr, other.Timeline, s.root)
-	s.update(jobSurvey, func(j *job) { j.whole, j.problem = false, problem })
+	s.update(jobSurvey, func(j *job) { j.complete, j.problem = false, problem })
 	return errors.New(problem)
 }
 

@@ -42,7 +42,7 @@ type timeline struct {
 // groupReports partitions reports into groups, newest first. A report joins a group if it shares a
 // boot number with one of the members (see changelog.Process) and its logs do not diverge from the
 // group's.
-func group(reports []*report) (groups []*timeline) {
+func groupReports(reports []*report) (groups []*timeline) {
 	reports = slices.SortedFunc(slices.Values(reports), func(a, b *report) int { return cmp.Compare(b.Time, a.Time) })
 	for len(reports) > 0 {
 		g := &timeline{heads: map[int]head{}}
@@ -136,7 +136,7 @@ func newestRevision(paths []string) []string {
 
 // timelineEndingAt returns the timeline that ends with the group last, by merging in every group
 // that it continues.
-func follow(last *timeline, groups []*timeline) *timeline {
+func timelineEndingAt(last *timeline, groups []*timeline) *timeline {
 	t := &timeline{reports: slices.Clone(last.reports), named: last.named, heads: maps.Clone(last.heads)}
 	for _, g := range groups {
 		switch {
@@ -167,16 +167,16 @@ func isAbandoned(r *report) bool { return r.Abandoned }
 
 // currentGroups is like groupReports, but ignores abandoned processes.
 func currentGroups(reports []*report) []*timeline {
-	return group(slices.DeleteFunc(slices.Clone(reports), isAbandoned))
+	return groupReports(slices.DeleteFunc(slices.Clone(reports), isAbandoned))
 }
 
 // choose returns the timeline with the given name. If name is empty, it returns the archive's only
 // timeline, or an ErrFork that lists the candidates.
 func (s store) choose(reports []*report, name string) (*timeline, error) {
 	if name != "" {
-		groups := group(reports)
+		groups := groupReports(reports)
 		if g := groupOf(name, groups); g != nil {
-			return follow(g, groups), nil
+			return timelineEndingAt(g, groups), nil
 		}
 		return nil, fmt.Errorf("%s has no timeline %s", s.root, name)
 	}
@@ -186,7 +186,7 @@ func (s store) choose(reports []*report, name string) (*timeline, error) {
 	}
 	var ends []*timeline
 	for _, g := range groups {
-		t := follow(g, groups)
+		t := timelineEndingAt(g, groups)
 		if t.others == nil {
 			return t, nil
 		}

@@ -15,8 +15,8 @@ import (
 // deleted.
 
 // trimState holds the objects of one partition while trim decides which of them have expired.
-type aged struct {
-	contents
+type trimState struct {
+	listing
 	old    []Base           // bases from before the horizon, oldest first
 	newest changelog.Cursor // position of the newest base of any age
 }
@@ -36,15 +36,15 @@ func (s store) trim(ctx context.Context, t *timeline, reports []*report, horizon
 	if err != nil {
 		return err
 	}
-	all := make([]aged, count)
-	err = forEach(ctx, count, func(i int) error { return s.readAged(i, t.heads[i], horizon, &all[i]) })
+	all := make([]trimState, count)
+	err = forEach(ctx, count, func(i int) error { return s.loadTrimState(i, t.heads[i], horizon, &all[i]) })
 	if err != nil {
 		return err
 	}
 	dropUnusable(all)
 	for _, a := range all {
 		if n := len(a.old); n > 0 {
-			if err := s.trimBefore(ctx, &a.old[n-1], a.contents); err != nil {
+			if err := s.trimBefore(ctx, &a.old[n-1], a.listing); err != nil {
 				return err
 			}
 		}
@@ -61,8 +61,8 @@ func (s store) trim(ctx context.Context, t *timeline, reports []*report, horizon
 
 // loadTrimState lists a partition's objects into a. It downloads the descriptors of the usable base
 // snapshots that precede the horizon, and of the newest one.
-func (s store) readAged(partition int, own head, horizon int64, a *aged) (err error) {
-	a.contents, err = s.list(partition, head{}) // include objects from abandoned timelines
+func (s store) loadTrimState(partition int, own head, horizon int64, a *trimState) (err error) {
+	a.listing, err = s.list(partition, head{}) // include objects from abandoned timelines
 	if err != nil {
 		return err
 	}
@@ -91,8 +91,8 @@ func (s store) readAged(partition int, own head, horizon int64, a *aged) (err er
 // partitions has no old base snapshot, or if the archive might be missing the other parts of a
 // transaction that it includes. Removing one snapshot can invalidate its parent's, so the loop runs
 // until nothing changes.
-func dropUnusable(all []aged) {
-	lacksBase := func(child int) bool { return child >= len(all) || len(all[child].old) == 0 }
+func dropUnusable(all []trimState) {
+	missingBase := func(child int) bool { return child >= len(all) || len(all[child].old) == 0 }
 	unmet := func(need changelog.Cursor) bool {
 		return need.Partition >= len(all) || !Reaches(all[need.Partition].newest, need)
 	}
@@ -101,7 +101,7 @@ func dropUnusable(all []aged) {
 		for i := range all {
 			a := &all[i]
 			n := len(a.old)
-			if n > 0 && (slices.ContainsFunc(a.old[n-1].Children, lacksBase) || slices.ContainsFunc(a.old[n-1].Needs, unmet)) {
+			if n > 0 && (slices.ContainsFunc(a.old[n-1].Children, missingBase) || slices.ContainsFunc(a.old[n-1].Needs, unmet)) {
 				a.old = a.old[:n-1]
 				dropped = true
 			}
@@ -112,7 +112,7 @@ func dropUnusable(all []aged) {
 // trimBefore deletes the partition's base snapshots and records that precede keep. It deletes the
 // snapshots first, so that an interruption never leaves a snapshot without the records that follow
 // it.
-func (s store) trimBefore(ctx context.Context, keep *Base, stored contents) error {
+func (s store) trimBefore(ctx context.Context, keep *Base, stored listing) error {
 	partition := keep.Partition
 	var paths []string
 	for _, b := range stored.bases {

@@ -55,7 +55,7 @@ type uploader struct {
 // is no longer the leader and has uploaded everything in its log. A former leader finishes its
 // uploads because the new leader may have been initialized from a snapshot and may not have those
 // records.
-func (u *uploader) round() (done bool, err error) {
+func (u *uploader) runOnce() (done bool, err error) {
 	began := u.node.Now()
 	leads := u.leads(u.partition)
 	single := !u.node.Clustered()
@@ -116,7 +116,7 @@ func (u *uploader) advance() error {
 		if !u.needsBase() {
 			j.pending = u.complete
 			j.problem = ""
-			j.whole = j.reported && !u.isChildWithoutBase()
+			j.complete = j.reported && !u.isChildWithoutBase()
 		}
 	})
 	return nil
@@ -136,18 +136,18 @@ func (u *uploader) resume() error {
 	var objects []object
 	u.chapters = nil
 	for _, c := range slices.Backward(stored.chapters) {
-		some, err := u.listChapter(u.partition, u.end, c)
+		listed, err := u.listChapter(u.partition, u.end, c)
 		if err != nil {
 			return err
 		}
 		// The chapter may belong to another timeline.
-		if len(some) == 0 {
+		if len(listed) == 0 {
 			continue
 		}
 		if u.chapters == nil {
-			u.objects = len(some)
+			u.objects = len(listed)
 		}
-		objects = append(objects, some...)
+		objects = append(objects, listed...)
 		u.chapters = slices.Insert(u.chapters, 0, c)
 		if (c.start <= base && base > 0) || len(u.chapters) > maxChapters {
 			break
@@ -157,7 +157,7 @@ func (u *uploader) resume() error {
 	switch n := len(objects); {
 	case n > 0 && objects[n-1].last >= base:
 		u.cursor = objects[n-1].last
-		u.from, u.startsAtBeginning = unbroken(objects, u.cursor)
+		u.from, u.startsAtBeginning = contiguousFrom(objects, u.cursor)
 		u.markIncomplete()
 	case base > 0:
 		u.restart(chapter{start: base})
@@ -171,7 +171,7 @@ func (u *uploader) resume() error {
 // contiguousFrom returns the lowest index from such that objects cover every record in (from,
 // last], and reports whether that range starts at the beginning of the partition. The objects must
 // have been passed through removeRedundant.
-func unbroken(objects []object, last uint64) (from uint64, startsAtBeginning bool) {
+func contiguousFrom(objects []object, last uint64) (from uint64, startsAtBeginning bool) {
 	from = last
 	for _, o := range slices.Backward(objects) {
 		if o.after <= from && from <= o.last {
@@ -195,7 +195,7 @@ func (u *uploader) check() error {
 	if err != nil {
 		return err
 	}
-	from, intact := unbroken(objects, u.cursor)
+	from, intact := contiguousFrom(objects, u.cursor)
 	if base.at != 0 {
 		intact, err = u.checkBase(base)
 		intact = intact && from <= base.file.index
@@ -222,15 +222,15 @@ func (u *uploader) check() error {
 // checkBase reports whether both the data file and the descriptor of a base snapshot exist. If the
 // data file is missing or truncated, it deletes the descriptor.
 func (u *uploader) checkBase(base baseName) (bool, error) {
-	described := basePath(u.partition, base)
+	descriptor := basePath(u.partition, base)
 	stored, err := u.has(basePath(u.partition, base.file), base.bytes)
 	if err != nil {
 		return false, err
 	}
 	if !stored {
-		return false, u.remove(described)
+		return false, u.remove(descriptor)
 	}
-	return u.has(described, checksumBytes)
+	return u.has(descriptor, checksumBytes)
 }
 
 // spans returns the contiguous ranges of the partition's change log that the node holds, oldest
@@ -281,8 +281,8 @@ func (u *uploader) skipGap() error {
 	if err != nil {
 		return err
 	}
-	if at := slices.IndexFunc(spans, func(s changelog.Span) bool { return s.After > u.cursor }); at >= 0 {
-		next = spans[at].After
+	if i := slices.IndexFunc(spans, func(s changelog.Span) bool { return s.After > u.cursor }); i >= 0 {
+		next = spans[i].After
 	}
 	if next <= u.cursor {
 		return &changelog.GapError{Partition: u.partition, After: u.cursor}
@@ -311,7 +311,7 @@ func (u *uploader) restart(c chapter) {
 // later call to advance clears that status.
 func (u *uploader) markIncomplete() {
 	u.update(u.partition, func(j *job) {
-		j.whole = false
+		j.complete = false
 		j.pending = 0
 		if u.needsBase() {
 			j.problem = fmt.Sprintf(

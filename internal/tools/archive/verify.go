@@ -60,26 +60,26 @@ func FormatTime(ms int64) string { return time.UnixMilli(ms).UTC().Format("2006-
 // restored.
 func (r *Reader) Gaps() (gaps []error) {
 	for partition, t := range r.tracks {
-		var before *span // the last span that has a base snapshot
-		open := false    // the current span has no base snapshot
+		var prev *span  // the last span that has a base snapshot
+		noBase := false // the current span has no base snapshot
 		for _, s := range t.spans(partition) {
-			open = s.Since == changelog.NoBaseSnapshot
-			if open {
+			noBase = s.Since == changelog.NoBaseSnapshot
+			if noBase {
 				continue
 			}
-			if before != nil {
+			if prev != nil {
 				gaps = append(gaps, fmt.Errorf("partition %d has a gap after index %d: no state from %s to %s can be restored",
-					partition, before.Last, FormatTime(before.until), FormatTime(s.Since)))
+					partition, prev.Last, FormatTime(prev.until), FormatTime(s.Since)))
 			}
-			before = &s
+			prev = &s
 		}
 		switch {
-		case before == nil && (open || t.lost):
+		case prev == nil && (noBase || t.lost):
 			gaps = append(gaps, fmt.Errorf("partition %d has no base snapshot", partition))
-		case before != nil && (open || before.Last < t.end):
+		case prev != nil && (noBase || prev.Last < t.end):
 			gaps = append(gaps, fmt.Errorf("partition %d has a gap after index %d: no state from %s onward "+
 				"can be restored",
-				partition, before.Last, FormatTime(before.until)))
+				partition, prev.Last, FormatTime(prev.until)))
 		}
 	}
 	return gaps
@@ -138,9 +138,9 @@ func (r *Reader) Verify(ctx context.Context, progress func(backup.Progress)) (pr
 
 // checkChildren returns an error if page records a split whose child partition has no objects, even
 // though it should have been archived by the time asOf, in Unix milliseconds.
-func (r *Reader) checkChildren(page *changelog.Page, by int64) error {
+func (r *Reader) checkChildren(page *changelog.Page, asOf int64) error {
 	for _, record := range page.Records {
-		overdue := by-record.Time > failureGrace.Milliseconds()
+		overdue := asOf-record.Time > failureGrace.Milliseconds()
 		if child := record.Split.Into; record.Split.At != 0 && overdue && r.isMissing(child) {
 			return fmt.Errorf("partition %d was created by a split, but all of its objects are missing: %w",
 				child, backup.ErrCorrupt)

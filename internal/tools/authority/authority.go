@@ -37,13 +37,13 @@ const (
 )
 
 // localHosts lists the host names that a client on the node's own machine may use to reach it.
-var local = []string{"localhost", "127.0.0.1", "::1"}
+var localHosts = []string{"localhost", "127.0.0.1", "::1"}
 
 var (
 	// The extended key usages of peer, server and client certificates.
-	both   = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
-	server = both[:1]
-	client = both[1:]
+	peerUsage   = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
+	serverUsage = peerUsage[:1]
+	clientUsage = peerUsage[1:]
 )
 
 // An Authority issues TLS certificates from the two certificate authorities (CAs) stored in a
@@ -87,24 +87,24 @@ func Open(dir string, now time.Time) (*Authority, error) {
 }
 
 // validName matches the node and client names that are valid file names on every platform.
-var names = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
+var validName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
 
 // Node creates a node's files in a subdirectory with the given name. It issues a peer certificate,
 // and a server certificate that is valid for hosts and for localhost. Existing certificates are
 // kept if they are still valid for the same hosts.
 func (a *Authority) Node(name string, hosts []string) error {
-	if !names.MatchString(name) || name == "clients" {
+	if !validName.MatchString(name) || name == "clients" {
 		return fmt.Errorf("%q is not a valid name for a node's directory: use letters, digits, "+
 			"dots and hyphens", name)
 	}
 	if err := os.MkdirAll(a.path(name), 0o700); err != nil {
 		return err
 	}
-	err := a.ensure(filepath.Join(name, "server"), clientsCA, name, append(slices.Clone(hosts), local...), server)
+	err := a.ensure(filepath.Join(name, "server"), clientsCA, name, append(slices.Clone(hosts), localHosts...), serverUsage)
 	if err != nil {
 		return err
 	}
-	if err := a.ensure(filepath.Join(name, "peer"), peersCA, name, hosts, both); err != nil {
+	if err := a.ensure(filepath.Join(name, "peer"), peersCA, name, hosts, peerUsage); err != nil {
 		return err
 	}
 	for from, to := range map[string]string{clientsCA: "clients-ca.crt", peersCA: "peers-ca.crt"} {
@@ -122,13 +122,13 @@ func (a *Authority) Node(name string, hosts []string) error {
 // Client issues a client certificate, for use with servers that require one (see the tls-client-ca
 // setting).
 func (a *Authority) Client(name string) error {
-	if !names.MatchString(name) {
+	if !validName.MatchString(name) {
 		return fmt.Errorf("%q is not a valid name for a client's files: use letters, digits, dots and hyphens", name)
 	}
 	if err := os.MkdirAll(a.path("clients"), 0o700); err != nil {
 		return err
 	}
-	return a.ensure(filepath.Join("clients", name), clientsCA, name, nil, client)
+	return a.ensure(filepath.Join("clients", name), clientsCA, name, nil, clientUsage)
 }
 
 // Renew replaces the certificates that expire within the given duration or do not match their keys.
@@ -153,8 +153,8 @@ func (a *Authority) Renew(within time.Duration) ([]Certificate, error) {
 		if err != nil {
 			return err
 		}
-		_, unusable := a.read(file)
-		if !cert.IsCA && (unusable != nil || cert.NotAfter.Before(a.now.Add(within))) {
+		_, loadErr := a.read(file)
+		if !cert.IsCA && (loadErr != nil || cert.NotAfter.Before(a.now.Add(within))) {
 			if cert, err = a.renew(file, cert); err != nil {
 				return err
 			}
@@ -167,12 +167,12 @@ func (a *Authority) Renew(within time.Duration) ([]Certificate, error) {
 		})
 		return nil
 	})
-	slices.SortStableFunc(found, func(a, b Certificate) int { return isCA(b.File) - isCA(a.File) })
+	slices.SortStableFunc(found, func(a, b Certificate) int { return caRank(b.File) - caRank(a.File) })
 	return found, err
 }
 
 // caRank returns 1 for a CA certificate and 0 for any other, so that the CAs can be sorted first.
-func isCA(file string) int {
+func caRank(file string) int {
 	if file == clientsCA+".crt" || file == peersCA+".crt" {
 		return 1
 	}

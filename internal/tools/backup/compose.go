@@ -54,7 +54,7 @@ func (c *Composer) Add(ctx context.Context, partition int, index uint64, entries
 	t.m.add(File{Partition: partition, Name: fileName(partition), Index: index, Entries: info.Entries,
 		Bytes: info.Bytes, SHA256: hex.EncodeToString(sum.Sum(nil)), Taken: t.m.Moment})
 	t.progress.Partitions++
-	t.received(info.Bytes)
+	t.addProgress(info.Bytes)
 	return nil
 }
 

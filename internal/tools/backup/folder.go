@@ -56,14 +56,14 @@ var ErrUploadLost = errors.New("the object store lost part of the upload")
 const ObjectScheme = "s3://"
 
 // IsObjectURL reports whether location refers to object storage.
-func IsObjectURL(place string) bool { return strings.HasPrefix(place, ObjectScheme) }
+func IsObjectURL(location string) bool { return strings.HasPrefix(location, ObjectScheme) }
 
 // CheckPlace validates a location entered by a user, which must be a local path or an s3:// URL.
-func CheckPlace(place string) error {
-	if IsObjectURL(place) {
+func CheckPlace(location string) error {
+	if IsObjectURL(location) {
 		return nil
 	}
-	return vfs.CheckPath(place, "a local path or "+ObjectScheme+"BUCKET/PREFIX")
+	return vfs.CheckPath(location, "a local path or "+ObjectScheme+"BUCKET/PREFIX")
 }
 
 const (

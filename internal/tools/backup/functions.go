@@ -42,7 +42,7 @@ func (t *taker) dumpFunctions(ctx context.Context) ([]byte, error) {
 	begun := t.o.Now()
 	var pause backoff.Pause
 	for {
-		payload, err := function(ctx, t.db, "FUNCTION", "DUMP")
+		payload, err := doFunctionCommand(ctx, t.db, "FUNCTION", "DUMP")
 		final := err == nil || errors.Is(err, client.ErrPermission)
 		if final || t.o.Now().Sub(begun) > t.o.RetryTimeout || !pause.Sleep(ctx, retryBackoff) {
 			return payload, err
@@ -64,7 +64,7 @@ func (b *Backup) RestoreFunctions(ctx context.Context, db Cluster, replace bool)
 	if replace {
 		policy = "REPLACE"
 	}
-	_, err := function(ctx, db, "FUNCTION", "RESTORE", string(b.Functions), policy)
+	_, err := doFunctionCommand(ctx, db, "FUNCTION", "RESTORE", string(b.Functions), policy)
 	switch {
 	case err == nil:
 		return nil
@@ -76,7 +76,7 @@ func (b *Backup) RestoreFunctions(ctx context.Context, db Cluster, replace bool)
 
 // doFunctionCommand executes a FUNCTION subcommand and returns its reply. The protocol treats every
 // such subcommand as a write.
-func function(ctx context.Context, db Cluster, words ...string) ([]byte, error) {
+func doFunctionCommand(ctx context.Context, db Cluster, words ...string) ([]byte, error) {
 	reply, err := db.DoRaw(ctx, resp.Args(words...), false, 2)
 	if err != nil {
 		return nil, err

@@ -12,9 +12,9 @@ type joiner struct {
 	path string
 	emit func(e *store.Entry) error // e is valid only during the call
 
-	table *store.Table // scratch table; created on first use
-	key   []byte
-	open  bool // the collection named key is incomplete
+	table      *store.Table // scratch table; created on first use
+	key        []byte
+	assembling bool // the collection named key is incomplete
 }
 
 // add processes the next entry or collection part.
@@ -34,16 +34,16 @@ func (j *joiner) add(e *store.Entry) error {
 		j.table = store.New(store.Options{Stripes: 1})
 	}
 	j.key = append(j.key[:0], e.Key...)
-	j.open = true
+	j.assembling = true
 	return j.table.Load(e)
 }
 
 // flush emits the collection that is being assembled, if any.
 func (j *joiner) flush() error {
-	if !j.open {
+	if !j.assembling {
 		return nil
 	}
-	j.open = false
+	j.assembling = false
 	s, h := j.table.LockKey(j.key)
 	var e store.Entry
 	s.Find(h, j.key, &e)

@@ -41,7 +41,7 @@ func (b *Backup) load(ctx context.Context, f *File, sink snapshot.Sink) error {
 // loadFile streams the entries of the open file in to sink, after checking its header against the
 // manifest m and the description f. It closes in.
 func loadFile(ctx context.Context, in snapshot.File, m *Manifest, f *File, sink snapshot.Sink) error {
-	known := func(entries []store.Entry) error {
+	checkedSink := func(entries []store.Entry) error {
 		for i := range entries {
 			if kind := entries[i].Kind; types.Table().TypeOf(kind) == nil {
 				return errKind(in.Name(), kind)
@@ -53,7 +53,7 @@ func loadFile(ctx context.Context, in snapshot.File, m *Manifest, f *File, sink 
 		return sink(entries)
 	}
 	_, err := snapshot.LoadFile(in, func(s snapshot.Meta) (snapshot.Sink, error) {
-		return known, checkMeta(in.Name(), &s, m, f)
+		return checkedSink, checkMeta(in.Name(), &s, m, f)
 	})
 	return err
 }

@@ -167,7 +167,7 @@ func parseManifest(text []byte) (*Manifest, error) {
 
 // find returns the index of the partition's file in m.Files, or the index at which it should be
 // inserted.
-func (m *Manifest) find(partition int) (at int, found bool) {
+func (m *Manifest) find(partition int) (i int, found bool) {
 	return slices.BinarySearchFunc(m.Files, partition, func(f File, partition int) int {
 		return f.Partition - partition
 	})
@@ -175,12 +175,12 @@ func (m *Manifest) find(partition int) (at int, found bool) {
 
 // add inserts f into m.Files, replacing any existing file for the same partition.
 func (m *Manifest) add(f File) {
-	at, found := m.find(f.Partition)
+	i, found := m.find(f.Partition)
 	if found {
-		m.Files[at] = f
+		m.Files[i] = f
 		return
 	}
-	m.Files = slices.Insert(m.Files, at, f)
+	m.Files = slices.Insert(m.Files, i, f)
 }
 
 // setPosition computes Position from the log indexes of all files.
@@ -203,7 +203,7 @@ func (m *Manifest) NextVersionOffset(now time.Time) wire.VersionOffset {
 }
 
 // computeTotals recomputes Entries and Bytes from Files.
-func (m *Manifest) sum() {
+func (m *Manifest) computeTotals() {
 	m.Entries = 0
 	m.Bytes = 0
 	for i := range m.Files {
@@ -214,7 +214,7 @@ func (m *Manifest) sum() {
 
 // write atomically and durably stores the manifest in dir under the given name.
 func (m *Manifest) write(dir Folder, name string) error {
-	m.sum()
+	m.computeTotals()
 	text, err := json.MarshalIndent(m, "", "  ")
 	if err != nil {
 		return err
@@ -230,22 +230,22 @@ func (m *Manifest) write(dir Folder, name string) error {
 }
 
 // folderState classifies the contents of a folder.
-type state int
+type folderState int
 
 const (
-	nothing        state = iota // the folder is empty or does not exist
-	unrelatedFiles              // files that do not belong to a backup
-	incomplete                  // an interrupted backup
+	emptyFolder    folderState = iota // the folder is empty or does not exist
+	unrelatedFiles                    // files that do not belong to a backup
+	incomplete                        // an interrupted backup
 	complete
 )
 
 // inspect classifies the contents of dir.
-func inspect(dir Folder) (state, error) {
+func inspect(dir Folder) (folderState, error) {
 	names, err := dir.List()
 	if err != nil {
 		return unrelatedFiles, fmt.Errorf("list %s: %w", dir, err)
 	}
-	found := nothing
+	found := emptyFolder
 	for _, name := range names {
 		switch {
 		case name == manifestName:

@@ -19,7 +19,7 @@ import (
 const (
 	// keepAliveInterval is the interval between keepalive requests for the snapshots that have not
 	// been downloaded yet. A node releases its snapshot after a minute without any request.
-	keepEvery = 15 * time.Second
+	keepAliveInterval = 15 * time.Second
 	// releaseTimeout limits the time spent releasing the snapshots of an abandoned moment.
 	releaseTimeout = 2 * time.Second
 )
@@ -34,11 +34,11 @@ func (t *taker) atOneMoment(ctx context.Context, receive func(context.Context) e
 				return err
 			}
 		}
-		err = t.keepingSnapshots(ctx, receive)
+		err = t.withKeepAlive(ctx, receive)
 		if err == nil {
 			t.m.setPosition()
 		}
-		if !errors.Is(err, errGone) && !errors.Is(err, ErrUploadLost) {
+		if !errors.Is(err, errSnapshotGone) && !errors.Is(err, ErrUploadLost) {
 			return err
 		}
 		t.release(ctx)
@@ -72,14 +72,14 @@ func (t *taker) beginMoment(ctx context.Context) error {
 
 // withKeepAlive calls receive. While it runs, a background goroutine sends keepalives for the
 // snapshots that have not been downloaded yet.
-func (t *taker) keepingSnapshots(ctx context.Context, receive func(context.Context) error) error {
-	keep, cancel := context.WithCancel(ctx)
+func (t *taker) withKeepAlive(ctx context.Context, receive func(context.Context) error) error {
+	keepCtx, cancel := context.WithCancel(ctx)
 	var keepAlive sync.WaitGroup
 	defer keepAlive.Wait()
 	defer cancel()
 	keepAlive.Go(func() {
-		for timeutil.Sleep(keep, keepEvery) {
-			t.notifyMissing(keep, wire.BackupKeep)
+		for timeutil.Sleep(keepCtx, keepAliveInterval) {
+			t.notifyMissing(keepCtx, wire.BackupKeep)
 		}
 	})
 	return receive(ctx)

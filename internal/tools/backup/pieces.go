@@ -11,7 +11,7 @@ import (
 // piece immediately to learn the file's size.
 func OpenPieces(name string, fetch Fetch) (snapshot.File, error) {
 	f := &remoteFile{name: name, fetch: fetch}
-	return f, f.moveTo(0)
+	return f, f.loadPiece(0)
 }
 
 // Pieces is like OpenPieces, but for a file whose size is already known. It fetches nothing until
@@ -39,22 +39,22 @@ func (f *remoteFile) Close() error         { return nil }
 
 func (f *remoteFile) ReadAt(p []byte, offset int64) (n int, err error) {
 	for n < len(p) {
-		at := offset + int64(n)
-		if at >= f.size {
+		pos := offset + int64(n)
+		if pos >= f.size {
 			return n, io.EOF
 		}
-		if at < f.offset || at >= f.offset+int64(len(f.piece)) {
-			if err := f.moveTo(at); err != nil {
+		if pos < f.offset || pos >= f.offset+int64(len(f.piece)) {
+			if err := f.loadPiece(pos); err != nil {
 				return n, err
 			}
 		}
-		n += copy(p[n:], f.piece[at-f.offset:])
+		n += copy(p[n:], f.piece[pos-f.offset:])
 	}
 	return n, nil
 }
 
 // loadPiece replaces the cached piece with the one that starts at offset.
-func (f *remoteFile) moveTo(offset int64) error {
+func (f *remoteFile) loadPiece(offset int64) error {
 	f.piece = nil // even a failed fetch may overwrite it
 	piece, size, err := f.fetch(offset)
 	if err != nil {

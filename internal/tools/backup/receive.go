@@ -32,7 +32,7 @@ var retryBackoff = backoff.Bounds{First: 50 * time.Millisecond, Last: 2 * time.S
 
 // errSnapshotGone means that the node no longer holds the snapshot that it took for this backup,
 // because leadership has moved or the node has restarted.
-var errGone = errors.New("the node no longer holds the backup's snapshot")
+var errSnapshotGone = errors.New("the node no longer holds the backup's snapshot")
 
 // receive downloads, stores and verifies the file for one partition.
 func (t *taker) receive(ctx context.Context, partition int) (*File, error) {
@@ -42,13 +42,13 @@ func (t *taker) receive(ctx context.Context, partition int) (*File, error) {
 		return r.run(ctx, out)
 	})
 	if err != nil {
-		t.received(-r.off)
+		t.addProgress(-r.off)
 		return nil, err
 	}
 	f := r.file(taken)
 	// Verify the file by reading it back from storage.
 	if err := checkSnapshot(t.dir, t.m, f); err != nil {
-		t.received(-r.off)
+		t.addProgress(-r.off)
 		return nil, errors.Join(err, t.dir.Remove(f.Name))
 	}
 	return f, nil
@@ -96,7 +96,7 @@ func (r *download) run(ctx context.Context, out io.Writer) error {
 		}
 		r.sum.Write(piece.Data)
 		r.off += int64(len(piece.Data))
-		r.t.received(int64(len(piece.Data)))
+		r.t.addProgress(int64(len(piece.Data)))
 		if uint64(r.off) == piece.Size {
 			_, _ = r.request(ctx, wire.BackupEnd) // best effort; the snapshot would expire anyway
 			return nil
@@ -111,16 +111,16 @@ func (r *download) request(ctx context.Context, flags uint8) (wire.BackupPiece, 
 	if flags&wire.BackupEnd != 0 {
 		body.Offset = 0
 	}
-	within := pieceTimeout
+	timeout := pieceTimeout
 	if r.off == 0 && flags == 0 {
-		within = beginTimeout
+		timeout = beginTimeout
 	}
 	req := wire.Request{Op: wire.OpBackup, OpFlags: flags, Body: body.Append(nil)}
 	var pause backoff.Pause
 	begun := r.t.o.Now()
 	for {
-		piece, again, err := r.requestOnce(ctx, within, &req)
-		mayRetry := err != nil && again && flags&wire.BackupEnd == 0
+		piece, retryable, err := r.requestOnce(ctx, timeout, &req)
+		mayRetry := err != nil && retryable && flags&wire.BackupEnd == 0
 		if !mayRetry || r.t.o.Now().Sub(begun) > r.t.o.RetryTimeout || ctx.Err() != nil {
 			return piece, err
 		}
@@ -133,21 +133,21 @@ func (r *download) request(ctx context.Context, flags uint8) (wire.BackupPiece, 
 // requestOnce sends req without retrying. On failure, retryable reports whether a retry might
 // succeed.
 func (r *download) requestOnce(
-	ctx context.Context, within time.Duration, req *wire.Request,
-) (piece wire.BackupPiece, again bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, within)
+	ctx context.Context, timeout time.Duration, req *wire.Request,
+) (piece wire.BackupPiece, retryable bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var reply wire.Response
 	if err := rawclient.Of(r.t.db).Forward(ctx, r.partition, req, &reply); err != nil {
-		var failed *client.Error
-		again := errors.As(err, &failed) && wire.Status(failed.Status).Retry() != wire.RetryNone
-		return piece, again, err
+		var clientErr *client.Error
+		retryable := errors.As(err, &clientErr) && wire.Status(clientErr.Status).Retry() != wire.RetryNone
+		return piece, retryable, err
 	}
 	switch {
 	case reply.Status == wire.OK:
 		return piece, false, piece.Decode(reply.Body)
 	case reply.Status == wire.NotFound:
-		return piece, false, errGone
+		return piece, false, errSnapshotGone
 	}
 	return piece, reply.Status.Retry() != wire.RetryNone && reply.Status != wire.Internal,
 		&client.Error{Op: wire.OpBackup.Name(), Status: client.Status(reply.Status), Message: string(reply.Body)}

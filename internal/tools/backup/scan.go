@@ -21,13 +21,13 @@ var ErrInterrupted = errors.New("a leader changed during the transfer: try again
 //
 // Scan returns any error from fn or from the cluster. If a leader changes after entries have been
 // delivered, it returns ErrInterrupted.
-func Scan(ctx context.Context, db Cluster, o Options, each func(Entry) error) (*Manifest, error) {
+func Scan(ctx context.Context, db Cluster, o Options, fn func(Entry) error) (*Manifest, error) {
 	t := newTaker(db, nil, o)
-	passed := false
-	return t.scanAll(ctx, &passed, func(ctx context.Context, in snapshot.File, f *File) error {
+	delivered := false
+	return t.scanAll(ctx, &delivered, func(ctx context.Context, in snapshot.File, f *File) error {
 		return walk(ctx, in, t.m, f, func(e Entry) error {
-			passed = true
-			return each(e)
+			delivered = true
+			return fn(e)
 		})
 	})
 }
@@ -36,10 +36,10 @@ func Scan(ctx context.Context, db Cluster, o Options, each func(Entry) error) (*
 // collections arrive in parts and are never held in memory as a whole.
 func ScanParts(ctx context.Context, db Cluster, sink snapshot.Sink) error {
 	t := newTaker(db, nil, Options{})
-	passed := false
-	_, err := t.scanAll(ctx, &passed, func(ctx context.Context, in snapshot.File, f *File) error {
+	delivered := false
+	_, err := t.scanAll(ctx, &delivered, func(ctx context.Context, in snapshot.File, f *File) error {
 		return loadFile(ctx, in, t.m, f, func(entries []store.Entry) error {
-			passed = true
+			delivered = true
 			return sink(entries)
 		})
 	})
@@ -52,10 +52,10 @@ type readFile func(ctx context.Context, in snapshot.File, f *File) error
 // scanAll calls read for the file of every partition. If a leader loses its snapshot, scanAll
 // starts over with new snapshots. That would deliver entries twice once read has set *delivered, so
 // it then returns ErrInterrupted instead.
-func (t *taker) scanAll(ctx context.Context, passed *bool, read readFile) (*Manifest, error) {
+func (t *taker) scanAll(ctx context.Context, delivered *bool, read readFile) (*Manifest, error) {
 	return t.withoutFolder(ctx, func(ctx context.Context, partition int) (*File, error) {
 		f, err := t.scan(ctx, partition, read)
-		if *passed && errors.Is(err, errGone) {
+		if *delivered && errors.Is(err, errSnapshotGone) {
 			return nil, ErrInterrupted
 		}
 		return f, err
@@ -93,10 +93,10 @@ func WriteRDB(ctx context.Context, db Cluster, out io.Writer, entries bool) erro
 	var meta metadata.Set
 	var err error
 	if entries {
-		passed := false
-		t.m, err = t.scanAll(ctx, &passed, func(ctx context.Context, in snapshot.File, f *File) error {
+		delivered := false
+		t.m, err = t.scanAll(ctx, &delivered, func(ctx context.Context, in snapshot.File, f *File) error {
 			return convert(ctx, in, w, &meta, func(s *snapshot.Meta) error {
-				passed = passed || s.Entries > 0
+				delivered = delivered || s.Entries > 0
 				return checkMeta(in.Name(), s, t.m, f)
 			})
 		})

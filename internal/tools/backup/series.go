@@ -100,7 +100,7 @@ func removeIncomplete(dir Folder, mayBeRunning func(begun time.Time) bool) error
 			continue
 		}
 		st, err := inspect(member.dir)
-		if err == nil && (st == incomplete || st == nothing) {
+		if err == nil && (st == incomplete || st == emptyFolder) {
 			err = remove(member.dir)
 		}
 		if err != nil && !errors.Is(err, ErrNotEmpty) {

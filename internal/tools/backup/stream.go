@@ -55,7 +55,7 @@ func (t *taker) withoutFolder(ctx context.Context, receive receiver) (*Manifest,
 	}
 	t.m = t.newManifest(&topology)
 	t.progress.Of = t.m.Partitions
-	if err := t.atOneMoment(ctx, func(ctx context.Context) error { return t.oneAtATime(ctx, receive) }); err != nil {
+	if err := t.atOneMoment(ctx, func(ctx context.Context) error { return t.receiveSequentially(ctx, receive) }); err != nil {
 		t.release(ctx)
 		return nil, err
 	}
@@ -64,12 +64,12 @@ func (t *taker) withoutFolder(ctx context.Context, receive receiver) (*Manifest,
 	}
 	t.m.Token = 0
 	t.m.Completed = t.timestamp()
-	t.m.sum()
+	t.m.computeTotals()
 	return t.m, nil
 }
 
 // receiveSequentially downloads the missing partitions one after another.
-func (t *taker) oneAtATime(ctx context.Context, receive receiver) error {
+func (t *taker) receiveSequentially(ctx context.Context, receive receiver) error {
 	for _, partition := range t.missing() {
 		if err := t.receiveOne(ctx, partition, receive); err != nil {
 			return err
@@ -82,17 +82,17 @@ func (t *taker) oneAtATime(ctx context.Context, receive receiver) error {
 func (t *taker) stream(ctx context.Context, archive *tar.Writer, partition int) (*File, error) {
 	taken := t.timestamp()
 	r := t.newDownload(partition)
-	out := &member{archive: archive, header: tar.Header{Name: fileName(partition), Mode: 0o600, ModTime: taken}, r: r}
+	out := &tarMember{archive: archive, header: tar.Header{Name: fileName(partition), Mode: 0o600, ModTime: taken}, r: r}
 	err := r.run(ctx, out)
 	if err == nil {
 		return r.file(taken), nil
 	}
-	if !errors.Is(err, errGone) {
+	if !errors.Is(err, errSnapshotGone) {
 		return nil, err
 	}
 	// The leader lost its snapshot, so the backup will start over. Finish this file with padding to
 	// keep the archive well formed.
-	t.received(-r.off)
+	t.addProgress(-r.off)
 	if err := out.pad(); err != nil {
 		return nil, err
 	}
@@ -101,16 +101,16 @@ func (t *taker) stream(ctx context.Context, archive *tar.Writer, partition int) 
 
 // tarMember writes one file in the tar archive. It delays the header until the first Write, because
 // the file's size is not known until the first piece arrives.
-type member struct {
-	archive *tar.Writer
-	header  tar.Header
-	r       *download
-	begun   bool
+type tarMember struct {
+	archive     *tar.Writer
+	header      tar.Header
+	r           *download
+	wroteHeader bool
 }
 
-func (m *member) Write(data []byte) (int, error) {
-	if !m.begun {
-		m.begun = true
+func (m *tarMember) Write(data []byte) (int, error) {
+	if !m.wroteHeader {
+		m.wroteHeader = true
 		m.header.Size = int64(m.r.piece.Size)
 		if err := m.archive.WriteHeader(&m.header); err != nil {
 			return 0, err
@@ -121,17 +121,17 @@ func (m *member) Write(data []byte) (int, error) {
 
 // pad fills the rest of an abandoned file with zeros. The header has already declared the file's
 // size, and the next header must come after that many bytes.
-func (m *member) pad() error {
-	if !m.begun {
+func (m *tarMember) pad() error {
+	if !m.wroteHeader {
 		return nil
 	}
 	zeros := make([]byte, 64<<10)
-	for left := m.header.Size - m.r.off; left > 0; {
-		n, err := m.archive.Write(zeros[:min(left, int64(len(zeros)))])
+	for remaining := m.header.Size - m.r.off; remaining > 0; {
+		n, err := m.archive.Write(zeros[:min(remaining, int64(len(zeros)))])
 		if err != nil {
 			return err
 		}
-		left -= int64(n)
+		remaining -= int64(n)
 	}
 	return nil
 }

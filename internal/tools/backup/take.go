@@ -96,7 +96,7 @@ type taker struct {
 	dir Folder // nil for Stream and Scan
 	o   Options
 	// createdDir reports whether Take created dir.
-	made bool
+	createdDir bool
 
 	mu       sync.Mutex
 	m        *Manifest // guarded by mu
@@ -111,7 +111,7 @@ const checkpointEvery = time.Second
 
 // checkFolder classifies the destination folder, and returns an error if the backup must not be
 // written there.
-func (t *taker) checkFolder() (state, error) {
+func (t *taker) checkFolder() (folderState, error) {
 	st, err := inspect(t.dir)
 	switch {
 	case err != nil:
@@ -148,7 +148,7 @@ func (t *taker) begin(ctx context.Context) error {
 // makeFolder creates the folder if necessary and writes the partial manifest.
 func (t *taker) makeFolder() (err error) {
 	t.progress = Progress{Partitions: len(t.m.Files), Of: t.m.Partitions}
-	t.made, err = t.dir.Make()
+	t.createdDir, err = t.dir.Make()
 	if err != nil {
 		return fmt.Errorf("create %s: %w", t.dir, err)
 	}
@@ -206,7 +206,7 @@ func (t *taker) undo() error {
 		}
 	}
 	err = t.dir.Remove(partialName)
-	if err == nil && t.made {
+	if err == nil && t.createdDir {
 		err = t.dir.Delete()
 	}
 	return err
@@ -233,7 +233,7 @@ func (t *taker) receiveOne(ctx context.Context, partition int, receive receiver)
 
 // addProgress adds n bytes to the progress count. A negative n accounts for bytes that were
 // discarded.
-func (t *taker) received(n int64) {
+func (t *taker) addProgress(n int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.progress.Bytes += n

@@ -43,7 +43,7 @@ func (b *Backup) Verify(ctx context.Context, progress func(Progress)) (problems 
 
 // checkFile checks a file's size and SHA-256 against the manifest, and verifies it as a snapshot.
 // If onRead is not nil, it is called with the size of each chunk that is read.
-func checkFile(ctx context.Context, dir Folder, m *Manifest, f *File, read func(int64)) error {
+func checkFile(ctx context.Context, dir Folder, m *Manifest, f *File, onRead func(int64)) error {
 	path := dir.Path(f.Name)
 	in, err := dir.Open(f.Name)
 	if errors.Is(err, os.ErrNotExist) {
@@ -63,8 +63,8 @@ func checkFile(ctx context.Context, dir Folder, m *Manifest, f *File, read func(
 		n, err := in.ReadAt(buf, total)
 		sum.Write(buf[:n])
 		total += int64(n)
-		if read != nil {
-			read(int64(n))
+		if onRead != nil {
+			onRead(int64(n))
 		}
 		if err == io.EOF {
 			break
@@ -183,7 +183,7 @@ func (b *Backup) All(ctx context.Context) iter.Seq2[Entry, error] {
 
 // walk calls fn for every entry in the open file in, after checking its header against the manifest
 // m and the description f. It closes in.
-func walk(ctx context.Context, in snapshot.File, m *Manifest, f *File, each func(Entry) error) error {
+func walk(ctx context.Context, in snapshot.File, m *Manifest, f *File, fn func(Entry) error) error {
 	j := joiner{path: in.Name(), emit: func(e *store.Entry) error {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
@@ -192,7 +192,7 @@ func walk(ctx context.Context, in snapshot.File, m *Manifest, f *File, each func
 		if e.Kind != store.KindString {
 			value = types.Table().Dump(e)
 		}
-		return each(Entry{
+		return fn(Entry{
 			Key:      e.Key,
 			Value:    value,
 			Typed:    e.Kind != store.KindString,

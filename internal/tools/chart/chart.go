@@ -62,8 +62,8 @@ const (
 
 const (
 	// Colors for primary and secondary text.
-	ink   = "#1f2933"
-	faint = "#616e7c"
+	textColor  = "#1f2933"
+	mutedColor = "#616e7c"
 )
 
 // lineColors is the Okabe-Ito palette, whose colors color-blind readers can distinguish.
@@ -76,8 +76,8 @@ func (c *Chart) SVG() string {
 	d.add(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" font-family="%s">`,
 		width, height, "Helvetica, Arial, sans-serif")
 	d.add(`<rect width="%d" height="%d" fill="#ffffff"/>`, width, height)
-	d.text(left, 34, 19, "start", ink, c.Title)
-	d.text(left, 58, 13, "start", faint, c.Subtitle)
+	d.text(left, 34, 19, "start", textColor, c.Title)
+	d.text(left, 58, 13, "start", mutedColor, c.Subtitle)
 	for i := range c.Panels {
 		c.Panels[i].draw(&d, float64(titleHeight+i*(panelHeight+panelGap)))
 	}
@@ -89,11 +89,11 @@ func (c *Chart) SVG() string {
 func (p *Panel) draw(d *drawing, top float64) {
 	bottom := top + panelHeight
 	xs, ys := p.ranges()
-	ticks, share := p.verticalAxis(ys)
+	ticks, yFraction := p.verticalAxis(ys)
 	x := func(v float64) float64 { return left + (right-left)*xs.fraction(v) }
-	y := func(v float64) float64 { return bottom - panelHeight*share(v) }
+	y := func(v float64) float64 { return bottom - panelHeight*yFraction(v) }
 
-	d.text(left, top-14, 13, "start", ink, p.Title)
+	d.text(left, top-14, 13, "start", textColor, p.Title)
 	for _, b := range p.Bands {
 		d.add(`<rect x="%.1f" y="%.1f" width="%.1f" height="%d" fill="#f0f2f5"><title>%s</title></rect>`,
 			x(b.From), top, max(x(b.To)-x(b.From), 1), panelHeight, html.EscapeString(b.Title))
@@ -104,15 +104,15 @@ func (p *Panel) draw(d *drawing, top float64) {
 	}
 	for _, v := range ticks {
 		d.add(`<path d="M%d %.1fH%d" stroke="#dde1e6"/>`, left, y(v), right)
-		d.text(left-8, y(v)+4, 12, "end", faint, format(v))
+		d.text(left-8, y(v)+4, 12, "end", mutedColor, format(v))
 	}
 	for _, t := range p.XTicks {
-		d.text(x(t.X), bottom+20, 12, "middle", faint, t.Label)
+		d.text(x(t.X), bottom+20, 12, "middle", mutedColor, t.Label)
 	}
-	d.text((left+right)/2, bottom+40, 12, "middle", faint, p.XTitle)
+	d.text((left+right)/2, bottom+40, 12, "middle", mutedColor, p.XTitle)
 
 	for i, line := range p.Lines {
-		color := faint
+		color := mutedColor
 		if i < len(lineColors) {
 			color = lineColors[i]
 			d.text(right+14, top+14+18*float64(i), 13, "start", color, line.Name)
@@ -132,7 +132,7 @@ func (p *Panel) draw(d *drawing, top float64) {
 // An interval is the range of values on an axis.
 type interval struct{ low, high float64 }
 
-func (i interval) with(v float64) interval { return interval{min(i.low, v), max(i.high, v)} }
+func (i interval) extend(v float64) interval { return interval{min(i.low, v), max(i.high, v)} }
 
 // fraction returns the relative position of v in the interval, where low maps to 0 and high to 1.
 func (i interval) fraction(v float64) float64 {
@@ -148,12 +148,12 @@ func (p *Panel) ranges() (xs, ys interval) {
 	xs = interval{math.Inf(1), math.Inf(-1)}
 	ys = xs
 	for _, t := range p.XTicks {
-		xs = xs.with(t.X)
+		xs = xs.extend(t.X)
 	}
 	for _, line := range p.Lines {
 		for _, point := range line.Points {
-			xs = xs.with(point.X)
-			ys = ys.with(point.Y)
+			xs = xs.extend(point.X)
+			ys = ys.extend(point.Y)
 		}
 	}
 	return xs, ys
@@ -161,7 +161,7 @@ func (p *Panel) ranges() (xs, ys interval) {
 
 // verticalAxis returns round tick values that cover ys, and a function that maps a value to a
 // fraction of the panel's height.
-func (p *Panel) verticalAxis(ys interval) (ticks []float64, share func(float64) float64) {
+func (p *Panel) verticalAxis(ys interval) (ticks []float64, fraction func(float64) float64) {
 	if p.Log && ys.low > 0 && ys.low <= ys.high {
 		low := math.Floor(math.Log10(ys.low))
 		powers := interval{low, max(math.Ceil(math.Log10(ys.high)), low+1)}

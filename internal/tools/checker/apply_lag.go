@@ -22,7 +22,7 @@ type ApplyLag struct {
 
 // An appliedMark records that every write acknowledged before ackedBefore had been applied on all
 // partitions by appliedBy.
-type appliedMark struct{ before, by time.Duration }
+type appliedMark struct{ ackedBefore, appliedBy time.Duration }
 
 // Observe takes one measurement by waiting until all partitions have applied the writes
 // acknowledged so far. It records nothing if ctx is canceled first, and it never writes to the
@@ -45,8 +45,8 @@ func (s *ApplyLag) By(t time.Duration) (before time.Duration) {
 	defer s.mu.Unlock()
 	before = min(t, 0) // the workload starts at time 0
 	for _, m := range s.marks {
-		if m.by <= t {
-			before = max(before, m.before)
+		if m.appliedBy <= t {
+			before = max(before, m.ackedBefore)
 		}
 	}
 	return before

@@ -23,7 +23,7 @@ type transfer struct {
 
 // transferForm sends a single list append together with a random transfer.
 var transferForm = &form{
-	name: "transfer", fewest: 1, most: 1, only: listKey, writeOnly: true, send: (*Caller).sendTransfer,
+	name: "transfer", minSteps: 1, maxSteps: 1, only: listKey, writeOnly: true, send: (*Caller).sendTransfer,
 }
 
 const transferScript = `

@@ -206,7 +206,7 @@ func outcomeOf(err error) history.Outcome {
 }
 
 // replyInt converts a reply to an integer, or returns -1 if the reply is not a number.
-func number(reply any) int {
+func replyInt(reply any) int {
 	text, isText := reply.(string)
 	if !isText {
 		text = fmt.Sprint(reply)

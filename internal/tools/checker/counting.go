@@ -10,35 +10,35 @@ import (
 
 // countingStore wraps a history.Store to count the outcomes of operations and to measure the
 // longest period without a successful one.
-type counting struct {
+type countingStore struct {
 	store history.Store
 	now   func() time.Duration
 	began time.Duration
 
-	mu      sync.Mutex
-	counts  Counts        // guarded by mu
-	lastOK  time.Duration // guarded by mu
-	silence time.Duration // guarded by mu; longest time between successes
+	mu     sync.Mutex
+	counts Counts        // guarded by mu
+	lastOK time.Duration // guarded by mu
+	maxGap time.Duration // guarded by mu; longest time between successes
 }
 
-func newCounting(store history.Store, now func() time.Duration) *counting {
-	return &counting{store: store, now: now, began: now(), lastOK: now()}
+func newCountingStore(store history.Store, now func() time.Duration) *countingStore {
+	return &countingStore{store: store, now: now, began: now(), lastOK: now()}
 }
 
 // Do implements history.Store.
-func (c *counting) Do(ctx context.Context, op history.Op) history.Reply {
+func (c *countingStore) Do(ctx context.Context, op history.Op) history.Reply {
 	reply := c.store.Do(ctx, op)
 	c.observe(reply.Outcome)
 	return reply
 }
 
-func (c *counting) observe(outcome history.Outcome) {
+func (c *countingStore) observe(outcome history.Outcome) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.counts.add(outcome)
 	if outcome == history.OK {
 		now := c.now()
-		c.silence = max(c.silence, now-c.lastOK)
+		c.maxGap = max(c.maxGap, now-c.lastOK)
 		c.lastOK = now
 	}
 }
@@ -56,15 +56,15 @@ func (c *Counts) add(outcome history.Outcome) {
 
 // longestGap returns the longest period without a successful operation, including the period that
 // is still running at the time now.
-func (c *counting) longest(now time.Duration) time.Duration {
+func (c *countingStore) longestGap(now time.Duration) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return max(c.silence, now-c.lastOK)
+	return max(c.maxGap, now-c.lastOK)
 }
 
 // tick returns the current counts for a progress report. It includes the time since the last
 // success only if that is at least one second.
-func (c *counting) tick() Tick {
+func (c *countingStore) tick() Tick {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := c.now()

@@ -9,9 +9,9 @@ import (
 )
 
 // scriptedStore is a fake history.Store that replies with a fixed sequence of outcomes.
-type outcomes []history.Outcome
+type scriptedStore []history.Outcome
 
-func (o *outcomes) Do(context.Context, history.Op) history.Reply {
+func (o *scriptedStore) Do(context.Context, history.Op) history.Reply {
 	next := (*o)[0]
 	*o = (*o)[1:]
 	return history.Reply{Outcome: next}
@@ -21,13 +21,13 @@ func (o *outcomes) Do(context.Context, history.Op) history.Reply {
 // gap.
 func TestLongestSilence_IsMeasuredBetweenSuccesses(t *testing.T) {
 	now := time.Duration(0)
-	c := newCounting(&outcomes{history.OK, history.Failed, history.Unknown, history.OK}, func() time.Duration { return now })
+	c := newCountingStore(&scriptedStore{history.OK, history.Failed, history.Unknown, history.OK}, func() time.Duration { return now })
 	for _, at := range []time.Duration{1, 3, 5, 8} {
 		now = at * time.Second
 		c.Do(t.Context(), history.Op{})
 	}
 	now = 10 * time.Second
-	if got := c.longest(now); got != 7*time.Second {
+	if got := c.longestGap(now); got != 7*time.Second {
 		t.Errorf("longestGap() = %v, want the 7 s between the first and the fourth reply", got)
 	}
 	if got, want := c.tick(), (Tick{Elapsed: now, Counts: Counts{OK: 2, Failed: 1, Unknown: 1}, Silent: 2 * time.Second}); got != want {

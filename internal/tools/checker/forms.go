@@ -17,7 +17,7 @@ import (
 // transaction mechanisms.
 type form struct {
 	name                string
-	fewest, most        int     // bounds on the number of steps
+	minSteps, maxSteps  int     // bounds on the number of steps
 	only                keyKind // if empty, both list and text keys
 	readOnly, writeOnly bool
 	timers              bool // may also read an expiring key
@@ -32,19 +32,19 @@ const (
 
 // singleCommand appears three times in forms, because a transaction's locks are tested only when
 // other requests contend for them.
-var singleCommand = &form{name: "single command", fewest: 1, most: 1, send: (*Caller).sendSingle}
+var singleCommand = &form{name: "single command", minSteps: 1, maxSteps: 1, send: (*Caller).sendSingle}
 
 // forms lists the forms that a caller chooses from at random. It must not be modified.
 var forms = []*form{
 	singleCommand, singleCommand, singleCommand,
-	{name: "MSET", fewest: 2, most: 4, only: textKey, writeOnly: true, send: (*Caller).sendMSet},
-	{name: "MGET", fewest: 2, most: 12, only: textKey, readOnly: true, send: (*Caller).sendMGet},
-	{name: "EXEC", fewest: 1, most: 6, timers: true, send: (*Caller).sendExec},
-	{name: watchForm, fewest: 1, most: 6, send: (*Caller).sendWatched},
-	{name: "script", fewest: 1, most: 6, timers: true, send: sendScript("EVAL", true)},
-	{name: "script without keys", fewest: 1, most: 6, timers: true, send: sendScript("EVAL", false)},
-	{name: "read-only script", fewest: 2, most: 6, readOnly: true, send: sendScript("EVAL_RO", true)},
-	{name: branchForm, fewest: 2, most: 2, only: listKey, writeOnly: true, send: (*Caller).sendBranch},
+	{name: "MSET", minSteps: 2, maxSteps: 4, only: textKey, writeOnly: true, send: (*Caller).sendMSet},
+	{name: "MGET", minSteps: 2, maxSteps: 12, only: textKey, readOnly: true, send: (*Caller).sendMGet},
+	{name: "EXEC", minSteps: 1, maxSteps: 6, timers: true, send: (*Caller).sendExec},
+	{name: watchForm, minSteps: 1, maxSteps: 6, send: (*Caller).sendWatched},
+	{name: "script", minSteps: 1, maxSteps: 6, timers: true, send: sendScript("EVAL", true)},
+	{name: "script without keys", minSteps: 1, maxSteps: 6, timers: true, send: sendScript("EVAL", false)},
+	{name: "read-only script", minSteps: 2, maxSteps: 6, readOnly: true, send: sendScript("EVAL_RO", true)},
+	{name: branchForm, minSteps: 2, maxSteps: 2, only: listKey, writeOnly: true, send: (*Caller).sendBranch},
 }
 
 func (c *Caller) sendSingle(ctx context.Context, steps []step) ([]any, error) {
@@ -189,9 +189,9 @@ return lengths`
 
 func (c *Caller) sendBranch(ctx context.Context, steps []step) ([]any, error) {
 	c.w.mu.Lock()
-	decides := pick(c.rng, c.w.lists).name
+	conditionKey := pick(c.rng, c.w.lists).name
 	c.w.mu.Unlock()
-	return c.doArray(ctx, []string{"EVAL", branchScript, "1", decides}, steps[0].command()[1:], steps[1].command()[1:])
+	return c.doArray(ctx, []string{"EVAL", branchScript, "1", conditionKey}, steps[0].command()[1:], steps[1].command()[1:])
 }
 
 // recordBranches records each branch as a separate transaction, marking the branch that was not

@@ -103,16 +103,16 @@ func Run(ctx context.Context, c *client.Client, o Options) (*Result, error) {
 	r.work(ctx, c, rec, callers, o)
 
 	o.OnPhase(Reading)
-	after, cancel := context.WithTimeout(context.WithoutCancel(ctx), recoveryTimeout)
+	readCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recoveryTimeout)
 	defer cancel()
-	r.Unread = history.ReadAll(after, rec, Store(c))
+	r.Unread = history.ReadAll(readCtx, rec, Store(c))
 	r.History = rec.History()
 	if txns != nil {
-		r.Unread += callers[0].ReadAll(after)
+		r.Unread += callers[0].ReadAll(readCtx)
 	}
 
 	o.OnPhase(Judging)
-	r.judge(o)
+	r.check(o)
 	keys := slices.Collect(maps.Keys(r.History.ByKey()))
 	if txns != nil {
 		r.Transactions = txns.Check()
@@ -156,7 +156,7 @@ func newCallers(
 
 // work sends requests until ctx is done or the history is full. A request that is in flight when
 // ctx is canceled is allowed to finish.
-func (c *Caller) work(ctx context.Context, w *history.Workload, count *counting) {
+func (c *Caller) work(ctx context.Context, w *history.Workload, count *countingStore) {
 	defer c.Close()
 	for ctx.Err() == nil && !c.w.full() {
 		request, cancel := context.WithTimeout(context.WithoutCancel(ctx), cmp.Or(w.Timeout, 10*time.Second))
@@ -180,31 +180,31 @@ func (r *Result) work(ctx context.Context, c *client.Client, rec *history.Record
 		working, cancel = context.WithTimeout(ctx, o.For)
 	}
 	defer cancel()
-	count := newCounting(Store(c), rec.Now)
+	count := newCountingStore(Store(c), rec.Now)
 	if o.OnTick != nil {
 		stop := timeutil.Every(time.Second, func() { o.OnTick(count.tick()) })
 		defer stop()
 	}
 	// Stop both workloads as soon as either history is full.
-	both, end := context.WithCancel(working)
-	var others sync.WaitGroup
+	runCtx, stopAll := context.WithCancel(working)
+	var wg sync.WaitGroup
 	for _, caller := range callers {
-		others.Go(func() {
-			defer end()
-			caller.work(both, &o.Workload, count)
+		wg.Go(func() {
+			defer stopAll()
+			caller.work(runCtx, &o.Workload, count)
 		})
 	}
-	o.Workload.Run(both, rec, func(int) history.Store { return count })
+	o.Workload.Run(runCtx, rec, func(int) history.Store { return count })
 	r.Full = working.Err() == nil
-	end()
-	others.Wait()
+	stopAll()
+	wg.Wait()
 	r.Took = rec.Now() - count.began
-	r.Silence = count.longest(rec.Now())
+	r.Silence = count.longestGap(rec.Now())
 }
 
 // check checks the history against the read level that was used and, if that level is weaker, also
 // against linearizability.
-func (r *Result) judge(o Options) {
+func (r *Result) check(o Options) {
 	bounds := history.Options{Slack: clockSlack}
 	r.Promised = history.Check(r.History, bounds)
 	if slices.ContainsFunc(o.Workload.Levels, func(l history.Level) bool { return !l.Linearizes() }) {

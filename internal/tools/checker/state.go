@@ -56,7 +56,7 @@ func Restored(ctx context.Context, past *undo.Past, target undo.Target) (State, 
 // Add adds an entry to the state. It returns an error if the key is already present.
 func (s State) Add(e backup.Entry) error {
 	key := string(e.Key)
-	if _, twice := s[key]; twice {
+	if _, exists := s[key]; exists {
 		return fmt.Errorf("the state contains %q twice", key)
 	}
 	if !e.Typed {
@@ -118,7 +118,7 @@ func (w *Transactions) readOfAll(name string, s State, since, until time.Duratio
 		}
 		read := listappend.Op{Key: key}
 		for _, value := range s[key] {
-			read.List = append(read.List, number(value))
+			read.List = append(read.List, replyInt(value))
 		}
 		t.Ops = append(t.Ops, read)
 	}

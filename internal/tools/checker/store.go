@@ -23,10 +23,10 @@ func (s store) Do(ctx context.Context, op history.Op) history.Reply {
 		return s.get(ctx, op)
 	case history.Put:
 		_, err := s.c.Put(ctx, op.Key, []byte(op.Value), client.WithReceipt(&r))
-		return written(r, err)
+		return writeReply(r, err)
 	case history.Delete:
 		found, err := s.c.Delete(ctx, op.Key, client.WithReceipt(&r))
-		reply := written(r, err)
+		reply := writeReply(r, err)
 		reply.Found = found
 		if !found {
 			reply.Version = 0
@@ -34,7 +34,7 @@ func (s store) Do(ctx context.Context, op history.Op) history.Reply {
 		return reply
 	case history.Increment:
 		sum, err := s.c.Increment(ctx, op.Key, op.Delta, client.WithReceipt(&r))
-		reply := written(r, err)
+		reply := writeReply(r, err)
 		reply.Sum = sum
 		return reply
 	case history.CompareAndPut:
@@ -44,7 +44,7 @@ func (s store) Do(ctx context.Context, op history.Op) history.Reply {
 		if e, ok := errors.AsType[*client.Error](err); ok && errors.Is(err, client.ErrVersionMismatch) {
 			return history.Reply{Outcome: history.OK, Version: e.Version, Node: e.Node}
 		}
-		reply := written(r, err)
+		reply := writeReply(r, err)
 		reply.Found = err == nil
 		return reply
 	}
@@ -76,7 +76,7 @@ var levels = map[history.Level]client.Consistency{
 }
 
 // writeReply converts the result of a write into a history.Reply.
-func written(r client.Receipt, err error) history.Reply {
+func writeReply(r client.Receipt, err error) history.Reply {
 	if err != nil {
 		return Failed(err)
 	}

@@ -21,7 +21,7 @@ type token struct {
 	rec       *history.Recorder
 	snapshots history.History // see AddSnapshot
 	requests  int             // number of requests sent
-	at        int             // index of the key that probably holds it
+	keyIndex  int             // index of the key that probably holds it
 	taken     bool            // removed; callers move on to a new token
 }
 
@@ -112,9 +112,9 @@ var globSyntax = regexp.MustCompile(`[*?\[\]\\]`)
 func (c *Caller) moveToken(ctx context.Context, t *token) (err error) {
 	for i := c.rng.IntN(3); i >= 0 && err == nil; i-- {
 		c.w.mu.Lock()
-		from := t.at
-		t.at = (from + 1) % len(t.keys)
-		args := []string{"RENAME", t.keys[from], t.keys[t.at]}
+		from := t.keyIndex
+		t.keyIndex = (from + 1) % len(t.keys)
+		args := []string{"RENAME", t.keys[from], t.keys[t.keyIndex]}
 		c.w.mu.Unlock()
 		if t.list && c.rng.IntN(3) > 0 {
 			args = []string{"LMOVE", args[1], args[2], "LEFT", "RIGHT"}

@@ -42,12 +42,12 @@ type Transactions struct {
 	lists []*key          // list keys currently in use
 	// texts holds the text keys currently in use. Each caller owns textsPerCaller consecutive
 	// elements.
-	texts   []*key
-	timer   *key // most recently created timer key, or nil
-	tokens  []*token
-	values  int // the last unique value assigned
-	callers int
-	counts  map[string]Counts // by form
+	texts     []*key
+	timer     *key // most recently created timer key, or nil
+	tokens    []*token
+	lastValue int // the last unique value assigned
+	callers   int
+	counts    map[string]Counts // by form
 
 	transfers []transfer
 }
@@ -143,7 +143,7 @@ func (s *step) setReply(reply any) {
 		}
 	}
 	for _, value := range values {
-		s.List = append(s.List, number(value))
+		s.List = append(s.List, replyInt(value))
 	}
 }
 
@@ -153,20 +153,20 @@ func (w *Transactions) plan(rng *rand.Rand, caller int, f *form) (steps []step) 
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	readOnly := f.readOnly || (!f.writeOnly && rng.IntN(4) == 0)
-	for range f.fewest + rng.IntN(f.most-f.fewest+1) {
+	for range f.minSteps + rng.IntN(f.maxSteps-f.minSteps+1) {
 		reads := readOnly || (!f.writeOnly && rng.IntN(2) == 0)
-		from := w.lists
+		candidates := w.lists
 		if f.only == textKey || (f.only == "" && rng.IntN(3) == 0) {
-			from = w.texts
+			candidates = w.texts
 			if !reads {
-				from = from[caller*textsPerCaller:][:textsPerCaller]
+				candidates = candidates[caller*textsPerCaller:][:textsPerCaller]
 			}
 		}
-		i := rng.IntN(len(from))
-		if from[i].retired && !reads {
-			from[i] = w.newKey(from[i].kind)
+		i := rng.IntN(len(candidates))
+		if candidates[i].retired && !reads {
+			candidates[i] = w.newKey(candidates[i].kind)
 		}
-		s := readOf(from[i])
+		s := readOf(candidates[i])
 		if !reads {
 			w.planAppend(&s, steps)
 		}
@@ -184,8 +184,8 @@ func (w *Transactions) plan(rng *rand.Rand, caller int, f *form) (steps []step) 
 // planAppend turns the read s into an append of a new unique value. For a text key, it builds on
 // any append to the same key in the earlier steps. The caller must hold mu.
 func (w *Transactions) planAppend(s *step, earlier []step) {
-	w.values++
-	s.Value = w.values
+	w.lastValue++
+	s.Value = w.lastValue
 	s.key.appends++
 	s.key.retired = s.key.appends >= appendsPerKey
 	if s.key.kind != textKey {

@@ -13,7 +13,7 @@ import (
 )
 
 // sessionValue returns a typical web session: JSON with a fixed structure and a few random fields.
-func session(random *rand.Rand) []byte {
+func sessionValue(random *rand.Rand) []byte {
 	return fmt.Appendf(nil, `{"cookie":{"originalMaxAge":86400000,"secure":true,"httpOnly":true,"path":"/"},`+
 		`"csrfSecret":"%016x","passport":{"user":%d}}`, random.Uint64(), random.Uint32())
 }
@@ -58,7 +58,7 @@ func TestSample_PredictsTheMemoryOfAllData(t *testing.T) {
 			noise[j] = byte(random.Uint32())
 		}
 		entries = append(entries,
-			store.Entry{Key: fmt.Append(nil, "session:", i), Value: session(random)},
+			store.Entry{Key: fmt.Append(nil, "session:", i), Value: sessionValue(random)},
 			store.Entry{Key: fmt.Append(nil, "noise:", i), Value: noise},
 			store.Entry{Key: fmt.Append(nil, i, ":counter"), Value: []byte("1")})
 	}
@@ -66,7 +66,7 @@ func TestSample_PredictsTheMemoryOfAllData(t *testing.T) {
 	for i := range 80 {
 		part := store.Entry{Key: []byte("queue"), Kind: store.KindList, Part: min(store.FirstPart+uint8(i), store.NextPart)}
 		for range 400 {
-			part.Value = varint.AppendBytes(part.Value, session(random))
+			part.Value = varint.AppendBytes(part.Value, sessionValue(random))
 		}
 		entries = append(entries, part)
 	}

@@ -25,7 +25,7 @@ func TestSample_ScanningKeysFindsTheSameDataAsABackup(t *testing.T) {
 			for _, word := range words {
 				args = append(args, []byte(word))
 			}
-			if _, err := db.DoRaw(t.Context(), append(args, session(random)), false, 2); err != nil {
+			if _, err := db.DoRaw(t.Context(), append(args, sessionValue(random)), false, 2); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -90,9 +90,9 @@ func train(ctx context.Context, values [][]byte) ([]byte, error) {
 }
 
 // gram returns the counter for the gram that starts at the given offset.
-func (t *trainer) gram(at int) *gramCount {
+func (t *trainer) gram(offset int) *gramCount {
 	const goldenRatio = 0x9e3779b97f4a7c15 // Fibonacci hashing
-	return &t.grams[binary.LittleEndian.Uint64(t.text[at:])*goldenRatio>>(64-gramBits)]
+	return &t.grams[binary.LittleEndian.Uint64(t.text[offset:])*goldenRatio>>(64-gramBits)]
 }
 
 func (t *trainer) countGrams(values [][]byte) {

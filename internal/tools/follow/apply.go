@@ -30,7 +30,7 @@ func (f *Follower) apply(u *unit) error {
 	}
 	inner := u.requests[1 : len(u.requests)-1]
 	for i := range inner {
-		part := unit{requests: inner[i : i+1], end: u.end, after: inner[i].db, partial: i < len(inner)-1}
+		part := unit{requests: inner[i : i+1], end: u.end, dbAfter: inner[i].db, partial: i < len(inner)-1}
 		if err := f.applyWhole(&part); err != nil {
 			return err
 		}
@@ -57,26 +57,26 @@ func (f *Follower) applyWhole(u *unit) error {
 			return err
 		}
 	}
-	s := sent{unit: *u, replies: len(u.requests)}
-	var all []databaseKey
-	repeat := true
+	s := sentRequest{unit: *u, replies: len(u.requests)}
+	var allKeys []databaseKey
+	allReplayable := true
 	for i := range u.requests {
 		r := &u.requests[i]
 		if f.o.Slots != nil && r.movesSlots() {
 			return errMoved
 		}
-		places, repeatable, err := f.examine(r)
+		keys, replayable, err := f.examine(r)
 		if err != nil {
 			return err
 		}
-		all = append(all, places...)
-		repeat = repeat && repeatable
-		s.before = sooner(s.before, f.expiries.observe(r, places))
+		allKeys = append(allKeys, keys...)
+		allReplayable = allReplayable && replayable
+		s.deadline = earliest(s.deadline, f.expiries.observe(r, keys))
 	}
-	f.repairs.spread(u, all)
-	s.keys = all
-	if !repeat || (u.end <= f.gap && len(all) > 0) {
-		f.fetchLater(all, u.end)
+	f.repairs.spread(u, allKeys)
+	s.keys = allKeys
+	if !allReplayable || (u.end <= f.uncertainUntil && len(allKeys) > 0) {
+		f.scheduleRepair(allKeys, u.end)
 		f.target.skip(u)
 		return nil
 	}
@@ -84,19 +84,19 @@ func (f *Follower) applyWhole(u *unit) error {
 	return nil
 }
 
-func (f *Follower) send(s sent) {
+func (f *Follower) send(s sentRequest) {
 	f.target.send(s, s.requests[0].db, func(c *redis.Conn) {
 		for i := range s.requests {
 			c.SendRaw(s.requests[i].raw)
 		}
 	})
-	f.target.database = s.after
+	f.target.database = s.dbAfter
 }
 
 // scheduleRepair schedules a repair for keys that are stale as of the command that ends at offset
 // end. Keys that have been omitted are not repaired.
-func (f *Follower) fetchLater(places []databaseKey, end int64) {
-	for _, p := range places {
+func (f *Follower) scheduleRepair(keys []databaseKey, end int64) {
+	for _, p := range keys {
 		if !f.omitted.has(p) {
 			f.repairs.add(p, end)
 		}
@@ -106,10 +106,10 @@ func (f *Follower) fetchLater(places []databaseKey, end int64) {
 // examine returns the keys of a command that this Follower is responsible for. It also reports
 // whether the command is replayable, meaning that it would have the same effect in VegaDB as on the
 // source.
-func (f *Follower) examine(r *request) (places []databaseKey, repeatable bool, err error) {
-	places, known := keysOf(r)
+func (f *Follower) examine(r *request) (keys []databaseKey, replayable bool, err error) {
+	keys, known := keysOf(r)
 	if !known {
-		if places, err = f.queryKeys(r); err != nil {
+		if keys, err = f.queryKeys(r); err != nil {
 			return nil, false, err
 		}
 	}
@@ -118,65 +118,65 @@ func (f *Follower) examine(r *request) (places []databaseKey, repeatable bool, e
 	}
 	// SORT with BY or GET reads keys that are not among its arguments, and those keys may be stale
 	// or expired.
-	repeatable = known && !r.inexact && !r.is("sort")
-	if f.o.Slots != nil && slices.ContainsFunc(places, f.foreign) {
+	replayable = known && !r.inexact && !r.is("sort")
+	if f.o.Slots != nil && slices.ContainsFunc(keys, f.foreign) {
 		f.logOnce(r, "%s wrote keys in another node's slots; they are ignored, because no client can read them")
-		places = slices.DeleteFunc(places, f.foreign)
-		repeatable = false
+		keys = slices.DeleteFunc(keys, f.foreign)
+		replayable = false
 	}
-	for _, p := range places {
+	for _, p := range keys {
 		if !f.omitted.has(p) {
 			continue
 		}
-		repeatable = false
+		replayable = false
 		if _, replaces := expiryOf(r); replaces || r.is("set", "rename", "renamenx", "move") {
 			// The key was deleted or overwritten, so try copying it again.
 			f.omitted.remove(p)
 		}
 	}
-	return places, repeatable, nil
+	return keys, replayable, nil
 }
 
 // keysOf returns the keys that a command uses. It also reports whether VegaDB knows the command.
-func keysOf(r *request) (places []databaseKey, known bool) {
+func keysOf(r *request) (keys []databaseKey, known bool) {
 	spec, err := types.Table().Resolve(r.args)
 	if err != nil {
 		return nil, false
 	}
 	list := spec.KeysOf(r.args)
 	for i := range list.Len() {
-		places = append(places, databaseKey{r.db, string(list.At(i))})
+		keys = append(keys, databaseKey{r.db, string(list.At(i))})
 	}
-	if db := r.otherDatabase(); db >= 0 && len(places) > 0 {
-		places = append(places[:1], databaseKey{db, places[len(places)-1].key})
+	if db := r.otherDatabase(); db >= 0 && len(keys) > 0 {
+		keys = append(keys[:1], databaseKey{db, keys[len(keys)-1].key})
 	}
-	return places, true
+	return keys, true
 }
 
 // queryKeys asks the source for the keys of a command that VegaDB does not support. If there are
 // none, the command is recorded as an omission, because its effect is unknown: it could be a
 // renamed FLUSHALL.
-func (f *Follower) queryKeys(r *request) (places []databaseKey, err error) {
+func (f *Follower) queryKeys(r *request) (keys []databaseKey, err error) {
 	c, err := f.repairs.source.connect(f.ctx)
 	if err != nil {
 		return nil, err
 	}
 	c.SendBytes("COMMAND", append([][]byte{[]byte("GETKEYS")}, r.args...)...)
-	answer, err := c.AwaitReply()
+	reply, err := c.AwaitReply()
 	if err != nil && !isErrorReply(err) {
 		f.repairs.source.close()
 		return nil, err
 	}
-	for _, key := range answer.Elements {
-		places = append(places, databaseKey{r.db, string(key.Bulk)})
+	for _, key := range reply.Elements {
+		keys = append(keys, databaseKey{r.db, string(key.Bulk)})
 	}
 	switch {
-	case len(places) > 0:
+	case len(keys) > 0:
 		f.logOnce(r, "VegaDB does not support %s, so its keys are copied instead")
 	case !r.changesNoData():
 		f.omitOther("the command %s: VegaDB does not support it, and the old server reports no keys for it", r.name())
 	}
-	return places, nil
+	return keys, nil
 }
 
 // name returns the command's name for use in messages.
@@ -185,9 +185,9 @@ func (r *request) name() string {
 }
 
 func (f *Follower) logOnce(r *request, format string) {
-	if text := fmt.Sprintf(format, r.name()); !f.told[text] {
-		f.told[text] = true
-		f.o.Tell("%s", text)
+	if text := fmt.Sprintf(format, r.name()); !f.logged[text] {
+		f.logged[text] = true
+		f.o.Logf("%s", text)
 	}
 }
 
@@ -208,7 +208,7 @@ func (f *Follower) flush(u *unit) error {
 		f.target.skip(u)
 		return nil
 	}
-	f.send(sent{unit: *u, replies: 1})
+	f.send(sentRequest{unit: *u, replies: 1})
 	f.createState()
 	return nil
 }
@@ -222,7 +222,7 @@ func (f *Follower) prepareSwap(u *unit) error {
 		return err
 	}
 	args := u.requests[0].args
-	if len(args) != 3 || u.end <= f.gap || !f.repairs.idle() {
+	if len(args) != 3 || u.end <= f.uncertainUntil || !f.repairs.idle() {
 		return errFullResync
 	}
 	a := databaseNumber(args[1])
@@ -242,13 +242,13 @@ func (f *Follower) restoreDue() {
 		if !ok {
 			return
 		}
-		f.expiries.store(v.databaseKey, v.soonest(), rdb.FieldsExpire(v.payload))
+		f.expiries.store(v.databaseKey, v.earliestExpiry(), rdb.FieldsExpire(v.payload))
 		if f.repairs.rejected[v.databaseKey] && v.payload != nil {
 			f.loadValue(&v)
 			continue
 		}
 		delete(f.repairs.rejected, v.databaseKey)
-		f.target.send(sent{restored: &v, keys: []databaseKey{v.databaseKey}, replies: 1}, v.db, v.write)
+		f.target.send(sentRequest{restored: &v, keys: []databaseKey{v.databaseKey}, replies: 1}, v.db, v.write)
 		f.target.repaired = f.target.pushed
 	}
 }
@@ -256,7 +256,7 @@ func (f *Follower) restoreDue() {
 // loadValue stores a value that RESTORE failed to write. It uses the same loader as the initial
 // copy, which sends large collections in pieces and can distinguish a rejected value from a
 // temporary error.
-func (f *Follower) loadValue(v *restored) {
+func (f *Follower) loadValue(v *fetchedValue) {
 	f.target.drain()
 	record := loader.Record{Key: database.AppendKey(nil, v.db, []byte(v.key)), ExpireAt: v.expireAt}
 	value, rejection := rdb.Restore(v.payload)
@@ -270,25 +270,25 @@ func (f *Follower) loadValue(v *restored) {
 		err = f.o.Load.Store(f.ctx, []loader.Record{record}, func(_ int, err error) { rejection = err })
 	}
 	if err != nil {
-		f.o.Tell("key %.100q could not be stored yet: %v", v.key, err)
-		f.restoreAgain(v.databaseKey)
+		f.o.Logf("key %.100q could not be stored yet: %v", v.key, err)
+		f.retryRepair(v.databaseKey)
 		return
 	}
 	delete(f.repairs.rejected, v.databaseKey)
 	if rejection != nil {
 		f.omitKey(v.databaseKey, rejection)
 		// Delete the key, because an outdated value would be mistaken for the current one.
-		outdated := &restored{databaseKey: v.databaseKey}
-		f.target.send(sent{restored: outdated, replies: 1}, v.db, outdated.write)
+		outdated := &fetchedValue{databaseKey: v.databaseKey}
+		f.target.send(sentRequest{restored: outdated, replies: 1}, v.db, outdated.write)
 		f.target.repaired = f.target.pushed
 	}
 }
 
 // retryRepair schedules another repair of a key after a short delay.
-func (f *Follower) restoreAgain(p databaseKey) {
+func (f *Follower) retryRepair(p databaseKey) {
 	f.repairs.rejected[p] = true
 	f.repairs.add(p, unfetched-1)
-	f.pause = time.Now().Add(100 * time.Millisecond)
+	f.fetchAfter = time.Now().Add(100 * time.Millisecond)
 }
 
 // handleFailures schedules repairs for the keys of all requests that have failed.
@@ -308,7 +308,7 @@ func (f *Follower) handleFailures() error {
 				return err
 			}
 		case !f.omitted.has(x.restored.databaseKey):
-			f.restoreAgain(x.restored.databaseKey)
+			f.retryRepair(x.restored.databaseKey)
 		}
 	}
 	return nil
@@ -320,14 +320,14 @@ func (f *Follower) handleFailures() error {
 func (f *Follower) unitFailed(x *failure) error {
 	for i := range x.requests {
 		r := &x.requests[i]
-		places, _ := keysOf(r)
+		keys, _ := keysOf(r)
 		switch {
 		case r.changesNoData():
 		case r.is("swapdb"), r.flushes():
-			f.o.Tell("%s failed: %v", r.name(), x.err)
+			f.o.Logf("%s failed: %v", r.name(), x.err)
 			return errFullResync
-		case len(places) > 0:
-			f.fetchLater(places, x.end)
+		case len(keys) > 0:
+			f.scheduleRepair(keys, x.end)
 		case !r.is("function"):
 			f.omitOther("the command %s: %v", r.name(), x.err)
 		case !isAlreadyApplied(x.err):

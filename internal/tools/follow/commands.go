@@ -68,7 +68,7 @@ func databaseNumber(text []byte) int {
 type unit struct {
 	requests []request
 	end      int64 // stream offset after the unit
-	after    int   // database selected after the unit
+	dbAfter  int   // database selected after the unit
 	// partial is set if more parts of a split transaction follow, so that end has not been reached
 	// yet.
 	partial bool
@@ -77,7 +77,7 @@ type unit struct {
 // streamParser parses the source's replication stream into units. The units point directly into the
 // receive buffers, which are never reused, because a unit may still be needed after its reply
 // arrives.
-type commands struct {
+type streamParser struct {
 	in     *spool
 	parser resp.Parser
 	block  []byte // unparsed input; new data is appended in place
@@ -93,8 +93,8 @@ const blockBytes = 256 << 10
 
 // newStreamParser returns a parser that starts at the given stream offset and database. The slice
 // first holds bytes that have already been read from in.
-func newCommands(in *spool, first []byte, offset int64, db int) *commands {
-	c := &commands{in: in, offset: offset, database: db}
+func newStreamParser(in *spool, first []byte, offset int64, db int) *streamParser {
+	c := &streamParser{in: in, offset: offset, database: db}
 	c.parser.Limits = resp.DefaultLimits()
 	c.parser.Limits.MaxArgs = math.MaxInt32 // as in Redis; MaxQuery bounds the memory
 	c.block = append(make([]byte, 0, max(blockBytes, 2*len(first))), first...)
@@ -102,7 +102,7 @@ func newCommands(in *spool, first []byte, offset int64, db int) *commands {
 }
 
 // next returns the next unit. It returns false if no more data arrives within wait.
-func (c *commands) next(wait time.Duration) (u unit, ok bool, err error) {
+func (c *streamParser) next(wait time.Duration) (u unit, ok bool, err error) {
 	for {
 		r, ok, err := c.request(wait)
 		if !ok || err != nil {
@@ -112,21 +112,21 @@ func (c *commands) next(wait time.Duration) (u unit, ok bool, err error) {
 		case len(c.open) > 0:
 			c.open = append(c.open, r)
 			if r.is("exec") {
-				u = unit{requests: c.open, end: c.offset, after: c.database}
+				u = unit{requests: c.open, end: c.offset, dbAfter: c.database}
 				c.open = nil
 				return u, true, nil
 			}
 		case r.is("multi"):
 			c.open = append(c.open, r)
 		default:
-			return unit{requests: []request{r}, end: c.offset, after: c.database}, true, nil
+			return unit{requests: []request{r}, end: c.offset, dbAfter: c.database}, true, nil
 		}
 	}
 }
 
 // request parses the next command, tracks the selected database, and rewrites the command for
 // replay (see simplify). It returns false if no more data arrives within wait.
-func (c *commands) request(wait time.Duration) (r request, ok bool, err error) {
+func (c *streamParser) request(wait time.Duration) (r request, ok bool, err error) {
 	for {
 		before := len(c.slab)
 		args, n, err := c.parser.Next(c.block, c.slab)
@@ -164,7 +164,7 @@ func (c *commands) request(wait time.Duration) (r request, ok bool, err error) {
 }
 
 // receive reads more data into block, and reports whether any arrived within wait.
-func (c *commands) receive(wait time.Duration) (ok bool, err error) {
+func (c *streamParser) receive(wait time.Duration) (ok bool, err error) {
 	if free := cap(c.block) - len(c.block); free < 4096 {
 		c.block = append(make([]byte, 0, max(blockBytes, 2*len(c.block))), c.block...)
 	}

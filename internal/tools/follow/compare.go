@@ -24,7 +24,7 @@ type Difference struct {
 	Key      string
 	What     string
 
-	old uint32 // checksum of the source's value; 0 if not in VegaDB
+	sourceSum uint32 // checksum of the source's value; 0 if not in VegaDB
 }
 
 // Compared is the result of Compare.
@@ -50,11 +50,11 @@ const (
 
 // comparison holds the state of one call to Compare.
 type comparison struct {
-	shards []Shard
-	old    []*redis.Conn
-	vega   *redis.Conn
-	result Compared
-	tell   func(keys int64)
+	shards   []Shard
+	old      []*redis.Conn
+	vega     *redis.Conn
+	result   Compared
+	progress func(keys int64)
 
 	// shard returns the index of the source server to compare a key against.
 	shard func(key string) int
@@ -71,9 +71,9 @@ type comparison struct {
 // including any that exist only in VegaDB. It calls progress with the number of keys compared so
 // far.
 func Compare(
-	ctx context.Context, shards []Shard, target redis.Server, sample int, tell func(keys int64),
+	ctx context.Context, shards []Shard, target redis.Server, sample int, progress func(keys int64),
 ) (Compared, error) {
-	c := &comparison{shards: shards, tell: tell}
+	c := &comparison{shards: shards, progress: progress}
 	var err error
 	c.vega, err = target.Dial(ctx)
 	if err != nil {
@@ -167,8 +167,8 @@ func (c *comparison) compareSide(from *redis.Conn, sample int, compare func(keys
 	if err != nil {
 		return err
 	}
-	sizes, total, further := databases(info.Bulk)
-	c.result.Missing = append(c.result.Missing, further...)
+	sizes, total, outOfRange := parseKeyspace(info.Bulk)
+	c.result.Missing = append(c.result.Missing, outOfRange...)
 	for db, size := range sizes {
 		if size == 0 {
 			continue
@@ -206,7 +206,7 @@ func (c *comparison) selectDB(db int) error {
 // parseKeyspace parses the key count of each database from INFO keyspace. Nonempty databases that
 // are out of range for VegaDB are returned in outOfRange. A Follower cannot always detect them,
 // because MOVE and COPY can write to them without a SELECT.
-func databases(info []byte) (sizes [database.Count]int64, total int64, further []Omission) {
+func parseKeyspace(info []byte) (sizes [database.Count]int64, total int64, outOfRange []Omission) {
 	for line := range strings.Lines(string(info)) {
 		var db uint
 		var keys int64
@@ -216,11 +216,11 @@ func databases(info []byte) (sizes [database.Count]int64, total int64, further [
 			sizes[db] = keys
 			total += keys
 		case keys > 0:
-			further = append(further, omissionf("database %d has %d keys, but VegaDB supports only databases 0 to %d",
+			outOfRange = append(outOfRange, omissionf("database %d has %d keys, but VegaDB supports only databases 0 to %d",
 				db, keys, database.Count-1))
 		}
 	}
-	return sizes, total, further
+	return sizes, total, outOfRange
 }
 
 // compareRandom picks n random keys and compares each distinct key once.
@@ -244,17 +244,17 @@ func (c *comparison) compareExtra(keys []string) error {
 	for _, key := range keys {
 		c.old[c.shard(key)].Send("PTTL", key)
 	}
-	var only []string
+	var extra []string
 	for _, key := range keys {
 		ttl, err := c.old[c.shard(key)].AwaitReply()
 		if err != nil {
 			return err
 		}
 		if missing := ttl.N == -2; missing {
-			only = append(only, key)
+			extra = append(extra, key)
 		}
 	}
-	return c.compareKeys(only)
+	return c.compareKeys(extra)
 }
 
 // compareKeys compares keys in batches and adds any persistent differences to the result.
@@ -262,7 +262,7 @@ func (c *comparison) compareKeys(keys []string) error {
 	// Skip keys that a primary stores in another primary's slot, since no client can read them.
 	keys = slices.DeleteFunc(keys, func(key string) bool { return c.shard(key) != c.shardOf(key) })
 	c.result.Keys += int64(len(keys))
-	c.tell(c.result.Keys)
+	c.progress(c.result.Keys)
 	for batch := range slices.Chunk(keys, compareBatch) {
 		if err := c.compareUntilEqual(batch); err != nil {
 			return err
@@ -288,10 +288,10 @@ func (c *comparison) compareUntilEqual(keys []string) error {
 		keys = nil
 		for _, d := range different {
 			keys = append(keys, d.Key)
-			if last[d.Key] != d.old {
+			if last[d.Key] != d.sourceSum {
 				changes[d.Key]++
 			}
-			last[d.Key] = d.old
+			last[d.Key] = d.sourceSum
 		}
 		if attempt < compareAttempts {
 			time.Sleep(comparePause)
@@ -330,7 +330,7 @@ func (c *comparison) compareOnce(keys []string) (different []Difference, err err
 		if what := c.differs(old, vega, time.Since(now)); what != "" {
 			d := Difference{Database: c.database, Key: key, What: what}
 			if !vega[0].Null {
-				d.old = crc32.ChecksumIEEE(old[0].Bulk)
+				d.sourceSum = crc32.ChecksumIEEE(old[0].Bulk)
 			}
 			different = append(different, d)
 		}
@@ -341,7 +341,7 @@ func (c *comparison) compareOnce(keys []string) (different []Difference, err err
 // differs compares the DUMP and PTTL replies from the source with those from VegaDB. It returns a
 // description of the difference, or "" if they match. The TTLs may differ by elapsed, the time that
 // it took to read them.
-func (c *comparison) differs(old, vega []resp.Value, within time.Duration) string {
+func (c *comparison) differs(old, vega []resp.Value, elapsed time.Duration) string {
 	switch {
 	case old[0].Null && vega[0].Null:
 		return ""
@@ -351,7 +351,7 @@ func (c *comparison) differs(old, vega []resp.Value, within time.Duration) strin
 		return "only in VegaDB"
 	}
 	const margin = 100 // in ms; allows for clock skew
-	if apart := old[1].N - vega[1].N; max(apart, -apart) > margin+within.Milliseconds() {
+	if diff := old[1].N - vega[1].N; max(diff, -diff) > margin+elapsed.Milliseconds() {
 		return fmt.Sprintf("its time to live is %d ms, but %d ms in VegaDB", old[1].N, vega[1].N)
 	}
 	if string(old[0].Bulk) == string(vega[0].Bulk) {

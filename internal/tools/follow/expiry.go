@@ -73,7 +73,7 @@ func (e *expiries) store(p databaseKey, at int64, fieldsExpire bool) {
 }
 
 // earliest returns the earlier of two times, ignoring their signs. Zero means never.
-func sooner(a, b int64) int64 {
+func earliest(a, b int64) int64 {
 	a = max(a, -a)
 	b = max(b, -b)
 	if a == 0 || b == 0 {
@@ -84,31 +84,31 @@ func sooner(a, b int64) int64 {
 
 // observe updates the tracked times for a command. It returns the deadline by which VegaDB must
 // execute the command for its result to be correct, or 0 if there is no deadline.
-func (e *expiries) observe(r *request, places []databaseKey) (before int64) {
-	if len(places) == 0 {
+func (e *expiries) observe(r *request, keys []databaseKey) (deadline int64) {
+	if len(keys) == 0 {
 		return 0
 	}
-	first := places[0]
+	first := keys[0]
 	at, replaces := expiryOf(r)
 	if !replaces {
-		for _, p := range places {
-			before = sooner(before, e.get(p))
+		for _, p := range keys {
+			deadline = earliest(deadline, e.get(p))
 		}
 	}
 	switch {
 	case r.is("rename", "renamenx", "copy", "move"):
-		e.set(places[len(places)-1], e.get(first))
+		e.set(keys[len(keys)-1], e.get(first))
 	case at == keepExpiry:
 	case replaces, r.is("set", "msetex"):
-		for _, p := range places {
+		for _, p := range keys {
 			e.set(p, at)
 		}
 	case at < 0 || e.get(first) < 0:
-		e.set(first, -sooner(at, e.get(first)))
+		e.set(first, -earliest(at, e.get(first)))
 	default:
 		e.set(first, at)
 	}
-	return before
+	return deadline
 }
 
 // keepExpiry is returned by expiryOf for commands that leave the expiration time unchanged.

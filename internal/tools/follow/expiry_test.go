@@ -43,8 +43,8 @@ func TestExpiry_ReturnsTheDeadlineOfEachCommand(t *testing.T) {
 		for word := range strings.FieldsSeq(step.command) {
 			r.args = append(r.args, []byte(word))
 		}
-		places, _ := keysOf(r)
-		if got := e.observe(r, places); got != step.before {
+		keys, _ := keysOf(r)
+		if got := e.observe(r, keys); got != step.before {
 			t.Errorf("%s: deadline = %d, want %d", step.command, got, step.before)
 		}
 	}

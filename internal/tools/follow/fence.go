@@ -90,23 +90,23 @@ func (f *Fence) raise() error {
 
 // set changes a setting and reads it back, because a proxy might reply OK without applying it.
 func (f *Fence) set(name, value string) error {
-	before, err := f.conn.Setting(name)
+	previous, err := f.conn.Setting(name)
 	if err != nil {
 		return err
 	}
-	if before == rejectWrites { // left over from an interrupted switch-over
-		before = "0"
+	if previous == rejectWrites { // left over from an interrupted switch-over
+		previous = "0"
 	}
 	_, err = f.conn.Do("CONFIG", "SET", name, value)
 	if !isErrorReply(err) {
-		f.Undo = append(f.Undo, [2]string{name, before})
+		f.Undo = append(f.Undo, [2]string{name, previous})
 	}
 	if err != nil {
 		return err
 	}
-	now, err := f.conn.Setting(name)
-	if err == nil && now != value {
-		err = fmt.Errorf("%s is still %s", name, now)
+	current, err := f.conn.Setting(name)
+	if err == nil && current != value {
+		err = fmt.Errorf("%s is still %s", name, current)
 	}
 	return err
 }

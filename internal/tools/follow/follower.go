@@ -29,7 +29,7 @@ type Options struct {
 	// server.
 	Slots []SlotRange
 	// Logf is called with progress messages and warnings for the user.
-	Tell func(format string, args ...any)
+	Logf func(format string, args ...any)
 }
 
 // ErrSwitched is returned by Run after a switch-over (see [Switch]).
@@ -55,18 +55,18 @@ type Follower struct {
 	offset   int64  // stream offset after the last handled unit
 	// A previous Follower may have executed any command up to the offset uncertainUntil, so the
 	// keys of those commands are repaired instead of replaying the commands.
-	gap     int64
-	selects []selected // the last SELECT applied, and all later ones
+	uncertainUntil int64
+	selects        []selectRecord // the last SELECT applied, and all later ones
 
-	target   *target
-	expiries expiries
-	repairs  repairs
-	omitted  omissions
-	pause    time.Time // do not fetch keys before this time
-	state    string    // the state last written (see state.go)
-	saved    int64     // the offset recorded in state
-	lastSave time.Time
-	told     map[string]bool // messages that have already been logged
+	target     *target
+	expiries   expiries
+	repairs    repairs
+	omitted    omissions
+	fetchAfter time.Time // do not fetch keys before this time
+	state      string    // the state last written (see state.go)
+	saved      int64     // the offset recorded in state
+	lastSave   time.Time
+	logged     map[string]bool // messages that have already been logged
 
 	Progress loader.Progress // progress of the snapshot load
 	status   status
@@ -74,17 +74,17 @@ type Follower struct {
 
 // status holds the values behind Status. They are atomic because other goroutines access them.
 type status struct {
-	phase          atomic.Int32
-	applied, known atomic.Int64
-	commands       atomic.Int64
-	read           atomic.Int64
-	behind         atomic.Int64 // replication lag, as a time.Duration
+	phase                 atomic.Int32
+	applied, sourceOffset atomic.Int64
+	commands              atomic.Int64
+	read                  atomic.Int64
+	lag                   atomic.Int64 // replication lag, as a time.Duration
 }
 
 // New returns a Follower that is idle until Run is called.
 func New(o Options) *Follower {
 	return &Follower{
-		o: o, expiries: newExpiries(), omitted: newOmissions(), told: map[string]bool{}, selects: []selected{{}},
+		o: o, expiries: newExpiries(), omitted: newOmissions(), logged: map[string]bool{}, selects: []selectRecord{{}},
 		repairs: repairs{
 			source: lazyConn{server: &o.Source},
 			stale:  map[databaseKey]int64{}, rejected: map[databaseKey]bool{}, cluster: o.Slots != nil,
@@ -124,7 +124,7 @@ func (f *Follower) Run(ctx context.Context) (err error) {
 			attempt = 0 // the link was working, so reset the backoff
 		}
 		wait := backoff.Bounds{First: 250 * time.Millisecond, Last: 10 * time.Second}.After(attempt + 1)
-		f.o.Tell("%v; trying again in %v", err, wait)
+		f.o.Logf("%v; trying again in %v", err, wait)
 		timeutil.Sleep(ctx, wait)
 	}
 }
@@ -164,13 +164,13 @@ func (f *Follower) follow() error {
 	var rest []byte
 	if link.Full {
 		if f.id != "" {
-			f.o.Tell("the old server no longer has all the writes made since the interruption: copying " +
+			f.o.Logf("the old server no longer has all the writes made since the interruption: copying " +
 				"everything again")
 		}
 		f.id = "" // never resume from an unfinished copy
 		f.offset = link.Offset
 		f.database = 0
-		f.selects = []selected{{}}
+		f.selects = []selectRecord{{}}
 		f.target.applied.Store(link.Offset)
 		go f.acknowledge(link, stop)
 		if rest, err = f.copySnapshot(link, in); err != nil {
@@ -184,7 +184,7 @@ func (f *Follower) follow() error {
 		}
 	}
 	f.status.phase.Store(Following)
-	return f.stream(newCommands(in, rest, f.offset, f.database))
+	return f.stream(newStreamParser(in, rest, f.offset, f.database))
 }
 
 // acknowledge periodically reports to the source the offset that VegaDB has applied, so that a WAIT
@@ -206,7 +206,7 @@ const idleWait = 10 * time.Millisecond
 
 // stream applies the source's commands until the link fails. It calls maintain whenever the stream
 // is idle, and at regular intervals when it is busy.
-func (f *Follower) stream(c *commands) error {
+func (f *Follower) stream(c *streamParser) error {
 	for n := 0; ; n++ {
 		u, ok, err := c.next(0)
 		if !ok && err == nil {
@@ -227,11 +227,11 @@ func (f *Follower) stream(c *commands) error {
 		if err := f.apply(&u); err != nil {
 			return err
 		}
-		if u.after != f.database {
-			f.selects = append(f.selects, selected{u.end, u.after})
+		if u.dbAfter != f.database {
+			f.selects = append(f.selects, selectRecord{u.end, u.dbAfter})
 		}
 		f.offset = u.end
-		f.database = u.after
+		f.database = u.dbAfter
 		f.status.commands.Add(int64(len(u.requests)))
 		f.restoreDue()
 	}
@@ -242,20 +242,20 @@ func (f *Follower) maintain() error {
 	if err := f.ctx.Err(); err != nil {
 		return err
 	}
-	if err := f.reopenIfEnded(); err != nil {
+	if err := f.reconnectIfLost(); err != nil {
 		return err
 	}
 	if err := f.handleFailures(); err != nil {
 		return err
 	}
-	for began := time.Now(); len(f.repairs.wanted) > 0 && began.After(f.pause) && time.Since(began) < fetchBudget; {
+	for began := time.Now(); len(f.repairs.toFetch) > 0 && began.After(f.fetchAfter) && time.Since(began) < fetchBudget; {
 		err := f.repairs.fetch(f.ctx)
 		if errors.Is(err, errMoved) || redis.IsPermanent(err) {
 			return sourceError(err)
 		}
 		if err != nil {
-			f.o.Tell("reading keys from the old server: %v", err)
-			f.pause = time.Now().Add(time.Second)
+			f.o.Logf("reading keys from the old server: %v", err)
+			f.fetchAfter = time.Now().Add(time.Second)
 		}
 	}
 	f.restoreDue()
@@ -264,13 +264,13 @@ func (f *Follower) maintain() error {
 
 // reconnectIfLost reconnects to VegaDB if the connection has been lost. Commands that never
 // received a reply count as failed, so their keys will be repaired.
-func (f *Follower) reopenIfEnded() error {
+func (f *Follower) reconnectIfLost() error {
 	old := f.target
-	if !old.ended() {
+	if !old.broken() {
 		return nil
 	}
 	old.close()
-	f.o.Tell("the connection to VegaDB was lost: %v", old.err)
+	f.o.Logf("the connection to VegaDB was lost: %v", old.err)
 	var pause backoff.Pause
 	for {
 		t, err := openTarget(f.ctx, &f.o.Target, &f.status.applied)

@@ -56,7 +56,7 @@ func (m *Migration) Run(ctx context.Context, shards []Shard) (err error) {
 		if err := m.follow(ctx, shards); !errors.Is(err, errMoved) {
 			return err
 		}
-		m.Tell("%v: the affected primaries will be copied again", errMoved)
+		m.Logf("%v: the affected primaries will be copied again", errMoved)
 		if _, err := Started(ctx, shards, m.Target); errors.As(err, new(fatalError)) {
 			return nil // a switch-over has already happened
 		}
@@ -91,8 +91,8 @@ func (m *Migration) follow(ctx context.Context, shards []Shard) error {
 		o := m.Options
 		o.Source = shard.Server
 		o.Slots = shard.Slots
-		o.Tell = func(format string, args ...any) {
-			m.Tell("%s: "+format, append([]any{shard.Server.Address}, args...)...)
+		o.Logf = func(format string, args ...any) {
+			m.Logf("%s: "+format, append([]any{shard.Server.Address}, args...)...)
 		}
 		f := New(o)
 		all = append(all, f)
@@ -107,7 +107,7 @@ func (m *Migration) follow(ctx context.Context, shards []Shard) error {
 	if shards[0].Slots != nil {
 		watches.Go(func() {
 			for timeutil.Sleep(ctx, slotsEvery) {
-				if now, err := m.shards(ctx, shards); err == nil && !sameShards(now, shards) {
+				if current, err := m.shards(ctx, shards); err == nil && !sameShards(current, shards) {
 					cancel(errMoved)
 				}
 			}
@@ -129,26 +129,26 @@ func (m *Migration) shards(ctx context.Context, known []Shard) ([]Shard, error) 
 // awaitStable waits until no slot has moved for settleTime, and returns the shards.
 func (m *Migration) awaitStable(ctx context.Context, known []Shard) ([]Shard, error) {
 	m.followers.Store(nil)
-	var before []Shard
-	var told time.Time
+	var previous []Shard
+	var loggedAt time.Time
 	for {
-		now, err := m.shards(ctx, known)
+		current, err := m.shards(ctx, known)
 		if err == nil {
-			err = checkSlotsStable(ctx, now)
+			err = checkSlotsStable(ctx, current)
 		}
 		switch {
-		case err == nil && sameShards(now, before):
-			return now, nil
+		case err == nil && sameShards(current, previous):
+			return current, nil
 		case err == nil:
-			before = now
+			previous = current
 		case redis.IsPermanent(err):
 			return nil, cannotFollow(err)
-		case time.Since(told) > 10*time.Second && ctx.Err() == nil:
-			m.Tell("waiting for the old cluster: %v", err)
-			told = time.Now()
+		case time.Since(loggedAt) > 10*time.Second && ctx.Err() == nil:
+			m.Logf("waiting for the old cluster: %v", err)
+			loggedAt = time.Now()
 			fallthrough
 		default:
-			before = nil
+			previous = nil
 		}
 		if !timeutil.Sleep(ctx, settleTime) {
 			return nil, ctx.Err()

@@ -89,8 +89,8 @@ func (o *omissions) lines(limit int) string {
 		return o.text
 	}
 	var lines []string
-	add := func(one Omission) (fits bool) {
-		line := "\n" + fmt.Sprintf(omissionFormat, one.Database, one.Key, one.Reason)
+	add := func(omission Omission) (fits bool) {
+		line := "\n" + fmt.Sprintf(omissionFormat, omission.Database, omission.Key, omission.Reason)
 		if len(line) > limit {
 			return false
 		}
@@ -102,9 +102,9 @@ func (o *omissions) lines(limit int) string {
 		add(Omission{Database: noKey, Reason: reason})
 	}
 	for p, reason := range o.keys {
-		one := Omission{p.db, p.key, reason}
+		omission := Omission{p.db, p.key, reason}
 		// The second form truncates the key, so it may fit when the first does not.
-		if !add(one) && !add(omissionf("%v", one)) {
+		if !add(omission) && !add(omissionf("%v", omission)) {
 			break
 		}
 	}
@@ -133,7 +133,7 @@ func (f *Follower) omitKey(p databaseKey, err error) {
 	}
 	f.omitted.keys[p] = reason
 	f.omitted.text = ""
-	f.o.Tell("not copied: %v", Omission{p.db, p.key, reason})
+	f.o.Logf("not copied: %v", Omission{p.db, p.key, reason})
 }
 
 // omitOther records and reports an omission that is not a key. Such an omission is cleared only by
@@ -143,6 +143,6 @@ func (f *Follower) omitOther(format string, args ...any) {
 	if !f.omitted.others[reason] {
 		f.omitted.others[reason] = true
 		f.omitted.text = ""
-		f.o.Tell("not copied: %s", reason)
+		f.o.Logf("not copied: %s", reason)
 	}
 }

@@ -31,7 +31,7 @@ func splitKey(stored []byte) databaseKey {
 func (p databaseKey) slot() uint16 { return ring.Slot(database.AppendKey(nil, 0, []byte(p.key))) }
 
 // fetchedValue is the value that a key had at a particular offset in the source's stream.
-type restored struct {
+type fetchedValue struct {
 	databaseKey
 	offset   int64
 	payload  []byte // DUMP payload; nil if the key does not exist
@@ -55,13 +55,13 @@ type restored struct {
 //	                                RESTORE a 7
 //	180      INCR a                 a = 8
 type repairs struct {
-	source   lazyConn
-	relative bool // the source does not support PEXPIRETIME
+	source  lazyConn
+	usePTTL bool // the source does not support PEXPIRETIME
 
 	// stale maps each stale key to the offset of its fetched value, or to unfetched.
 	stale    map[databaseKey]int64
-	wanted   []databaseKey        // stale keys that have not been fetched yet
-	fetched  []restored           // values to write, sorted by offset
+	toFetch  []databaseKey        // stale keys that have not been fetched yet
+	fetched  []fetchedValue       // values to write, sorted by offset
 	rejected map[databaseKey]bool // RESTORE failed (see Follower.loadValue)
 	cluster  bool                 // transactions are limited to one slot
 }
@@ -78,7 +78,7 @@ func (r *repairs) add(p databaseKey, end int64) {
 		return
 	}
 	r.stale[p] = unfetched
-	r.wanted = append(r.wanted, p)
+	r.toFetch = append(r.toFetch, p)
 }
 
 // spread marks all of a unit's keys as stale if any one of them is, because the unit may derive
@@ -101,7 +101,7 @@ func (r *repairs) spread(u *unit, keys []databaseKey) {
 func (r *repairs) reset() {
 	clear(r.stale)
 	clear(r.rejected)
-	r.wanted = nil
+	r.toFetch = nil
 	r.fetched = nil
 }
 
@@ -109,7 +109,7 @@ func (r *repairs) idle() bool { return len(r.stale) == 0 }
 
 // due removes and returns the next fetched value that should be written now that the replay has
 // reached offset.
-func (r *repairs) due(offset int64) (v restored, ok bool) {
+func (r *repairs) due(offset int64) (v fetchedValue, ok bool) {
 	if len(r.fetched) == 0 || r.fetched[0].offset > offset {
 		return v, false
 	}
@@ -123,7 +123,7 @@ func (r *repairs) due(offset int64) (v restored, ok bool) {
 
 // nextBatch returns a prefix of the keys in toFetch that can be read in a single transaction.
 func (r *repairs) nextBatch() []databaseKey {
-	batch := r.wanted[:min(fetchBatch, len(r.wanted))]
+	batch := r.toFetch[:min(fetchBatch, len(r.toFetch))]
 	for i, p := range batch {
 		if r.cluster && p.slot() != batch[0].slot() {
 			return batch[:i]
@@ -147,8 +147,8 @@ func (r *repairs) fetch(ctx context.Context) error {
 		return err
 	case class == "MOVED", class == "ASK":
 		return errMoved
-	case !r.relative && strings.Contains(err.Error(), "unknown command"):
-		r.relative = true // the source is older than Redis 7
+	case !r.usePTTL && strings.Contains(err.Error(), "unknown command"):
+		r.usePTTL = true // the source is older than Redis 7
 		return nil
 	default:
 		return fmt.Errorf("the old server rejected a read of key %.100q: %w", batch[0].key, err)
@@ -159,18 +159,18 @@ func (r *repairs) fetch(ctx context.Context) error {
 		r.stale[v.databaseKey] = offset
 		r.fetched = append(r.fetched, v)
 	}
-	r.wanted = r.wanted[len(batch):]
+	r.toFetch = r.toFetch[len(batch):]
 	return nil
 }
 
 // readKeys reads the values and expiration times of keys in one transaction, along with the stream
 // offset at which they were read.
-func (r *repairs) readKeys(keys []databaseKey) (values []restored, offset int64, err error) {
+func (r *repairs) readKeys(keys []databaseKey) (values []fetchedValue, offset int64, err error) {
 	c := r.source.conn
 	db := -1
 	positions := []int{}
 	expiry := "PEXPIRETIME"
-	if r.relative {
+	if r.usePTTL {
 		expiry = "PTTL"
 	}
 	c.Send("MULTI")
@@ -210,11 +210,11 @@ func (r *repairs) readKeys(keys []databaseKey) (values []restored, offset int64,
 		if err := payload.Err(); err != nil {
 			return nil, 0, err
 		}
-		v := restored{expireAt: max(expiry.N, 0)}
+		v := fetchedValue{expireAt: max(expiry.N, 0)}
 		if !payload.Null {
 			v.payload = payload.Bulk
 		}
-		if r.relative && expiry.N >= 0 {
+		if r.usePTTL && expiry.N >= 0 {
 			v.expireAt += nowMs()
 		}
 		values = append(values, v)
@@ -240,7 +240,7 @@ func infoField(info []byte, name string) string {
 
 // earliestExpiry returns the earliest time at which the value or any of its fields expires, or 0 if
 // nothing expires.
-func (v *restored) soonest() int64 {
+func (v *fetchedValue) earliestExpiry() int64 {
 	if value, err := rdb.Restore(v.payload); err == nil {
 		return value.Soonest(v.expireAt)
 	}
@@ -248,7 +248,7 @@ func (v *restored) soonest() int64 {
 }
 
 // write sends the command that stores the value, or that deletes the key if it no longer exists.
-func (v *restored) write(c *redis.Conn) {
+func (v *fetchedValue) write(c *redis.Conn) {
 	if v.payload == nil {
 		c.Send("DEL", v.key)
 		return

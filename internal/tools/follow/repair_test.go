@@ -54,7 +54,7 @@ func rejectingServer(t *testing.T, release chan struct{}) redis.Server {
 // Follower would then never repair that key.
 func TestRepair_StateWaitsForRepairs(t *testing.T) {
 	release := make(chan struct{})
-	f := New(Options{Target: rejectingServer(t, release), Tell: t.Logf})
+	f := New(Options{Target: rejectingServer(t, release), Logf: t.Logf})
 	f.ctx = t.Context()
 	f.id = "history"
 	f.offset = 200
@@ -65,7 +65,7 @@ func TestRepair_StateWaitsForRepairs(t *testing.T) {
 	}
 	defer f.target.close()
 	key := databaseKey{0, "k"}
-	f.repairs.stale[key], f.repairs.fetched = 150, []restored{{databaseKey: key, offset: 150, payload: []byte("value")}}
+	f.repairs.stale[key], f.repairs.fetched = 150, []fetchedValue{{databaseKey: key, offset: 150, payload: []byte("value")}}
 	f.target.applied.Store(f.offset)
 	f.restoreDue()
 	f.target.flush()
@@ -78,8 +78,8 @@ func TestRepair_StateWaitsForRepairs(t *testing.T) {
 			f.target.drain()
 		}
 	}
-	if err := f.handleFailures(); err != nil || len(f.repairs.wanted) != 1 {
+	if err := f.handleFailures(); err != nil || len(f.repairs.toFetch) != 1 {
 		t.Errorf("after handleFailures(), %d keys are queued for refetching, error = %v, want 1 and no error",
-			len(f.repairs.wanted), err)
+			len(f.repairs.toFetch), err)
 	}
 }

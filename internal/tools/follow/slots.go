@@ -48,30 +48,30 @@ func Shards(ctx context.Context, s redis.Server) ([]Shard, error) {
 	if !strings.Contains(string(info.Bulk), "cluster_enabled:1") {
 		return []Shard{{Server: s}}, nil
 	}
-	answer, err := c.Do("CLUSTER", "SLOTS")
+	reply, err := c.Do("CLUSTER", "SLOTS")
 	if err != nil {
 		return nil, err
 	}
 	host, _, _ := net.SplitHostPort(s.Address)
 	var shards []Shard
-	answer.Elements = slices.DeleteFunc(answer.Elements, func(e resp.Value) bool { return len(e.Elements) == 0 })
-	slices.SortFunc(answer.Elements, func(a, b resp.Value) int { return cmp.Compare(a.Elements[0].N, b.Elements[0].N) })
-	for _, e := range answer.Elements {
+	reply.Elements = slices.DeleteFunc(reply.Elements, func(e resp.Value) bool { return len(e.Elements) == 0 })
+	slices.SortFunc(reply.Elements, func(a, b resp.Value) int { return cmp.Compare(a.Elements[0].N, b.Elements[0].N) })
+	for _, e := range reply.Elements {
 		if len(e.Elements) < 3 || len(e.Elements[2].Elements) < 2 {
 			return nil, fmt.Errorf("CLUSTER SLOTS on %s returned an entry without a node", s.Address)
 		}
 		primary := e.Elements[2].Elements
-		one := Shard{Server: s}
+		shard := Shard{Server: s}
 		name := string(primary[0].Bulk)
 		if name == "" || name == "?" {
 			name = host // the node does not know its own address
 		}
-		one.Server.Address = net.JoinHostPort(name, strconv.FormatInt(primary[1].N, 10))
+		shard.Server.Address = net.JoinHostPort(name, strconv.FormatInt(primary[1].N, 10))
 		slots := SlotRange{uint16(e.Elements[0].N), uint16(e.Elements[1].N)}
-		i := slices.IndexFunc(shards, func(x Shard) bool { return x.Server.Address == one.Server.Address })
+		i := slices.IndexFunc(shards, func(x Shard) bool { return x.Server.Address == shard.Server.Address })
 		if i < 0 {
 			i = len(shards)
-			shards = append(shards, one)
+			shards = append(shards, shard)
 		}
 		shards[i].Slots = append(shards[i].Slots, slots)
 	}

@@ -26,7 +26,7 @@ func (f *Follower) copySnapshot(link *redis.Link, in *spool) (rest []byte, err e
 	}
 	f.status.phase.Store(Copying)
 	f.status.read.Store(0)
-	f.gap = 0
+	f.uncertainUntil = 0
 	f.resumed = false
 	f.expiries = newExpiries()
 	f.repairs.reset()
@@ -55,7 +55,7 @@ func (f *Follower) copySnapshot(link *redis.Link, in *spool) (rest []byte, err e
 			err, f.Progress.Loaded.Load()-before)
 	}
 	if warning := snapshot.File.Warning(); warning != "" {
-		f.o.Tell("warning: %s", warning)
+		f.o.Logf("warning: %s", warning)
 	}
 	rest = snapshot.File.Rest()
 	if n := len(link.Mark); n > 0 {
@@ -73,7 +73,7 @@ func (f *Follower) copySnapshot(link *redis.Link, in *spool) (rest []byte, err e
 	f.saved = link.Offset
 	f.state = f.stateText(link.Offset, 0)
 	f.createState()
-	f.o.Tell("the snapshot is copied; now replaying each write")
+	f.o.Logf("the snapshot is copied; now replaying each write")
 	return rest, nil
 }
 
@@ -83,10 +83,10 @@ func (f *Follower) finishSnapshot(snapshot *rdb.Reader) error {
 	for _, library := range snapshot.Libraries {
 		var load request
 		load.replace(append(resp.Args("FUNCTION", "LOAD", "REPLACE"), library)...)
-		f.send(sent{unit: unit{requests: []request{load}}, replies: 1})
+		f.send(sentRequest{unit: unit{requests: []request{load}}, replies: 1})
 	}
-	for _, what := range snapshot.LeftOut {
-		f.omitOther("%s", what)
+	for _, description := range snapshot.LeftOut {
+		f.omitOther("%s", description)
 	}
 	// Wait for the replies, so that the first saved state lists any libraries that VegaDB rejected.
 	f.target.drain()
@@ -99,7 +99,7 @@ func (f *Follower) prepareTarget() error {
 	if err := f.invalidateState(); err != nil {
 		return err
 	}
-	if err := f.reopenIfEnded(); err != nil {
+	if err := f.reconnectIfLost(); err != nil {
 		return err
 	}
 	n, err := f.o.Client.Count(f.ctx)

@@ -15,12 +15,12 @@ import (
 // the spool never waits for the reader. Up to memoryBytes are buffered in memory, and the rest
 // overflows to a temporary file.
 type spool struct {
-	mu       sync.Mutex
-	memory   [][]byte // precedes the data in file
-	size     int      // bytes in memory
-	file     *os.File // nil until first needed
-	read, at int64    // next offsets in file
-	err      error    // the error that stopped the writer
+	mu                sync.Mutex
+	memory            [][]byte // precedes the data in file
+	size              int      // bytes in memory
+	file              *os.File // nil until first needed
+	readOff, writeOff int64    // next offsets in file
+	err               error    // the error that stopped the writer
 
 	exhausted bool // Read has returned an error; used only by the reader
 
@@ -37,7 +37,7 @@ func (s *spool) write(p []byte) (err error) {
 	defer s.mu.Unlock()
 	defer timeutil.Signal(s.arrived)
 	// To preserve order, use memory only while the file holds no unread data.
-	if s.at == s.read && s.size < memoryBytes {
+	if s.writeOff == s.readOff && s.size < memoryBytes {
 		s.memory = append(s.memory, p)
 		s.size += len(p)
 		return nil
@@ -50,8 +50,8 @@ func (s *spool) write(p []byte) (err error) {
 		// Unlink the file immediately. On systems where that fails, close removes it.
 		_ = os.Remove(s.file.Name())
 	}
-	n, err := s.file.WriteAt(p, s.at)
-	s.at += int64(n)
+	n, err := s.file.WriteAt(p, s.writeOff)
+	s.writeOff += int64(n)
 	return err
 }
 
@@ -90,12 +90,12 @@ func (s *spool) take(p []byte) (n int, err error) {
 		}
 		s.size -= n
 		return n, nil
-	case s.read < s.at:
-		n, err = s.file.ReadAt(p[:min(int64(len(p)), s.at-s.read)], s.read)
-		s.read += int64(n)
-		if s.read == s.at {
-			s.read = 0
-			s.at = 0
+	case s.readOff < s.writeOff:
+		n, err = s.file.ReadAt(p[:min(int64(len(p)), s.writeOff-s.readOff)], s.readOff)
+		s.readOff += int64(n)
+		if s.readOff == s.writeOff {
+			s.readOff = 0
+			s.writeOff = 0
 			err = errors.Join(err, s.file.Truncate(0))
 		}
 		return n, err
@@ -127,11 +127,11 @@ func (s *spool) close() {
 
 // fill copies from in to the spool until a read or write fails.
 func (s *spool) fill(in io.Reader) {
-	const most = 256 << 10
-	block := make([]byte, most)
+	const blockSize = 256 << 10
+	block := make([]byte, blockSize)
 	for {
-		if len(block) < most/8 {
-			block = make([]byte, most)
+		if len(block) < blockSize/8 {
+			block = make([]byte, blockSize)
 		}
 		n, err := in.Read(block)
 		if n > 0 {

@@ -43,7 +43,7 @@ func TestSpool_PreservesOrder(t *testing.T) {
 		}
 		got += n
 	}
-	if n := int64(s.size) + s.at - s.read; n != 0 {
+	if n := int64(s.size) + s.writeOff - s.readOff; n != 0 {
 		t.Errorf("after reading everything, the spool still holds %d bytes, want 0", n)
 	}
 }

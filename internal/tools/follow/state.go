@@ -72,7 +72,7 @@ func parseState(text string) (s savedState, err error) {
 
 // canResume reports whether the state describes a complete copy of exactly these slots, from which
 // a Follower can resume.
-func (s *savedState) continues(slots []SlotRange) bool {
+func (s *savedState) canResume(slots []SlotRange) bool {
 	return s.id != noReplicationID && s.slots == slotsSum(slots)
 }
 
@@ -105,7 +105,7 @@ func (f *Follower) invalidateState() error {
 }
 
 // selectRecord records a SELECT in the source's stream.
-type selected struct {
+type selectRecord struct {
 	offset int64 // stream offset after the SELECT
 	db     int
 }
@@ -134,13 +134,13 @@ func (f *Follower) readState() error {
 		return err
 	}
 	f.owned = true
-	if !s.continues(f.o.Slots) {
+	if !s.canResume(f.o.Slots) {
 		return nil
 	}
 	f.id = s.id
 	f.offset = s.offset
 	f.database = s.db
-	f.selects = []selected{{f.offset, f.database}}
+	f.selects = []selectRecord{{f.offset, f.database}}
 	f.target.applied.Store(f.offset)
 	f.state = string(v.Bulk)
 	f.resumed = true
@@ -201,7 +201,7 @@ func (f *Follower) saveState() error {
 	f.state = f.stateText(applied, f.databaseAt(applied))
 	f.lastSave = time.Now()
 	f.saved = applied
-	f.target.send(sent{state: true, replies: 1}, 0, func(c *redis.Conn) {
+	f.target.send(sentRequest{state: true, replies: 1}, 0, func(c *redis.Conn) {
 		c.Send("SET", StateKey(&f.o.Source), f.state, "IFEQ", old)
 	})
 	f.target.flush()
@@ -216,7 +216,7 @@ func (f *Follower) allKeysRepaired() bool {
 // createState writes the state unconditionally. It is used when the key does not exist, which is
 // after a full copy or a FLUSHALL.
 func (f *Follower) createState() {
-	f.target.send(sent{replies: 1}, 0, func(c *redis.Conn) { c.Send("SET", StateKey(&f.o.Source), f.state) })
+	f.target.send(sentRequest{replies: 1}, 0, func(c *redis.Conn) { c.Send("SET", StateKey(&f.o.Source), f.state) })
 }
 
 // switched is the value of the state after a switch-over. It is kept permanently, so that a
@@ -231,7 +231,7 @@ func (f *Follower) handleStateMismatch() error {
 	case err != nil:
 		return err
 	case v.Null:
-		f.o.Tell("VegaDB has lost its data, or someone has deleted the key %s", StateKey(&f.o.Source))
+		f.o.Logf("VegaDB has lost its data, or someone has deleted the key %s", StateKey(&f.o.Source))
 		return errFullResync
 	case string(v.Bulk) == switched:
 		return ErrSwitched
@@ -248,7 +248,7 @@ func (f *Follower) finish() {
 	f.target.drain()
 	f.lastSave = time.Time{}
 	if err := f.saveState(); err != nil && !errors.Is(err, ErrSwitched) {
-		f.o.Tell("%v", err)
+		f.o.Logf("%v", err)
 	}
 }
 
@@ -263,10 +263,10 @@ func (f *Follower) resume() error {
 	source := lazyConn{server: &f.o.Source}
 	defer source.close()
 	var err error
-	f.gap, err = source.offset(f.ctx)
+	f.uncertainUntil, err = source.offset(f.ctx)
 	if err != nil {
 		return err
 	}
-	f.o.Tell("continuing at offset %d, %d bytes behind", f.offset, f.gap-f.offset)
+	f.o.Logf("continuing at offset %d, %d bytes behind", f.offset, f.uncertainUntil-f.offset)
 	return f.scanExpiries()
 }

@@ -33,8 +33,8 @@ func (f *Follower) Status() Status {
 		Phase:    s.phase.Load(),
 		Commands: s.commands.Load(),
 		Read:     s.read.Load(),
-		Behind:   max(s.known.Load()-s.applied.Load(), 0),
-		Lag:      time.Duration(s.behind.Load()),
+		Behind:   max(s.sourceOffset.Load()-s.applied.Load(), 0),
+		Lag:      time.Duration(s.lag.Load()),
 	}
 }
 
@@ -42,30 +42,30 @@ func (f *Follower) Status() Status {
 // source's replication offset, and takes the lag to be the age of the oldest sample that VegaDB has
 // not reached. Call it on its own goroutine, concurrently with Run.
 func (f *Follower) Watch(ctx context.Context) {
-	type moment struct {
+	type sample struct {
 		offset int64
 		at     time.Time
 	}
 	source := lazyConn{server: &f.o.Source}
 	defer source.close()
-	var open []moment // offsets not yet applied, oldest first
+	var pending []sample // offsets not yet applied, oldest first
 	for range timeutil.Ticks(ctx.Done(), 200*time.Millisecond) {
 		offset, err := source.offset(ctx)
 		if err != nil {
 			continue // Run reports the error
 		}
 		now := time.Now()
-		open = append(open, moment{offset, now})
-		f.status.known.Store(offset)
+		pending = append(pending, sample{offset, now})
+		f.status.sourceOffset.Store(offset)
 		applied := f.status.applied.Load()
-		for len(open) > 0 && open[0].offset <= applied {
-			open = open[1:]
+		for len(pending) > 0 && pending[0].offset <= applied {
+			pending = pending[1:]
 		}
 		lag := time.Duration(0)
-		if len(open) > 0 {
-			lag = now.Sub(open[0].at)
+		if len(pending) > 0 {
+			lag = now.Sub(pending[0].at)
 		}
-		f.status.behind.Store(int64(lag))
+		f.status.lag.Store(int64(lag))
 	}
 }
 

@@ -162,7 +162,7 @@ func (s *switchOver) prepare(ctx context.Context) error {
 func (s *switchOver) check(ctx context.Context) error {
 	s.Missing = nil
 	for i, fence := range s.Fences {
-		omitted, err := s.caughtUp(i)
+		omitted, err := s.awaitCatchUp(i)
 		if err != nil {
 			return err
 		}
@@ -201,7 +201,7 @@ func (s *switchOver) state(shard int) (state savedState, err error) {
 		return state, fmt.Errorf("VegaDB has already replaced %s", server.Address)
 	}
 	state, err = parseState(string(v.Bulk))
-	if err == nil && !state.continues(s.shards[shard].Slots) {
+	if err == nil && !state.canResume(s.shards[shard].Slots) {
 		err = fmt.Errorf("%s must be copied again, so nothing was changed: wait until vega-client follow "+
 			"has finished copying it", server.Address)
 	}
@@ -210,7 +210,7 @@ func (s *switchOver) state(shard int) (state savedState, err error) {
 
 // awaitCatchUp waits until VegaDB has reached the current offset of a shard's primary, and returns
 // the Follower's omissions.
-func (s *switchOver) caughtUp(shard int) ([]Omission, error) {
+func (s *switchOver) awaitCatchUp(shard int) ([]Omission, error) {
 	primary := s.Fences[shard]
 	info, err := primary.conn.Do("INFO", "replication")
 	if err != nil {

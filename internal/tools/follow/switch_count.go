@@ -21,19 +21,19 @@ func (s *switchOver) countKeys() error {
 	if n := infoField(stats.Bulk, "evicted_keys"); n != "" && n != "0" {
 		s.Missing = append(s.Missing, omissionf("VegaDB has evicted %s keys since it started: raise memory-limit", n))
 	}
-	var lasting [database.Count]int64
+	var persistent [database.Count]int64
 	for _, primary := range s.Fences {
 		info, err := primary.conn.Do("INFO", "keyspace")
 		if err != nil {
 			return err
 		}
-		_, _, further := databases(info.Bulk)
-		s.Missing = append(s.Missing, further...)
-		for db := range lasting {
-			lasting[db] += persistentKeys(infoField(info.Bulk, "db"+strconv.Itoa(db)))
+		_, _, outOfRange := parseKeyspace(info.Bulk)
+		s.Missing = append(s.Missing, outOfRange...)
+		for db := range persistent {
+			persistent[db] += persistentKeys(infoField(info.Bulk, "db"+strconv.Itoa(db)))
 		}
 	}
-	for db, want := range lasting {
+	for db, want := range persistent {
 		if want == 0 {
 			continue
 		}

@@ -15,20 +15,20 @@ import (
 )
 
 // sentRequest describes a request that has been sent to VegaDB and is waiting for its reply.
-type sent struct {
+type sentRequest struct {
 	unit                   // the replayed commands, if any
 	keys     []databaseKey // keys that the request uses
-	restored *restored     // the value being written, for a repair
+	restored *fetchedValue // the value being written, for a repair
 	state    bool          // the request writes the Follower's state
 	replies  int           // number of replies to expect
 	// deadline is the time, in Unix milliseconds on VegaDB's clock, by which the request must
 	// execute, because one of its keys expires then. Zero means that there is no deadline.
-	before int64
+	deadline int64
 }
 
 // A failure is a request that may not have had the same effect in VegaDB as on the source.
 type failure struct {
-	sent
+	sentRequest
 	err error
 }
 
@@ -38,12 +38,12 @@ type failure struct {
 // failures. The Follower later repairs the keys of failed requests by fetching their values from
 // the source.
 type target struct {
-	conn     *redis.Conn
-	database int
-	ahead    int64 // VegaDB's clock minus the local clock, in ms
-	maxValue int   // a value size that VegaDB is sure to accept
+	conn        *redis.Conn
+	database    int
+	clockOffset int64 // VegaDB's clock minus the local clock, in ms
+	maxValue    int   // a value size that VegaDB is sure to accept
 
-	inFlight  chan sent
+	inFlight  chan sentRequest
 	pushed    int64 // number of requests added to inFlight
 	repaired  int64 // value of pushed after the latest repair
 	completed atomic.Int64
@@ -75,7 +75,7 @@ func openTarget(ctx context.Context, s *redis.Server, applied *atomic.Int64) (*t
 	if err != nil {
 		return nil, err
 	}
-	t := &target{conn: conn, applied: applied, suspects: map[databaseKey]bool{}, inFlight: make(chan sent, maxInFlight),
+	t := &target{conn: conn, applied: applied, suspects: map[databaseKey]bool{}, inFlight: make(chan sentRequest, maxInFlight),
 		done: make(chan struct{})}
 	now, err := conn.Do("TIME")
 	if err != nil || len(now.Elements) != 2 {
@@ -84,7 +84,7 @@ func openTarget(ctx context.Context, s *redis.Server, applied *atomic.Int64) (*t
 	}
 	seconds, _ := strconv.ParseInt(string(now.Elements[0].Bulk), 10, 64)
 	micros, _ := strconv.ParseInt(string(now.Elements[1].Bulk), 10, 64)
-	t.ahead = seconds*1000 + micros/1000 - nowMs()
+	t.clockOffset = seconds*1000 + micros/1000 - nowMs()
 	t.maxValue = 1 << 10 // the lowest possible limit
 	if limit, err := conn.Setting("proto-max-bulk-len"); err == nil {
 		n, _ := strconv.Atoi(limit)
@@ -96,7 +96,7 @@ func openTarget(ctx context.Context, s *redis.Server, applied *atomic.Int64) (*t
 
 // send adds a request to the pipeline, selecting database db first if necessary. The write function
 // must add the request's commands to the connection's buffer.
-func (t *target) send(s sent, db int, write func(c *redis.Conn)) {
+func (t *target) send(s sentRequest, db int, write func(c *redis.Conn)) {
 	if db != t.database {
 		t.conn.Send("SELECT", strconv.Itoa(db))
 		s.replies++
@@ -108,9 +108,9 @@ func (t *target) send(s sent, db int, write func(c *redis.Conn)) {
 
 // skip records that a unit was handled without sending anything, so that the applied offset still
 // advances past it.
-func (t *target) skip(u *unit) { t.push(sent{unit: unit{end: u.end, partial: u.partial}}) }
+func (t *target) skip(u *unit) { t.push(sentRequest{unit: unit{end: u.end, partial: u.partial}}) }
 
-func (t *target) push(s sent) {
+func (t *target) push(s sentRequest) {
 	if t.conn.Buffered() > flushBytes || len(t.inFlight) == cap(t.inFlight) {
 		// Flush before blocking, or the replies that free up space in inFlight would never arrive.
 		t.flush()
@@ -141,10 +141,10 @@ func (t *target) receive() {
 	defer close(t.done)
 	for s := range t.inFlight {
 		err := t.reply(&s)
-		if t.ended() {
+		if t.broken() {
 			err = errLost
 		}
-		if s.before != 0 && s.before <= nowMs()+t.ahead+clockMarginMs {
+		if s.deadline != 0 && s.deadline <= nowMs()+t.clockOffset+clockMarginMs {
 			err = errors.Join(err, errExpired)
 		}
 		t.record(&s, err)
@@ -159,7 +159,7 @@ var errSuspect = errors.New("an earlier command on one of its keys failed")
 
 // record adds a request to failed if it returned an error, or if it may have propagated a stale
 // value from one of its keys to another.
-func (t *target) record(s *sent, err error) {
+func (t *target) record(s *sentRequest, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if err == nil && len(s.keys) > 1 && slices.ContainsFunc(s.keys, func(p databaseKey) bool { return t.suspects[p] }) {
@@ -174,34 +174,34 @@ func (t *target) record(s *sent, err error) {
 	}
 }
 
-func (t *target) ended() bool {
+func (t *target) broken() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.err != nil
 }
 
 // reply reads the replies to one request and returns the first error among them.
-func (t *target) reply(s *sent) (err error) {
-	if t.ended() {
+func (t *target) reply(s *sentRequest) (err error) {
+	if t.broken() {
 		return errLost
 	}
 	for range s.replies {
-		var one error
+		var replyErr error
 		if s.state {
 			var v resp.Value
-			if v, one = t.conn.ReadValue(); one == nil && v.Null {
+			if v, replyErr = t.conn.ReadValue(); replyErr == nil && v.Null {
 				t.replaced.Store(true)
 			}
 		} else {
-			one = t.conn.Skip()
+			replyErr = t.conn.Skip()
 		}
-		if one != nil && !isErrorReply(one) {
+		if replyErr != nil && !isErrorReply(replyErr) {
 			t.mu.Lock()
-			t.err = one
+			t.err = replyErr
 			t.mu.Unlock()
-			return one
+			return replyErr
 		}
-		err = cmp.Or(err, one)
+		err = cmp.Or(err, replyErr)
 	}
 	return err
 }

@@ -54,7 +54,7 @@ func drawHistory(t *rapid.T, kinds []Kind, versions bool) History {
 		op := Op{Client: client, Kind: rapid.SampledFrom(kinds).Draw(t, "kind"), Key: "k", Call: call}
 		op.Return = call + rapid.Int64Range(0, 6).Draw(t, "takes")
 		busy[client] = op.Return + 1
-		entry = reply(t, &op, entry, uint64(n+1))
+		entry = fillReply(t, &op, entry, uint64(n+1))
 		if rapid.IntRange(0, 9).Draw(t, "corrupt state") == 0 {
 			entry = State{Present: true, Value: "1", Version: uint64(rapid.IntRange(1, n+1).Draw(t, "version"))}
 		}
@@ -72,7 +72,7 @@ func drawHistory(t *rapid.T, kinds []Kind, versions bool) History {
 
 // reply fills in the reply that op would receive in the state entry, and returns the resulting
 // state. Occasionally it returns the old state instead, to simulate a lost write.
-func reply(t *rapid.T, op *Op, entry State, version uint64) State {
+func fillReply(t *rapid.T, op *Op, entry State, version uint64) State {
 	op.Reply = Reply{Outcome: OK, Found: entry.Present, Version: version}
 	next := State{Present: true, Value: rapid.SampledFrom([]string{"", "v"}).Draw(t, "numeric") + formatInt(int64(version)), Version: version}
 	switch op.Kind {
@@ -141,7 +141,7 @@ func TestCheck_SearchAgreesWithBruteForce(t *testing.T) {
 // TestCheck_MinimizationIsSound uses brute force to check that no shrinking step makes a legal
 // history illegal, and that a minimized illegal history is still illegal.
 func TestCheck_MinimizationIsSound(t *testing.T) {
-	smaller := 0
+	numShrunk := 0
 	property.Check(t, func(t *rapid.T) {
 		h := drawHistory(t, []Kind{Get, Get, Put, Put, Delete, CompareAndPut, Increment}, rapid.Bool().Draw(t, "versions"))
 		slices.SortStableFunc(h, func(a, b Op) int { return cmp.Compare(a.Call, b.Call) })
@@ -151,12 +151,12 @@ func TestCheck_MinimizationIsSound(t *testing.T) {
 		// legal.
 		for i := range h {
 			rest := slices.Delete(slices.Clone(h), i, i+1)
-			if observes(h[i]) || unobserved(h, i) {
+			if isReadOnly(h[i]) || unobserved(h, i) {
 				mustStayLegal(t, legal, h, rest, State{})
 			}
 		}
-		if i := oldest(h); i >= 0 && isFirst(h, i) {
-			if start, ok := after(h[i]); ok {
+		if i := oldestWrite(h); i >= 0 && isFirst(h, i) {
+			if start, ok := stateAfter(h[i]); ok {
 				mustStayLegal(t, legal, h, slices.Delete(slices.Clone(h), i, i+1), start)
 			}
 		}
@@ -172,10 +172,10 @@ func TestCheck_MinimizationIsSound(t *testing.T) {
 				Problem{Start: start, Ops: small}, Problem{Ops: h})
 		}
 		if len(small) < len(h) {
-			smaller++
+			numShrunk++
 		}
 	})
-	if smaller == 0 {
+	if numShrunk == 0 {
 		t.Error("minimize() never removed an operation, want at least one shorter history")
 	}
 }

@@ -106,13 +106,13 @@ func checkKeys(keys map[string]History, o Options) []keyResult {
 
 // checkKey runs both the linearizability search and the invariant checks on the history of one key.
 func checkKey(key string, h History, o Options) keyResult {
-	j := keyResult{key: key, verdict: search(h, State{}, o)}
-	j.problems = brokenPromises(key, h, o)
-	if j.verdict == Illegal {
-		j.problems = append(j.problems, Problem{
+	result := keyResult{key: key, verdict: search(h, State{}, o)}
+	result.problems = brokenPromises(key, h, o)
+	if result.verdict == Illegal {
+		result.problems = append(result.problems, Problem{
 			Promise: promiseLinearizable, Key: key, Ops: h,
 			Text: "no ordering of these operations is consistent with both their timing and their replies",
 		})
 	}
-	return j
+	return result
 }

@@ -76,7 +76,7 @@ func plus(sum int64, version uint64) Op {
 }
 
 // violatedPromises returns the names of the promises that h violates, separated by semicolons.
-func brokenIn(h History) string {
+func violatedPromises(h History) string {
 	var names []string
 	for _, p := range Check(h, Options{}).Problems {
 		names = append(names, p.Promise)
@@ -258,7 +258,7 @@ func TestCheck_ReportsEachBrokenPromiseSeparately(t *testing.T) {
 		}
 	}
 	for name, test := range illegalHistories {
-		reported := brokenIn(test.history)
+		reported := violatedPromises(test.history)
 		for _, promise := range test.breaks {
 			if !strings.Contains(reported, promise) {
 				t.Errorf("%s: Check() reported %q, want it to include %q", name, reported, promise)

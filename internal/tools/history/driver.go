@@ -95,7 +95,7 @@ func ReadAll(ctx context.Context, rec *Recorder, store Store) (unread int) {
 			continue
 		}
 		seen[op.Key] = true
-		if !readUntil(ctx, rec, store, Op{Client: client, Kind: Get, Key: op.Key}) {
+		if !readWithRetry(ctx, rec, store, Op{Client: client, Kind: Get, Key: op.Key}) {
 			unread++
 		}
 	}
@@ -104,7 +104,7 @@ func ReadAll(ctx context.Context, rec *Recorder, store Store) (unread int) {
 
 // readWithRetry repeats the read op, recording every attempt, until it succeeds or ctx is done. It
 // reports whether the read succeeded.
-func readUntil(ctx context.Context, rec *Recorder, store Store, op Op) bool {
+func readWithRetry(ctx context.Context, rec *Recorder, store Store, op Op) bool {
 	for {
 		call := rec.Begin(op)
 		reply := store.Do(ctx, op)
@@ -137,8 +137,8 @@ func (c *worker) run(ctx context.Context) {
 		call := c.rec.Begin(op)
 		// Let a call that is in flight run until its own deadline, even if ctx is canceled.
 		// Canceling the call would only make its outcome unknown.
-		bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.w.Timeout)
-		reply := c.store.Do(bounded, op)
+		callCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.w.Timeout)
+		reply := c.store.Do(callCtx, op)
 		cancel()
 		call.End(reply)
 		c.remember(op, reply)
@@ -180,14 +180,14 @@ func (c *worker) next() Op {
 func (c *worker) kind() Kind {
 	m := c.w.Mix
 	n := c.rng.IntN(m.Get + m.Put + m.Delete + m.CompareAndPut + m.Increment)
-	for _, weighed := range []struct {
+	for _, choice := range []struct {
 		kind   Kind
 		weight int
 	}{{Get, m.Get}, {Put, m.Put}, {Delete, m.Delete}, {CompareAndPut, m.CompareAndPut}} {
-		if n < weighed.weight {
-			return weighed.kind
+		if n < choice.weight {
+			return choice.kind
 		}
-		n -= weighed.weight
+		n -= choice.weight
 	}
 	return Increment
 }

@@ -15,11 +15,11 @@ import (
 // mapStore is a correct in-memory Store. If loseEvery is positive, then every loseEvery-th call, if
 // it is a write, is applied but reported as having an unknown outcome.
 type mapStore struct {
-	mu      sync.Mutex
-	entries map[string]State
-	index   uint64
-	nth     int
-	calls   int
+	mu        sync.Mutex
+	entries   map[string]State
+	index     uint64
+	loseEvery int
+	calls     int
 }
 
 func (m *mapStore) Do(ctx context.Context, op Op) Reply {
@@ -30,7 +30,7 @@ func (m *mapStore) Do(ctx context.Context, op Op) Reply {
 	defer m.mu.Unlock()
 	m.calls++
 	reply := m.apply(op)
-	if m.nth > 0 && m.calls%m.nth == 0 && op.Kind.Writes() {
+	if m.loseEvery > 0 && m.calls%m.loseEvery == 0 && op.Kind.Writes() {
 		return Reply{Outcome: Unknown, Error: "the reply is lost"}
 	}
 	return reply
@@ -52,8 +52,8 @@ func (m *mapStore) apply(op Op) Reply {
 			return r
 		}
 	case Increment:
-		sum, err := e.plus(op.Delta)
-		if !err {
+		sum, ok := e.plus(op.Delta)
+		if !ok {
 			return Reply{Outcome: Failed}
 		}
 		r.Sum = sum
@@ -70,7 +70,7 @@ func (m *mapStore) apply(op Op) Reply {
 
 func TestWorkload_IsLegalAndCoversEveryOperation(t *testing.T) {
 	rec := NewRecorder(Monotonic())
-	store := &mapStore{entries: map[string]State{}, nth: 50}
+	store := &mapStore{entries: map[string]State{}, loseEvery: 50}
 	w := Workload{Seed: 3, MaxOps: 6000, OpsPerKey: 100, ValueSize: 40, Levels: []Level{Linearizable, Session, Bounded, Local, Lease}}
 	w.Run(t.Context(), rec, func(int) Store { return store })
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -142,7 +142,7 @@ func (s stopAfter) Do(ctx context.Context, op Op) Reply {
 func TestWorkload_HistoryIncludesOperationsInFlight(t *testing.T) {
 	var now time.Duration
 	rec := NewRecorder(func() time.Duration { now++; return now })
-	flying := rec.Begin(Op{Client: 1, Kind: Put, Key: "k", Value: "a"})
+	inFlight := rec.Begin(Op{Client: 1, Kind: Put, Key: "k", Value: "a"})
 	read := rec.Begin(Op{Client: 2, Kind: Get, Key: "k"})
 	read.End(Reply{Outcome: OK, Found: true, Got: "a", Version: 7})
 	h := rec.History()
@@ -152,7 +152,7 @@ func TestWorkload_HistoryIncludesOperationsInFlight(t *testing.T) {
 	if r := Check(h, Options{}); r.Verdict != Legal {
 		t.Errorf("Check() = %s, want a legal history", r)
 	}
-	flying.End(Reply{Outcome: OK, Version: 7})
+	inFlight.End(Reply{Outcome: OK, Version: 7})
 	if h[0].Outcome != Unknown || rec.History()[0].Outcome != OK {
 		t.Error("End() must update the recorder, but not a history that was captured earlier")
 	}

@@ -12,14 +12,14 @@ import (
 // shrunken history and the history itself. Every shrinking step turns a legal history into a legal
 // one, so an illegal result proves that the original history is illegal too.
 func minimize(h History, o Options) (State, History) {
-	m := &minimizer{limits: o, until: time.Now().Add(o.MinimizeTime)}
+	m := &minimizer{limits: o, deadline: time.Now().Add(o.MinimizeTime)}
 	m.h = h.ByCall()
 	m.try(m.h.without(irrelevant), m.start)
 	m.truncate()
 	for before := -1; before != len(m.h) && !m.timedOut(); {
 		before = len(m.h)
-		m.dropObservers()
-		m.absorb()
+		m.dropReads()
+		m.foldOldestWrites()
 		m.dropWrites()
 	}
 	return m.start, m.h
@@ -27,13 +27,13 @@ func minimize(h History, o Options) (State, History) {
 
 // A minimizer holds the smallest illegal history found so far.
 type minimizer struct {
-	limits Options
-	until  time.Time
-	start  State
-	h      History // sorted by call time; illegal when run from start
+	limits   Options
+	deadline time.Time
+	start    State
+	h        History // sorted by call time; illegal when run from start
 }
 
-func (m *minimizer) timedOut() bool { return time.Now().After(m.until) }
+func (m *minimizer) timedOut() bool { return time.Now().After(m.deadline) }
 
 // try adopts h and start as the current history and initial state if they are still illegal, and
 // reports whether it did.
@@ -86,7 +86,7 @@ func prefix(h History, at int64) History {
 
 // dropReads removes read-only operations, starting with large ranges and halving the range size
 // after each pass. Removing a read never makes a legal history illegal.
-func (m *minimizer) dropObservers() {
+func (m *minimizer) dropReads() {
 	for size := len(m.h) / 2; size > 0; size /= 2 {
 		for from := 0; from < len(m.h) && !m.timedOut(); {
 			if !m.dropRange(from, size) {
@@ -99,7 +99,7 @@ func (m *minimizer) dropObservers() {
 // dropRange tries to remove the reads in h[from:from+size], and reports whether it removed any.
 func (m *minimizer) dropRange(from, size int) bool {
 	to := min(from+size, len(m.h))
-	kept := m.h[from:to].without(observes)
+	kept := m.h[from:to].without(isReadOnly)
 	if len(kept) == to-from {
 		return false
 	}
@@ -108,20 +108,20 @@ func (m *minimizer) dropRange(from, size int) bool {
 
 // isReadOnly reports whether op succeeded without changing anything: it is a read, a delete of a
 // missing key, or a compare-and-put that did not match.
-func observes(op Op) bool {
+func isReadOnly(op Op) bool {
 	missed := (op.Kind == Delete || op.Kind == CompareAndPut) && !op.Found
 	return op.Outcome == OK && (op.Kind == Get || missed)
 }
 
 // foldOldestWrites folds the oldest writes into the initial state. It leaves at least one write in
 // the history, so that someone reading the report can see where the value came from.
-func (m *minimizer) absorb() {
-	for !m.timedOut() && acknowledged(m.h) > 1 {
-		i := oldest(m.h)
+func (m *minimizer) foldOldestWrites() {
+	for !m.timedOut() && countWrites(m.h) > 1 {
+		i := oldestWrite(m.h)
 		if i < 0 || !isFirst(m.h, i) {
 			return
 		}
-		start, ok := after(m.h[i])
+		start, ok := stateAfter(m.h[i])
 		if !ok || !m.try(slices.Delete(slices.Clone(m.h), i, i+1), start) {
 			return
 		}
@@ -129,10 +129,10 @@ func (m *minimizer) absorb() {
 }
 
 // countWrites returns the number of successful writes that changed the key.
-func acknowledged(h History) int {
+func countWrites(h History) int {
 	n := 0
 	for _, op := range h {
-		if op.Outcome == OK && !observes(op) {
+		if op.Outcome == OK && !isReadOnly(op) {
 			n++
 		}
 	}
@@ -141,17 +141,17 @@ func acknowledged(h History) int {
 
 // oldestWrite returns the index of the acknowledged write with the lowest version, or -1 if there
 // is no such write. If versions are unknown, it picks the write that returned first.
-func oldest(h History) int {
-	at := -1
+func oldestWrite(h History) int {
+	best := -1
 	for i, op := range h {
-		if op.Outcome != OK || observes(op) {
+		if op.Outcome != OK || isReadOnly(op) {
 			continue
 		}
-		if at < 0 || cmp.Or(cmp.Compare(op.Version, h[at].Version), cmp.Compare(op.Return, h[at].Return)) < 0 {
-			at = i
+		if best < 0 || cmp.Or(cmp.Compare(op.Version, h[best].Version), cmp.Compare(op.Return, h[best].Return)) < 0 {
+			best = i
 		}
 	}
-	return at
+	return best
 }
 
 // isFirst reports whether the write h[oldest] must precede every other successful operation in any
@@ -163,7 +163,7 @@ func isFirst(h History, oldest int) bool {
 		if i == oldest || op.Outcome != OK || op.Call > w.Return {
 			continue
 		}
-		if v := shown(op); w.Version == 0 || v < w.Version {
+		if v := seenVersion(op); w.Version == 0 || v < w.Version {
 			return false // op may have seen an older state or no entry
 		}
 	}
@@ -171,7 +171,7 @@ func isFirst(h History, oldest int) bool {
 }
 
 // stateAfter returns the state of the key after the acknowledged write w.
-func after(w Op) (State, bool) {
+func stateAfter(w Op) (State, bool) {
 	switch w.Kind {
 	case Increment:
 		return State{}.write(formatInt(w.Sum), w.Version)
@@ -185,7 +185,7 @@ func after(w Op) (State, bool) {
 // write.
 func (m *minimizer) dropWrites() {
 	for i := 0; i < len(m.h) && !m.timedOut(); {
-		isLast := acknowledged(m.h) == 1 && m.h[i].Outcome == OK
+		isLast := countWrites(m.h) == 1 && m.h[i].Outcome == OK
 		if isLast || !unobserved(m.h, i) || !m.try(slices.Delete(slices.Clone(m.h), i, i+1), m.start) {
 			i++
 		}
@@ -196,7 +196,7 @@ func (m *minimizer) dropWrites() {
 // write h[i]. It is conservative and may return false when the write was in fact unobserved.
 func unobserved(h History, i int) bool {
 	w := h[i]
-	if w.Kind == Increment || observes(w) {
+	if w.Kind == Increment || isReadOnly(w) {
 		return false
 	}
 	for j, op := range h {
@@ -224,7 +224,7 @@ func observesAbsence(op Op) bool {
 
 // observesPut reports whether op may depend on the value or version written by w.
 func observesPut(h History, w, op Op) bool {
-	v := written(w)
+	v := writtenVersion(w)
 	switch op.Kind {
 	case Get:
 		return op.Found && op.Got == w.Value
@@ -232,7 +232,7 @@ func observesPut(h History, w, op Op) bool {
 		sawVersion := op.Outcome == OK && !op.Found && op.Version == v
 		return v == 0 || op.Expect == v || sawVersion
 	case Delete:
-		unknownOrder := v == 0 || written(op) == 0
+		unknownOrder := v == 0 || writtenVersion(op) == 0
 		return op.Outcome == OK && op.Found && (unknownOrder || !putBetween(h, v, op.Version))
 	}
 	return false
@@ -241,7 +241,7 @@ func observesPut(h History, w, op Op) bool {
 // putBetween reports whether another put is known to have a version between low and high.
 func putBetween(h History, low, high uint64) bool {
 	return high < low || slices.ContainsFunc(h, func(op Op) bool {
-		v := written(op)
+		v := writtenVersion(op)
 		return op.Kind != Delete && v > low && v < high
 	})
 }

@@ -54,22 +54,22 @@ func TestCheck_BugsAreCaughtWithoutVersionsToo(t *testing.T) {
 // catch runs the simulation with the given bug over many seeds, calling configure before each run.
 // Every history in which the bug is visible must be reported as illegal, and the bug must be
 // visible for at least three quarters of the seeds.
-func catch(t *testing.T, bug string, set func(*simulation)) {
-	showed := 0
+func catch(t *testing.T, bug string, configure func(*simulation)) {
+	visibleSeeds := 0
 	for seed := range uint64(simSeeds) {
 		s := newSimulation(seed, bug)
-		set(s)
+		configure(s)
 		h := s.run()
-		if s.shown == 0 {
+		if s.exposed == 0 {
 			continue
 		}
-		showed++
+		visibleSeeds++
 		if r := Check(h, Options{MinimizeTime: -1}); r.Verdict != Illegal {
 			t.Errorf("seed %d: the bug was visible %d times, but the verdict is %s, want illegal",
-				seed, s.shown, r.Verdict)
+				seed, s.exposed, r.Verdict)
 		}
 	}
-	if showed < simSeeds*3/4 {
-		t.Errorf("the bug was visible for only %d of %d seeds, want at least three quarters", showed, simSeeds)
+	if visibleSeeds < simSeeds*3/4 {
+		t.Errorf("the bug was visible for only %d of %d seeds, want at least three quarters", visibleSeeds, simSeeds)
 	}
 }

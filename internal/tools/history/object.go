@@ -32,15 +32,15 @@ func CheckObject(h History, object Object, o Options) (Verdict, *Problem) {
 	}
 	// Track the furthest operation that the search reaches, which shows where an illegal history
 	// fails.
-	reached := 0
-	before := ""
+	furthest := 0
+	stateBefore := ""
 	verdict := decide(porcupine.Model{
 		Init: func() any { return "" },
 		Step: func(state, input, _ any) (bool, any) {
 			i := input.(int)
-			if i > reached {
-				reached = i
-				before = state.(string)
+			if i > furthest {
+				furthest = i
+				stateBefore = state.(string)
 			}
 			reply, next := object(state.(string), h[i].Value)
 			return h[i].Outcome == Unknown || reply == h[i].Got, next
@@ -49,8 +49,8 @@ func CheckObject(h History, object Object, o Options) (Verdict, *Problem) {
 	if verdict != Illegal {
 		return verdict, nil
 	}
-	p := broken(promiseObject, endOf(h[:reached+1]),
-		"no ordering explains the replies up to this point; one possible state before the last request is %q", before)
+	p := newProblem(promiseObject, endOf(h[:furthest+1]),
+		"no ordering explains the replies up to this point; one possible state before the last request is %q", stateBefore)
 	p.Key = h[0].Key
 	return Illegal, p
 }

@@ -43,7 +43,7 @@ func brokenPromises(key string, h History, o Options) []Problem {
 }
 
 // newProblem returns a Problem for the given promise, with ops as the evidence.
-func broken(promise string, ops []Op, format string, args ...any) *Problem {
+func newProblem(promise string, ops []Op, format string, args ...any) *Problem {
 	return &Problem{Promise: promise, Ops: ops, Text: fmt.Sprintf(format, args...)}
 }
 
@@ -70,10 +70,10 @@ func checkSources(h History, _ Options) *Problem {
 		}
 		from := writers[read.Got]
 		if len(from) == 0 {
-			return broken(promiseSource, []Op{read}, "no client wrote the value that was read")
+			return newProblem(promiseSource, []Op{read}, "no client wrote the value that was read")
 		}
-		if !slices.ContainsFunc(from, func(w Op) bool { return couldShow(w, read) }) {
-			return broken(promiseSource, append(slices.Clone(from), read),
+		if !slices.ContainsFunc(from, func(w Op) bool { return couldReturn(w, read) }) {
+			return newProblem(promiseSource, append(slices.Clone(from), read),
 				"every write of this value failed, started after the read, or has a different version")
 		}
 	}
@@ -81,15 +81,15 @@ func checkSources(h History, _ Options) *Problem {
 }
 
 // couldReturn reports whether read could have returned the value written by w.
-func couldShow(w, read Op) bool {
+func couldReturn(w, read Op) bool {
 	sameVersion := w.Outcome != OK || w.Version == 0 || read.Version == 0 || w.Version == read.Version
 	return w.Outcome != Failed && w.Call <= read.Return && sameVersion
 }
 
 // writtenVersion returns the version that an acknowledged write assigned to the key. It returns 0
 // if the write changed nothing or its version is unknown.
-func written(op Op) uint64 {
-	if op.Outcome != OK || observes(op) {
+func writtenVersion(op Op) uint64 {
+	if op.Outcome != OK || isReadOnly(op) {
 		return 0
 	}
 	return op.Version
@@ -97,7 +97,7 @@ func written(op Op) uint64 {
 
 // seenVersion returns the version of the entry that op read or wrote. It returns 0 if op did not
 // succeed or found no entry.
-func shown(op Op) uint64 {
+func seenVersion(op Op) uint64 {
 	if noEntry := (op.Kind == Delete || op.Kind == Get) && !op.Found; noEntry || op.Outcome != OK {
 		return 0
 	}
@@ -108,12 +108,12 @@ func shown(op Op) uint64 {
 func checkVersions(h History, _ Options) *Problem {
 	writer := make(map[uint64]Op)
 	for _, op := range h {
-		v := written(op)
+		v := writtenVersion(op)
 		if v == 0 {
 			continue
 		}
 		if other, taken := writer[v]; taken {
-			return broken(promiseUnique, []Op{other, op}, "both were acknowledged with version %d", v)
+			return newProblem(promiseUnique, []Op{other, op}, "both were acknowledged with version %d", v)
 		}
 		writer[v] = op
 	}
@@ -124,24 +124,24 @@ func checkVersions(h History, _ Options) *Problem {
 // return at least the highest version seen by any write or linearizable read that completed before
 // its call, and a write must return a higher version than that.
 func checkMonotonic(h History, _ Options) *Problem {
-	ended := h.without(func(op Op) bool { return shown(op) == 0 || !op.Level.Linearizes() })
-	slices.SortStableFunc(ended, func(a, b Op) int { return cmp.Compare(a.Return, b.Return) })
+	completed := h.without(func(op Op) bool { return seenVersion(op) == 0 || !op.Level.Linearizes() })
+	slices.SortStableFunc(completed, func(a, b Op) int { return cmp.Compare(a.Return, b.Return) })
 	var newest Op
 	next := 0
 	for _, op := range h { // in call order
-		for next < len(ended) && ended[next].Return < op.Call {
-			if shown(ended[next]) > shown(newest) {
-				newest = ended[next]
+		for next < len(completed) && completed[next].Return < op.Call {
+			if seenVersion(completed[next]) > seenVersion(newest) {
+				newest = completed[next]
 			}
 			next++
 		}
-		v := shown(op)
-		minVersion := shown(newest)
+		v := seenVersion(op)
+		minVersion := seenVersion(newest)
 		if v == 0 || minVersion == 0 || !op.Level.Linearizes() {
 			continue
 		}
-		if v < minVersion || written(op) == minVersion {
-			return broken(promiseMonotonic, []Op{newest, op},
+		if v < minVersion || writtenVersion(op) == minVersion {
+			return newProblem(promiseMonotonic, []Op{newest, op},
 				"version %d existed before the call, but the reply has version %d", minVersion, v)
 		}
 	}
@@ -180,7 +180,7 @@ func checkDurable(h History, _ Options) *Problem {
 	var newest Op
 	maybeDeleted := false
 	for _, op := range h {
-		if written(op) > written(newest) {
+		if writtenVersion(op) > writtenVersion(newest) {
 			newest = op
 		}
 		versionUnknown := op.Version == 0 || op.Outcome == Unknown
@@ -188,14 +188,14 @@ func checkDurable(h History, _ Options) *Problem {
 			maybeDeleted = true
 		}
 	}
-	v := written(newest)
+	v := writtenVersion(newest)
 	switch {
 	case v == 0, !read.Found && (newest.Kind == Delete || maybeDeleted), read.Found && read.Version == 0:
 		return nil
 	case !read.Found:
-		return broken(promiseDurable, []Op{newest, read}, "the entry is missing, but no client deleted it")
+		return newProblem(promiseDurable, []Op{newest, read}, "the entry is missing, but no client deleted it")
 	case read.Version < v:
-		return broken(promiseDurable, []Op{newest, read},
+		return newProblem(promiseDurable, []Op{newest, read},
 			"version %d was acknowledged, but the final version is %d", v, read.Version)
 	}
 	return nil
@@ -233,11 +233,11 @@ func checkCounter(h History, _ Options) *Problem {
 	if read.Found {
 		var err error
 		if sum, err = strconv.ParseInt(read.Got, 10, 64); err != nil {
-			return broken(promiseCounter, []Op{read}, "the counter's value is not an integer")
+			return newProblem(promiseCounter, []Op{read}, "the counter's value is not an integer")
 		}
 	}
 	if sum < low || sum > high {
-		return broken(promiseCounter, []Op{read},
+		return newProblem(promiseCounter, []Op{read},
 			"%d increments were acknowledged or have an unknown outcome, so their sum is between %d and "+
 				"%d, but the counter is %d",
 			len(increments), low, high, sum)
@@ -251,13 +251,13 @@ func checkCounter(h History, _ Options) *Problem {
 func checkSessions(h History, _ Options) *Problem {
 	newest := make(map[int]Op)
 	for _, op := range h {
-		minVersion := shown(newest[op.Client])
+		minVersion := seenVersion(newest[op.Client])
 		if op.Kind == Get && op.Level == Session && op.Outcome == OK {
-			if p := notOlder(promiseSession, h, newest[op.Client], op, minVersion); p != nil {
+			if p := checkNotOlder(promiseSession, h, newest[op.Client], op, minVersion); p != nil {
 				return p
 			}
 		}
-		if shown(op) > minVersion {
+		if seenVersion(op) > minVersion {
 			newest[op.Client] = op
 		}
 	}
@@ -267,13 +267,13 @@ func checkSessions(h History, _ Options) *Problem {
 // checkNotOlder returns a Problem if read saw a state older than minVersion, which is the version
 // established by the operation known. A read that found no entry is acceptable if a sufficiently
 // recent delete explains it.
-func notOlder(promise string, h History, known, read Op, minVersion uint64) *Problem {
+func checkNotOlder(promise string, h History, known, read Op, minVersion uint64) *Problem {
 	mayBeNewEnough := func(op Op) bool { return op.Found && (op.Version == 0 || op.Version >= minVersion) }
 	switch {
 	case minVersion == 0, mayBeNewEnough(read):
 		return nil
 	case read.Found:
-		return broken(promise, []Op{known, read}, "the read must return version %d or later, but returned version %d",
+		return newProblem(promise, []Op{known, read}, "the read must return version %d or later, but returned version %d",
 			minVersion, read.Version)
 	}
 	for _, op := range h {
@@ -284,7 +284,7 @@ func notOlder(promise string, h History, known, read Op, minVersion uint64) *Pro
 			return nil
 		}
 	}
-	return broken(promise, []Op{known, read},
+	return newProblem(promise, []Op{known, read},
 		"the read must return version %d or later, but found no entry, and no client has "+
 			"deleted the key since", minVersion)
 }
@@ -292,12 +292,12 @@ func notOlder(promise string, h History, known, read Op, minVersion uint64) *Pro
 // checkBounded verifies that each bounded read reflects every write that was acknowledged more than
 // MaxAge (plus o.Slack) before the read started.
 func checkBounded(h History, o Options) *Problem {
-	acknowledged := h.without(func(op Op) bool { return written(op) == 0 })
+	acknowledged := h.without(func(op Op) bool { return writtenVersion(op) == 0 })
 	slices.SortStableFunc(acknowledged, func(a, b Op) int { return cmp.Compare(a.Return, b.Return) })
 	// Turn the list into a running maximum, so that each element is the newest write among all
 	// those that had returned by that time.
 	for i := 1; i < len(acknowledged); i++ {
-		if written(acknowledged[i]) < written(acknowledged[i-1]) {
+		if writtenVersion(acknowledged[i]) < writtenVersion(acknowledged[i-1]) {
 			newest := acknowledged[i-1]
 			newest.Return = acknowledged[i].Return
 			acknowledged[i] = newest
@@ -314,7 +314,7 @@ func checkBounded(h History, o Options) *Problem {
 			continue
 		}
 		known := acknowledged[n-1]
-		if p := notOlder(promiseBounded, h, known, op, written(known)); p != nil {
+		if p := checkNotOlder(promiseBounded, h, known, op, writtenVersion(known)); p != nil {
 			return p
 		}
 	}

@@ -30,8 +30,8 @@ func NewRecorder(now func() time.Duration) *Recorder { return &Recorder{now: now
 
 // Call is an operation in progress.
 type Call struct {
-	r  *Recorder
-	at int
+	r     *Recorder
+	index int
 }
 
 // Begin records the start of op. Call it immediately before sending the request, because the
@@ -51,7 +51,7 @@ func (r *Recorder) Begin(op Op) Call {
 func (c Call) End(reply Reply) {
 	c.r.mu.Lock()
 	defer c.r.mu.Unlock()
-	op := &c.r.ops[c.at]
+	op := &c.r.ops[c.index]
 	op.Reply = reply
 	if reply.Outcome != Unknown {
 		op.Return = int64(c.r.now())

@@ -12,7 +12,7 @@ import (
 
 // unseenValue replaces the value of any put that no client read. The model has no need to tell such
 // puts apart, so giving them the same value makes them interchangeable.
-const unseen = "(a value that no client has read)"
+const unseenValue = "(a value that no client has read)"
 
 // events prepares the history of one key for the search. It omits operations that do not constrain
 // the order: failed operations, reads that received no reply, and reads at a level weaker than
@@ -38,13 +38,13 @@ func events(h History, start State, withUnseen bool) []event {
 		case op.Outcome == OK:
 			out = append(out, event{op, true, -1})
 		case wasSeen:
-			out = append(out, event{proven(op, sight), true, -1})
+			out = append(out, event{asSuccessful(op, sight), true, -1})
 		case withUnseen, op.Kind == Delete, op.Kind == Increment:
 			out = append(out, event{op, false, -1})
 		}
 	}
 	slices.SortStableFunc(out, func(a, b event) int { return cmp.Compare(a.Call, b.Call) })
-	rank(out, delta, hasIncrements)
+	assignRanks(out, delta, hasIncrements)
 	return out
 }
 
@@ -89,7 +89,7 @@ func sightings(h History, start State) map[int]sighting {
 
 // asSuccessful returns a copy of op that is marked as successful, with the version and return time
 // implied by s.
-func proven(op *Op, s sighting) *Op {
+func asSuccessful(op *Op, s sighting) *Op {
 	known := *op
 	known.Outcome = OK
 	known.Found = true
@@ -122,7 +122,7 @@ func commonDelta(h History) (delta int64, hasIncrements bool) {
 
 // assignRanks assigns ranks to the uncertain events that are interchangeable (see event.rank). The
 // events must be sorted by call time.
-func rank(events []event, delta int64, hasIncrements bool) {
+func assignRanks(events []event, delta int64, hasIncrements bool) {
 	var puts, deletes, increments int
 	next := func(n *int) int { *n++; return *n - 1 }
 	for i := range events {
@@ -135,7 +135,7 @@ func rank(events []event, delta int64, hasIncrements bool) {
 			e.rank = next(&increments)
 		case e.Kind == Put && !hasIncrements && !readAnywhere(events, e.Value):
 			anonymous := *e.Op
-			anonymous.Value = unseen
+			anonymous.Value = unseenValue
 			e.Op, e.rank = &anonymous, next(&puts)
 		}
 	}

@@ -58,8 +58,8 @@ func decide(m porcupine.Model, ops []porcupine.Operation, o Options) Verdict {
 // since each step may store an n-bit set and a state.
 func (o Options) stepsFor(n int) int {
 	// stateBytes estimates the memory needed to store one state.
-	const state = 160
-	return min(o.Steps, o.Memory/(n/8+state))
+	const stateBytes = 160
+	return min(o.Steps, o.Memory/(n/8+stateBytes))
 }
 
 // model returns the porcupine model of a single key.

@@ -26,7 +26,7 @@ type simulation struct {
 	pending map[string]int        // increments called but not yet applied
 	clients []simClient
 	h       History
-	shown   int
+	exposed int
 }
 
 // A simEntry is the content of a key between one write and the next.
@@ -95,11 +95,11 @@ func (s *simulation) chance(n int) bool { return s.rng.IntN(n) == 0 }
 
 // triggers reports whether the given bug occurs now. The caller passes visible to indicate whether
 // the bug would be visible in the history; if not, it never occurs.
-func (s *simulation) triggers(bug string, shows bool) bool {
-	if s.bug != bug || !shows || !s.chance(6) {
+func (s *simulation) triggers(bug string, visible bool) bool {
+	if s.bug != bug || !visible || !s.chance(6) {
 		return false
 	}
-	s.shown++
+	s.exposed++
 	return true
 }
 
@@ -161,16 +161,16 @@ func (s *simulation) end(c *simClient) {
 	if op.Kind == Delete {
 		c.expect[op.Key] = 0
 	}
-	s.lose(c, *op)
+	s.maybeLoseWrite(c, *op)
 }
 
 // maybeLoseWrite simulates the bugs that lose an acknowledged write, and adds a read that exposes
 // the loss.
-func (s *simulation) lose(c *simClient, op Op) {
+func (s *simulation) maybeLoseWrite(c *simClient, op Op) {
 	switch list := s.entries[op.Key]; {
 	case c.wrote < 0 && op.Kind == Put: // acknowledged but never applied
 		if s.settled(op.Key, op.Call) {
-			s.shown++
+			s.exposed++
 			s.observe(op.Key)
 		}
 	case c.wrote > 0 && c.wrote == len(list)-1:
@@ -191,7 +191,7 @@ func (s *simulation) settled(key string, t int64) bool {
 // observe appends an instantaneous read of the key's newest entry to the history.
 func (s *simulation) observe(key string) {
 	s.now += 2
-	s.h = append(s.h, Op{Client: observer, Kind: Get, Key: key, Call: s.now - 1, Return: s.now, Reply: show(s.last(key))})
+	s.h = append(s.h, Op{Client: observer, Kind: Get, Key: key, Call: s.now - 1, Return: s.now, Reply: readReply(s.last(key))})
 	s.now++
 }
 
@@ -248,7 +248,7 @@ func (s *simulation) write(c *simClient, key string, present bool, value string)
 	return version
 }
 
-func show(e simEntry) Reply {
+func readReply(e simEntry) Reply {
 	if !e.present {
 		return Reply{Outcome: OK}
 	}
@@ -278,10 +278,10 @@ func (s *simulation) apply(c *simClient, op Op) Reply {
 }
 
 func (s *simulation) compareAndPut(c *simClient, op Op) Reply {
-	old := show(s.last(op.Key))
+	old := readReply(s.last(op.Key))
 	// A delete with an unknown outcome could explain a missing entry.
-	shows := !c.lost && s.last(op.Key).acked > 0 && op.Expect != 0
-	if old.Version != op.Expect && !s.triggers("compare-and-put without the comparison", shows) {
+	visible := !c.lost && s.last(op.Key).acked > 0 && op.Expect != 0
+	if old.Version != op.Expect && !s.triggers("compare-and-put without the comparison", visible) {
 		return Reply{Outcome: OK, Version: old.Version}
 	}
 	return Reply{Outcome: OK, Found: true, Version: s.write(c, op.Key, true, op.Value)}
@@ -304,17 +304,17 @@ func (s *simulation) increment(c *simClient, op Op) Reply {
 func (s *simulation) read(c *simClient, op Op) Reply {
 	call := s.h[c.op].Call
 	list := append([]simEntry{{}}, s.entries[op.Key]...)
-	must := 0 // index of the oldest entry that the read may return
+	oldestAllowed := 0 // index of the oldest entry that the read may return
 	for n, e := range list {
-		if s.mustShow(c, op, e, call) {
-			must = n
+		if s.mustSee(c, op, e, call) {
+			oldestAllowed = n
 		}
 	}
-	if old := s.rng.IntN(must + 1); s.triggers("stale read", old < must && list[old].present) {
-		return show(list[old])
+	if old := s.rng.IntN(oldestAllowed + 1); s.triggers("stale read", old < oldestAllowed && list[old].present) {
+		return readReply(list[old])
 	}
 	if op.Level != Linearizable {
-		return show(list[must+s.rng.IntN(len(list)-must)]) // as a lagging replica would
+		return readReply(list[oldestAllowed+s.rng.IntN(len(list)-oldestAllowed)]) // as a lagging replica would
 	}
 	register := op.Key[0] == 'r'
 	if s.triggers("read of a rejected write", register) {
@@ -329,12 +329,12 @@ func (s *simulation) read(c *simClient, op Op) Reply {
 		c.lost = true // the reply has already been recorded
 		return reply
 	}
-	return show(s.last(op.Key))
+	return readReply(s.last(op.Key))
 }
 
 // mustSee reports whether the consistency level of the read op requires it to return e or a newer
 // entry.
-func (s *simulation) mustShow(c *simClient, op Op, e simEntry, call int64) bool {
+func (s *simulation) mustSee(c *simClient, op Op, e simEntry, call int64) bool {
 	switch op.Level {
 	case Linearizable:
 		return e.acked > 0 && e.acked < call

@@ -28,7 +28,7 @@ import (
 // feed sends the replica a snapshot and then streams changes to it, until an error occurs or ctx is
 // done. psync is false if the replica used the legacy SYNC command, which is not supported.
 func (r *replica) feed(ctx context.Context, psync bool) error {
-	began := time.Now()
+	start := time.Now()
 	watcher, err := r.o.Client.WatchPrefix(ctx, "")
 	if err != nil {
 		return fmt.Errorf("watch all keys: %w", err)
@@ -48,8 +48,8 @@ func (r *replica) feed(ctx context.Context, psync bool) error {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-	r.o.Tell("replica %s: %d keys sent in %v; now streaming changes",
-		r.conn.RemoteAddr(), n, time.Since(began).Round(time.Millisecond))
+	r.o.Logf("replica %s: %d keys sent in %v; now streaming changes",
+		r.conn.RemoteAddr(), n, time.Since(start).Round(time.Millisecond))
 	ping := time.Tick(pingEvery)
 	for {
 		select {
@@ -87,8 +87,8 @@ func (r *replica) sendSnapshot(ctx context.Context, psync bool) (n int64, err er
 	if !psync {
 		return 0, errors.New("the replica is older than Redis 4")
 	}
-	mark := randomName()
-	if _, err := fmt.Fprintf(r.w, "+FULLRESYNC %s 0\r\n$EOF:%s\r\n", randomName(), mark); err != nil {
+	mark := randomID()
+	if _, err := fmt.Fprintf(r.w, "+FULLRESYNC %s 0\r\n$EOF:%s\r\n", randomID(), mark); err != nil {
 		return 0, err
 	}
 	newWriter := rdb.NewWriter
@@ -149,7 +149,7 @@ func (r *replica) followMetadata(ctx context.Context) {
 func (r *replica) reportLeftOut(missing []string) {
 	for _, what := range missing {
 		if !slices.Contains(r.leftOut, what) {
-			r.o.Tell("replica %s: left out: %s", r.conn.RemoteAddr(), what)
+			r.o.Logf("replica %s: left out: %s", r.conn.RemoteAddr(), what)
 		}
 	}
 	r.leftOut = missing
@@ -166,7 +166,7 @@ func (r *replica) send(args ...string) {
 // sendChanges sends the new state of the changed keys.
 func (r *replica) sendChanges(ctx context.Context, list []client.Change) error {
 	for chunk := range slices.Chunk(list, dumpBatchSize) {
-		payloads, err := r.dumps(ctx, chunk)
+		payloads, err := r.fetchPayloads(ctx, chunk)
 		if err != nil {
 			return err
 		}
@@ -181,7 +181,7 @@ const dumpBatchSize = 64
 // fetchPayloads fetches DUMP payloads for the values that the watch did not deliver: non-string
 // values (Typed), and values that were omitted from their change (LeftOut). payloads[i] corresponds
 // to list[i].
-func (r *replica) dumps(ctx context.Context, list []client.Change) (payloads []string, err error) {
+func (r *replica) fetchPayloads(ctx context.Context, list []client.Change) (payloads []string, err error) {
 	payloads = make([]string, len(list))
 	errs := make([]error, len(list))
 	var wg sync.WaitGroup

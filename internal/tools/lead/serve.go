@@ -26,7 +26,7 @@ type Options struct {
 	Client   *client.Client
 	Password string // password that replicas must send (masterauth), if any
 	// Logf reports progress and replica errors to the user.
-	Tell func(format string, args ...any)
+	Logf func(format string, args ...any)
 }
 
 // Serve accepts replica connections on l and replicates to each of them. It runs until ctx is done,
@@ -35,8 +35,8 @@ func Serve(ctx context.Context, l net.Listener, o Options) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(ctx, func() { _ = l.Close() })()
-	var all sync.WaitGroup
-	defer all.Wait()
+	var wg sync.WaitGroup
+	defer wg.Wait()
 	for {
 		conn, err := l.Accept()
 		if ctx.Err() != nil {
@@ -45,7 +45,7 @@ func Serve(ctx context.Context, l net.Listener, o Options) error {
 		if err != nil {
 			return err
 		}
-		all.Go(func() {
+		wg.Go(func() {
 			r := &replica{
 				o: &o, conn: conn, w: bufio.NewWriterSize(deadlineWriter{conn}, 256<<10),
 				loaded: make(chan struct{}, 1),
@@ -53,13 +53,13 @@ func Serve(ctx context.Context, l net.Listener, o Options) error {
 			err := r.serve(ctx)
 			switch {
 			// Report nothing during shutdown, or for a connection that never started to replicate.
-			case ctx.Err() != nil || !r.synced:
+			case ctx.Err() != nil || !r.syncStarted:
 			case errors.Is(err, client.ErrPermission), errors.Is(err, client.ErrUnauthenticated):
 				cancel(err) // otherwise replicas would reconnect forever
 			case err == io.EOF: // not errors.Is: a wrapped EOF comes from VegaDB
-				o.Tell("replica %s has disconnected", conn.RemoteAddr())
+				o.Logf("replica %s has disconnected", conn.RemoteAddr())
 			default:
-				o.Tell("replica %s: %v", conn.RemoteAddr(), err)
+				o.Logf("replica %s: %v", conn.RemoteAddr(), err)
 			}
 		})
 	}
@@ -75,7 +75,7 @@ type replica struct {
 	// fields.
 	valkey bool
 	// syncStarted is true once the replica has sent PSYNC or SYNC.
-	synced bool
+	syncStarted bool
 	// libraries holds the function libraries that were last sent to the replica.
 	libraries [][]byte
 	// leftOut lists the metadata that could not be replicated, as last reported to the user.
@@ -135,7 +135,7 @@ func (r *replica) command(ctx context.Context, cancel context.CancelCauseFunc, a
 	is := func(name string) bool { return resp.EqualFold(args[0], name) }
 	reply := "+OK\r\n"
 	switch {
-	case r.synced:
+	case r.syncStarted:
 		if is("replconf") && len(args) > 1 && resp.EqualFold(args[1], "ack") {
 			timeutil.Signal(r.loaded)
 		}
@@ -150,12 +150,12 @@ func (r *replica) command(ctx context.Context, cancel context.CancelCauseFunc, a
 	case is("ping"):
 		reply = "+PONG\r\n"
 	case is("psync"), is("sync"):
-		r.synced = true
+		r.syncStarted = true
 		psync := is("psync") // evaluate now: the next command overwrites args
 		go func() { cancel(r.feed(ctx, psync)) }()
 		return nil
 	case is("replconf"):
-		r.options(args[1:])
+		r.parseReplconf(args[1:])
 	default:
 		reply = fmt.Sprintf("-ERR unknown command '%.40s': this port is for replicas\r\n", resp.OneLine(args[0]))
 	}
@@ -167,7 +167,7 @@ func (r *replica) command(ctx context.Context, cancel context.CancelCauseFunc, a
 
 // parseReplconf parses the name/value pairs of a REPLCONF command. Valkey announces its version
 // this way, whereas Redis does not.
-func (r *replica) options(pairs [][]byte) {
+func (r *replica) parseReplconf(pairs [][]byte) {
 	for ; len(pairs) > 1; pairs = pairs[2:] {
 		if resp.EqualFold(pairs[0], "version") {
 			major, _, _ := strings.Cut(string(pairs[1]), ".")
@@ -179,7 +179,7 @@ func (r *replica) options(pairs [][]byte) {
 
 // randomID returns 40 random hexadecimal digits, the format that replicas expect for replication
 // IDs and EOF marks.
-func randomName() string {
+func randomID() string {
 	b := make([]byte, 20)
 	_, _ = rand.Read(b) // never fails
 	return hex.EncodeToString(b)

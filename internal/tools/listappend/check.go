@@ -75,18 +75,18 @@ func (c *checker) collect() {
 		t := &c.txns[i]
 		c.committed[i] = t.Outcome == history.OK
 		for j := range t.Ops {
-			u := opRef{&t.Ops[j], i, j}
-			l := c.byName[u.Key]
+			ref := opRef{&t.Ops[j], i, j}
+			l := c.byName[ref.Key]
 			if l == nil {
-				l = &list{key: u.Key, writer: map[int]int{}, position: map[int]int{}}
-				c.byName[u.Key] = l
+				l = &list{key: ref.Key, writer: map[int]int{}, position: map[int]int{}}
+				c.byName[ref.Key] = l
 				c.lists = append(c.lists, l)
 			}
-			if !u.Reads() {
-				l.appends = append(l.appends, u)
-				l.writer[u.Value] = i
+			if !ref.Reads() {
+				l.appends = append(l.appends, ref)
+				l.writer[ref.Value] = i
 			} else if t.Outcome == history.OK {
-				l.reads = append(l.reads, u)
+				l.reads = append(l.reads, ref)
 			}
 		}
 	}
@@ -131,14 +131,14 @@ func (c *checker) checkPositions(l *list) {
 		if t.Outcome != history.OK {
 			continue
 		}
-		place, seen := l.position[a.Value]
+		pos, seen := l.position[a.Value]
 		if !seen {
-			place = len(l.order)
+			pos = len(l.order)
 			if n := len(l.reads); n > 0 && c.txns[l.reads[n-1].txn].Call > t.Return {
 				c.report(Lost, l, []int{a.txn, l.reads[n-1].txn}, "%s is missing %d", l.key, a.Value)
 			}
 		}
-		if a.Length != 0 && seen && a.Length != place+1 {
+		if a.Length != 0 && seen && a.Length != pos+1 {
 			c.report(Misplaced, l, []int{a.txn, l.longest},
 				"appending %d to %s returned the wrong length %d", a.Value, l.key, a.Length)
 		}
@@ -147,7 +147,7 @@ func (c *checker) checkPositions(l *list) {
 				continue
 			}
 			orderIsKnown := seen || op.Reads()
-			if orderIsKnown && l.follows(&op, place) != (i > a.index) {
+			if orderIsKnown && l.follows(&op, pos) != (i > a.index) {
 				c.report(Misplaced, l, []int{a.txn, l.longest},
 					"the position of %d in %s contradicts the order of operations in its transaction", a.Value, l.key)
 			}
@@ -157,12 +157,12 @@ func (c *checker) checkPositions(l *list) {
 
 // follows reports whether op took effect after the value at the given position in l.order was
 // appended.
-func (l *list) follows(op *Op, place int) bool {
+func (l *list) follows(op *Op, pos int) bool {
 	if op.Reads() {
-		return len(op.List) > place
+		return len(op.List) > pos
 	}
-	own, seen := l.position[op.Value]
-	return !seen || own > place
+	opPos, seen := l.position[op.Value]
+	return !seen || opPos > pos
 }
 
 // addEdges adds the dependencies implied by one key to g.

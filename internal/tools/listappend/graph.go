@@ -74,7 +74,7 @@ func (g *graph) add(e edge) {
 // candidates returns the transactions that are part of a cycle or reachable from one. It runs a
 // topological sort (Kahn 1962), repeatedly removing nodes that have no incoming edges, and returns
 // the nodes that remain.
-func (g *graph) candidates() (left []int) {
+func (g *graph) candidates() (remaining []int) {
 	// To keep the number of edges linear, real time is modeled as a chain of extra nodes. Node n+i
 	// represents the instant just before transaction i was called, and has edges to i and to n+i+1.
 	n := len(g.edges)
@@ -110,10 +110,10 @@ func (g *graph) candidates() (left []int) {
 	}
 	for i := range n {
 		if incoming[i] > 0 && g.committed[i] {
-			left = append(left, i)
+			remaining = append(remaining, i)
 		}
 	}
-	return left
+	return remaining
 }
 
 // searchSteps limits the effort spent looking for a shorter cycle once the first cycle has been
@@ -122,7 +122,7 @@ const searchSteps = 50_000_000
 
 // shortestCycle returns the edges of the shortest cycle, or nil if there is no cycle.
 func (g *graph) shortestCycle() (best []edge) {
-	s := search{graph: g, via: make([]edge, len(g.edges)), round: make([]int, len(g.edges))}
+	s := search{graph: g, via: make([]edge, len(g.edges)), visitedBy: make([]int, len(g.edges))}
 	for _, start := range g.candidates() {
 		if len(best) == 2 || (best != nil && s.steps > searchSteps) {
 			break
@@ -142,9 +142,9 @@ func (g *graph) shortestCycle() (best []edge) {
 // transactions.
 type search struct {
 	*graph
-	via   []edge // edge through which each transaction was reached
-	round []int  // 1 + start of the last search that reached each transaction
-	steps int
+	via       []edge // edge through which each transaction was reached
+	visitedBy []int  // 1 + start of the last search that reached each transaction
+	steps     int
 }
 
 // cycleThrough returns the shortest cycle through start, or nil if there is no such cycle with at
@@ -153,24 +153,24 @@ func (s *search) cycleThrough(start, limit int) []edge {
 	var next []int
 	reach := func(e edge) {
 		s.steps++
-		if s.round[e.to] != start+1 && s.committed[e.to] {
-			s.round[e.to] = start + 1
+		if s.visitedBy[e.to] != start+1 && s.committed[e.to] {
+			s.visitedBy[e.to] = start + 1
 			s.via[e.to] = e
 			next = append(next, e.to)
 		}
 	}
 	// All transactions from this index on have already been reached through real-time edges.
-	timed := len(s.edges)
+	reachedFrom := len(s.edges)
 	for level := []int{start}; len(level) > 0 && limit > 0; limit-- {
 		for _, from := range level {
 			for _, e := range s.edges[from] {
 				reach(e)
 			}
-			for timed > s.later[from] {
-				timed--
-				reach(edge{from: from, to: timed, kind: realTime})
+			for reachedFrom > s.later[from] {
+				reachedFrom--
+				reach(edge{from: from, to: reachedFrom, kind: realTime})
 			}
-			if s.round[start] == start+1 {
+			if s.visitedBy[start] == start+1 {
 				return s.pathTo(start)
 			}
 		}

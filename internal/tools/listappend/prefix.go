@@ -25,21 +25,21 @@ func CheckPrefix(txns []Txn, state Txn) []Problem {
 	if len(c.problems) > 0 {
 		return c.problems
 	}
-	at := slices.IndexFunc(c.txns, func(t Txn) bool { return t.Client == stateClient })
+	stateIndex := slices.IndexFunc(c.txns, func(t Txn) bool { return t.Client == stateClient })
 	g := newGraph(c.txns, c.committed)
 	// Remove all real-time edges except those that start or end at the state.
 	for i := range c.txns {
-		if i == at {
+		if i == stateIndex {
 			continue
 		}
 		g.later[i] = len(c.txns)
 		if t := &c.txns[i]; t.Outcome == history.OK && t.Return < state.Call {
-			g.add(edge{from: i, to: at, kind: realTime})
+			g.add(edge{from: i, to: stateIndex, kind: realTime})
 		}
 	}
 	// Ignore the reads of read-only transactions, other than the state itself.
 	for _, l := range c.lists {
-		l.reads = slices.DeleteFunc(l.reads, func(r opRef) bool { return r.txn != at && !c.txns[r.txn].writes() })
+		l.reads = slices.DeleteFunc(l.reads, func(r opRef) bool { return r.txn != stateIndex && !c.txns[r.txn].writes() })
 		c.addEdges(g, l)
 	}
 	if cycle := g.shortestCycle(); cycle != nil {

@@ -16,9 +16,9 @@ import (
 //
 // The user must be an administrator. Transient errors are retried as directed by Retry.
 func Announce(
-	ctx context.Context, db *client.Client, what string, offset wire.VersionOffset,
+	ctx context.Context, db *client.Client, description string, offset wire.VersionOffset,
 ) (wire.VersionOffset, error) {
-	request := wire.AdminRequest{Op: wire.AdminRestore, Value: what, VersionOffset: uint64(offset)}
+	request := wire.AdminRequest{Op: wire.AdminRestore, Value: description, VersionOffset: uint64(offset)}
 	for attempt := 1; ; attempt++ {
 		var reply wire.AdminRestoreReply
 		text, err := db.Admin(ctx, request.Append(nil))

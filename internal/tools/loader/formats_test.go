@@ -8,7 +8,7 @@ import (
 )
 
 // formatRecords renders each record as "line:key=value", followed by each invalid line as "!line".
-func show(records []Record, bad []*LineError) string {
+func formatRecords(records []Record, bad []*LineError) string {
 	var parts []string
 	for _, r := range records {
 		parts = append(parts, fmt.Sprintf("%d:%s=%s", r.Line, r.Key, r.Value))
@@ -45,7 +45,7 @@ func TestFormats_AreReadAsDescribed(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			records, bad := readAll(t, []byte(c.text), c.o)
-			if got := show(records, bad); got != c.want {
+			if got := formatRecords(records, bad); got != c.want {
 				t.Fatalf("records read:\n got %s\nwant %s\n errors %v", got, c.want, bad)
 			}
 		})

@@ -58,7 +58,7 @@ func (j *jsonlReader) Read(r *Record) error {
 		}
 		*r = Record{Line: j.lines.line}
 		if err := j.parse(line, r); err != nil {
-			return j.lines.bad(err)
+			return j.lines.lineError(err)
 		}
 		return nil
 	}
@@ -75,7 +75,7 @@ func (j *jsonlReader) parse(line []byte, r *Record) error {
 		return err
 	}
 	if j.keyColumn != "" {
-		return j.parseChosen(line, r)
+		return j.parseCustomFields(line, r)
 	}
 	var rec jsonRecord
 	if err := json.Unmarshal(line, &rec); err != nil {
@@ -134,7 +134,7 @@ func (rec *jsonRecord) fill(r *Record) (err error) {
 
 // parseCustomFields takes the key and value from the fields that the caller selected. The value
 // field "." selects the whole line.
-func (j *jsonlReader) parseChosen(line []byte, r *Record) error {
+func (j *jsonlReader) parseCustomFields(line []byte, r *Record) error {
 	var fields map[string]json.RawMessage
 	if err := json.Unmarshal(line, &fields); err != nil {
 		return fmt.Errorf("not a JSON object: %w", err)
@@ -180,9 +180,9 @@ func checkSurrogates(line []byte) error {
 		// An ordinary escape is skipped as 2 bytes, and a surrogate pair as 12. The high half,
 		// which is below 0xDC00, must come first.
 		step := 2
-		if half, ok := surrogate(line[i:]); ok {
+		if first, ok := surrogate(line[i:]); ok {
 			second, paired := surrogate(line[min(i+6, len(line)):])
-			if half >= 0xDC00 || !paired || second < 0xDC00 {
+			if first >= 0xDC00 || !paired || second < 0xDC00 {
 				return fmt.Errorf("%s is half of a surrogate pair", line[i:i+6])
 			}
 			step = 12

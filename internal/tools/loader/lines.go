@@ -37,14 +37,14 @@ func (l *lineReader) next() ([]byte, error) {
 		return nil, io.EOF
 	}
 	l.line++
-	if part = trimBreak(part); len(part) > l.max {
-		return nil, l.bad(fmt.Errorf("%w of %d bytes", ErrTooLong, l.max))
+	if part = trimLineEnding(part); len(part) > l.max {
+		return nil, l.lineError(fmt.Errorf("%w of %d bytes", ErrTooLong, l.max))
 	}
 	return part, nil
 }
 
 // trimLineEnding removes a trailing LF or CR LF.
-func trimBreak(b []byte) []byte {
+func trimLineEnding(b []byte) []byte {
 	b = bytes.TrimSuffix(b, []byte{'\n'})
 	return bytes.TrimSuffix(b, []byte{'\r'})
 }
@@ -70,16 +70,16 @@ func (l *lineReader) readLongLine(part []byte) ([]byte, error) {
 }
 
 // lineError wraps err in a LineError for the most recently read line.
-func (l *lineReader) bad(err error) error {
+func (l *lineReader) lineError(err error) error {
 	return &LineError{File: l.name, Line: l.line, Err: err}
 }
 
 // plainReader reads the "lines" format, in which each nonempty line is a key. The value is the line
 // number, or is empty if emptyValues is set.
 type plainReader struct {
-	lines *lineReader
-	empty bool
-	value []byte
+	lines       *lineReader
+	emptyValues bool
+	value       []byte
 }
 
 func (p *plainReader) Read(r *Record) error {
@@ -92,7 +92,7 @@ func (p *plainReader) Read(r *Record) error {
 			continue // skip empty lines
 		}
 		p.value = p.value[:0]
-		if !p.empty {
+		if !p.emptyValues {
 			p.value = strconv.AppendInt(p.value, p.lines.line, 10)
 		}
 		*r = Record{Key: line, Value: p.value, Line: p.lines.line}

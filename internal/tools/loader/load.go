@@ -73,9 +73,9 @@ type Progress struct {
 	Present atomic.Int64 // records skipped because their keys exist; see ErrPresent
 	Bytes   atomic.Int64 // total size of stored keys and values
 
-	mu   sync.Mutex
-	open []int64 // first record of each in-flight batch, ascending; guarded by mu
-	read int64   // number of records read; guarded by mu
+	mu       sync.Mutex
+	inFlight []int64 // first record of each in-flight batch, ascending; guarded by mu
+	read     int64   // number of records read; guarded by mu
 }
 
 // Completed returns the number of leading input records that are known to have been stored or
@@ -83,8 +83,8 @@ type Progress struct {
 func (p *Progress) Completed() int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(p.open) > 0 {
-		return p.open[0]
+	if len(p.inFlight) > 0 {
+		return p.inFlight[0]
 	}
 	return p.read
 }
@@ -93,15 +93,15 @@ func (p *Progress) Completed() int64 {
 func (p *Progress) begin(first, read int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.open = append(p.open, first)
+	p.inFlight = append(p.inFlight, first)
 	p.read = read
 }
 
 // finish records that the batch that starts at record first is no longer in flight.
-func (p *Progress) stored(first int64) {
+func (p *Progress) finish(first int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.open = slices.DeleteFunc(p.open, func(n int64) bool { return n == first })
+	p.inFlight = slices.DeleteFunc(p.inFlight, func(n int64) bool { return n == first })
 }
 
 // Load stores all the records from in, updating p as it goes. The calling goroutine reads the input
@@ -150,7 +150,7 @@ type load struct {
 	cancel context.CancelCauseFunc
 	free   chan *recordBatch // pool that bounds the batches in memory
 
-	badMu sync.Mutex // serializes OnBad and OnPresent
+	callbackMu sync.Mutex // serializes OnBad and OnPresent
 }
 
 // A recordBatch is a group of records that are written together. It owns the buffer that holds
@@ -219,7 +219,7 @@ func (l *load) read(ctx context.Context, in Reader, full chan<- *recordBatch) er
 			send()
 			return nil
 		case errors.As(err, &bad):
-			if stop := l.bad(err); stop {
+			if stop := l.recordBad(err); stop {
 				send() // store the records that precede the invalid line
 				return err
 			}
@@ -262,25 +262,25 @@ func (l *load) normalizeExpiry(r *Record) bool {
 }
 
 // recordBad counts an invalid line or rejected record, and reports whether the load must stop.
-func (l *load) bad(err error) bool {
+func (l *load) recordBad(err error) bool {
 	l.p.Bad.Add(1)
 	if !l.o.SkipBad {
 		return true
 	}
 	if l.o.OnBad != nil {
-		l.badMu.Lock()
-		defer l.badMu.Unlock()
+		l.callbackMu.Lock()
+		defer l.callbackMu.Unlock()
 		l.o.OnBad(err)
 	}
 	return false
 }
 
 // recordPresent counts a record that was skipped because its key already exists.
-func (l *load) present(key []byte) {
+func (l *load) recordPresent(key []byte) {
 	l.p.Present.Add(1)
 	if l.o.OnPresent != nil {
-		l.badMu.Lock()
-		defer l.badMu.Unlock()
+		l.callbackMu.Lock()
+		defer l.callbackMu.Unlock()
 		l.o.OnPresent(key)
 	}
 }
@@ -319,14 +319,14 @@ func (l *load) store(ctx context.Context, b *recordBatch) {
 	stopped := false
 	for _, err := range rejected {
 		if errors.Is(err, ErrPresent) {
-			l.present(err.Key)
-		} else if l.bad(err) {
+			l.recordPresent(err.Key)
+		} else if l.recordBad(err) {
 			l.cancel(err)
 			stopped = true
 		}
 	}
 	if !stopped {
-		l.p.stored(b.first)
+		l.p.finish(b.first)
 	}
 	l.p.Loaded.Add(int64(len(b.records) - len(rejected)))
 	l.p.Bytes.Add(int64(len(b.bytes)))

@@ -14,7 +14,7 @@ import (
 
 // fakeStore stands in for a server in tests of Load. It stores records in a map, and can be set up
 // to reject individual keys or to fail whole batches.
-type memory struct {
+type fakeStore struct {
 	mu      sync.Mutex
 	values  map[string]string
 	ttl     map[string]int64
@@ -24,9 +24,11 @@ type memory struct {
 
 var errDown = errors.New("server down")
 
-func newMemory() *memory { return &memory{values: map[string]string{}, ttl: map[string]int64{}} }
+func newFakeStore() *fakeStore {
+	return &fakeStore{values: map[string]string{}, ttl: map[string]int64{}}
+}
 
-func (m *memory) store(_ context.Context, batch []Record, fail func(int, error)) error {
+func (m *fakeStore) store(_ context.Context, batch []Record, fail func(int, error)) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for i, r := range batch {
@@ -48,7 +50,7 @@ func (m *memory) store(_ context.Context, batch []Record, fail func(int, error))
 
 // loadText loads text into m as a file named "f", in batches of 10, with the clock fixed at 1000
 // ms. If configure is not nil, it may adjust the options first.
-func loadText(t *testing.T, text string, f Format, m *memory, change func(*LoadOptions)) (*Progress, error) {
+func loadText(t *testing.T, text string, f Format, m *fakeStore, configure func(*LoadOptions)) (*Progress, error) {
 	t.Helper()
 	in, err := NewInput(strings.NewReader(text), Options{Name: "f", Format: f})
 	if err != nil {
@@ -56,8 +58,8 @@ func loadText(t *testing.T, text string, f Format, m *memory, change func(*LoadO
 	}
 	p := &Progress{}
 	o := LoadOptions{Store: m.store, Name: "f", BatchSize: 10, Now: func() time.Time { return time.UnixMilli(1000) }}
-	if change != nil {
-		change(&o)
+	if configure != nil {
+		configure(&o)
 	}
 	return p, Load(context.Background(), in, o, p)
 }
@@ -79,7 +81,7 @@ bad
 `
 
 func TestLoad_StoresEveryRecordOnce(t *testing.T) {
-	m := newMemory()
+	m := newFakeStore()
 	p, err := loadText(t, manyLines(1003), Lines, m, func(o *LoadOptions) { o.Prefix = "p:" })
 	if err != nil {
 		t.Fatal(err)
@@ -91,7 +93,7 @@ func TestLoad_StoresEveryRecordOnce(t *testing.T) {
 }
 
 func TestLoad_StopsAtBadLineAndStoresEarlierRecords(t *testing.T) {
-	m := newMemory()
+	m := newFakeStore()
 	_, err := loadText(t, thirdIsBad, JSONL, m, nil)
 	var bad *LineError
 	if !errors.As(err, &bad) || bad.Line != 3 || bad.File != "f" {
@@ -103,31 +105,31 @@ func TestLoad_StopsAtBadLineAndStoresEarlierRecords(t *testing.T) {
 }
 
 func TestLoad_SkipsAndReportsBadLinesAndRejectedRecords(t *testing.T) {
-	m := newMemory()
+	m := newFakeStore()
 	m.reject = func(key string) error {
 		if key == "b" {
 			return errors.New("not today")
 		}
 		return nil
 	}
-	var named []string
+	var reported []string
 	p, err := loadText(t, thirdIsBad, JSONL, m, func(o *LoadOptions) {
 		o.SkipBad = true
 		o.Concurrency = 1
-		o.OnBad = func(err error) { named = append(named, err.Error()) }
+		o.OnBad = func(err error) { reported = append(reported, err.Error()) }
 	})
 	if err != nil || len(m.values) != 2 || p.Bad.Load() != 2 || p.Loaded.Load() != 2 {
 		t.Fatalf("Load() = %v, stored %v, %d bad, %d loaded; want no error, 2 bad and 2 loaded",
 			err, m.values, p.Bad.Load(), p.Loaded.Load())
 	}
-	all := strings.Join(named, "\n")
+	all := strings.Join(reported, "\n")
 	if !strings.Contains(all, "f:2: not today") || !strings.Contains(all, "f:3: not a JSON object") {
 		t.Fatalf("OnBad received:\n%s\nwant errors for lines 2 and 3", all)
 	}
 }
 
 func TestLoad_StopsAtRejectedRecordAndReportsItsLine(t *testing.T) {
-	m := newMemory()
+	m := newFakeStore()
 	m.reject = func(key string) error {
 		if key == "key500" {
 			return errors.New("not today")
@@ -142,7 +144,7 @@ func TestLoad_StopsAtRejectedRecordAndReportsItsLine(t *testing.T) {
 }
 
 func TestLoad_RetriesABatchWhereAllowed(t *testing.T) {
-	m := newMemory()
+	m := newFakeStore()
 	m.failing = 5
 	retry := func(err error, attempt int) (time.Duration, bool) { return 0, errors.Is(err, errDown) && attempt < 10 }
 	p, err := loadText(t, manyLines(200), Lines, m, func(o *LoadOptions) { o.Retry = retry })
@@ -151,7 +153,7 @@ func TestLoad_RetriesABatchWhereAllowed(t *testing.T) {
 			err, len(m.values), p.Loaded.Load())
 	}
 
-	m = newMemory()
+	m = newFakeStore()
 	m.failing = 1
 	_, err = loadText(t, manyLines(200), Lines, m, func(o *LoadOptions) { o.Concurrency = 1 })
 	if !errors.Is(err, errDown) || !strings.Contains(err.Error(), "lines 1 to 10 of f") {
@@ -160,7 +162,7 @@ func TestLoad_RetriesABatchWhereAllowed(t *testing.T) {
 }
 
 func TestLoad_NormalizesExpiry(t *testing.T) {
-	m := newMemory()
+	m := newFakeStore()
 	text := `{"key":"past","value":"1","expire_at_ms":999}
 {"key":"future","value":"1","expire_at_ms":5000}
 {"key":"own","value":"1","ttl_ms":70}
@@ -169,7 +171,7 @@ func TestLoad_NormalizesExpiry(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, there := m.values["past"]; there || p.Expired.Load() != 1 {
+	if _, found := m.values["past"]; found || p.Expired.Load() != 1 {
 		t.Fatalf(`stored %v, want the key "past" to be skipped and counted as expired`, m.values)
 	}
 	if m.ttl["future"] != 4000 || m.ttl["own"] != 70 || m.ttl["none"] != 1000 {
@@ -179,27 +181,27 @@ func TestLoad_NormalizesExpiry(t *testing.T) {
 
 func TestLoad_StopsWhenCanceled(t *testing.T) {
 	ctx, cancel := context.WithCancelCause(context.Background())
-	in, err := NewInput(endless{}, Options{Name: "f", Format: Lines})
+	in, err := NewInput(endlessReader{}, Options{Name: "f", Format: Lines})
 	if err != nil {
 		t.Fatal(err)
 	}
 	stored := 0
-	why := errors.New("interrupted")
+	cause := errors.New("interrupted")
 	err = Load(ctx, in, LoadOptions{Concurrency: 1, Store: func(context.Context, []Record, func(int, error)) error {
 		if stored++; stored == 3 {
-			cancel(why)
+			cancel(cause)
 		}
 		return nil
 	}}, &Progress{})
-	if !errors.Is(err, why) {
+	if !errors.Is(err, cause) {
 		t.Fatalf("Load() = %v, want the cause of the cancellation", err)
 	}
 }
 
 // endlessReader produces an infinite sequence of 8-byte lines.
-type endless struct{}
+type endlessReader struct{}
 
-func (endless) Read(p []byte) (int, error) {
+func (endlessReader) Read(p []byte) (int, error) {
 	for i := range p {
 		p[i] = 'k'
 		if i%8 == 7 {
@@ -211,17 +213,17 @@ func (endless) Read(p []byte) (int, error) {
 
 func TestLoad_KeepsMemoryBounded(t *testing.T) {
 	const size = 32 << 20
-	in, err := NewInput(io.LimitReader(endless{}, size), Options{Name: "f", Format: Lines})
+	in, err := NewInput(io.LimitReader(endlessReader{}, size), Options{Name: "f", Format: Lines})
 	if err != nil {
 		t.Fatal(err)
 	}
-	var highest uint64
+	var peakHeap uint64
 	store := func(_ context.Context, batch []Record, _ func(int, error)) error {
 		// Sample the heap about once every 65,536 lines.
 		if batch[0].Line%(1<<16) < 256 {
 			var stats runtime.MemStats
 			runtime.ReadMemStats(&stats)
-			highest = max(highest, stats.HeapAlloc)
+			peakHeap = max(peakHeap, stats.HeapAlloc)
 		}
 		return nil
 	}
@@ -229,9 +231,9 @@ func TestLoad_KeepsMemoryBounded(t *testing.T) {
 	if err := Load(context.Background(), in, LoadOptions{Store: store, Concurrency: 1}, p); err != nil {
 		t.Fatal(err)
 	}
-	if p.Loaded.Load() != size/8 || highest > 24<<20 {
+	if p.Loaded.Load() != size/8 || peakHeap > 24<<20 {
 		t.Fatalf("loaded %d records with a peak heap of %d MiB, want all records and at most 24 MiB",
-			p.Loaded.Load(), highest>>20)
+			p.Loaded.Load(), peakHeap>>20)
 	}
 }
 
@@ -241,7 +243,7 @@ func BenchmarkLoad(b *testing.B) {
 		b.Run(string(format), func(b *testing.B) {
 			b.ReportAllocs()
 			b.SetBytes(int64(len(line)))
-			in, err := NewInput(&repeat{text: line, times: b.N}, Options{Format: format})
+			in, err := NewInput(&repeatReader{text: line, times: b.N}, Options{Format: format})
 			if err != nil {
 				b.Fatal(err)
 			}
@@ -254,12 +256,12 @@ func BenchmarkLoad(b *testing.B) {
 }
 
 // repeatReader produces text the given number of times.
-type repeat struct {
+type repeatReader struct {
 	text  []byte
 	times int
 }
 
-func (r *repeat) Read(p []byte) (int, error) {
+func (r *repeatReader) Read(p []byte) (int, error) {
 	if r.times == 0 {
 		return 0, io.EOF
 	}

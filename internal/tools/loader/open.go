@@ -58,9 +58,9 @@ func newReader(plain io.Reader, f Format, o Options) (Reader, error) {
 	case JSONL:
 		return newJSONLReader(plain, o), nil
 	case RDB, Valkey:
-		return &RDBReader{in: plain, whole: true}, nil
+		return &RDBReader{in: plain, requireEOF: true}, nil
 	case Lines:
-		return &plainReader{lines: newLineReader(plain, o.Name, o.MaxRecordBytes), empty: o.EmptyValues}, nil
+		return &plainReader{lines: newLineReader(plain, o.Name, o.MaxRecordBytes), emptyValues: o.EmptyValues}, nil
 	}
 	return nil, fmt.Errorf("cannot read the format %q: use jsonl, lines or rdb", f)
 }

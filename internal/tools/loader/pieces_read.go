@@ -89,7 +89,7 @@ func bulkBytes(parts []resp.Value) (size int) {
 
 // scan reads all elements using a cursor command such as HSCAN. itemsPerElement is the number of
 // reply items that make up one element.
-func (k *remoteKey) scan(t rdb.Type, command string, parts int) rdb.Value {
+func (k *remoteKey) scan(t rdb.Type, command string, itemsPerElement int) rdb.Value {
 	v := rdb.Value{Type: t}
 	seen := map[string]struct{}{}
 	for cursor, count := []byte("0"), 1; ; {
@@ -97,8 +97,8 @@ func (k *remoteKey) scan(t rdb.Type, command string, parts int) rdb.Value {
 		if len(page) != 2 {
 			return v
 		}
-		for p := page[1].Elements; len(p) >= parts && k.err == nil; p = p[parts:] {
-			e := rdb.Element{Key: p[0].Bulk, Value: p[parts-1].Bulk}
+		for p := page[1].Elements; len(p) >= itemsPerElement && k.err == nil; p = p[itemsPerElement:] {
+			e := rdb.Element{Key: p[0].Bulk, Value: p[itemsPerElement-1].Bulk}
 			if t == rdb.Sorted {
 				e.Score, k.err = strconv.ParseFloat(string(e.Value), 64)
 			}

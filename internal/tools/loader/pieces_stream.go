@@ -30,9 +30,9 @@ func (k *remoteKey) stream() *rdb.Stream {
 		MaxDeleted: k.streamID(info.Field("max-deleted-entry-id")),
 		Added:      uint64(info.Field("entries-added").N),
 	}
-	for _, about := range info.Field("groups").Elements {
-		g := k.group(about)
-		if pending := about.Field("pending").Elements; len(pending) > 0 {
+	for _, groupInfo := range info.Field("groups").Elements {
+		g := k.group(groupInfo)
+		if pending := groupInfo.Field("pending").Elements; len(pending) > 0 {
 			k.readPending(&g, pending[0], s.Last)
 		}
 		s.Groups = append(s.Groups, g)
@@ -59,7 +59,7 @@ func (k *remoteKey) producers(info resp.Value, last rdb.StreamID) *rdb.Producers
 	if number("iids-tracked") == 0 {
 		return p
 	}
-	places := map[string]int{}
+	indexByName := map[string]int{}
 	for _, r := range k.do(true, resp.Args("XINFO", "STREAM", string(k.key), "REQUESTS")).Elements {
 		// Each request is the array [producer, idempotency key, entry ID].
 		name := nth(r, 0).Bulk
@@ -67,25 +67,25 @@ func (k *remoteKey) producers(info resp.Value, last rdb.StreamID) *rdb.Producers
 		if cmp.Or(cmp.Compare(id.Ms, last.Ms), cmp.Compare(id.Seq, last.Seq)) > 0 {
 			break // not in the dump, so a retry must add the entry again
 		}
-		at, known := places[string(name)]
+		idx, known := indexByName[string(name)]
 		if !known {
-			at = len(p.List)
-			places[string(name)] = at
+			idx = len(p.List)
+			indexByName[string(name)] = idx
 			p.List = append(p.List, rdb.Producer{Name: name})
 		}
-		p.List[at].Requests = append(p.List[at].Requests, rdb.Request{Key: nth(r, 1).Bulk, Entry: id})
+		p.List[idx].Requests = append(p.List[idx].Requests, rdb.Request{Key: nth(r, 1).Bulk, Entry: id})
 	}
 	k.ignore("ERR no such key") // the key was deleted concurrently
 	return p
 }
 
 // group converts one consumer group from an XINFO STREAM FULL reply, excluding its pending entries.
-func (k *remoteKey) group(about resp.Value) rdb.Group {
-	g := rdb.Group{Name: about.Field("name").Bulk, Last: k.streamID(about.Field("last-delivered-id")), Read: -1}
-	if read := about.Field("entries-read"); read.Kind == ':' {
+func (k *remoteKey) group(info resp.Value) rdb.Group {
+	g := rdb.Group{Name: info.Field("name").Bulk, Last: k.streamID(info.Field("last-delivered-id")), Read: -1}
+	if read := info.Field("entries-read"); read.Kind == ':' {
 		g.Read = read.N
 	}
-	for _, c := range about.Field("consumers").Elements {
+	for _, c := range info.Field("consumers").Elements {
 		g.Consumers = append(g.Consumers, rdb.Consumer{
 			Name:   c.Field("name").Bulk,
 			Seen:   c.Field("seen-time").N,
@@ -124,32 +124,32 @@ func (k *remoteKey) entries(last rdb.StreamID) (all []rdb.StreamEntry) {
 // order.
 func (k *remoteKey) readPending(g *rdb.Group, first resp.Value, last rdb.StreamID) {
 	const released = -1 // idle time reported for an entry after XNACK
-	known := rdb.Pending{ID: k.streamID(nth(first, 0)), Delivered: nth(first, 2).N}
+	anchor := rdb.Pending{ID: k.streamID(nth(first, 0)), Delivered: nth(first, 2).N}
 	now := int64(0)
 	for _, c := range g.Consumers {
 		now = max(now, c.Seen)
 	}
 	for {
-		page := k.read("XPENDING", g.Name, appendStreamID(nil, known.ID),
+		page := k.read("XPENDING", g.Name, appendStreamID(nil, anchor.ID),
 			appendStreamID(nil, last), decimal(pieceElements)).Elements
 		k.ignore("NOGROUP") // the group was deleted concurrently
 		for _, p := range page {
 			// Each entry is the array [ID, consumer, idle time, delivery count].
 			id := k.streamID(nth(p, 0))
 			idle := nth(p, 2).N
-			if id == known.ID && known.Delivered != 0 && idle != released {
-				now = max(now, known.Delivered+idle)
+			if id == anchor.ID && anchor.Delivered != 0 && idle != released {
+				now = max(now, anchor.Delivered+idle)
 			}
 			switch {
 			// Consecutive pages overlap by one entry, which has already been added.
-			case id == known.ID && len(g.Pending) > 0:
+			case id == anchor.ID && len(g.Pending) > 0:
 			case idle == released:
 				g.Pending = append(g.Pending, rdb.Pending{ID: id, Consumer: rdb.NoConsumer, Count: uint64(nth(p, 3).N)})
 				g.Released = append(g.Released, id)
 			default:
 				g.Pending = append(g.Pending, rdb.Pending{
 					ID:        id,
-					Consumer:  consumerOf(g, nth(p, 1).Bulk, now),
+					Consumer:  consumerIndex(g, nth(p, 1).Bulk, now),
 					Delivered: now - idle,
 					Count:     uint64(nth(p, 3).N),
 				})
@@ -158,13 +158,13 @@ func (k *remoteKey) readPending(g *rdb.Group, first resp.Value, last rdb.StreamI
 		if len(page) < pieceElements {
 			return
 		}
-		known = g.Pending[len(g.Pending)-1]
+		anchor = g.Pending[len(g.Pending)-1]
 	}
 }
 
 // consumerIndex returns the index of the named consumer in g, adding the consumer if it joined
 // during the dump.
-func consumerOf(g *rdb.Group, name []byte, seen int64) int {
+func consumerIndex(g *rdb.Group, name []byte, seen int64) int {
 	if i := slices.IndexFunc(g.Consumers, func(c rdb.Consumer) bool { return bytes.Equal(c.Name, name) }); i >= 0 {
 		return i
 	}

@@ -31,7 +31,7 @@ func openNode(t *testing.T) *client.Client {
 // largeValue returns a value of the given type with more than twice as many elements as are read in
 // one piece. A hash has an expiration time on every other field. A stream has one consumer group
 // with one pending entry.
-func manyPieces(t rdb.Type) *rdb.Value {
+func largeValue(t rdb.Type) *rdb.Value {
 	const n = 2*pieceElements + 10
 	v := &rdb.Value{Type: t}
 	s := &rdb.Stream{First: rdb.StreamID{Ms: 1}, Last: rdb.StreamID{Ms: n + 5}, MaxDeleted: rdb.StreamID{Ms: n + 5}, Added: n + 5, Groups: []rdb.Group{{
@@ -60,7 +60,7 @@ func manyPieces(t rdb.Type) *rdb.Value {
 func TestPieces_EachTypeRoundTrips(t *testing.T) {
 	db := openNode(t)
 	for kind := rdb.List; kind <= rdb.StreamType; kind++ {
-		want := manyPieces(kind)
+		want := largeValue(kind)
 		r := Record{Key: database.AppendKey(nil, 3, []byte("large")), Value: rdb.Dump(want), Typed: true}
 		if err := storeStaged(t.Context(), db, &r, false); err != nil {
 			t.Fatalf("storeStaged() of a %v = %v, want nil", kind, err)
@@ -80,7 +80,7 @@ func TestPieces_EachTypeRoundTrips(t *testing.T) {
 // produce exactly the same bytes as DUMP.
 func TestPieces_StreamMatchesDump(t *testing.T) {
 	k := &remoteKey{ctx: t.Context(), db: openNode(t), key: []byte("large")}
-	stream := manyPieces(rdb.StreamType)
+	stream := largeValue(rdb.StreamType)
 	stream.Stream.Groups = nil
 	k.err = storeStaged(t.Context(), k.db, &Record{Key: k.key, Value: rdb.Dump(stream), Typed: true}, false)
 	for _, command := range []string{

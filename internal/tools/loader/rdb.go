@@ -16,10 +16,10 @@ type RDBReader struct {
 	// It is nil until the first call to Read.
 	File *rdb.Reader
 
-	in    io.Reader
-	key   []byte
-	value []byte
-	whole bool // report an error if data follows the snapshot
+	in         io.Reader
+	key        []byte
+	value      []byte
+	requireEOF bool // report an error if data follows the snapshot
 }
 
 // NewRDBReader returns an RDBReader that reads a snapshot from in.
@@ -38,7 +38,7 @@ func (r *RDBReader) Read(out *Record) (err error) {
 		if f.Err() != nil {
 			return f.Err()
 		}
-		if r.whole {
+		if r.requireEOF {
 			return cmp.Or(f.CheckEnd(), io.EOF)
 		}
 		return io.EOF

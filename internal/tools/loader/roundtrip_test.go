@@ -103,28 +103,28 @@ func TestDump_IsRenamedOnlyOnCommit(t *testing.T) {
 	name := filepath.Join(dir, "dump.jsonl")
 	record := Record{Key: []byte("k"), Value: []byte("v")}
 
-	broken, err := Create(name, JSONL)
+	aborted, err := Create(name, JSONL)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(broken.Write(&record), broken.Abort()); err != nil {
+	if err := errors.Join(aborted.Write(&record), aborted.Abort()); err != nil {
 		t.Fatal(err)
 	}
-	if left, _ := os.ReadDir(dir); len(left) != 0 {
-		t.Fatalf("after Abort, the directory contains %v, want no files", left)
+	if files, _ := os.ReadDir(dir); len(files) != 0 {
+		t.Fatalf("after Abort, the directory contains %v, want no files", files)
 	}
 
-	whole, err := Create(name, JSONL)
+	committed, err := Create(name, JSONL)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := whole.Write(&record); err != nil {
+	if err := committed.Write(&record); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat(name); !errors.Is(err, os.ErrNotExist) {
 		t.Fatalf("before Commit, Stat(final name) = %v, want os.ErrNotExist", err)
 	}
-	if err := whole.Commit(); err != nil {
+	if err := committed.Commit(); err != nil {
 		t.Fatal(err)
 	}
 	text, err := os.ReadFile(name)

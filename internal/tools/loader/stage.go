@@ -131,8 +131,8 @@ func storeStaged(ctx context.Context, db *client.Client, r *Record, ifAbsent boo
 
 // deleteIfLarger deletes key if doing so would free more than minBytes, and more than one chunk. It
 // reports whether it deleted the key.
-func deleteIfLarger(ctx context.Context, db *client.Client, key []byte, bytes int) bool {
+func deleteIfLarger(ctx context.Context, db *client.Client, key []byte, minBytes int) bool {
 	k := &remoteKey{ctx: ctx, db: db, key: key}
 	usage := k.do(true, append(resp.Args("MEMORY", "USAGE"), key))
-	return usage.N > int64(max(bytes, chunkBytes)) && k.do(false, [][]byte{[]byte("DEL"), key}).N == 1
+	return usage.N > int64(max(minBytes, chunkBytes)) && k.do(false, [][]byte{[]byte("DEL"), key}).N == 1
 }

@@ -106,17 +106,17 @@ func (s *Scan) prefixTree(t *keystats.Tally, top int) []Prefix {
 	}
 	children := map[parent][]Prefix{}
 	build := func(p keystats.Prefix) Prefix {
-		below := children[parent{p.Database, string(p.Name)}]
+		subtrees := children[parent{p.Database, string(p.Name)}]
 		// If the parent's figures are only lower bounds, the sum of its children may be more
 		// accurate.
 		var sum keystats.Usage
-		for _, child := range below {
+		for _, child := range subtrees {
 			sum.Add(child.Usage)
 		}
 		return Prefix{
 			Name:    nameOf(p.Database, slices.Concat(s.request.Prefix, p.Name)),
 			Usage:   keystats.Usage{Keys: max(p.Keys, sum.Keys), Bytes: max(p.Bytes, sum.Bytes)},
-			AtLeast: p.AtLeast, Prefixes: largest(below, top),
+			AtLeast: p.AtLeast, Prefixes: largest(subtrees, top),
 		}
 	}
 	for depth := keystats.MaxDepth - 1; depth >= 0; depth-- {
@@ -124,8 +124,8 @@ func (s *Scan) prefixTree(t *keystats.Tally, top int) []Prefix {
 			// Find the parent by dropping the trailing separator and the last component. For
 			// example, the parent of "a:b:" is "a:".
 			name := string(p.Name[:max(len(p.Name)-1, 0)])
-			above := parent{p.Database, name[:strings.LastIndexAny(name, s.request.Separators)+1]}
-			children[above] = append(children[above], build(p))
+			parentKey := parent{p.Database, name[:strings.LastIndexAny(name, s.request.Separators)+1]}
+			children[parentKey] = append(children[parentKey], build(p))
 		})
 	}
 	databases := []Prefix{}

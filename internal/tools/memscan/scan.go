@@ -63,19 +63,19 @@ func (s *Scan) Next(ctx context.Context) (more bool) {
 		return false
 	}
 	slot := int(s.request.Slot)
-	number := slices.IndexFunc(topology.Partitions, func(p client.TopologyPartition) bool {
+	partition := slices.IndexFunc(topology.Partitions, func(p client.TopologyPartition) bool {
 		return p.FirstSlot <= slot && slot <= p.LastSlot
 	})
-	switch err := s.fetch(ctx, number); {
+	switch err := s.fetch(ctx, partition); {
 	case err == nil:
 		s.failures = 0
 	case ctx.Err() != nil:
 		s.err = ctx.Err()
 		return false
-	case number >= 0 && (errors.Is(err, client.ErrUnavailable) || errors.Is(err, client.ErrTimeout)):
-		s.err = fmt.Errorf("partition %d: %w", number, err)
+	case partition >= 0 && (errors.Is(err, client.ErrUnavailable) || errors.Is(err, client.ErrTimeout)):
+		s.err = fmt.Errorf("partition %d: %w", partition, err)
 		s.failures++
-		s.startPartition(uint16(topology.Partitions[number].LastSlot + 1))
+		s.startPartition(uint16(topology.Partitions[partition].LastSlot + 1))
 	default:
 		s.err = err
 		return false

@@ -207,7 +207,7 @@ func (c *Conn) RandomKeys(n int, seen map[string]bool) (keys []string, err error
 
 // Scan iterates over the keys of the selected database, calling fn once per page. It stops at the
 // first error.
-func (c *Conn) Scan(each func(keys []string) error) error {
+func (c *Conn) Scan(fn func(keys []string) error) error {
 	for cursor := "0"; ; {
 		page, err := c.Do("SCAN", cursor, "COUNT", "1000")
 		if err != nil {
@@ -221,7 +221,7 @@ func (c *Conn) Scan(each func(keys []string) error) error {
 		for _, key := range page.Elements[1].Elements {
 			keys = append(keys, string(key.Bulk))
 		}
-		if err := each(keys); err != nil || cursor == "0" {
+		if err := fn(keys); err != nil || cursor == "0" {
 			return err
 		}
 	}

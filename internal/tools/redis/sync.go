@@ -36,7 +36,7 @@ func (s *Server) Sync(ctx context.Context, id string, offset int64) (*Link, erro
 		return nil, err
 	}
 	l := &Link{Conn: c, ID: id, Offset: offset}
-	if err := l.begin(); err != nil {
+	if err := l.handshake(); err != nil {
 		_ = c.Close() // report the original error instead
 		return nil, err
 	}
@@ -57,7 +57,7 @@ func (c *Conn) CheckFollowable() error {
 
 // handshake announces the replica's capabilities, sends PSYNC and parses the reply. After a full
 // resynchronization reply, it also reads the snapshot's header.
-func (l *Link) begin() error {
+func (l *Link) handshake() error {
 	if _, err := l.Do("PING"); err != nil {
 		return err
 	}
@@ -79,7 +79,7 @@ func (l *Link) begin() error {
 		return err
 	}
 	l.in = bufio.NewReaderSize(l.Conn.Conn, 64<<10)
-	reply, err := l.line()
+	reply, err := l.readLine()
 	if err != nil {
 		return err
 	}
@@ -90,7 +90,7 @@ func (l *Link) begin() error {
 		l.ID = words[1]
 		l.Offset, err = strconv.ParseInt(words[2], 10, 64)
 		if err == nil {
-			return l.snapshot()
+			return l.readSnapshotHeader()
 		}
 	case len(words) > 0 && words[0] == "+CONTINUE":
 		if len(words) > 1 {
@@ -103,8 +103,8 @@ func (l *Link) begin() error {
 
 // readSnapshotHeader reads the line that precedes the snapshot, which gives either its length or
 // its EOF mark.
-func (l *Link) snapshot() error {
-	head, err := l.line()
+func (l *Link) readSnapshotHeader() error {
+	head, err := l.readLine()
 	if err != nil {
 		return err
 	}
@@ -127,7 +127,7 @@ func (l *Link) snapshot() error {
 const syncTimeout = 60 * time.Second
 
 // readLine returns the next nonempty line. Empty lines are keepalives.
-func (l *Link) line() (string, error) {
+func (l *Link) readLine() (string, error) {
 	for {
 		if err := l.SetReadDeadline(time.Now().Add(syncTimeout)); err != nil {
 			return "", err

@@ -30,16 +30,16 @@ type CommandLine struct {
 
 // dependentFlags lists the flags that vega-server also defines, but whose meaning depends on other
 // directives.
-const dependent = "dir bind port appendfsync aclfile unixsocket unixsocketperm proto-max-bulk-len"
+const dependentFlags = "dir bind port appendfsync aclfile unixsocket unixsocketperm proto-max-bulk-len"
 
 // Take extracts the Redis flags from args and returns the remaining arguments. These include
 // vega-server's own flags, as defined by serverFlags, which Take normalizes from Redis's syntax.
 // For example, the single argument "--MaxMemory 1gb" becomes "--maxmemory=1gb". Unknown flags are
 // also returned, so that the server can report them.
-func (l *CommandLine) Take(args []string, own *pflag.FlagSet) (others []string) {
+func (l *CommandLine) Take(args []string, serverFlags *pflag.FlagSet) (rest []string) {
 	// A single dash means standard input only as the first or the last argument.
 	isStdin := func(i int) bool { return args[i] == Stdin && (i == 0 || i == len(args)-1) }
-	isWord := func(i int) bool { return i < len(args) && !strings.HasPrefix(args[i], "--") && !isStdin(i) }
+	isValue := func(i int) bool { return i < len(args) && !strings.HasPrefix(args[i], "--") && !isStdin(i) }
 	for i := 0; i < len(args); i++ {
 		if isStdin(i) {
 			l.Files = append(l.Files, Stdin)
@@ -52,13 +52,13 @@ func (l *CommandLine) Take(args []string, own *pflag.FlagSet) (others []string) 
 			l.flags = append(l.flags, line)
 			continue
 		}
-		flag := own.Lookup(line.Name)
+		flag := serverFlags.Lookup(line.Name)
 		if flag == nil && !isDirective(line.Name) {
 			// Insert "=", or the server's error message would quote the value as part of the name.
 			if len(line.args) > 0 {
-				others = append(others, line.forServer()...)
+				rest = append(rest, line.pflagArgs()...)
 			} else {
-				others = append(others, args[i])
+				rest = append(rest, args[i])
 			}
 			continue
 		}
@@ -68,17 +68,17 @@ func (l *CommandLine) Take(args []string, own *pflag.FlagSet) (others []string) 
 			i++
 			line.args = []string{args[i]}
 		}
-		if flag != nil && !line.needsRedisRules(isWord(i+1)) {
-			others = append(others, line.forServer()...)
+		if flag != nil && !line.needsRedisRules(isValue(i+1)) {
+			rest = append(rest, line.pflagArgs()...)
 			continue
 		}
-		for isWord(i + 1) {
+		for isValue(i + 1) {
 			i++
 			line.args = append(line.args, args[i])
 		}
 		l.flags = append(l.flags, line)
 	}
-	return others
+	return rest
 }
 
 // needsRedisRules reports whether the converter must handle this flag even though the server
@@ -92,7 +92,7 @@ func (l *Line) needsRedisRules(wordsFollow bool) bool {
 		// Redis's setting has no unit, and limits the time spent waiting for replicas.
 		return strings.Trim(l.joined(), "0123456789") == ""
 	}
-	return listed(dependent, l.Name)
+	return listed(dependentFlags, l.Name)
 }
 
 // parseFlag parses an argument of the form --name, --name=value or "--name value…". For any other
@@ -127,7 +127,7 @@ func (l *Line) setWords(text []byte) bool {
 }
 
 // pflagArgs formats the line as arguments for package pflag.
-func (l *Line) forServer() []string {
+func (l *Line) pflagArgs() []string {
 	if len(l.args) == 0 {
 		return []string{"--" + l.Name}
 	}
@@ -142,7 +142,7 @@ func (l *CommandLine) Given() bool { return len(l.Files)+len(l.flags) > 0 }
 func (l *CommandLine) FlagNames() (names []string) {
 	for _, line := range l.flags {
 		if isDirective(line.Name) {
-			names = append(names, line.place())
+			names = append(names, line.location())
 		}
 	}
 	return slices.Compact(names)
@@ -170,7 +170,7 @@ func (l *CommandLine) Apply(settings config.Server, o Options) (*Result, error) 
 	}
 	for _, line := range l.flags {
 		if line.unclosedQuote {
-			return nil, fmt.Errorf("%s: a quote is not closed", line.place())
+			return nil, fmt.Errorf("%s: a quote is not closed", line.location())
 		}
 		if err := c.add(line, 0); err != nil {
 			return nil, err
@@ -179,7 +179,7 @@ func (l *CommandLine) Apply(settings config.Server, o Options) (*Result, error) 
 	c.convert()
 	for _, line := range c.Lines {
 		if c.err == nil && line.Verdict == NotPossible && !listed(harmless, line.Name) {
-			return nil, fmt.Errorf("%s: %s", line.place(), line.Reason)
+			return nil, fmt.Errorf("%s: %s", line.location(), line.Reason)
 		}
 	}
 	return &c.Result, c.err

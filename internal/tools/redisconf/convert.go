@@ -73,7 +73,7 @@ type Line struct {
 
 // location identifies the line in messages, as in "redis.conf:7: maxmemory", or "--maxmemory" for a
 // flag.
-func (l *Line) place() string {
+func (l *Line) location() string {
 	if l.File == "" {
 		return "--" + l.Name
 	}
@@ -81,7 +81,7 @@ func (l *Line) place() string {
 }
 
 func (l *Line) String() string {
-	return fmt.Sprintf("%s: %s: %s", l.place(), l.Verdict, l.Reason)
+	return fmt.Sprintf("%s: %s: %s", l.location(), l.Verdict, l.Reason)
 }
 
 // joined returns all values of the line, separated by spaces.
@@ -89,7 +89,7 @@ func (l *Line) joined() string { return strings.Join(l.args, " ") }
 
 // setVerdict sets the line's verdict and reason. It does nothing if l is nil, so callers need not
 // check whether the directive was present.
-func (l *Line) judge(v Verdict, format string, args ...any) {
+func (l *Line) setVerdict(v Verdict, format string, args ...any) {
 	if l != nil {
 		l.Verdict = v
 		l.Reason = fmt.Sprintf(format, args...)
@@ -126,8 +126,8 @@ func Convert(path string, o Options) (*Result, error) {
 func (c *converter) convert() {
 	c.convertPlainLines()
 	c.convertDurability()
-	open := c.convertUsers()
-	c.convertNetwork(open)
+	passwordless := c.convertUsers()
+	c.convertNetwork(passwordless)
 	for _, line := range c.Lines {
 		if line.Verdict != "" && isDirective(line.Name) {
 			continue
@@ -142,7 +142,7 @@ func (c *converter) convert() {
 // fail makes the whole conversion fail because of line. Only the first error is retained.
 func (c *converter) fail(line *Line, reason string) {
 	if c.err == nil {
-		c.err = fmt.Errorf("%s %s", line.place(), reason)
+		c.err = fmt.Errorf("%s %s", line.location(), reason)
 	}
 }
 
@@ -153,27 +153,27 @@ func (c *converter) warn(format string, args ...any) {
 // applySetting sets a parameter on behalf of line, and records the verdict. If the resulting
 // settings would be invalid, it leaves them unchanged and the verdict is NotPossible. Otherwise the
 // line's reason lists every setting that changed.
-func (c *converter) take(line *Line, name, value string) {
-	now := c.Settings
-	err := config.SetParameter(&now, name, value)
+func (c *converter) applySetting(line *Line, name, value string) {
+	updated := c.Settings
+	err := config.SetParameter(&updated, name, value)
 	if name == "proto-max-bulk-len" || name == "client-output-buffer-limit" {
-		now.RaiseLimits()
+		updated.RaiseLimits()
 	}
 	if err == nil && !c.serving { // a server validates once all settings are known
-		err = now.Validate()
+		err = updated.Validate()
 	}
 	if err != nil {
-		line.judge(NotPossible, "%v", err)
+		line.setVerdict(NotPossible, "%v", err)
 		return
 	}
 	var changes []string
 	for _, s := range config.Settings() {
-		if s.Get(&now) != s.Get(&c.Settings) || s.Name == name || s.Redis == name {
-			changes = append(changes, s.Name+" = "+cmp.Or(s.Get(&now), `""`))
+		if s.Get(&updated) != s.Get(&c.Settings) || s.Name == name || s.Redis == name {
+			changes = append(changes, s.Name+" = "+cmp.Or(s.Get(&updated), `""`))
 		}
 	}
-	c.Settings = now
-	line.judge(Taken, "%s", strings.Join(changes, ", "))
+	c.Settings = updated
+	line.setVerdict(Taken, "%s", strings.Join(changes, ", "))
 }
 
 // sameMeaning lists the directives that VegaDB accepts under the same name and with the same
@@ -198,35 +198,35 @@ func (c *converter) convertPlainLines() {
 		size, _ := config.ParseSize(value) // 0 if the value is not a size
 		switch name := line.Name; {
 		case name == "proto-max-bulk-len" && size > command.MaxValueBytes:
-			c.take(line, name, config.FormatSize(command.MaxValueBytes))
-			line.judge(Lowered, "%s", line.Reason)
+			c.applySetting(line, name, config.FormatSize(command.MaxValueBytes))
+			line.setVerdict(Lowered, "%s", line.Reason)
 		case name == "unixsocketperm" && value == "0":
-			line.judge(NotNeeded, "0 sets no permissions; unix-socket-mode allows only the owner by default")
+			line.setVerdict(NotNeeded, "0 sets no permissions; unix-socket-mode allows only the owner by default")
 		case strings.HasPrefix(name, "stream-idmp-") && value == "100", isBloomDefault:
-			line.judge(NotNeeded, "it is the default")
+			line.setVerdict(NotNeeded, "it is the default")
 		case strings.HasPrefix(name, "stream-idmp-"):
-			line.judge(NotPossible, "use XCFGSET to set it for each stream")
+			line.setVerdict(NotPossible, "use XCFGSET to set it for each stream")
 		case strings.HasPrefix(name, "bf-"):
-			line.judge(NotPossible, fixedBloomDefaults)
+			line.setVerdict(NotPossible, fixedBloomDefaults)
 		case listed(sameMeaning, name):
-			c.take(line, name, value)
+			c.applySetting(line, name, value)
 		case name == "loglevel":
-			c.take(line, "log-level", cmp.Or(logLevels[strings.ToLower(value)], value))
+			c.applySetting(line, "log-level", cmp.Or(logLevels[strings.ToLower(value)], value))
 		case name == "availability-zone":
-			c.take(line, "zone", value)
+			c.applySetting(line, "zone", value)
 		case name == "client-output-buffer-limit":
 			c.convertOutputLimit(line, value)
 		case name == "databases":
 			if n, err := strconv.Atoi(value); err != nil || n > database.Count {
-				line.judge(NotPossible, "VegaDB has %d databases", database.Count)
+				line.setVerdict(NotPossible, "VegaDB has %d databases", database.Count)
 			} else {
-				line.judge(NotNeeded, "VegaDB always has %d databases", database.Count)
+				line.setVerdict(NotNeeded, "VegaDB always has %d databases", database.Count)
 			}
 		case name == "loadmodule":
-			judgeModule(line)
+			convertModule(line)
 		case name == "sentinel": // has no value when given as a flag
 		case unsupported[name] != "" && slices.Contains([]string{"", "0", "no", "no one"}, strings.ToLower(value)):
-			line.judge(NotNeeded, "it is off")
+			line.setVerdict(NotNeeded, "it is off")
 		}
 	}
 	// If a directive is repeated, c.last marks all but its last line as replaced.
@@ -239,28 +239,28 @@ func (c *converter) convertPlainLines() {
 }
 
 func (c *converter) convertOutputLimit(line *Line, value string) {
-	c.take(line, line.Name, value)
+	c.applySetting(line, line.Name, value)
 	if line.Verdict == Taken && line.Reason == "" {
-		line.judge(NotNeeded, "all clients share output-limit = %s", config.FormatSize(c.Settings.OutputLimit))
+		line.setVerdict(NotNeeded, "all clients share output-limit = %s", config.FormatSize(c.Settings.OutputLimit))
 	}
 }
 
 // convertModule sets the verdict of a loadmodule directive, guessing the module from its file name.
-func judgeModule(line *Line) {
+func convertModule(line *Line) {
 	file := ""
 	if len(line.args) > 0 {
 		file = strings.ToLower(filepath.Base(line.args[0]))
 	}
 	switch {
 	case strings.Contains(file, "search") && len(line.args) == 1:
-		line.judge(NotNeeded, "search is built in, but indexes are not copied: recreate them in "+
+		line.setVerdict(NotNeeded, "search is built in, but indexes are not copied: recreate them in "+
 			"VegaDB with FT.CREATE")
 	case !strings.Contains(file, "json") && !strings.Contains(file, "bloom"):
-		line.judge(NotPossible, "VegaDB does not load modules; JSON and Bloom filters are built in")
+		line.setVerdict(NotPossible, "VegaDB does not load modules; JSON and Bloom filters are built in")
 	case len(line.args) > 1:
-		line.judge(NotPossible, "JSON and Bloom filters are built in, but take no arguments; "+fixedBloomDefaults)
+		line.setVerdict(NotPossible, "JSON and Bloom filters are built in, but take no arguments; "+fixedBloomDefaults)
 	default:
-		line.judge(NotNeeded, "JSON and Bloom filters (BF.*) are built in, but not the other probabilistic types")
+		line.setVerdict(NotNeeded, "JSON and Bloom filters (BF.*) are built in, but not the other probabilistic types")
 	}
 }
 
@@ -270,7 +270,7 @@ func (c *converter) convertDurability() {
 	c.SnapshotFile = c.fileName("dbfilename", "dump.rdb")
 	c.AppendFile = c.fileName("appendfilename", "appendonly.aof")
 	c.AppendDir = c.fileName("appenddirname", "appendonlydir")
-	aofLine, hasLog := c.yes("appendonly", "no")
+	aofLine, hasLog := c.boolValue("appendonly", "no")
 	saves := c.all("save")
 	hasSnapshots := true
 	for _, line := range saves {
@@ -290,7 +290,7 @@ func (c *converter) convertDurability() {
 	if wantsDisk := hasLog || (hasSnapshots && len(saves) > 0); wantsDisk && c.Settings.InMemory {
 		c.fail(cmp.Or(append(saves, aofLine)...), "requires data on disk, but in-memory is set: remove one of them")
 	}
-	fsyncLine, policy := c.text("appendfsync", c.Settings.Fsync)
+	fsyncLine, policy := c.stringValue("appendfsync", c.Settings.Fsync)
 	if fsyncLine != nil && !hasLog && strings.EqualFold(policy, "no") {
 		policy = config.FsyncEverySec // Redis syncs snapshots regardless of appendfsync
 	}
@@ -298,19 +298,19 @@ func (c *converter) convertDurability() {
 	if !hasLog && !hasSnapshots {
 		c.Settings.InMemory = true
 		for _, line := range append(saves, aofLine) {
-			line.judge(Taken, "in-memory = true")
+			line.setVerdict(Taken, "in-memory = true")
 		}
-		fsyncLine.judge(NotNeeded, "nothing is written to disk")
-		dirLine.judge(Taken, "nothing is written to it")
+		fsyncLine.setVerdict(NotNeeded, "nothing is written to disk")
+		dirLine.setVerdict(Taken, "nothing is written to it")
 		c.warn(`durability is off (in-memory), as with save "" and appendonly no: all data is lost when the server stops`)
 		return
 	}
-	aofLine.judge(NotNeeded, "every write goes to the log")
+	aofLine.setVerdict(NotNeeded, "every write goes to the log")
 	for _, line := range saves {
-		line.judge(NotNeeded, "every write goes to the log, and snapshots are triggered by its size "+
+		line.setVerdict(NotNeeded, "every write goes to the log, and snapshots are triggered by its size "+
 			"(snapshot-log-bytes)")
 	}
-	c.take(fsyncLine, "fsync", policy)
+	c.applySetting(fsyncLine, "fsync", policy)
 	switch c.Settings.Fsync {
 	case config.FsyncEverySec:
 		c.warn("fsync = everysec, converted from appendfsync: a power failure can lose the last second of " +
@@ -320,18 +320,18 @@ func (c *converter) convertDurability() {
 			"acknowledged writes")
 	}
 	if dirLine != nil {
-		c.take(dirLine, "data-dir", filepath.Join(c.Dir, Subdirectory))
+		c.applySetting(dirLine, "data-dir", filepath.Join(c.Dir, Subdirectory))
 		dirLine.Reason += "; use --import on first startup to load Redis's snapshot"
 	}
 }
 
 // fileName returns the value of a directive that names one of Redis's files, or fallback if the
 // directive is absent.
-func (c *converter) fileName(directive, otherwise string) string {
-	line, name := c.text(directive, otherwise)
-	line.judge(NotNeeded, "VegaDB has its own log and snapshots")
+func (c *converter) fileName(directive, fallback string) string {
+	line, name := c.stringValue(directive, fallback)
+	line.setVerdict(NotNeeded, "VegaDB has its own log and snapshots")
 	if c.serving {
-		line.judge(Taken, "the server looks for Redis's data there")
+		line.setVerdict(Taken, "the server looks for Redis's data there")
 	}
 	return name
 }

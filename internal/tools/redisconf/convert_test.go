@@ -20,9 +20,9 @@ import (
 
 // convert converts a Redis configuration in which semicolons separate the lines. extraFiles holds
 // alternating paths and contents of additional files.
-func convert(text string, more ...string) (*Result, error) {
+func convert(text string, extraFiles ...string) (*Result, error) {
 	files := map[string]string{"redis.conf": text}
-	for pair := range slices.Chunk(more, 2) {
+	for pair := range slices.Chunk(extraFiles, 2) {
 		files[pair[0]] = pair[1]
 	}
 	return Convert("redis.conf", Options{

@@ -17,56 +17,56 @@ const alwaysTCP = "VegaDB always has a TCP port: bind it to loopback, or protect
 
 // convertNetwork converts the directives for the address, TLS and the Unix socket. passwordless is
 // true if the default user does not need a password.
-func (c *converter) convertNetwork(open bool) {
+func (c *converter) convertNetwork(passwordless bool) {
 	port, needsCertificate := c.convertPorts()
-	socketLine, socket := c.text("unixsocket", "")
+	socketLine, socket := c.stringValue("unixsocket", "")
 	if socketLine != nil {
-		c.take(socketLine, "unix-socket", c.path(socket))
+		c.applySetting(socketLine, "unix-socket", c.resolvePath(socket))
 	}
 	bindLine, host := c.convertBind()
 	if c.serving { // the server itself rejects an unprotected public address
-		line, mode := c.text("protected-mode", c.Settings.ProtectedMode)
-		c.take(line, "protected-mode", mode)
+		line, mode := c.stringValue("protected-mode", c.Settings.ProtectedMode)
+		c.applySetting(line, "protected-mode", mode)
 		c.Settings.Addr = net.JoinHostPort(host, port)
 		return
 	}
 	// Keep a public address only if Redis would have accepted the same remote clients. The empty
 	// cases below keep the host unchanged, because it is loopback, or is protected by a password or
 	// by client certificates.
-	protectedLine, protected := c.yes("protected-mode", "yes")
-	protectedLine.judge(NotNeeded, "it matters only for a public address without a password")
+	protectedLine, protected := c.boolValue("protected-mode", "yes")
+	protectedLine.setVerdict(NotNeeded, "it matters only for a public address without a password")
 	switch {
 	case config.IsLoopback(host):
 	case port == "":
 		host = "127.0.0.1"
-		bindLine.judge(NotNeeded, "Redis has no TCP port")
+		bindLine.setVerdict(NotNeeded, "Redis has no TCP port")
 	case needsCertificate && c.Settings.TLSClientCA == "":
 		host = "127.0.0.1"
-		bindLine.judge(NotPossible, "client certificates cannot be verified, so only loopback is open")
-	case !open:
+		bindLine.setVerdict(NotPossible, "client certificates cannot be verified, so only loopback is open")
+	case !passwordless:
 	case protected:
 		host = "127.0.0.1"
-		bindLine.judge(Taken, "only loopback is open, because protected-mode rejects remote clients when "+
+		bindLine.setVerdict(Taken, "only loopback is open, because protected-mode rejects remote clients when "+
 			"there is no password")
-		protectedLine.judge(Taken, "only loopback is open")
+		protectedLine.setVerdict(Taken, "only loopback is open")
 	case needsCertificate && c.Users == "":
 	case c.Users != "":
 		// With a users file, the server rejects remote clients without a password, regardless of
 		// protected-mode.
 		c.Settings.AllowNoAuth = true
-		protectedLine.judge(Taken, "allow-no-auth = true")
+		protectedLine.setVerdict(Taken, "allow-no-auth = true")
 		c.warn("the default user has no password (allow-no-auth), as with protected-mode no: other " +
 			"machines can access all data; set a password and remove allow-no-auth before you add a peer address")
 	default:
 		c.Settings.ProtectedMode = "no"
-		protectedLine.judge(Taken, "protected-mode = no")
+		protectedLine.setVerdict(Taken, "protected-mode = no")
 		c.warn("there is no password, and protected-mode is off: other machines can access all data")
 	}
 	if port == "" {
 		_, port, _ = net.SplitHostPort(config.Default().Addr)
 	}
 	c.Settings.Addr = net.JoinHostPort(host, port)
-	if open && !c.Settings.AllowNoAuth && !c.Settings.Unprotected() {
+	if passwordless && !c.Settings.AllowNoAuth && !c.Settings.Unprotected() {
 		c.warn("the default user has no password, as in Redis: any program on this machine can connect as that user")
 	}
 }
@@ -80,13 +80,13 @@ func (c *converter) convertBind() (line *Line, host string) {
 	host, others := config.BindHost(strings.Fields(line.joined()))
 	switch {
 	case host == "":
-		line.judge(NotPossible, alwaysTCP)
+		line.setVerdict(NotPossible, alwaysTCP)
 		return line, "127.0.0.1"
 	case len(others) > 0:
-		line.judge(NotPossible, "VegaDB listens on a single address, such as %s; 0.0.0.0 would also cover %s",
+		line.setVerdict(NotPossible, "VegaDB listens on a single address, such as %s; 0.0.0.0 would also cover %s",
 			host, strings.Join(others, ", "))
 	default:
-		line.judge(Taken, "addr uses host %s", host)
+		line.setVerdict(Taken, "addr uses host %s", host)
 	}
 	return line, host
 }
@@ -95,45 +95,45 @@ func (c *converter) convertBind() (line *Line, host string) {
 // port, that port takes precedence.
 func (c *converter) convertPorts() (port string, needsCertificate bool) {
 	_, current, _ := net.SplitHostPort(c.Settings.Addr)
-	plainLine, plain := c.port("port", current)
-	tlsLine, secure := c.port("tls-port", "")
+	plainLine, plainPort := c.port("port", current)
+	tlsLine, tlsPort := c.port("tls-port", "")
 	switch {
-	case secure != "":
-		tlsLine.judge(Taken, "addr uses port %s", secure)
+	case tlsPort != "":
+		tlsLine.setVerdict(Taken, "addr uses port %s", tlsPort)
 		// The server must fail to start even if the plaintext port is only implied by Redis's
 		// default.
 		if c.serving && plainLine == nil {
 			plainLine = tlsLine
 		}
-		if plain == "" {
-			plainLine.judge(NotNeeded, "when TLS is enabled, all ports require it")
+		if plainPort == "" {
+			plainLine.setVerdict(NotNeeded, "when TLS is enabled, all ports require it")
 		} else {
-			plainLine.judge(NotPossible,
+			plainLine.setVerdict(NotPossible,
 				"VegaDB has a single client port: set port 0 and move these clients to port %s, where "+
-					"tls-optional can admit them without TLS", secure)
-			c.warn("Redis listens on port %s without TLS, but VegaDB listens only on port %s with TLS", plain, secure)
+					"tls-optional can admit them without TLS", tlsPort)
+			c.warn("Redis listens on port %s without TLS, but VegaDB listens only on port %s with TLS", plainPort, tlsPort)
 		}
-		return secure, c.convertTLS()
-	case plain == "":
-		plainLine.judge(NotPossible, alwaysTCP)
+		return tlsPort, c.convertTLS()
+	case plainPort == "":
+		plainLine.setVerdict(NotPossible, alwaysTCP)
 		c.warn("Redis has no TCP port, but VegaDB does, and unix-socket-mode does not protect it")
 	default:
-		plainLine.judge(Taken, "addr uses port %s", plain)
+		plainLine.setVerdict(Taken, "addr uses port %s", plainPort)
 	}
 	for _, line := range c.Lines {
 		if strings.HasPrefix(line.Name, "tls-") {
-			line.judge(NotNeeded, "TLS is off without a tls-port")
+			line.setVerdict(NotNeeded, "TLS is off without a tls-port")
 		}
 	}
-	return plain, false
+	return plainPort, false
 }
 
 // port returns the line and value of a port directive, or nil and fallback if the directive is
 // absent. The value is "" for port 0, which disables the port.
-func (c *converter) port(name, otherwise string) (*Line, string) {
-	line, value := c.text(name, otherwise)
+func (c *converter) port(name, fallback string) (*Line, string) {
+	line, value := c.stringValue(name, fallback)
 	if line == nil {
-		return nil, otherwise
+		return nil, fallback
 	}
 	n, err := strconv.ParseUint(value, 10, 16)
 	if err != nil {
@@ -149,9 +149,9 @@ func (c *converter) port(name, otherwise string) (*Line, string) {
 func (c *converter) convertTLS() (needsCertificate bool) {
 	s := &c.Settings
 	file := func(directive, setting string, to *string) {
-		line, path := c.text(directive, "")
-		*to = c.path(path)
-		line.judge(Taken, "%s = %s", setting, *to)
+		line, path := c.stringValue(directive, "")
+		*to = c.resolvePath(path)
+		line.setVerdict(Taken, "%s = %s", setting, *to)
 	}
 	file("tls-cert-file", "tls-cert", &s.TLSCert)
 	file("tls-key-file", "tls-key", &s.TLSKey)
@@ -163,31 +163,31 @@ func (c *converter) convertTLS() (needsCertificate bool) {
 		if strings.EqualFold(line.joined(), "TLSv1.3") {
 			s.TLSMinVersion = "1.3"
 		}
-		line.judge(Taken, "tls-min-version = %s", s.TLSMinVersion)
+		line.setVerdict(Taken, "tls-min-version = %s", s.TLSMinVersion)
 	}
-	if line, user := c.text("tls-auth-clients-user", "off"); strings.EqualFold(user, "off") {
-		line.judge(NotNeeded, "it is off")
+	if line, user := c.stringValue("tls-auth-clients-user", "off"); strings.EqualFold(user, "off") {
+		line.setVerdict(NotNeeded, "it is off")
 	} else {
-		line.judge(NotPossible, "a certificate does not authenticate a user: users need passwords")
+		line.setVerdict(NotPossible, "a certificate does not authenticate a user: users need passwords")
 	}
 
-	authLine, mode := c.text("tls-auth-clients", "yes")
+	authLine, mode := c.stringValue("tls-auth-clients", "yes")
 	if strings.EqualFold(mode, "no") || strings.EqualFold(mode, "optional") {
 		for _, line := range []*Line{authLine, c.last("tls-ca-cert-file"), c.last("tls-ca-cert-dir")} {
-			line.judge(NotNeeded, "clients do not need a certificate")
+			line.setVerdict(NotNeeded, "clients do not need a certificate")
 		}
 		return false
 	}
 	file("tls-ca-cert-file", "tls-client-ca", &s.TLSClientCA)
-	c.last("tls-ca-cert-dir").judge(NotPossible, "combine the certificates into one file, and set "+
+	c.last("tls-ca-cert-dir").setVerdict(NotPossible, "combine the certificates into one file, and set "+
 		"tls-client-ca to that file")
-	authLine.judge(Taken, "with tls-client-ca, clients need a certificate")
+	authLine.setVerdict(Taken, "with tls-client-ca, clients need a certificate")
 	if s.TLSClientCA == "" {
 		// The server must fail to start even if the requirement is only implied by Redis's default.
 		if c.serving {
 			authLine = c.last("tls-port")
 		}
-		authLine.judge(NotPossible, "it needs tls-ca-cert-file, or tls-auth-clients no")
+		authLine.setVerdict(NotPossible, "it needs tls-ca-cert-file, or tls-auth-clients no")
 		c.warn("clients do not need a certificate until you set tls-client-ca; until then, only loopback is open")
 	}
 	return true

@@ -55,7 +55,7 @@ func (c *converter) add(line *Line, depth int) error {
 	case "dir":
 		// Redis changes its working directory immediately, so later paths are relative to the new
 		// directory.
-		c.Dir = c.path(c.value(line))
+		c.Dir = c.resolvePath(c.value(line))
 	case "include":
 		return c.include(line, depth)
 	}
@@ -66,16 +66,16 @@ func (c *converter) add(line *Line, depth int) error {
 // pattern matches no files.
 func (c *converter) include(line *Line, depth int) (err error) {
 	if depth == maxDepth {
-		return fmt.Errorf("%s: includes are nested more than %d levels deep", line.place(), maxDepth)
+		return fmt.Errorf("%s: includes are nested more than %d levels deep", line.location(), maxDepth)
 	}
-	paths := []string{c.path(c.value(line))}
+	paths := []string{c.resolvePath(c.value(line))}
 	if strings.ContainsAny(paths[0], "*?[") {
 		paths, err = c.opts.Glob(paths[0])
 		if err != nil {
-			return fmt.Errorf("%s: %w", line.place(), err)
+			return fmt.Errorf("%s: %w", line.location(), err)
 		}
 	}
-	line.judge(Taken, "files read: %d", len(paths))
+	line.setVerdict(Taken, "files read: %d", len(paths))
 	for _, path := range paths {
 		if err := c.read(path, depth+1); err != nil {
 			return err
@@ -85,7 +85,7 @@ func (c *converter) include(line *Line, depth int) (err error) {
 }
 
 // resolvePath resolves a path as Redis would, relative to the most recent "dir" directive.
-func (c *converter) path(path string) string {
+func (c *converter) resolvePath(path string) string {
 	if path == "" || filepath.IsAbs(path) {
 		return path
 	}
@@ -107,7 +107,7 @@ func (c *converter) value(line *Line) string {
 func (c *converter) last(name string) (last *Line) {
 	for _, line := range c.all(name) {
 		if last != nil {
-			last.judge(NotNeeded, "%s:%d replaces it", line.File, line.Number)
+			last.setVerdict(NotNeeded, "%s:%d replaces it", line.File, line.Number)
 		}
 		last = line
 	}
@@ -126,17 +126,17 @@ func (c *converter) all(name string) (lines []*Line) {
 
 // stringValue returns the line and value of a directive. If the directive is absent, it returns nil
 // and fallback, which should be Redis's default.
-func (c *converter) text(name, otherwise string) (*Line, string) {
+func (c *converter) stringValue(name, fallback string) (*Line, string) {
 	line := c.last(name)
 	if line == nil {
-		return nil, otherwise
+		return nil, fallback
 	}
 	return line, c.value(line)
 }
 
 // boolValue is like stringValue, for a directive whose value is "yes" or "no".
-func (c *converter) yes(name, otherwise string) (*Line, bool) {
-	line, value := c.text(name, otherwise)
+func (c *converter) boolValue(name, fallback string) (*Line, bool) {
+	line, value := c.stringValue(name, fallback)
 	yes := strings.EqualFold(value, "yes")
 	if !yes && !strings.EqualFold(value, "no") {
 		c.fail(line, "needs yes or no")

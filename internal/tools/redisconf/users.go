@@ -15,7 +15,7 @@ import (
 
 // convertUsers converts the user, aclfile, requirepass and rename-command directives. It reports
 // whether the default user can log in without a password.
-func (c *converter) convertUsers() (open bool) {
+func (c *converter) convertUsers() (passwordless bool) {
 	c.readACLFile()
 	forbidden := c.convertRenames()
 	lines := c.all("user")
@@ -23,10 +23,10 @@ func (c *converter) convertUsers() (open bool) {
 		c.Settings.RemovedCommands = strings.Join(forbidden, " ")
 		forbidden = nil
 	}
-	passwordLine, password := c.text("requirepass", "")
+	passwordLine, password := c.stringValue("requirepass", "")
 	if c.serving && passwordLine != nil { // the server applies it to the users itself
 		c.Settings.RequirePass = password
-		passwordLine.judge(Taken, "it is the default user's password")
+		passwordLine.setVerdict(Taken, "it is the default user's password")
 		passwordLine = nil
 		password = ""
 	}
@@ -38,7 +38,7 @@ func (c *converter) convertUsers() (open bool) {
 	}
 
 	parser := auth.NewUsers(types.Table(), false)
-	open = true
+	passwordless = true
 	seen := map[string]bool{}
 	for _, line := range lines {
 		if len(line.args) == 0 || seen[line.args[0]] {
@@ -47,7 +47,7 @@ func (c *converter) convertUsers() (open bool) {
 		}
 		seen[line.args[0]] = true
 		if line.isDefaultUser() {
-			open = c.convertDefaultUser(parser, line, forbidden, passwordLine)
+			passwordless = c.convertDefaultUser(parser, line, forbidden, passwordLine)
 		} else {
 			c.convertUser(parser, line, forbidden)
 		}
@@ -63,14 +63,14 @@ func (c *converter) convertUsers() (open bool) {
 	}
 	switch {
 	case password == "":
-		passwordLine.judge(NotNeeded, "it is empty")
-	case !open:
-		passwordLine.judge(NotNeeded, "the default user's rules override it, as in Redis")
+		passwordLine.setVerdict(NotNeeded, "it is empty")
+	case !passwordless:
+		passwordLine.setVerdict(NotNeeded, "the default user's rules override it, as in Redis")
 	default:
-		passwordLine.judge(Taken, "its hash is stored as the default user's password in %s", c.opts.UsersFile)
-		open = false
+		passwordLine.setVerdict(Taken, "its hash is stored as the default user's password in %s", c.opts.UsersFile)
+		passwordless = false
 	}
-	return open
+	return passwordless
 }
 
 func (l *Line) isDefaultUser() bool { return len(l.args) > 0 && l.args[0] == auth.DefaultName }
@@ -81,9 +81,9 @@ func (l *Line) isDefaultUser() bool { return len(l.args) > 0 && l.args[0] == aut
 func (c *converter) convertDefaultUser(parser *auth.Users, line *Line, forbidden []string, requirepass *Line) bool {
 	otherUsers := c.Users
 	user := c.convertUser(parser, line, forbidden)
-	open := user != nil && user.CanLogIn() && !user.NeedsPassword()
-	if !open || requirepass == nil || c.value(requirepass) == "" {
-		return open
+	passwordless := user != nil && user.CanLogIn() && !user.NeedsPassword()
+	if !passwordless || requirepass == nil || c.value(requirepass) == "" {
+		return passwordless
 	}
 	// Discard the line that was just added, and convert the user again with the password.
 	c.Users = otherUsers
@@ -100,14 +100,14 @@ func (c *converter) convertUser(parser *auth.Users, line *Line, forbidden []stri
 	name := line.args[0]
 	user, err := parser.ParseUser(&c.Settings, name, forbid(line.args[1:], forbidden))
 	if err != nil {
-		line.judge(NotPossible, "%s cannot log in: %s", name, err)
+		line.setVerdict(NotPossible, "%s cannot log in: %s", name, err)
 		if name == auth.DefaultName { // if omitted, it would have all permissions
 			c.Users += "user default off\n"
 		}
 		return nil
 	}
 	c.Users += user.Line() + "\n"
-	line.judge(Taken, "%s is in %s", name, c.opts.UsersFile)
+	line.setVerdict(Taken, "%s is in %s", name, c.opts.UsersFile)
 	return user
 }
 
@@ -138,17 +138,17 @@ func (c *converter) convertRenames() (forbidden []string) {
 		name := strings.ToLower(line.args[0])
 		switch spec := types.Table().Lookup([]byte(name)); {
 		case spec == nil:
-			line.judge(NotNeeded, "VegaDB has no command %q", name)
+			line.setVerdict(NotNeeded, "VegaDB has no command %q", name)
 			continue
 		case spec.Flags&command.FlagNoAuth != 0:
-			line.judge(NotPossible, "every client may run %s: remove the setting", name)
+			line.setVerdict(NotPossible, "every client may run %s: remove the setting", name)
 		case line.args[1] == "":
-			line.judge(Taken, "every user gets the rule -%s", name)
+			line.setVerdict(Taken, "every user gets the rule -%s", name)
 		case c.serving:
-			line.judge(NotPossible,
+			line.setVerdict(NotPossible,
 				`commands cannot be given another name: rename %s to "", or restrict it with ACL rules`, name)
 		default:
-			line.judge(Taken, "every user gets the rule -%s; commands cannot be given another name, so "+
+			line.setVerdict(Taken, "every user gets the rule -%s; commands cannot be given another name, so "+
 				"grant +%[1]s to a separate user for the clients that used the new name", name)
 		}
 		forbidden = append(forbidden, "-"+name)
@@ -158,14 +158,14 @@ func (c *converter) convertRenames() (forbidden []string) {
 
 // readACLFile adds the lines of the file named by the aclfile directive.
 func (c *converter) readACLFile() {
-	line, path := c.text("aclfile", "")
+	line, path := c.stringValue("aclfile", "")
 	if path == "" {
-		line.judge(NotNeeded, "it is empty")
+		line.setVerdict(NotNeeded, "it is empty")
 		return
 	}
-	path = c.path(path)
+	path = c.resolvePath(path)
 	if c.serving { // ACL LOAD and ACL SAVE need the original file
-		c.take(line, "users-file", path)
+		c.applySetting(line, "users-file", path)
 		return
 	}
 	data, err := c.load(path)
@@ -173,7 +173,7 @@ func (c *converter) readACLFile() {
 		c.fail(line, "cannot be read: "+err.Error())
 		return
 	}
-	line.judge(Taken, "its users are copied")
+	line.setVerdict(Taken, "its users are copied")
 	for i, text := range strings.Split(string(data), "\n") {
 		words := strings.Fields(text) // ACL files do not support quoting
 		if len(words) == 0 || words[0][0] == '#' {

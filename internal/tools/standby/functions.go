@@ -14,7 +14,7 @@ import (
 
 // pollInterval is how often the Follower compares the function libraries and the users of the
 // source and the standby. They must be polled because they are not in the change log.
-const functionsEvery = 500 * time.Millisecond
+const pollInterval = 500 * time.Millisecond
 
 // libraries holds a cluster's function libraries.
 type libraries struct {
@@ -70,8 +70,8 @@ func (f *Follower) poll(ctx context.Context, task func(context.Context) error) {
 		err := task(ctx)
 		if err != nil && !isTransient(err) && ctx.Err() == nil && err.Error() != logged {
 			logged = err.Error()
-			f.tell("%s", logged)
+			f.logf("%s", logged)
 		}
-		timeutil.Sleep(ctx, functionsEvery)
+		timeutil.Sleep(ctx, pollInterval)
 	}
 }

@@ -33,7 +33,7 @@ type Promoted struct {
 	// DifferingUsers lists the users that differ from the source's; see wire.StandbyStatus.
 	DifferingUsers string
 	// writableAt is when the cluster began to accept writes.
-	opened time.Time
+	writableAt time.Time
 }
 
 // Promote makes a standby accept writes, which also stops its Follower. It does not contact the
@@ -58,12 +58,12 @@ func Promote(ctx context.Context, db *client.Client, force bool) (p Promoted, er
 			return p, err
 		}
 	}
-	opened, err := admin(ctx, db, wire.AdminRequest{Value: off})
+	reply, err := admin(ctx, db, wire.AdminRequest{Value: off})
 	if err != nil {
 		return p, err
 	}
-	p.Silent = opened.Silent
-	p.opened = time.Now()
+	p.Silent = reply.Silent
+	p.writableAt = time.Now()
 	if err := t.load(ctx); err != nil { // the state is now final
 		return p, err
 	}
@@ -94,11 +94,11 @@ func Switch(ctx context.Context, source, standby *client.Client, limit time.Dura
 		return 0, cmp.Or(err, ErrNoStandby)
 	}
 	// Catch up once before stopping writes, to keep the pause short.
-	if err := within(ctx, limit, s.catchUp); err != nil {
+	if err := withTimeout(ctx, limit, s.catchUp); err != nil {
 		return 0, err
 	}
 	began := time.Now()
-	err = within(ctx, limit, func(ctx context.Context) error {
+	err = withTimeout(ctx, limit, func(ctx context.Context) error {
 		if _, err := adminAll(ctx, source, on); err != nil {
 			return fmt.Errorf("stop writes on the source: %w", err)
 		}
@@ -109,7 +109,7 @@ func Switch(ctx context.Context, source, standby *client.Client, limit time.Dura
 	})
 	ctx = context.WithoutCancel(ctx) // Ctrl-C must not leave both clusters read-only
 	if err != nil {
-		return 0, errors.Join(err, s.reopen(ctx))
+		return 0, errors.Join(err, s.resumeSource(ctx))
 	}
 	p, err := Promote(ctx, standby, false)
 	if err != nil {
@@ -118,11 +118,11 @@ func Switch(ctx context.Context, source, standby *client.Client, limit time.Dura
 	}
 	// Copy the new offset back in case the old source is later promoted without a new copy. Errors
 	// can be ignored because a new copy would also transfer the offset.
-	_ = within(ctx, limit, func(ctx context.Context) error { return copyVersionOffset(ctx, standby, source) })
-	return p.opened.Sub(began), nil
+	_ = withTimeout(ctx, limit, func(ctx context.Context) error { return copyVersionOffset(ctx, standby, source) })
+	return p.writableAt.Sub(began), nil
 }
 
-func within(ctx context.Context, limit time.Duration, f func(context.Context) error) error {
+func withTimeout(ctx context.Context, limit time.Duration, f func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	return f(ctx)
@@ -179,9 +179,9 @@ func (s *switcher) reached(ctx context.Context, ends *changelog.Position) (bool,
 
 // resumeSource makes the source accept writes again, unless someone else has promoted the standby
 // in the meantime.
-func (s *switcher) reopen(ctx context.Context) error {
+func (s *switcher) resumeSource(ctx context.Context) error {
 	var role wire.AdminStandbyReply
-	err := within(ctx, time.Second, func(ctx context.Context) (err error) {
+	err := withTimeout(ctx, time.Second, func(ctx context.Context) (err error) {
 		role, err = admin(ctx, s.target.db, wire.AdminRequest{})
 		return err
 	})

@@ -22,8 +22,8 @@ func copyVersionOffset(ctx context.Context, from, to *client.Client) error {
 	if err != nil || offset == 0 {
 		return err
 	}
-	own, err := loader.Announce(ctx, to, "", 0)
-	if err == nil && own < offset { // check first: every raise adds a line to the audit log
+	current, err := loader.Announce(ctx, to, "", 0)
+	if err == nil && current < offset { // check first: every raise adds a line to the audit log
 		_, err = loader.Announce(ctx, to, "follow", offset)
 	}
 	return err

@@ -13,7 +13,7 @@ import (
 // commandDifferences describes the commands that VegaDB supports, but with a difference that some
 // applications will notice. Each text completes a sentence that starts with the command's name. See
 // docs/redis-compatibility.md for details.
-var different = map[string]string{
+var commandDifferences = map[string]string{
 	"wait":            "counts the followers of the partitions that the connection has written to",
 	"waitaof":         "counts the followers of the partitions that the connection has written to",
 	"fcall":           "resets the local variables of its library after each call",
@@ -28,7 +28,7 @@ var different = map[string]string{
 
 // checkRenamed reports commands that the migration depends on and that rename-command has renamed
 // or disabled.
-func (s *survey) renamed() error {
+func (s *survey) checkRenamed() error {
 	if s.info["vegadb_version"] != "" {
 		return nil // VegaDB does not rename commands, and is followed without PSYNC
 	}
@@ -42,7 +42,7 @@ func (s *survey) renamed() error {
 			return fmt.Errorf("renamed commands (%w)", err)
 		}
 		if len(reply.Elements) == 1 && reply.Elements[0].Null {
-			s.missing("%s is renamed or disabled in the old server: %s", strings.ToUpper(c[0]), c[1])
+			s.reportMissing("%s is renamed or disabled in the old server: %s", strings.ToUpper(c[0]), c[1])
 		}
 	}
 	return nil
@@ -58,8 +58,8 @@ var adminCommands = []string{
 // checkCommands checks the commands that the Redis server has executed since startup, according to
 // INFO commandstats, against VegaDB's command table. It returns the names of the ones that VegaDB
 // supports.
-func (s *survey) commands() (used []string) {
-	known := 0
+func (s *survey) checkCommands() (used []string) {
+	compatible := 0
 	for _, name := range slices.Sorted(maps.Keys(s.info)) {
 		value := s.info[name]
 		name, ok := strings.CutPrefix(name, "cmdstat_")
@@ -70,24 +70,24 @@ func (s *survey) commands() (used []string) {
 		if n, _ := strconv.Atoi(calls); n == 0 {
 			continue
 		}
-		main, sub, _ := strings.Cut(name, "|")
-		spec := types.Table().Lookup([]byte(main))
-		has := spec != nil && (sub == "" || spec.Sub([]byte(sub)) != nil)
-		if has {
+		parent, sub, _ := strings.Cut(name, "|")
+		spec := types.Table().Lookup([]byte(parent))
+		supported := spec != nil && (sub == "" || spec.Sub([]byte(sub)) != nil)
+		if supported {
 			used = append(used, name)
 		}
-		switch text := different[name]; {
-		case !has && slices.Contains(adminCommands, main):
-		case !has:
-			s.missing("%s, which was called %s times",
+		switch text := commandDifferences[name]; {
+		case !supported && slices.Contains(adminCommands, parent):
+		case !supported:
+			s.reportMissing("%s, which was called %s times",
 				displayName(name), calls)
 		case text != "":
-			s.differs("%s %s", displayName(name), text)
+			s.reportDiffers("%s %s", displayName(name), text)
 		default:
-			known++
+			compatible++
 		}
 	}
-	s.works("%d of the commands used since startup", known)
+	s.reportWorks("%d of the commands used since startup", compatible)
 	return used
 }
 

@@ -14,7 +14,7 @@ import (
 
 // maxListedKeys is the number of keys that a report lists by name for each kind of problem. Further
 // keys are only counted.
-const namedKeys = 10
+const maxListedKeys = 10
 
 // keyCheck scans the entire keyspace of a Redis server for keys that cannot be copied to VegaDB,
 // because of their type or size. Such keys are rare, so sampling would miss them.
@@ -27,9 +27,9 @@ type keyCheck struct {
 
 // checkAllKeys checks the type and size of every key. It skips the check if maxValue is 0 or the
 // number of keys is unknown.
-func (s *survey) allKeys(maxValue int64) error {
+func (s *survey) checkAllKeys(maxValue int64) error {
 	if maxValue == 0 || s.report.Keys < 0 {
-		s.differs("not checked: the types and sizes of all keys")
+		s.reportDiffers("not checked: the types and sizes of all keys")
 		return nil
 	}
 	k := &keyCheck{survey: s, maxValue: maxValue, found: map[string]int{}}
@@ -37,32 +37,32 @@ func (s *survey) allKeys(maxValue int64) error {
 		if s.info["db"+strconv.Itoa(db)] == "" {
 			continue
 		}
-		if err := k.database(db); err != nil {
+		if err := k.checkDatabase(db); err != nil {
 			return fmt.Errorf("the types and sizes of all keys (%w)", err)
 		}
 	}
 	for problem, n := range k.found {
-		if n > namedKeys {
-			s.missing("%d more keys: %s", n-namedKeys, problem)
+		if n > maxListedKeys {
+			s.reportMissing("%d more keys: %s", n-maxListedKeys, problem)
 		}
 	}
 	if len(k.found) == 0 {
-		s.works("the types and sizes of all keys")
+		s.reportWorks("the types and sizes of all keys")
 	}
 	return nil
 }
 
-func (k *keyCheck) database(db int) error {
+func (k *keyCheck) checkDatabase(db int) error {
 	k.db = db
 	if _, err := k.c.Do("SELECT", strconv.Itoa(db)); err != nil {
 		return err
 	}
-	return k.c.Scan(k.page)
+	return k.c.Scan(k.checkPage)
 }
 
 // checkPage checks one page of SCAN results, with one pipeline for the types and another for the
 // sizes.
-func (k *keyCheck) page(keys []string) error {
+func (k *keyCheck) checkPage(keys []string) error {
 	for _, key := range keys {
 		k.c.Send("TYPE", key)
 	}
@@ -130,7 +130,7 @@ func (k *keyCheck) check(key, kind string, size int64) error {
 
 func (k *keyCheck) report(key, problem string) {
 	k.found[problem]++
-	if k.found[problem] <= namedKeys {
-		k.missing("database %d, key %.100q: %s", k.db, key, problem)
+	if k.found[problem] <= maxListedKeys {
+		k.reportMissing("database %d, key %.100q: %s", k.db, key, problem)
 	}
 }

@@ -18,7 +18,7 @@ var fieldExpiries = []string{"hexpire", "hpexpire", "hexpireat", "hpexpireat"}
 // checkOptions reports the options that the Redis server documents for the given commands but that
 // VegaDB does not support. These are only warnings, because the server's statistics do not show
 // whether applications use them.
-func (s *survey) options(commands []string) error {
+func (s *survey) checkOptions(commands []string) error {
 	if major, _, _ := strings.Cut(s.info["redis_version"], "."); len(major) == 1 && major < "7" {
 		return nil // no COMMAND DOCS, and all its options are supported
 	}
@@ -32,7 +32,7 @@ func (s *survey) options(commands []string) error {
 			unsupported = append(unsupported, "two conditions, such as XX GT")
 		}
 		if len(unsupported) > 0 {
-			s.differs("%s is rejected with %s: check whether your applications use that",
+			s.reportDiffers("%s is rejected with %s: check whether your applications use that",
 				displayName(name), strings.Join(unsupported, " or "))
 		}
 	}
@@ -41,10 +41,10 @@ func (s *survey) options(commands []string) error {
 
 // unsupportedOptions returns the option tokens in a COMMAND DOCS reply that do not occur in
 // VegaDB's syntax for the command.
-func unsupportedOptions(docs resp.Value, ours []syntax.Arg) []string {
+func unsupportedOptions(docs resp.Value, supported []syntax.Arg) []string {
 	tokens := map[string]bool{}
 	addTokens(tokens, docs)
-	removeTokens(tokens, ours)
+	removeTokens(tokens, supported)
 	delete(tokens, "*") // stream IDs, which VegaDB treats as plain arguments
 	delete(tokens, "$")
 	return slices.Sorted(maps.Keys(tokens))

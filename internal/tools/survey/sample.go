@@ -25,7 +25,7 @@ func (s *survey) sample(ctx context.Context, size int) error {
 	if r.Keys <= 0 {
 		return nil
 	}
-	if _, err := s.c.Do("SELECT", strconv.Itoa(s.main)); err != nil {
+	if _, err := s.c.Do("SELECT", strconv.Itoa(s.largestDB)); err != nil {
 		return err
 	}
 	m := &measurement{
@@ -35,8 +35,8 @@ func (s *survey) sample(ctx context.Context, size int) error {
 		types:   map[string]*Type{},
 	}
 	defer m.table.Close()
-	empty := m.table.Bytes()
-	began := time.Now()
+	emptyBytes := m.table.Bytes()
+	start := time.Now()
 	for tries := 0; tries < size && ctx.Err() == nil; tries += sampleBatch {
 		keys, err := s.c.RandomKeys(min(sampleBatch, size-tries), m.seen)
 		if err != nil {
@@ -57,14 +57,14 @@ func (s *survey) sample(ctx context.Context, size int) error {
 		return cmp.Or(b.Keys-a.Keys, cmp.Compare(a.Name+a.Encoding, b.Name+b.Encoding))
 	})
 	scale := float64(r.Keys) / float64(r.Sampled)
-	r.Needed = int64(float64(m.table.Bytes()-empty) * scale)
-	r.Copying = time.Duration(float64(time.Since(began)) * scale / copiesFaster)
+	r.Needed = int64(float64(m.table.Bytes()-emptyBytes) * scale)
+	r.Copying = time.Duration(float64(time.Since(start)) * scale / copySpeedup)
 	return ctx.Err()
 }
 
 // copySpeedup is the factor by which a migration's initial copy is faster than sampling, which
 // requests each key individually. It was measured with 100-byte strings.
-const copiesFaster = 4
+const copySpeedup = 4
 
 // fetchSample fetches the type, encoding, TTL and value of each key, and adds them to m.
 func (s *survey) fetchSample(keys []string, m *measurement) error {

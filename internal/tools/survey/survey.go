@@ -42,10 +42,10 @@ type Type struct {
 
 // survey holds the state of one call to Take.
 type survey struct {
-	c      *redis.Conn
-	info   map[string]string
-	main   int // the database with the most keys
-	report Report
+	c         *redis.Conn
+	info      map[string]string
+	largestDB int // the database with the most keys
+	report    Report
 }
 
 // Options configures Take.
@@ -86,17 +86,17 @@ func Take(ctx context.Context, server redis.Server, o Options) (*Report, error) 
 			r.Program = name + " " + v
 		}
 	}
-	r.Memory = s.number("used_memory_dataset")
+	r.Memory = s.infoInt("used_memory_dataset")
 	s.databases()
 	if err := c.CheckFollowable(); redis.IsPermanent(err) {
-		s.missing("the server cannot be followed: %v; see docs/migrate.md for what follow requires, and "+
+		s.reportMissing("the server cannot be followed: %v; see docs/migrate.md for what follow requires, and "+
 			"for how to load a snapshot instead", err)
 	}
-	used := s.commands()
-	s.role()
-	keys := func() error { return s.allKeys(o.MaxValueBytes) }
-	options := func() error { return s.options(used) }
-	for _, check := range []func() error{keys, options, s.renamed, s.modules, s.functions, s.users, s.settings} {
+	used := s.checkCommands()
+	s.checkRole()
+	keys := func() error { return s.checkAllKeys(o.MaxValueBytes) }
+	options := func() error { return s.checkOptions(used) }
+	for _, check := range []func() error{keys, options, s.checkRenamed, s.checkModules, s.checkFunctions, s.checkUsers, s.checkSettings} {
 		if err := check(); err != nil {
 			r.Differs = append(r.Differs, "not checked: "+err.Error())
 		}
@@ -106,27 +106,27 @@ func Take(ctx context.Context, server redis.Server, o Options) (*Report, error) 
 }
 
 // infoInt returns a numeric field of the server's INFO reply.
-func (s *survey) number(name string) int64 {
+func (s *survey) infoInt(name string) int64 {
 	n, _ := strconv.ParseInt(s.info[name], 10, 64) // 0 if the server does not report it
 	return n
 }
 
-func (s *survey) missing(format string, args ...any) {
+func (s *survey) reportMissing(format string, args ...any) {
 	s.report.Missing = append(s.report.Missing, fmt.Sprintf(format, args...))
 }
 
-func (s *survey) differs(format string, args ...any) {
+func (s *survey) reportDiffers(format string, args ...any) {
 	s.report.Differs = append(s.report.Differs, fmt.Sprintf(format, args...))
 }
 
-func (s *survey) works(format string, args ...any) {
+func (s *survey) reportWorks(format string, args ...any) {
 	s.report.Works = append(s.report.Works, fmt.Sprintf(format, args...))
 }
 
 // databases counts the keys in all databases, and reports any database that VegaDB does not have.
 func (s *survey) databases() {
 	used := 0
-	most := int64(0)
+	maxKeys := int64(0)
 	for name, value := range s.info {
 		db, err := strconv.Atoi(strings.TrimPrefix(name, "db"))
 		if err != nil || !strings.HasPrefix(name, "db") {
@@ -135,13 +135,13 @@ func (s *survey) databases() {
 		digits, _, _ := strings.Cut(strings.TrimPrefix(value, "keys="), ",")
 		keys, _ := strconv.ParseInt(digits, 10, 64)
 		s.report.Keys += keys
-		if keys > most {
-			most = keys
-			s.main = db
+		if keys > maxKeys {
+			maxKeys = keys
+			s.largestDB = db
 		}
 		used++
 		if db >= database.Count {
-			s.missing("database %d has %d keys, but VegaDB has only databases 0 to %d", db, keys, database.Count-1)
+			s.reportMissing("database %d has %d keys, but VegaDB has only databases 0 to %d", db, keys, database.Count-1)
 		}
 	}
 	// Kvrocks counts its keys only on request, and reports zero or a stale count until then.
@@ -151,21 +151,21 @@ func (s *survey) databases() {
 		s.report.Keys = -1
 	}
 	if used > 1 {
-		s.works("%d databases; the Redis Cluster port serves only the first", used)
+		s.reportWorks("%d databases; the Redis Cluster port serves only the first", used)
 	}
 }
 
 // checkRole warns if the server is a replica, because the switch-over to VegaDB must then connect
 // to its primary.
-func (s *survey) role() {
+func (s *survey) checkRole() {
 	if s.info["role"] == "slave" {
-		s.differs("this is a replica: the switch-over must reach its primary %s:%s with the same user",
+		s.reportDiffers("this is a replica: the switch-over must reach its primary %s:%s with the same user",
 			s.info["master_host"], s.info["master_port"])
 	}
 }
 
 // checkModules reports the loaded modules that VegaDB does not fully support.
-func (s *survey) modules() error {
+func (s *survey) checkModules() error {
 	modules, err := s.c.Modules()
 	if err != nil {
 		return fmt.Errorf("modules and their arguments (%w)", err)
@@ -174,58 +174,58 @@ func (s *survey) modules() error {
 		switch name {
 		case "ReJSON", "bf":
 		case "search":
-			s.differs("search indexes are not copied, so recreate them in VegaDB with FT.CREATE; some FT.* " +
+			s.reportDiffers("search indexes are not copied, so recreate them in VegaDB with FT.CREATE; some FT.* " +
 				"commands are not supported")
 		default:
-			s.differs("VegaDB does not support the module %s; this matters only if you use its "+
+			s.reportDiffers("VegaDB does not support the module %s; this matters only if you use its "+
 				"commands or values", name)
 		}
 	}
 	return nil
 }
 
-func (s *survey) functions() error {
-	if n := s.number("number_of_cached_scripts"); n > 0 {
-		s.works("%d scripts (EVAL)", n)
+func (s *survey) checkFunctions() error {
+	if n := s.infoInt("number_of_cached_scripts"); n > 0 {
+		s.reportWorks("%d scripts (EVAL)", n)
 	}
 	reply, err := s.c.Do("FUNCTION", "LIST")
 	if err != nil {
 		return nil // the server predates Redis 7
 	}
 	if n := len(reply.Elements); n > 0 {
-		s.works("functions (libraries: %d)", n)
+		s.reportWorks("functions (libraries: %d)", n)
 	}
 	return nil
 }
 
-func (s *survey) users() error {
+func (s *survey) checkUsers() error {
 	reply, err := s.c.Do("ACL", "LIST")
 	if err != nil {
 		return fmt.Errorf("users (%w)", err)
 	}
 	if n := len(reply.Elements); n > 1 {
-		s.differs("%d users: they are not copied, but vega-server config --from converts them along with "+
+		s.reportDiffers("%d users: they are not copied, but vega-server config --from converts them along with "+
 			"the configuration", n)
 	}
 	return nil
 }
 
 // checkSettings reports the settings that have a different name or meaning in VegaDB.
-func (s *survey) settings() error {
+func (s *survey) checkSettings() error {
 	for name, check := range map[string]func(value string){
 		"maxmemory-policy": func(value string) {
 			if value != "noeviction" {
-				s.differs("keys are evicted (%s): set eviction and memory-limit", value)
+				s.reportDiffers("keys are evicted (%s): set eviction and memory-limit", value)
 			}
 		},
 		"notify-keyspace-events": func(value string) {
 			if value != "" {
-				s.differs("keyspace notifications are on: set keyspace-events to %s", value)
+				s.reportDiffers("keyspace notifications are on: set keyspace-events to %s", value)
 			}
 		},
 		"appendonly": func(value string) {
 			if value != "yes" {
-				s.differs("the old server keeps snapshots only. VegaDB syncs each write to disk before " +
+				s.reportDiffers("the old server keeps snapshots only. VegaDB syncs each write to disk before " +
 					"acknowledging it; fsync everysec or never is faster")
 			}
 		},

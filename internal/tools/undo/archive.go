@@ -139,9 +139,9 @@ func (p *Plan) lagWarning() string {
 // must come from an archive.
 func (p *Plan) BaseSize() (entries uint64, bytes int64) {
 	for _, b := range p.bases {
-		whole := p.past.archive.Base(b)
-		entries += whole.Entries
-		bytes += whole.Bytes
+		base := p.past.archive.Base(b)
+		entries += base.Entries
+		bytes += base.Bytes
 	}
 	return entries, bytes
 }

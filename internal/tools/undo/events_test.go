@@ -38,12 +38,12 @@ func TestEvents_FailedFlushIsNotListed(t *testing.T) {
 func TestEvents_GapDoesNotPreventRetryingAnUndo(t *testing.T) {
 	var p Past
 	event := &Event{Time: time.UnixMilli(1000)}
-	before := p.isRerun(event)
+	withoutHold := p.isRerun(event)
 	p.Holds = []changelog.RetentionHold{{Time: 1000}}
-	held := p.isRerun(event)
+	withHold := p.isRerun(event)
 	p.Requests = []changelog.Request{{Time: 2000}}
-	if flushedAgain := p.isRerun(event); before || !held || flushedAgain {
+	if flushedAgain := p.isRerun(event); withoutHold || !withHold || flushedAgain {
 		t.Errorf("isRerun() = %v without a hold, %v with a hold, %v after another flush; want false, true, false",
-			before, held, flushedAgain)
+			withoutHold, withHold, flushedAgain)
 	}
 }

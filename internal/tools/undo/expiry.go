@@ -46,7 +46,7 @@ type finalExpiry struct {
 
 // expiresBeforeUse reports whether a key with this expiration time will be gone before the state is
 // used.
-func (w *writer) expiresUnused(expireAt int64) bool {
+func (w *writer) expiresBeforeUse(expireAt int64) bool {
 	return command.Expired(expireAt, max(w.Time.UnixMilli(), w.only.ExpiredBy))
 }
 
@@ -60,7 +60,7 @@ func (w *writer) recordRead(n *needs, r *changelog.Record, at opPosition, op *re
 	if len(op.Accesses) > 1 {
 		w.sources.add(nameHash(key))
 	}
-	isFinal := op.Name == "expire" && w.expiresUnused(op.At) && !w.read.mayHave(key)
+	isFinal := op.Name == "expire" && w.expiresBeforeUse(op.At) && !w.read.mayHave(key)
 	// Ignore expiries in a record that contains a swap, because needs.swaps does not capture the
 	// order of ops within a record.
 	if isFinal && !r.AllKeys && n.isLive(key) && w.expiryBytes < maxExpiryBytes {

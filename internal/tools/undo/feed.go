@@ -19,7 +19,7 @@ const feedWaitMs = 5000
 // converts records to commands locally, because a node at its memory limit may be unable to convert
 // a large command.
 func (p *Plan) Feed() (*client.Feed, error) {
-	cluster, ok := p.past.Source.(*running)
+	cluster, ok := p.past.Source.(*liveSource)
 	if !ok {
 		return nil, errors.New("a change feed needs a running server")
 	}
@@ -28,12 +28,12 @@ func (p *Plan) Feed() (*client.Feed, error) {
 	if err != nil {
 		return nil, err
 	}
-	return rawclient.Of(cluster.db).(feedMaker).FeedOf(commandSource{source}, after), nil
+	return rawclient.Of(cluster.db).(feedFactory).FeedOf(commandSource{source}, after), nil
 }
 
 // feedFactory describes an internal method of the client that rawclient.API cannot declare. See
 // changelog.OpenHistory.
-type feedMaker interface {
+type feedFactory interface {
 	FeedOf(changelog.History, changelog.Position) *client.Feed
 }
 

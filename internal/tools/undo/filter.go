@@ -27,12 +27,12 @@ func (f *Filter) Selects(db int, args [][]byte) bool {
 		return true // a command from a newer server, which may have changed the key
 	}
 	// Commands such as SWAPDB and MOVE take database numbers as arguments.
-	namesDatabase := spec.FindDatabases != nil && slices.ContainsFunc(spec.FindDatabases(args), func(arg []byte) bool {
+	mentionsDB := spec.FindDatabases != nil && slices.ContainsFunc(spec.FindDatabases(args), func(arg []byte) bool {
 		return string(arg) == strconv.Itoa(f.Database)
 	})
 	if !spec.Keyed() { // a flush or a swap
 		flushesAll := db == database.All && spec.FindDatabases == nil
-		return db == f.Database || namesDatabase || flushesAll
+		return db == f.Database || mentionsDB || flushesAll
 	}
 	// A command such as COPY may write to a database other than the one that it ran in.
 	if spec.TargetDatabase != nil {
@@ -40,8 +40,8 @@ func (f *Filter) Selects(db int, args [][]byte) bool {
 			db = target
 		}
 	}
-	movesHere := spec.Tag == command.TagMove && namesDatabase
-	if db != f.Database && !movesHere {
+	movesIntoDB := spec.Tag == command.TagMove && mentionsDB
+	if db != f.Database && !movesIntoDB {
 		return false
 	}
 	return slices.ContainsFunc(redo.AppendAccesses(nil, spec, args), func(a redo.Access) bool {

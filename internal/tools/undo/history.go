@@ -47,11 +47,11 @@ type Change struct {
 	OmittedBytes int      `json:"omitted_bytes"` // bytes cut off by MaxArgBytes
 	Event        *Event   `json:"event"`         // flush or swap in this transaction, if known
 
-	partition int
-	record    changelog.Record // without its ops
-	op        string           // command.Effect.Name
-	replaces  bool             // sets or deletes the key regardless of its value
-	sweeps    bool             // only removes expired hash fields
+	partition     int
+	record        changelog.Record // without its ops
+	op            string           // command.Effect.Name
+	replaces      bool             // sets or deletes the key regardless of its value
+	expiresFields bool             // only removes expired hash fields
 }
 
 // A Gap is a period for which none of the responding nodes has all the records.
@@ -84,7 +84,7 @@ func (h *History) Notes() []string {
 // changes that are older than the history setting allows. Apart from the result, it uses only a few
 // MiB of memory, regardless of the size of the records.
 func (p *Past) History(ctx context.Context, key Key, o HistoryOptions) (*History, error) {
-	cluster, ok := p.Source.(*running)
+	cluster, ok := p.Source.(*liveSource)
 	if !ok {
 		return nil, errors.New("listing a key's changes needs a running server; with an archive, use --at")
 	}
@@ -124,7 +124,7 @@ type historySearch struct {
 
 // readSpan visits the records in span. When it hits a gap, it records the gap and continues after
 // it.
-func (s *historySearch) readSpan(ctx context.Context, cluster *running, span changelog.Span) error {
+func (s *historySearch) readSpan(ctx context.Context, cluster *liveSource, span changelog.Span) error {
 	visit := func(r *changelog.Record) error { return s.visit(span.Partition, r) }
 	o := changelog.HistoryOptions{Flags: wire.HistoryUndo, KnownGap: s.past.hasGapAfter, Lazy: true}
 	o.Search = command.AppendBytes(nil, s.stored) // the key as it is encoded in ops
@@ -184,7 +184,7 @@ func (s *historySearch) visit(partition int, r *changelog.Record) error {
 		change := Change{Time: r.Time, Database: s.filter.Database, partition: partition, record: *r}
 		change.op = op.Name
 		change.replaces = len(op.Accesses) == 1 && op.Accesses[0].Replaces
-		change.sweeps = removesExpiredFields(op)
+		change.expiresFields = removesExpiredFields(op)
 		return s.add(change, op)
 	})
 	if err != nil {
@@ -245,7 +245,7 @@ const maxHistoryEvents = 1000
 // addEvents sets Change.Event for the changes that belong to a flush or a swap. This requires
 // reading partition 0, because only its log has the event IDs and records the flushes made by
 // scripts.
-func (p *Past) addEvents(ctx context.Context, cluster *running, changes []Change) error {
+func (p *Past) addEvents(ctx context.Context, cluster *liveSource, changes []Change) error {
 	mayBeEvent := func(c Change) bool { return c.record.IsEvent() || len(c.record.Batch.Members) >= p.Roots }
 	if !slices.ContainsFunc(changes, mayBeEvent) {
 		return nil

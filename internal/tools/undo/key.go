@@ -33,11 +33,11 @@ var errNoLeader = errors.New("no leader is responding: see vega-client cluster s
 
 // endOf returns the end of a partition's log. It waits long enough for a failover, but gives up if
 // the partition has lost its quorum.
-func (r *running) endOf(ctx context.Context, partition int) (changelog.End, error) {
-	limited, cancel := context.WithTimeout(ctx, requestTimeout)
+func (r *liveSource) endOf(ctx context.Context, partition int) (changelog.End, error) {
+	timeoutCtx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	ends, err := r.EndsOf(limited, []int{partition})
-	if err != nil && limited.Err() != nil && ctx.Err() == nil {
+	ends, err := r.EndsOf(timeoutCtx, []int{partition})
+	if err != nil && timeoutCtx.Err() != nil && ctx.Err() == nil {
 		err = fmt.Errorf("partition %d: %w", partition, errNoLeader)
 	}
 	return ends[0], err
@@ -47,7 +47,7 @@ func (r *running) endOf(ctx context.Context, partition int) (changelog.End, erro
 // span except the last ends with the split that moved the key to the next partition. The spans are
 // returned whether or not the nodes still have their records. roots is the number of partitions
 // before the first split.
-func (r *running) spansOf(ctx context.Context, key Key, roots int) (spans []changelog.Span, err error) {
+func (r *liveSource) spansOf(ctx context.Context, key Key, roots int) (spans []changelog.Span, err error) {
 	slot := int(ring.Slot(key.Stored()))
 	candidates := make([]changelog.Cursor, roots)
 	for number := range candidates {
@@ -73,7 +73,7 @@ func (r *running) spansOf(ctx context.Context, key Key, roots int) (spans []chan
 // ownerOf returns the partition among siblings that owned slot when it was created. A partition's
 // first slot never changes, so the owner is the sibling with the highest first slot that is not
 // above slot.
-func (r *running) ownerOf(
+func (r *liveSource) ownerOf(
 	ctx context.Context, slot int, siblings []changelog.Cursor,
 ) (owner changelog.Cursor, found bool, err error) {
 	closest := -1
@@ -91,7 +91,7 @@ func (r *running) ownerOf(
 }
 
 // firstSlot waits until the topology includes a partition, and returns its first slot.
-func (r *running) firstSlot(ctx context.Context, partition int) (int, error) {
+func (r *liveSource) firstSlot(ctx context.Context, partition int) (int, error) {
 	for {
 		t, err := r.db.Topology(ctx)
 		if err != nil {
@@ -157,7 +157,7 @@ func eachRecord(
 
 // canPlanKey reports whether planKey can handle the target. For a target time on a standby, all
 // partitions are needed (see checkStandby).
-func (r *running) canPlanKey(ctx context.Context, target Target) bool {
+func (r *liveSource) canPlanKey(ctx context.Context, target Target) bool {
 	if target.key == nil || target.event != 0 {
 		return false
 	}
@@ -171,7 +171,7 @@ func (r *running) canPlanKey(ctx context.Context, target Target) bool {
 // planKey is a cheaper version of Plan for a single key, where the target is a time or a change. A
 // single key cannot expose a torn transaction, so the plan omits the partitions that never held the
 // key. It includes exactly the changes that History lists up to the target.
-func (p *Past) planKey(ctx context.Context, cluster *running, target Target) (*Plan, error) {
+func (p *Past) planKey(ctx context.Context, cluster *liveSource, target Target) (*Plan, error) {
 	spans, err := cluster.spansOf(ctx, *target.key, p.Roots)
 	if err != nil {
 		return nil, err
@@ -219,14 +219,14 @@ func (p *Past) planKey(ctx context.Context, cluster *running, target Target) (*P
 // checkFormerStandby applies checkStandby to a single-key plan, because the cluster may have been a
 // standby at the target time and been promoted since. This is rare, so the check is skipped if the
 // partition that holds the standby state cannot be read.
-func (p *Plan) checkFormerStandby(ctx context.Context, cluster *running) error {
-	state := Key{Name: changelog.StandbyKey}
-	if *p.target.key == state {
+func (p *Plan) checkFormerStandby(ctx context.Context, cluster *liveSource) error {
+	stateKey := Key{Name: changelog.StandbyKey}
+	if *p.target.key == stateKey {
 		return nil
 	}
-	other, err := p.past.planKey(ctx, cluster, p.target.Only(&state))
-	if err == nil && !slices.Equal(other.Cut, p.Cut) { // otherwise replaying p does the check
-		_, err = other.Value(ctx, state, 2)
+	statePlan, err := p.past.planKey(ctx, cluster, p.target.Only(&stateKey))
+	if err == nil && !slices.Equal(statePlan.Cut, p.Cut) { // otherwise replaying p does the check
+		_, err = statePlan.Value(ctx, stateKey, 2)
 	}
 	if _, gap := errors.AsType[*changelog.GapError](err); gap || errors.Is(err, errNoLeader) {
 		return nil

@@ -21,7 +21,7 @@ func (p *Plan) Load(ctx context.Context, workers int, newSink func() snapshot.Si
 	bases := slices.Collect(maps.Values(p.bases))
 	return timeutil.Parallel(ctx, len(bases), workers, func(ctx context.Context, i int) error {
 		defer done(p.past.archive.Base(bases[i]).Bytes)
-		return p.newWriter(loading{newSink()}, Selection{}).fromBase(ctx, bases[i])
+		return p.newWriter(sinkOutput{newSink()}, Selection{}).fromBase(ctx, bases[i])
 	})
 }
 
@@ -31,16 +31,16 @@ func (p *Plan) NextVersionOffset(now time.Time) wire.VersionOffset {
 }
 
 // sinkOutput is an output that passes each partition's entries to a snapshot.Sink.
-type loading struct{ sink snapshot.Sink }
+type sinkOutput struct{ sink snapshot.Sink }
 
-func (l loading) Add(ctx context.Context, _ int, _ uint64, entries snapshot.Source) error {
-	for some := entries.Next(nil); len(some) > 0; some = entries.Next(some) {
-		for i := range some {
-			if kind := some[i].Kind; types.Table().TypeOf(kind) == nil {
+func (l sinkOutput) Add(ctx context.Context, _ int, _ uint64, entries snapshot.Source) error {
+	for batch := entries.Next(nil); len(batch) > 0; batch = entries.Next(batch) {
+		for i := range batch {
+			if kind := batch[i].Kind; types.Table().TypeOf(kind) == nil {
 				return fmt.Errorf("this binary does not support values of type %d: use a newer version", kind)
 			}
 		}
-		if err := l.sink(some); err != nil {
+		if err := l.sink(batch); err != nil {
 			return err
 		}
 		if ctx.Err() != nil {

@@ -106,17 +106,17 @@ type step struct {
 }
 
 // isSelected reports whether db is in dbs and name has one of the selection's prefixes.
-func (n *needs) isSelected(in databases, db int, name []byte) bool {
-	return in&databaseSet(db) != 0 && n.only.hasPrefix(name)
+func (n *needs) isSelected(dbs databases, db int, name []byte) bool {
+	return dbs&databaseSet(db) != 0 && n.only.hasPrefix(name)
 }
 
 func (n *needs) isLive(stored []byte) bool {
 	db, name := database.Split(stored)
-	return n.isSelected(n.selected, db, name) || n.isNamed(stored)
+	return n.isSelected(n.selected, db, name) || n.isTracked(stored)
 }
 
 // isTracked reports whether a key is tracked individually in n.keys and is currently live.
-func (n *needs) isNamed(stored []byte) bool {
+func (n *needs) isTracked(stored []byte) bool {
 	db, name := database.Split(stored)
 	l := n.keys[string(name)]
 	return l != nil && l.live&databaseSet(db) != 0
@@ -131,13 +131,13 @@ func (n *needs) mayBeLive(stored []byte, page *neededPage, index uint64) bool {
 }
 
 // add marks name as live in the given databases, just before the record at index.
-func (n *needs) add(name string, in databases, index uint64) {
+func (n *needs) add(name string, dbs databases, index uint64) {
 	if n.keys[name] == nil {
 		n.keys[name] = &lifetime{last: index}
 	}
 	l := n.keys[name]
 	l.last = max(l.last, index)
-	l.set(l.live|in, index)
+	l.set(l.live|dbs, index)
 }
 
 func (l *lifetime) set(live databases, index uint64) {
@@ -151,7 +151,7 @@ func (l *lifetime) set(live databases, index uint64) {
 // stepBack moves the analysis backward over step s, which belongs to the record at index. If s
 // writes a live key, the keys that it overwrites stop being live and the keys that it reads become
 // live.
-func (n *needs) revert(s *step, index uint64) {
+func (n *needs) stepBack(s *step, index uint64) {
 	if s.accesses == nil {
 		n.selected = n.selected.before(s)
 		for _, l := range n.keys {
@@ -163,7 +163,7 @@ func (n *needs) revert(s *step, index uint64) {
 		return
 	}
 	for _, a := range s.accesses {
-		if db, name := database.Split(a.Key); !a.Reads && n.isNamed(a.Key) {
+		if db, name := database.Split(a.Key); !a.Reads && n.isTracked(a.Key) {
 			l := n.keys[string(name)]
 			l.set(l.live&^databaseSet(db), index)
 		}
@@ -227,7 +227,7 @@ func (w *writer) analyzePage(ctx context.Context, n *needs, page neededPage, rec
 			return err
 		}
 		for j := range slices.Backward(steps) {
-			n.revert(&steps[j], r.Index)
+			n.stepBack(&steps[j], r.Index)
 			page.selected |= n.selected
 		}
 		w.clockWentBack = w.clockWentBack || r.TimeBefore != 0
@@ -286,7 +286,7 @@ func (w *writer) stepsOf(n *needs, r *changelog.Record) (steps []step, writesLiv
 			if a.Reads {
 				w.recordRead(n, r, at, op, a.Key)
 			} else {
-				isStep = isStep || n.isNamed(a.Key)
+				isStep = isStep || n.isTracked(a.Key)
 			}
 		}
 		if !isStep {

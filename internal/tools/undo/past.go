@@ -63,7 +63,7 @@ func Open(ctx context.Context, db *client.Client) (*Past, error) {
 func OpenForKey(ctx context.Context, db *client.Client) (*Past, error) {
 	p := &Past{}
 	o := changelog.HistoryOptions{Flags: wire.HistoryUndo, KnownGap: p.hasGapAfter, Lazy: true}
-	source := &running{History: changelog.OpenHistory(db, o), db: db}
+	source := &liveSource{History: changelog.OpenHistory(db, o), db: db}
 	p.Source = source
 	o.Lazy = false
 	o.Flags |= wire.HistoryEvents | wire.HistoryCommands
@@ -75,7 +75,7 @@ func OpenForKey(ctx context.Context, db *client.Client) (*Past, error) {
 
 // loadEnds fetches p.Ends from the cluster, unless it is already set.
 func (p *Past) loadEnds(ctx context.Context) (err error) {
-	if cluster, ok := p.Source.(*running); ok && p.Ends == nil {
+	if cluster, ok := p.Source.(*liveSource); ok && p.Ends == nil {
 		p.Ends, err = cluster.Ends(ctx)
 	}
 	return err
@@ -83,7 +83,7 @@ func (p *Past) loadEnds(ctx context.Context) (err error) {
 
 // inventory merges the inventories of all nodes that respond. A node's inventory lists the base
 // snapshots and the ranges of records that it holds.
-func (r *running) inventory(ctx context.Context) (all changelog.Inventory, err error) {
+func (r *liveSource) inventory(ctx context.Context) (all changelog.Inventory, err error) {
 	pieces, err := r.queryAll(ctx, wire.HistoryInventory, wire.HistoryBody{})
 	if err != nil {
 		return all, err
@@ -92,19 +92,19 @@ func (r *running) inventory(ctx context.Context) (all changelog.Inventory, err e
 	for _, piece := range pieces {
 		// A proxy replies with the concatenated inventories of all nodes.
 		for in := json.NewDecoder(bytes.NewReader(piece.Data)); in.More(); {
-			var one changelog.Inventory
-			if err := in.Decode(&one); err != nil {
+			var inv changelog.Inventory
+			if err := in.Decode(&inv); err != nil {
 				return all, fmt.Errorf("decode a node's change log inventory: %w", err)
 			}
-			all.ClusterID = one.ClusterID
-			all.Roots = min(one.Roots, changelog.MaxPartitions)
-			all.Oldest = min(all.Oldest, one.Oldest)
-			all.VersionOffset = max(all.VersionOffset, one.VersionOffset)
-			all.Stalls = append(all.Stalls, one.Stalls...)
-			all.Holds = append(all.Holds, one.Holds...)
-			all.Bases = append(all.Bases, one.Bases...)
-			all.Spans = append(all.Spans, one.Spans...)
-			all.Requests = append(all.Requests, one.Requests...)
+			all.ClusterID = inv.ClusterID
+			all.Roots = min(inv.Roots, changelog.MaxPartitions)
+			all.Oldest = min(all.Oldest, inv.Oldest)
+			all.VersionOffset = max(all.VersionOffset, inv.VersionOffset)
+			all.Stalls = append(all.Stalls, inv.Stalls...)
+			all.Holds = append(all.Holds, inv.Holds...)
+			all.Bases = append(all.Bases, inv.Bases...)
+			all.Spans = append(all.Spans, inv.Spans...)
+			all.Requests = append(all.Requests, inv.Requests...)
 		}
 	}
 	return all, nil
@@ -133,7 +133,7 @@ func (p *Past) Allows(target Target) bool { return target.time >= p.Oldest }
 // hold, along with any holds left by earlier runs with the same target and readOnly value. For an
 // archive, Retain does nothing.
 func (p *Past) Retain(ctx context.Context, target Target, readOnly bool) (release func(), err error) {
-	source, ok := p.Source.(*running)
+	source, ok := p.Source.(*liveSource)
 	if !ok {
 		return func() {}, nil
 	}
@@ -141,29 +141,29 @@ func (p *Past) Retain(ctx context.Context, target Target, readOnly bool) (releas
 	if readOnly {
 		body.WaitMs = wire.HoldReadOnly
 	}
-	ask := func(ctx context.Context, body wire.HistoryBody) error {
+	send := func(ctx context.Context, body wire.HistoryBody) error {
 		_, err := source.queryAll(ctx, wire.HistoryInventory|wire.HistoryUndo, body)
 		return err
 	}
 	begin := body
 	begin.WaitMs |= wire.HoldBegin
 	// An error from releasing can be ignored, because the hold expires automatically.
-	return func() { _ = ask(context.WithoutCancel(ctx), body) }, ask(ctx, begin)
+	return func() { _ = send(context.WithoutCancel(ctx), body) }, send(ctx, begin)
 }
 
 // liveSource is a Source that reads from a running cluster.
-type running struct {
+type liveSource struct {
 	changelog.History
 	db *client.Client
 }
 
-func (r *running) Functions(ctx context.Context) ([]byte, error) {
+func (r *liveSource) Functions(ctx context.Context) ([]byte, error) {
 	return backup.Functions(ctx, r.db)
 }
 
 // queryAll sends a history request to all nodes, and returns the replies from the nodes that have
 // the requested data.
-func (r *running) queryAll(ctx context.Context, flag uint8, body wire.HistoryBody) ([]wire.HistoryPiece, error) {
+func (r *liveSource) queryAll(ctx context.Context, flag uint8, body wire.HistoryBody) ([]wire.HistoryPiece, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	req := wire.Request{Op: wire.OpHistory, OpFlags: flag | wire.HistoryHere, Body: body.Append(nil)}
@@ -178,7 +178,7 @@ func (r *running) queryAll(ctx context.Context, flag uint8, body wire.HistoryBod
 	return pieces, err
 }
 
-func (r *running) OpenBase(ctx context.Context, base changelog.BaseSnapshot) (snapshot.File, error) {
+func (r *liveSource) OpenBase(ctx context.Context, base changelog.BaseSnapshot) (snapshot.File, error) {
 	name := fmt.Sprintf("the base snapshot of partition %d at index %d on node %08x",
 		base.Partition, base.Index, base.Holder)
 	return backup.OpenPieces(name, func(offset int64) (data []byte, size int64, err error) {

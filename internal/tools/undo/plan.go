@@ -94,15 +94,15 @@ type Plan struct {
 // Plan finds the cut for a target. If the change log does not cover the target, the error is a
 // *changelog.GapError.
 func (p *Past) Plan(ctx context.Context, target Target) (*Plan, error) {
-	if cluster, ok := p.Source.(*running); ok && cluster.canPlanKey(ctx, target) {
+	if cluster, ok := p.Source.(*liveSource); ok && cluster.canPlanKey(ctx, target) {
 		return p.planKey(ctx, cluster, target)
 	}
 	if err := p.loadEnds(ctx); err != nil {
 		return nil, err
 	}
-	left := p.candidates(target)
+	remaining := p.candidates(target)
 	for {
-		plan := &Plan{past: p, pages: newPageLog(p.Source), target: target, bases: left.newest()}
+		plan := &Plan{past: p, pages: newPageLog(p.Source), target: target, bases: remaining.newest()}
 		late, err := plan.cut(ctx)
 		if err != nil {
 			return nil, err
@@ -111,7 +111,7 @@ func (p *Past) Plan(ctx context.Context, target Target) (*Plan, error) {
 			return plan, nil
 		}
 		for _, partition := range late {
-			if err := left.drop(partition); err != nil {
+			if err := remaining.drop(partition); err != nil {
 				return nil, err
 			}
 		}
@@ -176,14 +176,14 @@ func (c candidates) newest() map[int]changelog.BaseSnapshot {
 func (p *Plan) cut(ctx context.Context) (late []int, err error) {
 	var from changelog.Position
 	var latest int64
-	born := map[int]bool{}
+	created := map[int]bool{}
 	p.splitAt = map[int]int64{}
 	for _, partition := range slices.Sorted(maps.Keys(p.bases)) {
 		b := p.bases[partition]
 		from = append(from, b.Cursor)
 		latest = max(latest, b.Time)
 		for _, child := range b.Children {
-			born[child] = true
+			created[child] = true
 		}
 	}
 	ends := byPartition(p.past.Ends)
@@ -195,7 +195,7 @@ func (p *Plan) cut(ctx context.Context) (late []int, err error) {
 	err = changelog.Drain(ctx, p.pages, m, func(t *changelog.Transaction) error {
 		latest = max(latest, t.Time())
 		if split := t.Parts[0].Split; split.At != 0 {
-			born[split.Into] = true
+			created[split.Into] = true
 			p.splitAt[split.Into] = t.Time()
 		}
 		return nil
@@ -209,7 +209,7 @@ func (p *Plan) cut(ctx context.Context) (late []int, err error) {
 	}
 	// A snapshot is also late if its partition was split off only after the cut.
 	for _, c := range from {
-		if c.Partition >= p.past.Roots && !born[c.Partition] {
+		if c.Partition >= p.past.Roots && !created[c.Partition] {
 			late = append(late, c.Partition)
 		}
 	}
@@ -276,7 +276,7 @@ func (p *Plan) lookBeyond(ctx context.Context, m *changelog.Merger, now int64) (
 		return nil
 	})
 	_, gap := errors.AsType[*changelog.GapError](err)
-	gapIsTooLate := gap && len(s.open) == 0 && now > horizon // such a gap is harmless
+	gapIsTooLate := gap && len(s.pending) == 0 && now > horizon // such a gap is harmless
 	if err == errFound || gapIsTooLate {
 		return s.late, nil
 	}
@@ -285,7 +285,7 @@ func (p *Plan) lookBeyond(ctx context.Context, m *changelog.Merger, now int64) (
 
 // lateSearch holds the state of lookBeyond.
 type lateSearch struct {
-	open      map[int]changelog.BatchID // the batch that each partition must still pass
+	pending   map[int]changelog.BatchID // the batch that each partition must still pass
 	withoutID map[int]bool              // partitions that may still be in their single-node period
 	late      []int                     // partitions whose base snapshot is too late
 }
@@ -293,13 +293,13 @@ type lateSearch struct {
 // newLateSearch returns a search that starts at the cut. newest is the latest batch that any base
 // snapshot has passed.
 func (p *Plan) newLateSearch(newest changelog.BatchID) *lateSearch {
-	s := &lateSearch{open: map[int]changelog.BatchID{}, withoutID: map[int]bool{}}
+	s := &lateSearch{pending: map[int]changelog.BatchID{}, withoutID: map[int]bool{}}
 	cut := byPartition(p.Cut)
 	for _, end := range p.past.Ends {
 		last := slices.MinFunc([]changelog.BatchID{newest, end.Passed}, changelog.BatchID.Compare)
 		passed := cut[end.Partition].Passed
 		if passed.Compare(last) < 0 {
-			s.open[end.Partition] = last
+			s.pending[end.Partition] = last
 		}
 		if passed == (changelog.BatchID{}) {
 			s.withoutID[end.Partition] = true
@@ -308,7 +308,7 @@ func (p *Plan) newLateSearch(newest changelog.BatchID) *lateSearch {
 	return s
 }
 
-func (s *lateSearch) done() bool { return s.late != nil || len(s.open)+len(s.withoutID) == 0 }
+func (s *lateSearch) done() bool { return s.late != nil || len(s.pending)+len(s.withoutID) == 0 }
 
 // visit examines a transaction after the cut. If the merge did not deliver one of its parts, that
 // partition's base snapshot must already include the part.
@@ -322,8 +322,8 @@ func (s *lateSearch) visit(t *changelog.Transaction, bases map[int]changelog.Bas
 			s.late = append(s.late, member.Partition)
 			continue
 		}
-		if batch.ID.Compare(s.open[member.Partition]) >= 0 {
-			delete(s.open, member.Partition)
+		if batch.ID.Compare(s.pending[member.Partition]) >= 0 {
+			delete(s.pending, member.Partition)
 		}
 		if batch.ID != (changelog.BatchID{}) {
 			delete(s.withoutID, member.Partition)

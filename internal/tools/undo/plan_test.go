@@ -17,14 +17,14 @@ import (
 // fakeSource is a Source that serves a fixed log for each partition, one record per page. A nil
 // record represents a gap. A record whose batch has an ID but no members represents a part of a
 // cross-partition batch that had no ops and has since been discarded.
-type records struct {
+type fakeSource struct {
 	Source
-	all [][]*changelog.Record
+	logs [][]*changelog.Record
 }
 
-func (s records) Read(_ context.Context, partition int, after uint64) (changelog.Page, error) {
+func (s fakeSource) Read(_ context.Context, partition int, after uint64) (changelog.Page, error) {
 	page := changelog.Page{After: after, Last: after}
-	log := s.all[partition]
+	log := s.logs[partition]
 	if after >= uint64(len(log)) {
 		return page, nil
 	}
@@ -78,7 +78,7 @@ type planCase struct {
 }
 
 func (c planCase) past() *Past {
-	past := &Past{Source: records{all: c.logs}}
+	past := &Past{Source: fakeSource{logs: c.logs}}
 	past.Roots = c.roots
 	for _, base := range c.bases {
 		past.Bases = append(past.Bases, changelog.BaseSnapshot{
@@ -121,17 +121,17 @@ func TestPlan_ChoosesBasesBeforeTheCut(t *testing.T) {
 	// A cluster identifies a cross-partition batch by its ID, whereas a single node identifies it
 	// by the log indexes of its parts.
 	id := changelog.BatchID{Epoch: 1, Counter: 5}
-	ofCluster := changelog.Batch{ID: id, Members: []changelog.Member{{Partition: 0}, {Partition: 1}}}
-	ofNode := changelog.Batch{Members: []changelog.Member{{Partition: 0, Index: 2}, {Partition: 1, Index: 3}}}
-	onlyRead := changelog.Batch{ID: id}
-	flush := changelog.Batch{ID: changelog.BatchID{Epoch: 1, Counter: 6}, Members: ofCluster.Members}
+	clusterBatch := changelog.Batch{ID: id, Members: []changelog.Member{{Partition: 0}, {Partition: 1}}}
+	nodeBatch := changelog.Batch{Members: []changelog.Member{{Partition: 0, Index: 2}, {Partition: 1, Index: 3}}}
+	readOnlyPart := changelog.Batch{ID: id}
+	flush := changelog.Batch{ID: changelog.BatchID{Epoch: 1, Counter: 6}, Members: clusterBatch.Members}
 
 	for name, c := range map[string]planCase{
 		"base snapshot includes part of a batch that finishes much later": {
 			roots: 2,
 			logs: [][]*changelog.Record{
-				{writeAt(1), partAt(2, ofCluster), writeAt(15)},
-				{writeAt(16), writeAt(30), partAt(60, ofCluster)},
+				{writeAt(1), partAt(2, clusterBatch), writeAt(15)},
+				{writeAt(16), writeAt(30), partAt(60, clusterBatch)},
 			},
 			bases:     []baseAt{{partition: 0, index: 2, second: 2, passed: id}},
 			lastBatch: id,
@@ -140,8 +140,8 @@ func TestPlan_ChoosesBasesBeforeTheCut(t *testing.T) {
 		"base snapshot includes part of a later batch on a single node": {
 			roots: 2,
 			logs: [][]*changelog.Record{
-				{writeAt(1), partAt(20, ofNode)},
-				{writeAt(16), writeAt(21), partAt(21, ofNode)},
+				{writeAt(1), partAt(20, nodeBatch)},
+				{writeAt(16), writeAt(21), partAt(21, nodeBatch)},
 			},
 			bases:   []baseAt{{partition: 0, index: 2, second: 20}},
 			wantCut: "/0:1,1:1",
@@ -149,8 +149,8 @@ func TestPlan_ChoosesBasesBeforeTheCut(t *testing.T) {
 		"base snapshot includes part of a later batch after a backward clock jump": {
 			roots: 2,
 			logs: [][]*changelog.Record{
-				{writeAt(50), partAt(52, ofNode), writeAt(19)},
-				{writeAt(50), writeAt(51), partAt(52, ofNode)},
+				{writeAt(50), partAt(52, nodeBatch), writeAt(19)},
+				{writeAt(50), writeAt(51), partAt(52, nodeBatch)},
 			},
 			bases:   []baseAt{{partition: 0, index: 3, second: 19}},
 			wantCut: "/0:0,1:0",
@@ -158,8 +158,8 @@ func TestPlan_ChoosesBasesBeforeTheCut(t *testing.T) {
 		"partition without a base snapshot only reads in a later batch": {
 			roots: 2,
 			logs: [][]*changelog.Record{
-				{writeAt(1), partAt(30, ofCluster)},
-				{writeAt(2), writeAt(25), partAt(30, onlyRead)},
+				{writeAt(1), partAt(30, clusterBatch)},
+				{writeAt(2), writeAt(25), partAt(30, readOnlyPart)},
 			},
 			bases:     []baseAt{{partition: 0, index: 1, second: 1}},
 			lastBatch: id,
@@ -177,8 +177,8 @@ func TestPlan_ChoosesBasesBeforeTheCut(t *testing.T) {
 		"a flush, a gap and a split after the target": {
 			roots: 2,
 			logs: [][]*changelog.Record{
-				{partAt(1, ofCluster), partAt(30, flush), gap},
-				{partAt(1, ofCluster), partAt(30, flush)},
+				{partAt(1, clusterBatch), partAt(30, flush), gap},
+				{partAt(1, clusterBatch), partAt(30, flush)},
 				{gap},
 			},
 			bases: []baseAt{

@@ -31,10 +31,10 @@ const (
 // live keys, which are those that can affect the result (see needs.go).
 type replay struct {
 	*writer
-	needs  *needs
-	table  *store.Table
-	now    int64  // the table's current time, in Unix ms
-	wanted []byte // ops that are waiting to be applied
+	needs      *needs
+	table      *store.Table
+	now        int64  // the table's current time, in Unix ms
+	pendingOps []byte // ops that are waiting to be applied
 }
 
 // fromBase replays a partition from base and passes the resulting keys to w.out. It does the same
@@ -70,13 +70,13 @@ func (r *replay) loadBase(ctx context.Context, base changelog.BaseSnapshot) erro
 	if err != nil {
 		return err
 	}
-	wantsLarge := func(e *store.Entry, valueBytes int64) (bool, error) {
+	shouldLoadLarge := func(e *store.Entry, valueBytes int64) (bool, error) {
 		if !r.needsInitial(e.Key) || r.isExpired(e.Key, e.ExpireAt) {
 			return false, r.load([]store.Entry{*e})
 		}
 		return true, r.memory.reserve(loadCopies * valueBytes)
 	}
-	_, err = snapshot.LoadFiltered(f, wantsLarge, func(m snapshot.Meta) (snapshot.Sink, error) {
+	_, err = snapshot.LoadFiltered(f, shouldLoadLarge, func(m snapshot.Meta) (snapshot.Sink, error) {
 		if int(m.Group) != base.Partition+1 || m.Index != base.Index {
 			return nil, fmt.Errorf("%s is a snapshot of partition %d at index %d", f.Name(), int(m.Group)-1, m.Index)
 		}
@@ -116,7 +116,7 @@ func (r *replay) load(entries []store.Entry) error {
 // used, and no op can extend its lifetime or copy it. If such a key still belongs in the state, the
 // replay stores an empty string as its value.
 func (w *writer) isExpired(stored []byte, expireAt int64) bool {
-	return w.expiresUnused(expireAt) && !w.clockWentBack && !w.read.mayHave(stored)
+	return w.expiresBeforeUse(expireAt) && !w.clockWentBack && !w.read.mayHave(stored)
 }
 
 // isInState reports whether a key with this expiration time still exists at the time of the
@@ -174,11 +174,11 @@ func (r *replay) applyRecord(page *neededPage, record *changelog.Record) error {
 	}
 	opTime := record.Time
 	apply := func() error {
-		part.Ops = r.wanted
+		part.Ops = r.pendingOps
 		err := r.applier.Apply(r.table, &part)
 		part.Time = opTime
 		part.TimeBefore = 0
-		r.wanted = r.wanted[:0]
+		r.pendingOps = r.pendingOps[:0]
 		if len(part.Ops) >= applyBytes {
 			r.table.FreeGarbage()
 		}
@@ -194,12 +194,12 @@ func (r *replay) applyRecord(page *neededPage, record *changelog.Record) error {
 		if len(op.Accesses) > 0 && !slices.ContainsFunc(op.Accesses, writesLive) {
 			return nil
 		}
-		if err := r.add(op, at); err != nil || len(r.wanted) < applyBytes {
+		if err := r.add(op, at); err != nil || len(r.pendingOps) < applyBytes {
 			return err
 		}
 		return apply()
 	})
-	if err != nil || (len(r.wanted) == 0 && part.TimeBefore == 0) {
+	if err != nil || (len(r.pendingOps) == 0 && part.TimeBefore == 0) {
 		return err
 	}
 	return apply()
@@ -210,9 +210,9 @@ func (r *replay) applyRecord(page *neededPage, record *changelog.Record) error {
 func (r *replay) add(op *redo.Op, at opPosition) (err error) {
 	setsValue := op.Name == "put" || op.Name == "store"
 	if (setsValue && r.isExpired(op.Key, op.At)) || r.finalExpiryOf(op.Key, at) == at {
-		r.wanted = command.AppendDelete(r.wanted, op.Key, command.DeleteOp{})
+		r.pendingOps = command.AppendDelete(r.pendingOps, op.Key, command.DeleteOp{})
 		if r.isInState(op.At) {
-			r.wanted = command.AppendPut(r.wanted, op.Key, nil, command.PutOp{ExpireAt: op.At})
+			r.pendingOps = command.AppendPut(r.pendingOps, op.Key, nil, command.PutOp{ExpireAt: op.At})
 		}
 		return nil
 	}
@@ -221,13 +221,13 @@ func (r *replay) add(op *redo.Op, at opPosition) (err error) {
 	for _, a := range op.Accesses {
 		isSource := func(other redo.Access) bool { return other.Reads && string(other.Key) == string(a.Key) }
 		if op.Name == "call" && !a.Reads && !slices.ContainsFunc(op.Accesses, isSource) {
-			r.wanted = command.AppendDelete(r.wanted, a.Key, command.DeleteOp{})
+			r.pendingOps = command.AppendDelete(r.pendingOps, a.Key, command.DeleteOp{})
 		}
 	}
 	if err := r.memory.reserve(loadCopies * op.Size); err != nil {
 		return err
 	}
-	r.wanted, err = op.Append(r.wanted)
+	r.pendingOps, err = op.Append(r.pendingOps)
 	return err
 }
 
@@ -240,12 +240,12 @@ func (r *replay) split(ctx context.Context, split changelog.Split, end uint16) (
 	}
 	child := r.newReplay(n)
 	defer child.table.Close()
-	moved := filtered{r.table.NewView(), func(e *store.Entry) bool {
+	moved := filteredView{r.table.NewView(), func(e *store.Entry) bool {
 		slot := ring.Slot(e.Key)
 		return slot >= split.At && slot < end
 	}}
-	for some := moved.Next(nil); len(some) > 0 && err == nil; some = moved.Next(some) {
-		err = child.load(some)
+	for batch := moved.Next(nil); len(batch) > 0 && err == nil; batch = moved.Next(batch) {
+		err = child.load(batch)
 	}
 	moved.Close()
 	if err != nil {

@@ -136,8 +136,8 @@ func (j *journal) contents(table *store.Table, only Selection) map[string]string
 	all := map[string]string{}
 	view := table.NewView()
 	defer view.Close()
-	for some := view.Next(nil); len(some) > 0; some = view.Next(some) {
-		for _, e := range some {
+	for batch := view.Next(nil); len(batch) > 0; batch = view.Next(batch) {
+		for _, e := range batch {
 			if only.Has(e.Key) && !command.Expired(e.ExpireAt, max(j.Now+j.lag, only.ExpiredBy)) {
 				all[string(e.Key)] += fmt.Sprintf("%d %d %.99q %d", e.Kind, e.ExpireAt, e.Value, len(e.Value))
 			}
@@ -160,7 +160,7 @@ func (j *journal) replay(only Selection, free func() int64) error {
 	}
 	table := store.New(store.Options{})
 	defer table.Close()
-	if err := plan.newWriter(loading{table.LoadAll}, only).fromBase(j.t.Context(), j.base); err != nil {
+	if err := plan.newWriter(sinkOutput{table.LoadAll}, only).fromBase(j.t.Context(), j.base); err != nil {
 		return err
 	}
 	if got, want := j.contents(table, only), j.contents(j.Data, only); !maps.Equal(got, want) {
@@ -249,7 +249,7 @@ func TestReplay_SelectedKeysMatchTheFullState(t *testing.T) {
 // memory. The second replay must fail if and only if the selected keys depend on the huge value.
 func TestReplay_LoadsOnlyDependenciesOfSelectedKeys(t *testing.T) {
 	key := Selection{Key: &Key{Name: "k"}}
-	inOne := string(Key{1, "k"}.Stored())
+	keyInDB1 := string(Key{1, "k"}.Stored())
 	for _, c := range []struct {
 		name     string
 		only     Selection
@@ -259,12 +259,12 @@ func TestReplay_LoadsOnlyDependenciesOfSelectedKeys(t *testing.T) {
 		{"another key in the snapshot", key, []string{"SET big HUGE", "SET k 1", "snapshot", "INCR k"}, false},
 		{"other keys in the same record",
 			key, []string{"SET k 1; SET big HUGE; RPUSH list a HUGE b; APPEND k 2"}, false},
-		{"the same name in another database", key, []string{"SET " + inOne + " HUGE", "SET k 1"}, false},
+		{"the same name in another database", key, []string{"SET " + keyInDB1 + " HUGE", "SET k 1"}, false},
 		{"an overwritten value", key, []string{"SET k HUGE", "snapshot", "APPEND k 1", "SET k 1"}, false},
 		{"an overwritten source", key, []string{"SET a HUGE", "COPY a k", "SET b 1", "RENAME b k"}, false},
 		{"a command that only reads the key", key, []string{"SET k 1", "SET big HUGE", "BITOP OR both k big"}, false},
 		{"a source", key, []string{"RPUSH big HUGE 1", "snapshot", "RPOPLPUSH big a", "RENAME a k"}, true},
-		{"another database", Selection{Databases: []int{1}}, []string{"SET big HUGE", "SET " + inOne + " 1"}, false},
+		{"another database", Selection{Databases: []int{1}}, []string{"SET big HUGE", "SET " + keyInDB1 + " 1"}, false},
 		{"flushed keys", Selection{}, []string{"SET big HUGE", "snapshot", "flush", "SET k 1"}, false},
 		{"expired", Selection{}, []string{"SET a HUGE PX 9", "snapshot", "SET b HUGE PX 9", "wait", "SET k 1"}, false},
 		{"a key that was made persistent",

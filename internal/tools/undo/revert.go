@@ -24,7 +24,7 @@ type Write []Change
 // Writes groups the history's changes by record and returns the newest write first. It omits
 // removals of expired hash fields.
 func (h *History) Writes() (writes []Write) {
-	changes := slices.DeleteFunc(slices.Clone(h.Changes), func(c Change) bool { return c.sweeps })
+	changes := slices.DeleteFunc(slices.Clone(h.Changes), func(c Change) bool { return c.expiresFields })
 	end := len(changes)
 	for i := end - 1; i >= 0; i-- {
 		if i == 0 || changes[i-1].record.Index != changes[i].record.Index {
@@ -84,8 +84,8 @@ func (w Write) receipt(key Key) uint64 {
 
 // MarkReverted records on the nodes that an undo has restored the value from before w. See
 // Reverted.
-func (p *Past) NoteReverted(ctx context.Context, key Key, w Write) error {
-	cluster, ok := p.Source.(*running)
+func (p *Past) MarkReverted(ctx context.Context, key Key, w Write) error {
+	cluster, ok := p.Source.(*liveSource)
 	if !ok {
 		return nil
 	}
@@ -103,28 +103,28 @@ func (p *Past) NoteReverted(ctx context.Context, key Key, w Write) error {
 // replaced the key with its value from before that change.
 func (p *Past) Reverted(ctx context.Context, key Key, writes []Write) (Write, error) {
 	last, older := writes[0], writes[1:]
-	at := slices.IndexFunc(older, func(w Write) bool {
+	i := slices.IndexFunc(older, func(w Write) bool {
 		receipt := w.receipt(key)
 		return slices.ContainsFunc(p.Holds, func(h changelog.RetentionHold) bool {
 			return h.Time == w[0].record.Time && h.Tag == receipt
 		})
 	})
-	if at < 0 || len(last) > 1 || !last[0].replaces {
+	if i < 0 || len(last) > 1 || !last[0].replaces {
 		return nil, nil
 	}
-	between := older[:at]
-	if at > 0 && between[0].consistsOf("delete") { // on a full server, undo deletes the key first
+	between := older[:i]
+	if i > 0 && between[0].consistsOf("delete") { // on a full server, undo deletes the key first
 		between = between[1:]
 	}
 	between, err := p.FromLastChange(ctx, key, between)
 	if err != nil || len(between) > 0 {
 		return nil, err
 	}
-	old, current, err := p.summaries(ctx, older[at].Before(key), last.after(key))
+	old, current, err := p.summaries(ctx, older[i].Before(key), last.after(key))
 	if err != nil || old != current {
 		return nil, err
 	}
-	return older[at], nil
+	return older[i], nil
 }
 
 // summaries summarizes a key at two targets. In both cases, expiration is evaluated as of the

@@ -37,11 +37,11 @@ func (p *Plan) Value(ctx context.Context, key Key, protocol int) (v Value, err e
 
 // withKey rebuilds a single key in a temporary table, by replaying the change log, and passes it to
 // fn. Expiration is evaluated as of now, in Unix milliseconds.
-func (p *Plan) withKey(ctx context.Context, key Key, now int64, use func(lockedKey) error) error {
+func (p *Plan) withKey(ctx context.Context, key Key, now int64, fn func(lockedKey) error) error {
 	return p.withReadableBases(ctx, func() error {
 		table := store.New(store.Options{Stripes: 1})
 		defer table.Close()
-		w := p.newWriter(loading{table.LoadAll}, Selection{Key: &key})
+		w := p.newWriter(sinkOutput{table.LoadAll}, Selection{Key: &key})
 		for _, base := range p.bases {
 			if err := w.fromBase(ctx, base); err != nil {
 				return err
@@ -49,7 +49,7 @@ func (p *Plan) withKey(ctx context.Context, key Key, now int64, use func(lockedK
 		}
 		stripe, hash := table.LockKey(key.Stored())
 		defer stripe.Unlock()
-		return use(lockedKey{stripe, hash, now, w.size.Largest})
+		return fn(lockedKey{stripe, hash, now, w.size.Largest})
 	})
 }
 

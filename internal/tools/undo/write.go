@@ -45,8 +45,8 @@ func (s *Selection) Has(stored []byte) bool {
 }
 
 func (s *Selection) hasPrefix(name []byte) bool {
-	begins := func(prefix string) bool { return bytes.HasPrefix(name, []byte(prefix)) }
-	return len(s.Prefixes) == 0 || slices.ContainsFunc(s.Prefixes, begins)
+	matches := func(prefix string) bool { return bytes.HasPrefix(name, []byte(prefix)) }
+	return len(s.Prefixes) == 0 || slices.ContainsFunc(s.Prefixes, matches)
 }
 
 // maxLostUploads is the number of times that Write starts over because the object store lost an
@@ -84,9 +84,9 @@ func (p *Plan) withReadableBases(ctx context.Context, replay func() error) error
 		past.Bases = slices.DeleteFunc(slices.Clone(past.Bases), func(b changelog.BaseSnapshot) bool {
 			return b.Cursor == bad.base.Cursor && b.Holder == bad.base.Holder
 		})
-		next, noOther := past.Plan(ctx, p.target)
-		if noOther != nil {
-			return fmt.Errorf("%w; and without that base snapshot: %w", err, noOther)
+		next, planErr := past.Plan(ctx, p.target)
+		if planErr != nil {
+			return fmt.Errorf("%w; and without that base snapshot: %w", err, planErr)
 		}
 		next.Unreadable = append(p.Unreadable, bad)
 		*p = *next
@@ -183,7 +183,7 @@ func (w *writer) eachOp(r *changelog.Record, visit func(*redo.Op, opPosition) er
 func (w *writer) emit(ctx context.Context, partition int, table *store.Table, belongs func(key []byte) bool) error {
 	var valueBytes int64 // size of the current value, which may span several entries
 	var errMemory error  // the output also uses memory if it is a file in a tmpfs
-	entries := filtered{table.NewView(), func(e *store.Entry) bool {
+	entries := filteredView{table.NewView(), func(e *store.Entry) bool {
 		if errMemory != nil || !belongs(e.Key) || !w.only.Has(e.Key) {
 			return false
 		}
@@ -225,12 +225,12 @@ func (w *writer) checkStandby(table *store.Table) error {
 }
 
 // filteredView is a table view that returns only the entries for which keep returns true.
-type filtered struct {
+type filteredView struct {
 	*store.TableView
-	keeps func(*store.Entry) bool
+	keep func(*store.Entry) bool
 }
 
-func (f filtered) Next(dst []store.Entry) []store.Entry {
+func (f filteredView) Next(dst []store.Entry) []store.Entry {
 	for {
 		dst = f.TableView.Next(dst)
 		if len(dst) == 0 {
@@ -238,7 +238,7 @@ func (f filtered) Next(dst []store.Entry) []store.Entry {
 		}
 		kept := dst[:0]
 		for i := range dst {
-			if f.keeps(&dst[i]) {
+			if f.keep(&dst[i]) {
 				kept = append(kept, dst[i])
 			}
 		}

@@ -19,7 +19,7 @@ type caller struct {
 	conn    Conn
 	rng     *rand.Rand
 	chooser *chooser
-	values  *values
+	values  *valueGenerator
 	shard   *recorderShard
 
 	// phase is canceled when the phase's time is up. Requests in flight are allowed to finish.
@@ -30,8 +30,8 @@ type caller struct {
 	ops []Op
 	// reportKinds[i] is the kind under which ops[i] is reported. It differs from the op's own kind
 	// for the read half of a ReadModifyWrite.
-	as     []Kind
-	second []Op // the write halves of ReadModifyWrite requests
+	reportKinds []Kind
+	followUps   []Op // the write halves of ReadModifyWrite requests
 }
 
 // begin prepares the caller for a phase that started at the given time. Config.Rate applies only if
@@ -44,7 +44,7 @@ func (c *caller) begin(phase context.Context, start time.Time, paced bool) {
 		return
 	}
 	// Give each caller an equal share of the rate, and stagger their start times evenly.
-	c.interval = time.Duration(float64(cfg.Callers*cfg.group()) / cfg.Rate * float64(time.Second))
+	c.interval = time.Duration(float64(cfg.Callers*cfg.groupSize()) / cfg.Rate * float64(time.Second))
 	c.due = start.Add(c.interval * time.Duration(c.index) / time.Duration(cfg.Callers))
 }
 
@@ -69,11 +69,11 @@ func (c *caller) pace() (time.Time, bool) {
 }
 
 // step sends one group of requests drawn from the mix.
-func (c *caller) step(ctx context.Context) bool { return c.requests(ctx, c.run.cfg.group()) }
+func (c *caller) step(ctx context.Context) bool { return c.sendGroup(ctx, c.run.cfg.groupSize()) }
 
 // sendGroup sends a group of n random requests and records the results. It reports whether the
 // caller should continue.
-func (c *caller) requests(ctx context.Context, n int) bool {
+func (c *caller) sendGroup(ctx context.Context, n int) bool {
 	begin, ok := c.pace()
 	if !ok {
 		return false
@@ -81,26 +81,26 @@ func (c *caller) requests(ctx context.Context, n int) bool {
 	c.draw(n)
 	batch := c.run.cfg.Batch > 1
 	c.conn.Do(ctx, c.ops, batch)
-	took := time.Since(begin)
+	latency := time.Since(begin)
 	if ctx.Err() != nil {
 		return false // cancellation does not count as a failure
 	}
-	c.second = c.second[:0]
+	c.followUps = c.followUps[:0]
 	succeeded := 0
 	for i := range c.ops {
 		op := &c.ops[i]
 		switch {
 		case !c.finish(op):
-		case c.as[i] == ReadModifyWrite:
-			c.second = append(c.second, Op{Kind: Update, Record: op.Record, Key: op.Key, Value: op.Value})
+		case c.reportKinds[i] == ReadModifyWrite:
+			c.followUps = append(c.followUps, Op{Kind: Update, Record: op.Record, Key: op.Key, Value: op.Value})
 		default:
 			succeeded++
 		}
 	}
 	if succeeded > 0 {
-		c.record(took)
+		c.record(latency)
 	}
-	if len(c.second) > 0 {
+	if len(c.followUps) > 0 {
 		succeeded += c.modify(ctx, begin, batch)
 	}
 	if succeeded == 0 && c.interval == 0 {
@@ -112,45 +112,45 @@ func (c *caller) requests(ctx context.Context, n int) bool {
 // modify sends the write halves of the group's ReadModifyWrite requests and returns the number that
 // succeeded.
 func (c *caller) modify(ctx context.Context, begin time.Time, batch bool) (succeeded int) {
-	c.conn.Do(ctx, c.second, batch)
-	took := time.Since(begin)
+	c.conn.Do(ctx, c.followUps, batch)
+	latency := time.Since(begin)
 	if ctx.Err() != nil {
 		return 0
 	}
-	for i := range c.second {
-		if c.finish(&c.second[i]) {
+	for i := range c.followUps {
+		if c.finish(&c.followUps[i]) {
 			succeeded++
 		}
 	}
-	c.recordKind(ReadModifyWrite, took, int64(succeeded))
+	c.recordKind(ReadModifyWrite, latency, int64(succeeded))
 	return succeeded
 }
 
 // record records the latency of the group's successful ops. It skips ReadModifyWrite requests,
 // which are not complete until modify has run.
-func (c *caller) record(took time.Duration) {
-	var n [kinds]int64
+func (c *caller) record(latency time.Duration) {
+	var n [numKinds]int64
 	for i := range c.ops {
 		if c.ops[i].Err == nil {
-			n[c.as[i]]++
+			n[c.reportKinds[i]]++
 		}
 	}
 	for k, count := range n {
 		if Kind(k) != ReadModifyWrite {
-			c.recordKind(Kind(k), took, count)
+			c.recordKind(Kind(k), latency, count)
 		}
 	}
 }
 
 // recordKind records count successful requests of kind k. A batch of records counts as a single
 // latency sample.
-func (c *caller) recordKind(k Kind, took time.Duration, count int64) {
+func (c *caller) recordKind(k Kind, latency time.Duration, count int64) {
 	samples := count
 	if c.run.cfg.Batch > 1 {
 		samples = 1
 	}
 	if count > 0 {
-		c.shard.record(k, took, count, samples)
+		c.shard.record(k, latency, count, samples)
 	}
 }
 
@@ -180,17 +180,17 @@ func (c *caller) reset(n int) {
 	c.values.reset()
 	for len(c.ops) < n {
 		c.ops = append(c.ops, Op{})
-		c.as = append(c.as, 0)
+		c.reportKinds = append(c.reportKinds, 0)
 	}
 	c.ops = c.ops[:n]
-	c.as = c.as[:n]
+	c.reportKinds = c.reportKinds[:n]
 }
 
 // prepare initializes c.ops[i] as a request for the given record, reusing the op's buffers.
 func (c *caller) prepare(i int, kind Kind, record int64) {
 	op := &c.ops[i]
 	*op = Op{Kind: kind, Record: record, Key: op.Key[:0], Got: op.Got[:0]}
-	c.as[i] = kind
+	c.reportKinds[i] = kind
 	if kind == Scan {
 		op.Limit = 1 + c.rng.IntN(MaxScan)
 		return
@@ -203,7 +203,7 @@ func (c *caller) prepare(i int, kind Kind, record int64) {
 		op.Kind = Read
 	}
 	if c.run.receipts != nil && op.Kind == Read {
-		op.least = c.run.receipts.least(record)
+		op.minVersion = c.run.receipts.minVersion(record)
 	}
 }
 
@@ -220,14 +220,14 @@ func (c *caller) finish(op *Op) bool {
 	switch op.Kind {
 	case Read:
 		if !op.Found {
-			c.shard.miss()
+			c.shard.recordMiss()
 		}
 		if c.run.receipts != nil {
 			c.verify(op)
 		}
 	case Update, Insert:
 		if c.run.receipts != nil {
-			c.run.receipts.acknowledged(op.Record, max(op.Version, 1))
+			c.run.receipts.acknowledge(op.Record, max(op.Version, 1))
 		}
 	}
 	return true
@@ -237,16 +237,16 @@ func (c *caller) finish(op *Op) bool {
 func (c *caller) verify(op *Op) {
 	switch {
 	case !op.Found:
-		if op.least > 0 {
+		if op.minVersion > 0 {
 			c.run.violations.add("%s: key not found, although a write to it was acknowledged (version %d)",
-				op.Key, op.least)
+				op.Key, op.minVersion)
 		}
-	case op.Version != 0 && op.Version < op.least:
+	case op.Version != 0 && op.Version < op.minVersion:
 		c.run.violations.add("%s: read returned version %d, although a write was acknowledged with version %d",
-			op.Key, op.Version, op.least)
+			op.Key, op.Version, op.minVersion)
 	default:
 		// A record that this run has not written may hold any value.
-		if err := c.values.check(op.Key, op.Got); err != nil && op.least > 0 {
+		if err := c.values.check(op.Key, op.Got); err != nil && op.minVersion > 0 {
 			c.run.violations.add("%s: %v", op.Key, err)
 		}
 	}
@@ -254,7 +254,7 @@ func (c *caller) verify(op *Op) {
 
 func (c *caller) fail(err error) {
 	c.run.lastError.Store(&err)
-	c.shard.failure(c.run.cfg.Classify(err))
+	c.shard.recordError(c.run.cfg.Classify(err))
 }
 
 // backOff pauses for a short random time after requests have failed, to avoid flooding an
@@ -267,7 +267,7 @@ func (c *caller) backOff() bool {
 // records, retrying until it succeeds. It returns false if no records are left or the phase is
 // over.
 func (c *caller) bulk(ctx context.Context, kind Kind, next *atomic.Int64, last int64) bool {
-	bulk := int64(c.run.cfg.bulk())
+	bulk := int64(c.run.cfg.bulkSize())
 	first := next.Add(bulk) - bulk
 	end := min(first+bulk, last)
 	if first >= end {
@@ -283,12 +283,12 @@ func (c *caller) bulk(ctx context.Context, kind Kind, next *atomic.Int64, last i
 // retryUntilDone sends the requests in c.ops and retries the failed ones until all have succeeded.
 // The requests must be of the same kind. It returns false if the phase is canceled first.
 func (c *caller) retryUntilDone(ctx context.Context) bool {
-	all := len(c.ops)
-	defer func() { c.ops = c.ops[:all] }()
+	total := len(c.ops)
+	defer func() { c.ops = c.ops[:total] }()
 	for {
 		begin := time.Now()
 		c.conn.Do(ctx, c.ops, len(c.ops) > 1)
-		took := time.Since(begin)
+		latency := time.Since(begin)
 		if ctx.Err() != nil {
 			return false
 		}
@@ -302,7 +302,7 @@ func (c *caller) retryUntilDone(ctx context.Context) bool {
 			failed++
 		}
 		if done := len(c.ops) - failed; done > 0 {
-			c.shard.record(kind, took, int64(done), 1)
+			c.shard.record(kind, latency, int64(done), 1)
 		}
 		if failed == 0 {
 			return true

@@ -42,7 +42,7 @@ func newChooser(d Distribution, rng *rand.Rand, loaded int64) *chooser {
 func (c *chooser) next(n int64) int64 {
 	switch c.kind {
 	case Zipfian:
-		return c.scatter.of(drawZipf(c.rng, c.loaded))
+		return c.scatter.apply(drawZipf(c.rng, c.loaded))
 	case Latest:
 		return n - 1 - drawZipf(c.rng, n)
 	default:

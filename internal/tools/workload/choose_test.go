@@ -46,14 +46,14 @@ func TestZipfian_IsAccurateForExtremeRecordCounts(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 4))
 	for _, n := range []int64{1, 2, 3, 1e6, 1e12} {
 		const draws = 200_000
-		first := 0
+		rankZeroCount := 0
 		for range draws {
 			rank := drawZipf(rng, n)
 			if rank < 0 || rank >= n {
 				t.Fatalf("drawZipf() = %d, want a rank in [0, %d)", rank, n)
 			}
 			if rank == 0 {
-				first++
+				rankZeroCount++
 			}
 		}
 		// Compute ζ(n, s) by summing the first 1,000 terms and approximating the rest with the
@@ -67,7 +67,7 @@ func TestZipfian_IsAccurateForExtremeRecordCounts(t *testing.T) {
 			sum += (math.Pow(float64(n), 1-ZipfExponent)-math.Pow(1000, 1-ZipfExponent))/(1-ZipfExponent) -
 				math.Pow(1000, -ZipfExponent)/2 + math.Pow(float64(n), -ZipfExponent)/2
 		}
-		got, want := float64(first)/draws, 1/sum
+		got, want := float64(rankZeroCount)/draws, 1/sum
 		if math.Abs(got-want) > 6*math.Sqrt(want*(1-want)/draws)+1e-9 {
 			t.Errorf("n = %d: frequency of rank 0 = %.4f, want %.4f", n, got, want)
 		}
@@ -81,7 +81,7 @@ func TestPermutation_ReachesEveryRecordOnce(t *testing.T) {
 		p := newPermutation(n)
 		seen := make([]bool, n)
 		for x := range n {
-			y := p.of(x)
+			y := p.apply(x)
 			if y < 0 || y >= n || seen[y] {
 				t.Fatalf("of(%d) = %d, want a value in [0, %d) that has not been returned before", x, y, n)
 			}
@@ -93,11 +93,11 @@ func TestPermutation_ReachesEveryRecordOnce(t *testing.T) {
 func TestPopularRecords_AreScattered(t *testing.T) {
 	// The 100 most popular of a million records must not cluster in one part of the key space.
 	p := newPermutation(1e6)
-	var tenths [10]int
+	var deciles [10]int
 	for rank := range int64(100) {
-		tenths[p.of(rank)/1e5]++
+		deciles[p.apply(rank)/1e5]++
 	}
-	for i, count := range tenths {
+	for i, count := range deciles {
 		if count > 30 {
 			t.Errorf("%d of the 100 most popular records are in decile %d, want at most 30", count, i)
 		}
@@ -151,12 +151,12 @@ func TestMixes_HaveTheProportionsOfYCSB(t *testing.T) {
 			t.Fatal(err)
 		}
 		const draws = 100_000
-		var counts [kinds]int
+		var counts [numKinds]int
 		rng := rand.New(rand.NewPCG(9, 10))
 		for range draws {
 			counts[m.draw(rng)]++
 		}
-		for k := range kinds {
+		for k := range numKinds {
 			got := float64(counts[k]) / draws
 			if math.Abs(got-want[k]) > 0.01 || (want[k] == 0) != (counts[k] == 0) {
 				t.Errorf("mix %s: share of %s = %.3f, want %.3f", name, k, got, want[k])

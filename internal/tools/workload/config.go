@@ -52,7 +52,7 @@ type Tick struct {
 	Phase   Phase
 	Elapsed time.Duration // since the phase began
 	Done    int64         // requests so far in this phase
-	Of      int64         // total requests in this phase, or zero if unknown
+	Total   int64         // total requests in this phase, or zero if unknown
 	Rate    float64       // requests per second since the last tick
 	P50     time.Duration // median latency since the last tick, or zero if there were no requests
 	P99     time.Duration
@@ -101,9 +101,9 @@ func (c *Config) complete() error {
 }
 
 // groupSize returns the number of requests or records that a caller has in flight at a time.
-func (c *Config) group() int { return max(c.Batch, c.Pipeline) }
+func (c *Config) groupSize() int { return max(c.Batch, c.Pipeline) }
 
 // bulkSize returns the number of records per request in the load, verify and clean phases.
-func (c *Config) bulk() int {
+func (c *Config) bulkSize() int {
 	return min(max(bulkBytes/max(c.ValueSizes.Max, 1), 1), bulkRecords)
 }

@@ -63,7 +63,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // goroutines. If verify is set, each value starts with checksums that let a later read validate it.
 // A valueGenerator is not safe for concurrent use, but its pool is read-only and is shared by all
 // callers.
-type values struct {
+type valueGenerator struct {
 	sizes  Sizes
 	verify bool
 	rng    *rand.Rand
@@ -83,10 +83,10 @@ func newPool(seed uint64, sizes Sizes) []byte {
 }
 
 // reset invalidates the values generated so far, so that their memory can be reused.
-func (v *values) reset() { v.buf = v.buf[:0] }
+func (v *valueGenerator) reset() { v.buf = v.buf[:0] }
 
 // next generates a value for key. The result is valid until the next call to reset.
-func (v *values) next(key []byte) []byte {
+func (v *valueGenerator) next(key []byte) []byte {
 	size := v.sizes.Min
 	if v.sizes.Max > size {
 		size += v.rng.IntN(v.sizes.Max - size + 1)
@@ -99,15 +99,15 @@ func (v *values) next(key []byte) []byte {
 	if !v.verify {
 		return body
 	}
-	at := len(v.buf)
+	offset := len(v.buf)
 	v.buf = binary.LittleEndian.AppendUint32(v.buf, crc32.Checksum(key, castagnoli))
 	v.buf = binary.LittleEndian.AppendUint32(v.buf, crc32.Checksum(body, castagnoli))
 	v.buf = append(v.buf, body...)
-	return v.buf[at:len(v.buf):len(v.buf)]
+	return v.buf[offset:len(v.buf):len(v.buf)]
 }
 
 // check returns an error if value is corrupt or was written for a different key.
-func (v *values) check(key, value []byte) error {
+func (v *valueGenerator) check(key, value []byte) error {
 	if len(value) < checksumBytes {
 		return fmt.Errorf("a value of %d bytes is too short to hold the checksums", len(value))
 	}

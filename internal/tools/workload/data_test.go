@@ -46,7 +46,7 @@ func TestVerification_DetectsEveryChange(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		sizes := Sizes{checksumBytes, 200}
 		rng := rand.New(rand.NewPCG(1, rapid.Uint64().Draw(t, "seed")))
-		v := &values{sizes: sizes, verify: true, rng: rng, pool: newPool(1, sizes)}
+		v := &valueGenerator{sizes: sizes, verify: true, rng: rng, pool: newPool(1, sizes)}
 		key := rapid.SliceOfN(rapid.Byte(), 0, 20).Draw(t, "key")
 		value := bytes.Clone(v.next(key))
 		if err := v.check(key, value); err != nil {
@@ -89,16 +89,16 @@ func TestReceipts_KeepTheHighestVersion(t *testing.T) {
 	for i := range uint64(4) {
 		callers.Go(func() {
 			for v := range uint64(1000) {
-				r.acknowledged(receiptChunk+7, v*4+i)
+				r.acknowledge(receiptChunk+7, v*4+i)
 			}
 		})
 	}
 	callers.Wait()
-	if got := r.least(receiptChunk + 7); got != 3999 {
+	if got := r.minVersion(receiptChunk + 7); got != 3999 {
 		t.Fatalf("minimum readable version = %d, want the highest acknowledged version, 3999", got)
 	}
-	if r.least(3) != 0 || r.least(receiptChunk*receiptChunks) != 0 {
+	if r.minVersion(3) != 0 || r.minVersion(receiptChunk*receiptChunks) != 0 {
 		t.Fatal("minimum readable version of a record that was never written is nonzero, want 0")
 	}
-	r.acknowledged(receiptChunk*receiptChunks, 1) // a record beyond the capacity is ignored
+	r.acknowledge(receiptChunk*receiptChunks, 1) // a record beyond the capacity is ignored
 }

@@ -20,18 +20,18 @@ const (
 	Scan
 	ReadModifyWrite
 	Delete
-	kinds
+	numKinds
 )
 
 // String returns the name used for the kind in reports.
 func (k Kind) String() string {
-	return [kinds]string{"read", "update", "insert", "scan", "read-modify-write", "delete"}[k]
+	return [numKinds]string{"read", "update", "insert", "scan", "read-modify-write", "delete"}[k]
 }
 
 // Mix defines the fraction of requests that are of each kind. The shares add up to 1.
 type Mix struct {
 	Name   string
-	Shares [kinds]float64
+	Shares [numKinds]float64
 	// Distribution is the mix's default distribution, which Config.Distribution overrides.
 	Distribution Distribution
 }
@@ -44,12 +44,12 @@ const MaxScan = 100
 // "read=90,update=10".
 func ParseMix(s string) (Mix, error) {
 	for _, m := range []Mix{
-		{"a", [kinds]float64{Read: 0.5, Update: 0.5}, Zipfian},
-		{"b", [kinds]float64{Read: 0.95, Update: 0.05}, Zipfian},
-		{"c", [kinds]float64{Read: 1}, Zipfian},
-		{"d", [kinds]float64{Read: 0.95, Insert: 0.05}, Latest},
-		{"e", [kinds]float64{Scan: 0.95, Insert: 0.05}, Zipfian},
-		{"f", [kinds]float64{Read: 0.5, ReadModifyWrite: 0.5}, Zipfian},
+		{"a", [numKinds]float64{Read: 0.5, Update: 0.5}, Zipfian},
+		{"b", [numKinds]float64{Read: 0.95, Update: 0.05}, Zipfian},
+		{"c", [numKinds]float64{Read: 1}, Zipfian},
+		{"d", [numKinds]float64{Read: 0.95, Insert: 0.05}, Latest},
+		{"e", [numKinds]float64{Scan: 0.95, Insert: 0.05}, Zipfian},
+		{"f", [numKinds]float64{Read: 0.5, ReadModifyWrite: 0.5}, Zipfian},
 	} {
 		if strings.EqualFold(s, m.Name) {
 			return m, nil
@@ -68,7 +68,7 @@ func parseShares(s string) (Mix, error) {
 		if !found {
 			return m, fmt.Errorf("unknown workload %q: use a letter from a to f, or shares like read=90,update=10", s)
 		}
-		kind := kinds
+		kind := numKinds
 		for k := range Delete {
 			if k.String() == name {
 				kind = k
@@ -76,7 +76,7 @@ func parseShares(s string) (Mix, error) {
 		}
 		share, err := strconv.ParseFloat(text, 64)
 		validShare := err == nil && share >= 0 && !math.IsInf(share, 0) // NaN fails the comparison
-		if kind == kinds || !validShare {
+		if kind == numKinds || !validShare {
 			return m, fmt.Errorf(
 				"workload %q: %q must be KIND=SHARE, where KIND is read, update, insert, scan or "+
 					"read-modify-write", s, part)
@@ -96,7 +96,7 @@ func parseShares(s string) (Mix, error) {
 // draw chooses a random kind for the next request.
 func (m *Mix) draw(rng *rand.Rand) (kind Kind) {
 	u := rng.Float64()
-	for k := range kinds {
+	for k := range numKinds {
 		// If rounding leaves a remainder, the last kind with a nonzero share is chosen.
 		if u >= 0 && m.has(k) {
 			kind = k

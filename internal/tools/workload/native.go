@@ -38,7 +38,7 @@ func (c *nativeConn) Do(ctx context.Context, ops []Op, batch bool) {
 	switch {
 	case !batch:
 		for i := range ops {
-			c.one(ctx, &ops[i])
+			c.doOne(ctx, &ops[i])
 		}
 	case ops[0].Kind == Read:
 		c.readBatch(ctx, ops)
@@ -47,7 +47,7 @@ func (c *nativeConn) Do(ctx context.Context, ops []Op, batch bool) {
 	}
 }
 
-func (c *nativeConn) one(ctx context.Context, op *Op) {
+func (c *nativeConn) doOne(ctx context.Context, op *Op) {
 	switch op.Kind {
 	case Read:
 		c.read(ctx, op)
@@ -62,7 +62,7 @@ func (c *nativeConn) one(ctx context.Context, op *Op) {
 
 func (c *nativeConn) read(ctx context.Context, op *Op) {
 	// Request the version only if there is an acknowledged write to verify it against.
-	if op.least == 0 {
+	if op.minVersion == 0 {
 		op.Got, op.Err = c.client.GetInto(ctx, string(op.Key), op.Got)
 	} else {
 		var receipt client.Receipt

@@ -54,7 +54,7 @@ func latencyPanel(r *Report) chart.Panel {
 		label := fmt.Sprintf("%.*f %%", max(int(n)-2, 0), percentile(n))
 		p.XTicks = append(p.XTicks, chart.Tick{X: n, Label: label})
 	}
-	for k := range kinds {
+	for k := range numKinds {
 		h := r.Run.byKind[k]
 		if h == nil || h.TotalCount() == 0 {
 			continue

@@ -24,26 +24,26 @@ type recorder []recorderShard
 
 // tally accumulates the measurements for a period of time.
 type tally struct {
-	latency [kinds]*hdrhistogram.Histogram // nil until a request of that kind is recorded
-	ops     [kinds]int64                   // operations, counting each record in a batch
-	misses  int64                          // reads of missing records
-	errors  map[string]int64               // by class
+	latency [numKinds]*hdrhistogram.Histogram // nil until a request of that kind is recorded
+	ops     [numKinds]int64                   // operations, counting each record in a batch
+	misses  int64                             // reads of missing records
+	errors  map[string]int64                  // by class
 }
 
 // recorderShard is double-buffered. Callers add to active, and drain swaps it with spare so that it
 // can merge the measurements without holding the lock. The padding prevents false sharing between
 // shards.
 type recorderShard struct {
-	mu    sync.Mutex
-	now   *tally // guarded by mu
-	spare *tally // used only by drain
-	_     [64]byte
+	mu     sync.Mutex
+	active *tally // guarded by mu
+	spare  *tally // used only by drain
+	_      [64]byte
 }
 
 func newRecorder(shards int) recorder {
 	r := make(recorder, shards)
 	for i := range r {
-		r[i].now = &tally{}
+		r[i].active = &tally{}
 		r[i].spare = &tally{}
 	}
 	return r
@@ -54,27 +54,27 @@ func (s *recorderShard) record(k Kind, d time.Duration, n, samples int64) {
 	v := int64(min(max(d, latencyMin), latencyMax))
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.now.latency[k] == nil {
-		s.now.latency[k] = newHistogram()
+	if s.active.latency[k] == nil {
+		s.active.latency[k] = newHistogram()
 	}
 	// RecordValues cannot fail, because v has been clamped to the histogram's range.
-	_ = s.now.latency[k].RecordValues(v, samples)
-	s.now.ops[k] += n
+	_ = s.active.latency[k].RecordValues(v, samples)
+	s.active.ops[k] += n
 }
 
-func (s *recorderShard) miss() {
+func (s *recorderShard) recordMiss() {
 	s.mu.Lock()
-	s.now.misses++
+	s.active.misses++
 	s.mu.Unlock()
 }
 
-func (s *recorderShard) failure(class string) {
+func (s *recorderShard) recordError(class string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.now.errors == nil {
-		s.now.errors = make(map[string]int64)
+	if s.active.errors == nil {
+		s.active.errors = make(map[string]int64)
 	}
-	s.now.errors[class]++
+	s.active.errors[class]++
 }
 
 // drain moves the measurements from all shards into t. It must not be called concurrently.
@@ -82,7 +82,7 @@ func (r recorder) drain(t *tally) {
 	for i := range r {
 		s := &r[i]
 		s.mu.Lock()
-		s.now, s.spare = s.spare, s.now
+		s.active, s.spare = s.spare, s.active
 		s.mu.Unlock()
 		t.add(s.spare)
 		s.spare.reset()
@@ -90,7 +90,7 @@ func (r recorder) drain(t *tally) {
 }
 
 func (t *tally) add(o *tally) {
-	for k := range kinds {
+	for k := range numKinds {
 		t.ops[k] += o.ops[k]
 		if o.latency[k] == nil || o.latency[k].TotalCount() == 0 {
 			continue
@@ -110,7 +110,7 @@ func (t *tally) add(o *tally) {
 }
 
 func (t *tally) reset() {
-	for k := range kinds {
+	for k := range numKinds {
 		if t.latency[k] != nil {
 			t.latency[k].Reset()
 		}

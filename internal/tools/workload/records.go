@@ -9,8 +9,8 @@ import (
 // finish out of order, so a record becomes visible only when the inserts of all lower records have
 // finished too. It is safe for concurrent use.
 type records struct {
-	next  atomic.Int64 // the next record to insert
-	known atomic.Int64 // all inserts below this number have finished
+	next       atomic.Int64 // the next record to insert
+	numVisible atomic.Int64 // all inserts below this number have finished
 
 	mu       sync.Mutex
 	finished map[int64]bool // finished inserts beyond numVisible; guarded by mu
@@ -19,12 +19,12 @@ type records struct {
 func newRecords(loaded int64) *records {
 	r := &records{finished: map[int64]bool{}}
 	r.next.Store(loaded)
-	r.known.Store(loaded)
+	r.numVisible.Store(loaded)
 	return r
 }
 
 // visible returns the number of records that may be read.
-func (r *records) visible() int64 { return r.known.Load() }
+func (r *records) visible() int64 { return r.numVisible.Load() }
 
 // claim allocates the number of the next record to insert. The caller must pass it to finish, even
 // if the insert fails.
@@ -35,12 +35,12 @@ func (r *records) finish(record int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.finished[record] = true
-	known := r.known.Load()
+	known := r.numVisible.Load()
 	for r.finished[known] {
 		delete(r.finished, known)
 		known++
 	}
-	r.known.Store(known)
+	r.numVisible.Store(known)
 }
 
 // receipts tracks the highest acknowledged version of each record, which is zero if no write has
@@ -57,7 +57,7 @@ const (
 
 // slot returns the counter for record. It returns nil if the record is beyond the capacity, or if
 // its chunk does not exist and create is false.
-func (r *receipts) at(record int64, create bool) *atomic.Uint64 {
+func (r *receipts) slot(record int64, create bool) *atomic.Uint64 {
 	c := record / receiptChunk
 	if c >= receiptChunks {
 		return nil
@@ -74,8 +74,8 @@ func (r *receipts) at(record int64, create bool) *atomic.Uint64 {
 }
 
 // acknowledge records that the server acknowledged a write to record with the given version.
-func (r *receipts) acknowledged(record int64, version uint64) {
-	slot := r.at(record, true)
+func (r *receipts) acknowledge(record int64, version uint64) {
+	slot := r.slot(record, true)
 	if slot == nil {
 		return
 	}
@@ -88,8 +88,8 @@ func (r *receipts) acknowledged(record int64, version uint64) {
 }
 
 // minVersion returns the lowest version that a read of record may return if it starts now.
-func (r *receipts) least(record int64) uint64 {
-	if slot := r.at(record, false); slot != nil {
+func (r *receipts) minVersion(record int64) uint64 {
+	if slot := r.slot(record, false); slot != nil {
 		return slot.Load()
 	}
 	return 0

@@ -55,7 +55,7 @@ type PhaseReport struct {
 	Kinds     []Latency        `json:"kinds"`
 	Series    []Point          `json:"series,omitempty"`
 
-	byKind [kinds]*hdrhistogram.Histogram
+	byKind [numKinds]*hdrhistogram.Histogram
 }
 
 // Latency summarizes the latencies of one kind of request, in microseconds.
@@ -94,7 +94,7 @@ type Violations struct {
 
 func newReport(c *Config) *Report {
 	shares := make(map[string]float64)
-	for k := range kinds {
+	for k := range numKinds {
 		if c.Mix.has(k) {
 			shares[k.String()] = c.Mix.Shares[k]
 		}
@@ -109,7 +109,7 @@ func newReport(c *Config) *Report {
 	}}
 }
 
-func newPhaseReport(o *outcome) *PhaseReport {
+func newPhaseReport(o *phaseResult) *PhaseReport {
 	p := &PhaseReport{
 		Seconds: seconds(o.elapsed), Ops: o.total.totalOps(), Misses: o.total.misses,
 		Errors: maps.Clone(o.total.errors), Series: o.series,
@@ -118,7 +118,7 @@ func newPhaseReport(o *outcome) *PhaseReport {
 	if o.elapsed > 0 {
 		p.PerSecond = round(float64(p.Ops) / o.elapsed.Seconds())
 	}
-	for k := range kinds {
+	for k := range numKinds {
 		if h := o.total.latency[k]; h != nil && h.TotalCount() > 0 {
 			p.Kinds = append(p.Kinds, newLatency(k.String(), o.total.ops[k], h))
 		}

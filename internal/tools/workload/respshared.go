@@ -16,10 +16,10 @@ type respShared struct {
 
 // maxQueuedJobs is the maximum number of jobs that can be queued for a connection. It also limits
 // the number of jobs in a pipeline.
-const sharedQueue = 256
+const maxQueuedJobs = 256
 
 func newRESPShared(conn *respConn) *respShared {
-	s := &respShared{conn: conn, queue: make(chan respJob, sharedQueue)}
+	s := &respShared{conn: conn, queue: make(chan respJob, maxQueuedJobs)}
 	s.done.Go(s.run)
 	return s
 }
@@ -35,7 +35,7 @@ func (s *respShared) run() {
 	var jobs []respJob
 	for first := range s.queue {
 		jobs = append(jobs[:0], first)
-		for len(s.queue) > 0 && len(jobs) < sharedQueue { // cannot block, as there is no other receiver
+		for len(s.queue) > 0 && len(jobs) < maxQueuedJobs { // cannot block, as there is no other receiver
 			jobs = append(jobs, <-s.queue)
 		}
 		// No deadline is needed here, because the dialer has its own timeout for reconnecting.

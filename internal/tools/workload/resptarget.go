@@ -211,7 +211,7 @@ func (c *respConn) singleReplies(ops []Op) error {
 		if err := c.conn.ReplyReader.Read(&reply); err != nil {
 			return err
 		}
-		if err := c.outcome(&ops[i], &reply); err != nil {
+		if err := c.setResult(&ops[i], &reply); err != nil {
 			return err
 		}
 	}
@@ -237,7 +237,7 @@ func (c *respConn) batchReply(ops []Op) error {
 }
 
 // setResult sets the result fields of op from its reply.
-func (c *respConn) outcome(op *Op, reply *resp.Reply) error {
+func (c *respConn) setResult(op *Op, reply *resp.Reply) error {
 	op.Err = reply.Err()
 	if op.Err != nil {
 		return nil
@@ -247,14 +247,14 @@ func (c *respConn) outcome(op *Op, reply *resp.Reply) error {
 		op.Got = reply.Bulk
 		op.Found = !reply.Null
 	case Scan:
-		return c.scanOutcome(op, reply)
+		return c.readScanReply(op, reply)
 	}
 	return nil
 }
 
 // readScanReply reads the cursor and the keys of a SCAN reply. It saves the keys in c.page, so that
 // do can fetch their values.
-func (c *respConn) scanOutcome(op *Op, outer *resp.Reply) error {
+func (c *respConn) readScanReply(op *Op, outer *resp.Reply) error {
 	if outer.Kind != '*' || outer.N != 2 {
 		return fmt.Errorf("unexpected reply to SCAN: %s", outer.Describe())
 	}

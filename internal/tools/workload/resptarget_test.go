@@ -21,7 +21,7 @@ import (
 // run the target over real TCP connections.
 type respServer struct {
 	listener net.Listener
-	done     sync.WaitGroup
+	wg       sync.WaitGroup
 
 	mu       sync.Mutex
 	values   map[string][]byte
@@ -38,7 +38,7 @@ func startRESPServer(t *testing.T) *respServer {
 		t.Fatal(err)
 	}
 	s := &respServer{listener: l, values: map[string][]byte{}, conns: map[net.Conn]bool{}}
-	s.done.Go(func() {
+	s.wg.Go(func() {
 		for {
 			conn, err := l.Accept()
 			if err != nil {
@@ -48,13 +48,13 @@ func startRESPServer(t *testing.T) *respServer {
 			s.conns[conn] = true
 			s.accepted++
 			s.mu.Unlock()
-			s.done.Go(func() { s.serve(conn) })
+			s.wg.Go(func() { s.serve(conn) })
 		}
 	})
 	t.Cleanup(func() {
 		_ = l.Close()
 		s.closeConns()
-		s.done.Wait()
+		s.wg.Wait()
 	})
 	return s
 }
@@ -75,13 +75,13 @@ func (s *respServer) serve(conn net.Conn) {
 	var in []byte
 	var w resp.Writer
 	w.Proto = 2
-	piece := make([]byte, 64<<10)
+	readBuf := make([]byte, 64<<10)
 	for {
-		n, err := conn.Read(piece)
+		n, err := conn.Read(readBuf)
 		if err != nil {
 			return
 		}
-		in = append(in, piece[:n]...)
+		in = append(in, readBuf[:n]...)
 		for {
 			args, used, err := parser.Next(in, nil)
 			if err != nil {
@@ -180,7 +180,7 @@ func TestRESP_MixesRunOverRESP(t *testing.T) {
 			}
 			server.mu.Lock()
 			defer server.mu.Unlock()
-			if want := cmpOr(c.connections, 6); server.accepted != want {
+			if want := orDefault(c.connections, 6); server.accepted != want {
 				t.Fatalf("server accepted %d connections, want %d", server.accepted, want)
 			}
 		})
@@ -188,11 +188,11 @@ func TestRESP_MixesRunOverRESP(t *testing.T) {
 }
 
 // orDefault returns n, or fallback if n is zero.
-func cmpOr(n, otherwise int) int {
+func orDefault(n, fallback int) int {
 	if n != 0 {
 		return n
 	}
-	return otherwise
+	return fallback
 }
 
 func TestRESP_ReconnectsAfterAnError(t *testing.T) {

@@ -67,7 +67,7 @@ func (r *run) openCallers(ctx context.Context, target Target) error {
 		r.callers = append(r.callers, &caller{
 			run: r, index: i, conn: conn, rng: rng,
 			chooser: newChooser(r.cfg.Distribution, rng, r.cfg.Records),
-			values:  &values{sizes: r.cfg.ValueSizes, verify: r.cfg.Verify, rng: rng, pool: r.pool},
+			values:  &valueGenerator{sizes: r.cfg.ValueSizes, verify: r.cfg.Verify, rng: rng, pool: r.pool},
 			shard:   &r.recorder[i%maxShards],
 		})
 	}
@@ -131,13 +131,13 @@ func (r *run) clean(ctx context.Context) error {
 // limited returns a step function that stops once the callers have sent a total of count requests.
 func (r *run) limited(count int64) step {
 	var taken atomic.Int64
-	group := int64(r.cfg.group())
+	group := int64(r.cfg.groupSize())
 	return func(c *caller, ctx context.Context) bool {
-		left := count - (taken.Add(group) - group)
-		if left <= 0 {
+		remaining := count - (taken.Add(group) - group)
+		if remaining <= 0 {
 			return false
 		}
-		return c.requests(ctx, int(min(left, group)))
+		return c.sendGroup(ctx, int(min(remaining, group)))
 	}
 }
 
@@ -146,7 +146,7 @@ func (r *run) limited(count int64) step {
 type step func(*caller, context.Context) bool
 
 // phaseResult is the result of a phase.
-type outcome struct {
+type phaseResult struct {
 	total   tally
 	elapsed time.Duration
 	series  []Point
@@ -155,28 +155,28 @@ type outcome struct {
 // phase calls do repeatedly on every caller (a goroutine that sends requests) until it runs out of
 // work, limit has elapsed, or ctx is canceled. A zero limit means no time limit. total is the
 // expected number of requests, and is used only for progress reports.
-func (r *run) phase(ctx context.Context, name Phase, of int64, limit time.Duration, do step) (*outcome, error) {
+func (r *run) phase(ctx context.Context, name Phase, total int64, limit time.Duration, do step) (*phaseResult, error) {
 	ctx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
 	start := time.Now()
-	running := ctx
+	phaseCtx := ctx
 	if limit > 0 {
 		var cancel context.CancelFunc
-		running, cancel = context.WithTimeout(ctx, limit)
+		phaseCtx, cancel = context.WithTimeout(ctx, limit)
 		defer cancel()
 	}
 	var callers sync.WaitGroup
 	for _, c := range r.callers {
-		c.begin(running, start, name == PhaseRun || name == PhaseWarmup)
+		c.begin(phaseCtx, start, name == PhaseRun || name == PhaseWarmup)
 		callers.Go(func() {
-			for running.Err() == nil && do(c, ctx) {
+			for phaseCtx.Err() == nil && do(c, ctx) {
 			}
 		})
 	}
 	finished := make(chan struct{})
 	go func() { callers.Wait(); close(finished) }()
 
-	w := &watch{run: r, name: name, of: of, start: start, lastTick: start, lastSuccess: start, out: &outcome{}}
+	w := &phaseMonitor{run: r, name: name, total: total, start: start, lastTick: start, lastSuccess: start, out: &phaseResult{}}
 	ticks := time.Tick(tickInterval)
 	for {
 		select {
@@ -188,7 +188,7 @@ func (r *run) phase(ctx context.Context, name Phase, of int64, limit time.Durati
 			now := time.Now()
 			w.out.elapsed = now.Sub(start)
 			_ = w.tick(now, true)
-			return w.out, gaveUp(ctx)
+			return w.out, giveUpCause(ctx)
 		}
 	}
 }
@@ -197,7 +197,7 @@ var errGaveUp = errors.New("gave up")
 
 // giveUpCause returns the reason that ctx was canceled if the run was aborted because no request
 // succeeded, and otherwise nil.
-func gaveUp(ctx context.Context) error {
+func giveUpCause(ctx context.Context) error {
 	if cause := context.Cause(ctx); errors.Is(cause, errGaveUp) {
 		return cause
 	}
@@ -205,7 +205,7 @@ func gaveUp(ctx context.Context) error {
 }
 
 // bulkPhase runs a phase that inserts, reads or deletes every record once.
-func (r *run) bulkPhase(ctx context.Context, name Phase, kind Kind) (*outcome, error) {
+func (r *run) bulkPhase(ctx context.Context, name Phase, kind Kind) (*phaseResult, error) {
 	var next atomic.Int64
 	last := r.records.next.Load()
 	return r.phase(ctx, name, last, 0, func(c *caller, ctx context.Context) bool {

@@ -19,20 +19,20 @@ import (
 //
 // The delay and err hooks are optional. They receive the number of the call to Do, starting at 1.
 type fakeServer struct {
-	mu         sync.Mutex
-	values     map[string][]byte
-	version    map[string]uint64
-	next       uint64
-	counts     [kinds]int64
-	calls      int64
-	batches    int64
-	delay      func(call int64) time.Duration
-	err        func(call int64) error
-	loseWrites bool // acknowledge updates without applying them
+	mu          sync.Mutex
+	values      map[string][]byte
+	versions    map[string]uint64
+	lastVersion uint64
+	counts      [numKinds]int64
+	calls       int64
+	batches     int64
+	delay       func(call int64) time.Duration
+	err         func(call int64) error
+	loseWrites  bool // acknowledge updates without applying them
 }
 
 func newFakeServer() *fakeServer {
-	return &fakeServer{values: map[string][]byte{}, version: map[string]uint64{}}
+	return &fakeServer{values: map[string][]byte{}, versions: map[string]uint64{}}
 }
 
 func (f *fakeServer) Conn(context.Context) (Conn, error) { return f, nil }
@@ -61,12 +61,12 @@ func (f *fakeServer) Do(_ context.Context, ops []Op, batch bool) {
 				continue
 			}
 		}
-		f.one(op)
+		f.execute(op)
 	}
 }
 
 // execute runs a single op. The caller must hold f.mu.
-func (f *fakeServer) one(op *Op) {
+func (f *fakeServer) execute(op *Op) {
 	f.counts[op.Kind]++
 	key := string(op.Key)
 	switch op.Kind {
@@ -74,15 +74,15 @@ func (f *fakeServer) one(op *Op) {
 		var value []byte
 		value, op.Found = f.values[key]
 		op.Got = append(op.Got[:0], value...)
-		op.Version = f.version[key]
+		op.Version = f.versions[key]
 	case Scan:
 		op.Scanned = min(op.Limit, len(f.values))
 	case Update, Insert:
-		f.next++
-		op.Version = f.next
+		f.lastVersion++
+		op.Version = f.lastVersion
 		if !f.loseWrites || f.values[key] == nil {
 			f.values[key] = bytes.Clone(op.Value)
-			f.version[key] = f.next
+			f.versions[key] = f.lastVersion
 		}
 	}
 }
@@ -143,7 +143,7 @@ func TestRun_SendsTheConfiguredMix(t *testing.T) {
 }
 
 func TestRun_SameSeedSendsTheSameRequests(t *testing.T) {
-	run := func(seed uint64) [kinds]int64 {
+	run := func(seed uint64) [numKinds]int64 {
 		server := newFakeServer()
 		cfg := testConfig(t, "a")
 		cfg.Callers = 1

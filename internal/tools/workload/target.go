@@ -18,7 +18,7 @@ type Op struct {
 	Version uint64 // the record's version, or 0 if the protocol has no versions
 	Scanned int    // number of entries scanned
 
-	least uint64 // lowest version that a verified read may return
+	minVersion uint64 // lowest version that a verified read may return
 }
 
 // Conn is the connection of one caller, which is a goroutine that sends requests to the Target. It

@@ -8,32 +8,32 @@ import (
 
 // phaseMonitor monitors a running phase of the benchmark. On each tick it collects the callers'
 // measurements, reports progress, and checks that requests are still succeeding.
-type watch struct {
+type phaseMonitor struct {
 	run         *run
 	name        Phase
-	of          int64
+	total       int64
 	start       time.Time
 	lastTick    time.Time
 	lastSuccess time.Time
 	interval    tally
-	out         *outcome
+	out         *phaseResult
 }
 
 // tick collects the measurements taken since the previous tick. It returns an error if the run
 // should be aborted.
-func (w *watch) tick(now time.Time, last bool) error {
+func (w *phaseMonitor) tick(now time.Time, last bool) error {
 	w.interval.reset()
 	w.run.recorder.drain(&w.interval)
 	w.out.total.add(&w.interval)
 
-	since := now.Sub(w.lastTick).Seconds()
+	elapsed := now.Sub(w.lastTick).Seconds()
 	ops := w.interval.totalOps()
 	t := Tick{
-		Phase: w.name, Elapsed: now.Sub(w.start), Done: w.out.total.totalOps(), Of: w.of,
+		Phase: w.name, Elapsed: now.Sub(w.start), Done: w.out.total.totalOps(), Total: w.total,
 		Errors: w.out.total.totalErrors(), Last: last,
 	}
-	if since > 0 {
-		t.Rate = float64(ops) / since
+	if elapsed > 0 {
+		t.Rate = float64(ops) / elapsed
 	}
 	if ops > 0 {
 		all := w.interval.all()
@@ -44,7 +44,7 @@ func (w *watch) tick(now time.Time, last bool) error {
 	w.lastTick = now
 	// Leave a very short interval, such as the last one, out of the series unless it is the only
 	// one.
-	if since >= tickInterval.Seconds()/2 || len(w.out.series) == 0 {
+	if elapsed >= tickInterval.Seconds()/2 || len(w.out.series) == 0 {
 		w.out.series = append(w.out.series, Point{
 			Seconds: seconds(t.Elapsed), PerSecond: round(t.Rate),
 			P50: micros(t.P50), P99: micros(t.P99), Errors: w.interval.totalErrors(),

@@ -58,7 +58,7 @@ func newPermutation(n int64) permutation {
 // function to the bits within the mask until the result is less than n, which takes fewer than two
 // iterations on average. This technique is known as cycle walking (Black and Rogaway, "Ciphers with
 // arbitrary finite domains", CT-RSA 2002).
-func (p permutation) of(x int64) int64 {
+func (p permutation) apply(x int64) int64 {
 	v := uint64(x)
 	for {
 		v = (v*0x9E3779B97F4A7C15 + 0x632BE59BD9B4E019) & p.mask

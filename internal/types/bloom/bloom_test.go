@@ -26,7 +26,7 @@ type executor struct {
 	t testing.TB
 }
 
-func start(t testing.TB) executor { return executor{commandtest.New(t, types.Table(), 2), t} }
+func newExecutor(t testing.TB) executor { return executor{commandtest.New(t, types.Table(), 2), t} }
 
 func (x executor) do(args ...string) string {
 	request := make([][]byte, len(args))
@@ -37,7 +37,7 @@ func (x executor) do(args ...string) string {
 }
 
 // checkReply runs a command line and fails the test unless it returns the given reply.
-func (x executor) want(line, reply string) {
+func (x executor) checkReply(line, reply string) {
 	x.t.Helper()
 	if got := x.Line(line); got != reply {
 		x.t.Errorf("%.80s = %.200q, want %q", line, got, reply)
@@ -77,55 +77,55 @@ func errorReply(e *resp.Error) string { return "-" + e.Code + " " + e.Text + "\r
 
 // redisDump is the payload that DUMP returns in Redis 8 after BF.INSERT k CAPACITY 50 ERROR 0.05
 // EXPANSION 3 ITEMS a b c.
-var fromRedis, _ = hex.DecodeString("07813016e5a289bef80402030201020502030232049a9999999999993f0206" +
+var redisDump, _ = hex.DecodeString("07813016e5a289bef80402030201020502030232049a9999999999993f0206" +
 	"040bd81f7830b61e400241800200053010000000000001200040200000c2000000000008001000000000008400000000" +
 	"000400020000000020000080100000000203000f000ec4213c2476ee3a")
 
 func TestDump_MatchesRedisByteForByte(t *testing.T) {
 	const trailer = 10 // version and checksum
-	x := start(t)
+	x := newExecutor(t)
 	x.Line("BF.INSERT k CAPACITY 50 ERROR 0.05 EXPANSION 3 ITEMS a b c")
-	ours := x.dump("k")
-	if !bytes.Equal(ours[:len(ours)-trailer], fromRedis[:len(fromRedis)-trailer]) {
-		t.Errorf("DUMP =\n%x, want\n%x", ours, fromRedis)
+	got := x.dump("k")
+	if !bytes.Equal(got[:len(got)-trailer], redisDump[:len(redisDump)-trailer]) {
+		t.Errorf("DUMP =\n%x, want\n%x", got, redisDump)
 	}
-	x.do("RESTORE", "restored", "0", string(fromRedis))
-	x.want("BF.MEXISTS restored a b c d", "*4\r\n:1\r\n:1\r\n:1\r\n:0\r\n")
+	x.do("RESTORE", "restored", "0", string(redisDump))
+	x.checkReply("BF.MEXISTS restored a b c d", "*4\r\n:1\r\n:1\r\n:1\r\n:0\r\n")
 }
 
 // A filter with a capacity of 500 receives 40 times as many items, so it grows to six layers. Its
 // false positive rate must stay close to the requested rate.
 func TestBFAdd_KeepsTheErrorRateFarBeyondTheCapacity(t *testing.T) {
-	const added, asked, rate = 20_000, 50_000, 0.01
-	x := start(t)
+	const added, queries, rate = 20_000, 50_000, 0.01
+	x := newExecutor(t)
 	x.do("BF.RESERVE", "k", fmt.Sprint(rate), "500")
 	x.do(strings.Fields("BF.MADD k" + items("in", added))...)
-	x.want("BF.INFO k FILTERS", "*1\r\n:6\r\n")
+	x.checkReply("BF.INFO k FILTERS", "*1\r\n:6\r\n")
 	found := func(prefix string, n int) int {
 		return strings.Count(x.do(strings.Fields("BF.MEXISTS k"+items(prefix, n))...), ":1")
 	}
 	if n := found("in", added); n != added {
 		t.Errorf("BF.MEXISTS found %d of the %d added items, want all of them", n, added)
 	}
-	if n := float64(found("out", asked)); n < 0.7*rate*asked || n > 1.2*rate*asked {
-		t.Errorf("got %v false positives in %d queries, want a rate of about 0.01", n, asked)
+	if n := float64(found("out", queries)); n < 0.7*rate*queries || n > 1.2*rate*queries {
+		t.Errorf("got %v false positives in %d queries, want a rate of about 0.01", n, queries)
 	}
 }
 
 func TestBFAdd_ChangesALargeFilterInPlace(t *testing.T) {
-	x := start(t)
-	x.want("BF.RESERVE k 0.01 5000000", "+OK\r\n")
-	place := func() *byte {
+	x := newExecutor(t)
+	x.checkReply("BF.RESERVE k 0.01 5000000", "+OK\r\n")
+	valueAddr := func() *byte {
 		var e store.Entry
 		x.Find([]byte("k"), &e)
 		return &e.Value[0]
 	}
-	at := place()
+	addr := valueAddr()
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	for i := range 100 {
-		if got := x.do("BF.ADD", "k", strconv.Itoa(i)); got != ":1\r\n" || place() != at {
-			t.Fatalf("BF.ADD of item %d = %q, value moved = %v; want 1 and false", i, got, place() != at)
+		if got := x.do("BF.ADD", "k", strconv.Itoa(i)); got != ":1\r\n" || valueAddr() != addr {
+			t.Fatalf("BF.ADD of item %d = %q, value moved = %v; want 1 and false", i, got, valueAddr() != addr)
 		}
 	}
 	runtime.ReadMemStats(&after)
@@ -137,7 +137,7 @@ func TestBFAdd_ChangesALargeFilterInPlace(t *testing.T) {
 // A view is a point-in-time image of the store. BF.ADD normally sets bits in place, but it must not
 // change the bytes that an open view still refers to.
 func TestBFAdd_IsInvisibleToAnEarlierView(t *testing.T) {
-	x := start(t)
+	x := newExecutor(t)
 	x.Line("BF.RESERVE k 0.01 1000000")
 	before := x.dump("k")
 	view := x.Data.NewView()
@@ -152,11 +152,11 @@ func TestBFAdd_IsInvisibleToAnEarlierView(t *testing.T) {
 // Adding an existing item must not change the key's version, because WATCH uses the version to
 // detect changes.
 func TestBFAdd_ExistingItemDoesNotChangeTheVersion(t *testing.T) {
-	x := start(t)
+	x := newExecutor(t)
 	x.Line("BF.ADD k a")
 	version := x.Line("VEGA VERSION k")
 	x.Line("BF.MADD k a a")
-	x.want("VEGA VERSION k", version)
+	x.checkReply("VEGA VERSION k", version)
 	x.Line("BF.ADD k b")
 	if x.Line("VEGA VERSION k") == version {
 		t.Error("adding a new item did not change the key's version")
@@ -164,7 +164,7 @@ func TestBFAdd_ExistingItemDoesNotChangeTheVersion(t *testing.T) {
 }
 
 func TestBFAdd_FailsWhenTheErrorRateCannotBeHalved(t *testing.T) {
-	x := start(t)
+	x := newExecutor(t)
 	reply := x.Line("BF.INSERT k CAPACITY 1 EXPANSION 1 ERROR 1e-320 ITEMS" + items("i", 100))
 	if !strings.HasSuffix(reply, "-ERR the filter cannot get a layer with a lower error rate\r\n") {
 		t.Errorf("BF.INSERT = %q, want it to end with the error for an exhausted error rate", reply)
@@ -175,7 +175,7 @@ func TestBFAdd_FailsWhenTheErrorRateCannotBeHalved(t *testing.T) {
 }
 
 func TestBFScanDump_RoundTripsThroughLoadChunk(t *testing.T) {
-	x := start(t)
+	x := newExecutor(t)
 	x.Line("BF.INSERT k CAPACITY 40 EXPANSION 30000 ITEMS" + items("i", 200))
 	chunks := x.scanDump("k")
 	if len(chunks) != 4 { // the metadata, one small layer, and a large layer split in two
@@ -203,8 +203,8 @@ func TestLimits_RejectAWriteOnEveryReplicaWithoutChangingData(t *testing.T) {
 		{"BF.MADD new" + items("i", 1000), command.Limits{Work: 1000}, command.ErrWorkLimit},
 		{"BF.MADD k" + strings.Repeat(" a", 1000), command.Limits{Work: 1000}, command.ErrWorkLimit},
 	} {
-		leader := start(t)
-		follower := start(t)
+		leader := newExecutor(t)
+		follower := newExecutor(t)
 		var replies []string
 		for x, into := range map[executor]*[]string{leader: &replies, follower: nil} {
 			x.Line("BF.INSERT k CAPACITY 2 EXPANSION 30000 ITEMS a")
@@ -224,7 +224,7 @@ func TestLimits_RejectAWriteOnEveryReplicaWithoutChangingData(t *testing.T) {
 
 func TestLimits_FilterCannotExceedMaxValueBytes(t *testing.T) {
 	const limit, tooLarge = 8192, "-ERR the filter would be larger than max-value-bytes\r\n"
-	x := start(t)
+	x := newExecutor(t)
 	x.Line("BF.RESERVE large 0.01 10000")
 	limited := func(args ...string) (reply string) {
 		var request [][]byte
@@ -247,7 +247,7 @@ func TestLimits_FilterCannotExceedMaxValueBytes(t *testing.T) {
 			t.Errorf("%.30q = %.100q, want it to end with %q", args[:3], reply, tooLarge)
 		}
 	}
-	x.want("EXISTS k", ":0\r\n")
+	x.checkReply("EXISTS k", ":0\r\n")
 	if err := command.CheckPayload(x.dump("grows"), limit); err != nil {
 		t.Errorf("CheckPayload() of a filter that grew to the limit = %v, want nil so that backups "+
 			"can be restored", err)
@@ -260,7 +260,7 @@ func TestLimits_FilterCannotExceedMaxValueBytes(t *testing.T) {
 // The expected values are lower and upper bounds, in bytes, on the data that the command adds. A
 // full filter needs a new layer only if an item turns out to be new, so its lower bound is 0.
 func TestEstimate_IncludesTheNextLayer(t *testing.T) {
-	x := start(t)
+	x := newExecutor(t)
 	x.Line("BF.INSERT full CAPACITY 100 EXPANSION 1000 ITEMS" + items("i", 100))
 	x.Line("BF.RESERVE empty 0.01 100000")
 	for line, want := range map[string][2]int64{
@@ -279,7 +279,7 @@ func TestEstimate_IncludesTheNextLayer(t *testing.T) {
 
 // exercise runs a range of commands on the filter at key k, and then checks that its dump can be
 // restored.
-func (x executor) use() {
+func (x executor) exercise() {
 	x.ApplyLimited(command.Limits{Growth: 1 << 20}, nil, "BF.MADD k"+items("i", 20))
 	for _, line := range []string{"BF.MEXISTS k a i1", "BF.INFO k", "BF.DEBUG k", "BF.SCANDUMP k 1"} {
 		x.Line(line)
@@ -290,42 +290,42 @@ func (x executor) use() {
 }
 
 func FuzzLoadChunk(f *testing.F) {
-	x := start(f)
+	x := newExecutor(f)
 	x.Line("BF.INSERT k CAPACITY 2 ITEMS a b c")
-	outline := []byte(x.scanDump("k")[0][1])
-	for at := range outline {
-		changed := bytes.Clone(outline)
+	firstChunk := []byte(x.scanDump("k")[0][1])
+	for at := range firstChunk {
+		changed := bytes.Clone(firstChunk)
 		changed[at] ^= 0x84
 		f.Add(changed)
 	}
 	f.Fuzz(func(t *testing.T, chunk []byte) {
-		x := start(t)
+		x := newExecutor(t)
 		args := [][]byte{[]byte("BF.LOADCHUNK"), []byte("k"), []byte("1"), chunk}
 		x.Entry = command.AppendCall(command.Begin(nil), args)
 		command.SetValueLimit(x.Entry, 1<<20)
 		x.Apply(nil)
 		if x.Line("EXISTS k") == ":1\r\n" {
-			x.use()
+			x.exercise()
 		}
 	})
 }
 
 func FuzzRestore(f *testing.F) {
-	value := fromRedis[:len(fromRedis)-10]
+	value := redisDump[:len(redisDump)-10]
 	for at := range value {
 		changed := bytes.Clone(value)
 		changed[at] ^= 0x04
 		f.Add(changed)
 	}
 	f.Fuzz(func(t *testing.T, value []byte) {
-		x := start(t)
+		x := newExecutor(t)
 		payload := rdb.Seal(bytes.Clone(value), 10)
 		if command.CheckPayload(payload, 1<<20) != nil {
 			return
 		}
 		x.do("RESTORE", "k", "0", string(payload))
 		if x.Line("TYPE k") == "+MBbloom--\r\n" {
-			x.use()
+			x.exercise()
 		}
 	})
 }
@@ -333,7 +333,7 @@ func FuzzRestore(f *testing.F) {
 // The test runs every command of the other data types on a filter's key, with placeholder
 // arguments. A command may replace the key, but it must not modify the filter.
 func TestOtherTypes_CannotChangeAFilter(t *testing.T) {
-	x := start(t)
+	x := newExecutor(t)
 	x.Line("BF.ADD k a")
 	filter := x.dump("k")
 	for _, spec := range x.Commands.All() {

@@ -61,14 +61,14 @@ func doScanDump(c *command.Call) {
 }
 
 // metadata holds a filter's header and layer descriptors, without the bit arrays.
-type outline struct {
+type metadata struct {
 	header
 	descriptors []descriptor
 }
 
 // valid reports whether the metadata, which comes from a client and is untrusted, describes a
 // filter that commands can safely use.
-func (o *outline) valid() bool {
+func (o *metadata) valid() bool {
 	var items uint64
 	for _, d := range o.descriptors {
 		if !d.valid() {
@@ -76,15 +76,15 @@ func (o *outline) valid() bool {
 		}
 		items += d.items
 	}
-	known := o.options&^allOptions == 0 && o.options&optionHash64 != 0
-	expands := o.expansion <= maxExpansion && (o.expansion > 0 || !o.scales())
-	layered := o.layers > 0 && o.layers <= maxLayers
-	return known && expands && layered && items == o.items
+	optionsOK := o.options&^allOptions == 0 && o.options&optionHash64 != 0
+	expansionOK := o.expansion <= maxExpansion && (o.expansion > 0 || !o.scales())
+	layersOK := o.layers > 0 && o.layers <= maxLayers
+	return optionsOK && expansionOK && layersOK && items == o.items
 }
 
 // size returns the size of the filter, computed in the same way as summary.size. The metadata must
 // be valid.
-func (o *outline) size() int64 {
+func (o *metadata) size() int64 {
 	size := int64(filterOverhead)
 	for _, d := range o.descriptors {
 		size += d.size()
@@ -94,7 +94,7 @@ func (o *outline) size() int64 {
 
 // decodeFirstChunk decodes the metadata in the first chunk of a dump. It returns an error if the
 // metadata is invalid or the filter would be larger than maxBytes.
-func decodeFirstChunk(chunk []byte, maxBytes int64) (o outline, err *resp.Error) {
+func decodeFirstChunk(chunk []byte, maxBytes int64) (o metadata, err *resp.Error) {
 	if len(chunk) < headerBytes {
 		return o, errBadData
 	}
@@ -158,7 +158,7 @@ func loadFirstChunk(c *command.Call, chunk []byte) {
 
 // loadChunkGrowth returns bounds on the number of bytes that BF.LOADCHUNK would add. Only a first
 // chunk adds any, because it allocates the whole filter.
-func loadChunkGrowth(s *command.Sizes, args [][]byte) (least, most int64) {
+func loadChunkGrowth(s *command.Sizes, args [][]byte) (minBytes, maxBytes int64) {
 	if string(args[2]) != "1" || s.ValueBytes(args[1]) > 0 {
 		return 0, 0
 	}

@@ -16,7 +16,7 @@ const (
 	layerOverhead  = 64
 
 	// tighteningRatio is the ratio of a layer's error rate to the previous layer's.
-	tightening = 0.5
+	tighteningRatio = 0.5
 
 	// A float64 error rate underflows to zero after 1,075 halvings, which bounds both the number of
 	// layers and the number of hashes per layer in any filter built by commands.
@@ -66,10 +66,10 @@ func (d *descriptor) size() int64 { return layerOverhead + int64(d.bytes) }
 // valid reports whether the descriptor, which comes from a client and is untrusted, describes a
 // layer that commands can safely use.
 func (d *descriptor) valid() bool {
-	sized := d.bytes > 0 && d.bytes <= maxCount && d.bits == 8*d.bytes
-	counted := d.capacity > 0 && d.capacity <= maxCount && d.items <= maxCount
-	hashed := d.hashes > 0 && d.hashes <= maxHashes && d.log2 < 64 && 1<<d.log2 <= d.bits
-	return sized && counted && hashed && validRate(d.errorRate)
+	sizeOK := d.bytes > 0 && d.bytes <= maxCount && d.bits == 8*d.bytes
+	countsOK := d.capacity > 0 && d.capacity <= maxCount && d.items <= maxCount
+	hashesOK := d.hashes > 0 && d.hashes <= maxHashes && d.log2 < 64 && 1<<d.log2 <= d.bits
+	return sizeOK && countsOK && hashesOK && validRate(d.errorRate)
 }
 
 // newDescriptor returns the descriptor of the smallest layer that holds capacity items at the given
@@ -96,7 +96,7 @@ func newDescriptor(capacity uint64, errorRate float64) (descriptor, *resp.Error)
 // next returns the descriptor for the layer after d, which has expansion times the capacity and a
 // lower error rate.
 func (d *descriptor) next(expansion uint32) (descriptor, *resp.Error) {
-	return newDescriptor(d.capacity*uint64(expansion), d.errorRate*tightening)
+	return newDescriptor(d.capacity*uint64(expansion), d.errorRate*tighteningRatio)
 }
 
 // logarithm returns ln(x) for 0 < x < 1. Replicas must choose identical layer sizes, but math.Log
@@ -104,26 +104,26 @@ func (d *descriptor) next(expansion uint32) (descriptor, *resp.Error) {
 // fixed-point integer arithmetic with 62 fractional bits, and rounds only once, at the end.
 func logarithm(x float64) float64 {
 	const (
-		places = 62
-		one    = 1 << places
-		ln2    = 0x2c5c85fdf473de6b // ln(2) in fixed point
+		fracBits = 62
+		one      = 1 << fracBits
+		ln2      = 0x2c5c85fdf473de6b // ln(2) in fixed point
 	)
-	times := func(a, b uint64) uint64 {
+	mul := func(a, b uint64) uint64 {
 		high, low := bits.Mul64(a, b)
-		return high<<(64-places) | low>>places
+		return high<<(64-fracBits) | low>>fracBits
 	}
 	// Write x as m·2^exponent with ½ ≤ m < 1, and let s = (1-m) / (1+m). Then -ln(m) = 2 (s + s³/3
 	// + s⁵/5 + …).
 	fraction, exponent := math.Frexp(x)
-	m := uint64(math.Ldexp(fraction, places))
-	s, _ := bits.Div64((one-m)>>(64-places), (one-m)<<places, one+m)
+	m := uint64(math.Ldexp(fraction, fracBits))
+	s, _ := bits.Div64((one-m)>>(64-fracBits), (one-m)<<fracBits, one+m)
 	var sum uint64
 	for power, n := s, uint64(1); power > 0; n += 2 {
 		sum += 2 * power / n
-		power = times(power, times(s, s))
+		power = mul(power, mul(s, s))
 	}
 	total := new(big.Int).Mul(big.NewInt(ln2), big.NewInt(int64(-exponent)))
 	total.Add(total, new(big.Int).SetUint64(sum))
 	rounded, _ := total.Float64()
-	return -math.Ldexp(rounded, -places)
+	return -math.Ldexp(rounded, -fracBits)
 }

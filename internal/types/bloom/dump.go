@@ -44,7 +44,7 @@ func restore(v *rdb.Value) ([]byte, error) {
 		return nil, v.Module.Unsupported()
 	}
 	r := itemReader{items: v.Module.Items}
-	o := outline{header: header{
+	o := metadata{header: header{
 		items:     r.unsigned(math.MaxUint64),
 		layers:    uint32(r.unsigned(maxLayers)),
 		options:   uint32(r.unsigned(allOptions)),
@@ -90,9 +90,9 @@ func (r *itemReader) next(kind rdb.ItemKind) rdb.Item {
 }
 
 // unsigned reads an unsigned integer, which must not exceed limit.
-func (r *itemReader) unsigned(most uint64) uint64 {
+func (r *itemReader) unsigned(limit uint64) uint64 {
 	n := r.next(rdb.ItemUnsigned).Number
-	if n > most {
+	if n > limit {
 		r.bad = true
 		return 0
 	}

@@ -110,16 +110,16 @@ func (f filter) summary() summary {
 
 // mayContain reports whether the item with hash h was probably added. False positives are possible,
 // but false negatives are not.
-func (f filter) has(h hash) bool {
+func (f filter) mayContain(h hash) bool {
 	for l := range f.layers() {
-		if f.layerHas(&l, h) {
+		if f.layerMayContain(&l, h) {
 			return true
 		}
 	}
 	return false
 }
 
-func (f filter) layerHas(l *layer, h hash) bool {
+func (f filter) layerMayContain(l *layer, h hash) bool {
 	for i := range uint64(l.hashes) {
 		if at, bit := l.position(h, i); f.Read(at, at+1)[0]&bit == 0 {
 			return false

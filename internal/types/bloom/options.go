@@ -65,7 +65,7 @@ func (s *settings) header() header {
 func (s *settings) firstLayer() (descriptor, *resp.Error) {
 	errorRate := min(s.errorRate, maxErrorRate)
 	if s.header().scales() {
-		errorRate *= tightening
+		errorRate *= tighteningRatio
 	}
 	return newDescriptor(uint64(s.capacity), errorRate)
 }
@@ -80,14 +80,14 @@ func parseReserve(args [][]byte) (s settings, err *resp.Error) {
 	if len(args) > 7 {
 		return s, parse.ErrArity("bf.reserve")
 	}
-	rate, isRate := resp.ParseDouble(args[2])
-	capacity, isCapacity := resp.ParseInt(args[3])
+	rate, rateOK := resp.ParseDouble(args[2])
+	capacity, capacityOK := resp.ParseInt(args[3])
 	switch {
-	case !isRate:
+	case !rateOK:
 		return s, resp.Err("bad error rate")
 	case !validRate(rate):
 		return s, resp.Err("error rate must be in the range (0.000000, 1.000000)")
-	case !isCapacity:
+	case !capacityOK:
 		return s, resp.Err("bad capacity")
 	case !validCapacity(capacity):
 		return s, resp.Errf("capacity must be in the range [1, %d]", maxCapacity)
@@ -132,7 +132,7 @@ func parseAdd(args [][]byte) (insertion, *resp.Error) {
 func parseInsert(args [][]byte) (in insertion, err *resp.Error) {
 	in.settings = defaultSettings()
 	for args = args[2:]; len(args) > 1; {
-		used, err := in.option(args[0], args[1])
+		used, err := in.parseOption(args[0], args[1])
 		if err != nil {
 			return in, err
 		}
@@ -145,7 +145,7 @@ func parseInsert(args [][]byte) (in insertion, err *resp.Error) {
 	// The ITEMS list is missing or empty. An unknown last word takes precedence over the arity
 	// error.
 	if len(args) == 1 {
-		if _, err := in.option(args[0], nil); err == errUnknownOption {
+		if _, err := in.parseOption(args[0], nil); err == errUnknownOption {
 			return in, err
 		}
 	}
@@ -156,7 +156,7 @@ var errUnknownOption = redisError("Unknown argument received")
 
 // parseOption parses one BF.INSERT option and returns the number of arguments that it consumed. It
 // returns 0 for ITEMS, which ends the options.
-func (in *insertion) option(word, value []byte) (used int, err *resp.Error) {
+func (in *insertion) parseOption(word, value []byte) (used int, err *resp.Error) {
 	var ok bool
 	switch parse.Keyword(word) {
 	case "items":

@@ -37,7 +37,7 @@ func doExists(c *command.Call) {
 		return
 	}
 	for _, item := range items {
-		c.W.Bool(f.has(hashOf(item)))
+		c.W.Bool(f.mayContain(hashOf(item)))
 	}
 }
 

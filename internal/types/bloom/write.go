@@ -28,10 +28,10 @@ func mayProbe(c *command.Call, items [][]byte, hashes int) bool {
 // plan lists the layers that a command may have to add to a filter. It is computed in advance, so
 // that the command can check its limits before it modifies anything.
 type plan struct {
-	layers []descriptor
-	bytes  int64       // total size of the layers
-	hashes int         // total number of hashes in the layers
-	end    *resp.Error // why no further layer can be added, or nil if these layers suffice
+	layers  []descriptor
+	bytes   int64       // total size of the layers
+	hashes  int         // total number of hashes in the layers
+	stopErr *resp.Error // why no further layer can be added, or nil if these layers suffice
 }
 
 // planFor returns the layers that f needs in order to hold the given number of new items. If f does
@@ -47,18 +47,18 @@ func planFor(f filter, s *settings, items uint64, maxBytes int64) (p plan) {
 	for layers := h.layers; layers == 0 || remaining < items; layers++ {
 		switch {
 		case layers == 0:
-			last, p.end = s.firstLayer()
+			last, p.stopErr = s.firstLayer()
 		case !h.scales():
-			p.end = errFull
+			p.stopErr = errFull
 		case layers == maxLayers:
-			p.end = errRateExhausted
+			p.stopErr = errRateExhausted
 		default:
-			last, p.end = last.next(h.expansion)
+			last, p.stopErr = last.next(h.expansion)
 		}
-		if p.end == nil && sum.size+p.bytes+last.size() > maxBytes {
-			p.end = errTooLarge
+		if p.stopErr == nil && sum.size+p.bytes+last.size() > maxBytes {
+			p.stopErr = errTooLarge
 		}
-		if p.end != nil {
+		if p.stopErr != nil {
 			break
 		}
 		p.layers = append(p.layers, last)
@@ -107,8 +107,8 @@ func doReserve(c *command.Call) {
 	switch {
 	case exists:
 		c.W.Error(errExists)
-	case p.end != nil:
-		c.W.Error(p.end)
+	case p.stopErr != nil:
+		c.W.Error(p.stopErr)
 	case c.MayGrow(int(p.bytes)):
 		create(c, s.header(), p.layers)
 		c.W.OK()
@@ -127,9 +127,9 @@ type insertionParser func(args [][]byte) (insertion, *resp.Error)
 
 // doInsert returns the Spec.Do function for BF.MADD and BF.INSERT. If an item cannot be added, its
 // error is the last element of the reply.
-func doInsert(read insertionParser) func(*command.Call) {
+func doInsert(parseArgs insertionParser) func(*command.Call) {
 	return func(c *command.Call) {
-		in, err := read(c.Args)
+		in, err := parseArgs(c.Args)
 		if c.ReplyIfError(err) {
 			return
 		}
@@ -190,7 +190,7 @@ func prepare(c *command.Call, in *insertion) (a adder, ok bool) {
 		return a, true
 	}
 	if len(a.layers) == 0 {
-		c.W.Error(a.end)
+		c.W.Error(a.stopErr)
 		return a, false
 	}
 	a.f = create(c, in.header(), nil)
@@ -209,7 +209,7 @@ func (a *adder) addLayer() {
 // countAbsent returns the number of items that are definitely not in f.
 func countAbsent(f filter, items [][]byte) (n uint64) {
 	for _, item := range items {
-		if !f.has(hashOf(item)) {
+		if !f.mayContain(hashOf(item)) {
 			n++
 		}
 	}
@@ -221,17 +221,17 @@ func countAbsent(f filter, items [][]byte) (n uint64) {
 func (a *adder) add(item []byte) bool {
 	h := hashOf(item)
 	switch {
-	case a.f.has(h): // no edit, so the key's version is unchanged
+	case a.f.mayContain(h): // no edit, so the key's version is unchanged
 		a.c.W.Bool(false)
 		return true
 	case a.last.remainingItems() == 0 && len(a.layers) == 0:
-		a.c.W.Error(a.end)
+		a.c.W.Error(a.stopErr)
 		return false
 	case a.last.remainingItems() == 0:
 		a.addLayer()
 	case !a.editable:
-		mostBits := len(a.c.Args) * int(a.last.hashes)
-		a.f = filter{a.c.EditBlob(a.c.Args[1], 0, mostBits*store.PageBytes)}
+		maxBits := len(a.c.Args) * int(a.last.hashes)
+		a.f = filter{a.c.EditBlob(a.c.Args[1], 0, maxBits*store.PageBytes)}
 		a.editable = true
 	}
 	a.f.add(&a.last, h)
@@ -241,9 +241,9 @@ func (a *adder) add(item []byte) bool {
 
 // insertGrowth returns the Spec.Growth function for a command that adds items. That function
 // returns lower and upper bounds on the number of bytes that the command would add.
-func insertGrowth(read insertionParser) func(*command.Sizes, [][]byte) (least, most int64) {
-	return func(s *command.Sizes, args [][]byte) (least, most int64) {
-		in, err := read(args)
+func insertGrowth(parseArgs insertionParser) func(*command.Sizes, [][]byte) (minBytes, maxBytes int64) {
+	return func(s *command.Sizes, args [][]byte) (minBytes, maxBytes int64) {
+		in, err := parseArgs(args)
 		if err != nil {
 			return 0, 0
 		}
@@ -252,19 +252,19 @@ func insertGrowth(read insertionParser) func(*command.Sizes, [][]byte) (least, m
 		s.Visit(args[1], func(e *store.Entry) {
 			exists = true
 			if e.Kind == kind {
-				most = planFor(filter{e.Blob()}, &in.settings, items, s.MaxValue).bytes
+				maxBytes = planFor(filter{e.Blob()}, &in.settings, items, s.MaxValue).bytes
 			}
 		})
 		if exists || in.noCreate {
-			return 0, most
+			return 0, maxBytes
 		}
-		least = planFor(filter{}, &in.settings, 0, s.MaxValue).bytes
-		return least, planFor(filter{}, &in.settings, items, s.MaxValue).bytes
+		minBytes = planFor(filter{}, &in.settings, 0, s.MaxValue).bytes
+		return minBytes, planFor(filter{}, &in.settings, items, s.MaxValue).bytes
 	}
 }
 
 // reserveGrowth is the Spec.Growth function for BF.RESERVE.
-func reserveGrowth(s *command.Sizes, args [][]byte) (least, most int64) {
+func reserveGrowth(s *command.Sizes, args [][]byte) (minBytes, maxBytes int64) {
 	settings, err := parseReserve(args)
 	if err != nil || s.ValueBytes(args[1]) > 0 {
 		return 0, 0

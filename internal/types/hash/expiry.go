@@ -66,7 +66,7 @@ func setExpiry(c *command.Call, h *store.Collection, field []byte, at int64) (re
 
 // parseExpiry parses an expiry argument and returns it as a Unix time in milliseconds. name is the
 // command name to use in errors.
-func fieldTime(name, number []byte, unit parse.ExpiryUnit, now int64) (at int64, err *resp.Error) {
+func parseExpiry(name, number []byte, unit parse.ExpiryUnit, now int64) (at int64, err *resp.Error) {
 	v, ok := resp.ParseInt(number)
 	switch {
 	case !ok:
@@ -89,7 +89,7 @@ func doHExpire(unit parse.ExpiryUnit) func(*command.Call) {
 		if h == nil {
 			return
 		}
-		at, err := fieldTime(c.Args[0], c.Args[2], unit, c.Now)
+		at, err := parseExpiry(c.Args[0], c.Args[2], unit, c.Now)
 		var conditions command.OpFlags
 		var fields [][]byte
 		if err == nil {
@@ -121,7 +121,7 @@ func doHExpire(unit parse.ExpiryUnit) func(*command.Call) {
 // reply for each field is its remaining time to live if relative is true, and its expiry time
 // otherwise, rounded up to multiples of unit milliseconds. The reply is -1 for a field without an
 // expiry and -2 for a missing field.
-func doHTTL(left bool, unit int64) func(*command.Call) {
+func doHTTL(relative bool, unit int64) func(*command.Call) {
 	return func(c *command.Call) {
 		eachField(c, readHash(c), func(_ []byte, e store.Element, found bool) {
 			at := e.ExpireAt
@@ -132,7 +132,7 @@ func doHTTL(left bool, unit int64) func(*command.Call) {
 			case at == 0:
 				c.W.Int(-1)
 				return
-			case left:
+			case relative:
 				at -= c.Now
 			}
 			c.W.Int((at + unit - 1) / unit)
@@ -173,7 +173,7 @@ func mayReplyFields(c *command.Call, h *store.Collection, fields [][]byte) bool 
 
 func doHGetDel(c *command.Call) {
 	h := openHash(c)
-	if fields, _ := fieldsAfter(c.Args[2:]); h == nil || !mayReplyFields(c, h, fields) {
+	if fields, _ := parsePlainFields(c.Args[2:]); h == nil || !mayReplyFields(c, h, fields) {
 		return
 	}
 	eachField(c, h, func(name []byte, e store.Element, found bool) {
@@ -228,27 +228,27 @@ func doHGetEX(c *command.Call) {
 
 // hsetexArgs holds the parsed arguments of HSETEX.
 type hsetexArgs struct {
-	fields   [][]byte // alternating names and values
-	expiry   fieldExpiry
-	ofFields command.OpFlags // FNX or FXX
-	ofKey    command.OpFlags // NX or XX, as in Valkey
+	fields    [][]byte // alternating names and values
+	expiry    fieldExpiry
+	fieldCond command.OpFlags // FNX or FXX
+	keyCond   command.OpFlags // NX or XX, as in Valkey
 }
 
 func (x *hsetexArgs) parse(args [][]byte, now int64) (err *resp.Error) {
 	x.expiry.keyword = "keepttl"
 	x.fields, err = parseFields(args[2:], 2, otherErrors, func(rest [][]byte) (int, *resp.Error) {
-		ofFields := existenceOption(rest[0], "fnx", "fxx")
-		ofKey := existenceOption(rest[0], "nx", "xx")
+		fieldCond := existenceOption(rest[0], "fnx", "fxx")
+		keyCond := existenceOption(rest[0], "nx", "xx")
 		switch {
-		case ofFields != 0 && x.ofFields != 0:
+		case fieldCond != 0 && x.fieldCond != 0:
 			return 0, resp.Err("Only one of FXX or FNX arguments can be specified")
-		case ofKey != 0 && x.ofKey&^ofKey != 0:
+		case keyCond != 0 && x.keyCond&^keyCond != 0:
 			return 0, command.ErrSyntax
-		case ofFields == 0 && ofKey == 0:
+		case fieldCond == 0 && keyCond == 0:
 			return x.expiry.option(args[0], rest, now)
 		}
-		x.ofFields |= ofFields
-		x.ofKey |= ofKey
+		x.fieldCond |= fieldCond
+		x.keyCond |= keyCond
 		return 1, nil
 	})
 	return err
@@ -257,11 +257,11 @@ func (x *hsetexArgs) parse(args [][]byte, now int64) (err *resp.Error) {
 // allowed reports whether the command's conditions are met. A hash whose fields have all expired
 // counts as missing.
 func (x *hsetexArgs) allowed(c *command.Call, h *store.Collection) bool {
-	if x.ofKey != 0 && (h.Len() > h.Expired(c.Now)) != (x.ofKey == command.IfPresent) {
+	if x.keyCond != 0 && (h.Len() > h.Expired(c.Now)) != (x.keyCond == command.IfPresent) {
 		return false
 	}
-	for i := 0; i < len(x.fields) && x.ofFields != 0; i += 2 {
-		if _, found := liveField(c, h, x.fields[i]); found != (x.ofFields == command.IfPresent) {
+	for i := 0; i < len(x.fields) && x.fieldCond != 0; i += 2 {
+		if _, found := liveField(c, h, x.fields[i]); found != (x.fieldCond == command.IfPresent) {
 			return false
 		}
 	}
@@ -284,7 +284,7 @@ func doHSetEX(c *command.Call) {
 		c.W.Int(0)
 		return
 	}
-	timed := x.expiry.given && !x.expiry.hasKeyword
+	hasTime := x.expiry.given && !x.expiry.hasKeyword
 	for i := 0; i < len(x.fields); i += 2 {
 		name := x.fields[i]
 		at := x.expiry.at
@@ -294,11 +294,11 @@ func doHSetEX(c *command.Call) {
 		}
 		h.Set(name, x.fields[i+1])
 		c.FieldChanged(name)
-		if at != 0 || timed {
+		if at != 0 || hasTime {
 			setExpiry(c, h, name, at)
 		}
 	}
-	if timed {
+	if hasTime {
 		c.AddEvent(c.Args[1], expiryEvent(c, x.expiry.at))
 	}
 	c.W.Int(1)
@@ -307,7 +307,7 @@ func doHSetEX(c *command.Call) {
 // hgetexOverdraft implements Spec.Overdraft for HGETEX. The overdraft classifies writes that are
 // exempt from the memory limit even though they can add data. HGETEX adds data only when it sets an
 // expiry time.
-func overdraftOfHGetEx(args [][]byte) command.Overdraft {
+func hgetexOverdraft(args [][]byte) command.Overdraft {
 	if resp.EqualFold(args[2], "fields") || resp.EqualFold(args[2], "persist") {
 		return command.NoOverdraft
 	}

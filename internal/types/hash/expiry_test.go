@@ -79,12 +79,12 @@ func TestHExpire_ExpiredFieldsAreRemovedWithoutClients(t *testing.T) {
 		t.Fatalf("ExpiredFields() reported %d fields of %s before their expiry time, want none", n, key)
 	}
 	x.Now += 1e6
-	for round := 0; ; round++ {
+	for pass := 0; ; pass++ {
 		key, n := findExpired()
 		if n == 0 {
 			break
 		}
-		if round == 10 {
+		if pass == 10 {
 			t.Fatalf("%s still has %d expired fields after 10 removal passes, want none", key, n)
 		}
 		x.Entry = command.AppendRemoveExpired(command.Begin(x.Entry[:0]), key)

@@ -16,7 +16,7 @@ import (
 
 // parsePlainFields parses "FIELDS count field..." for commands that have no options, and returns
 // the fields.
-func fieldsAfter(args [][]byte) (fields [][]byte, err *resp.Error) {
+func parsePlainFields(args [][]byte) (fields [][]byte, err *resp.Error) {
 	if !resp.EqualFold(args[0], "fields") {
 		return nil, resp.Err("Mandatory argument FIELDS is missing or not at the right position")
 	}
@@ -37,7 +37,7 @@ func eachField(c *command.Call, h *store.Collection, reply func(name []byte, e s
 	if h == nil {
 		return
 	}
-	fields, err := fieldsAfter(c.Args[2:])
+	fields, err := parsePlainFields(c.Args[2:])
 	if c.ReplyIfError(err) {
 		return
 	}
@@ -110,9 +110,9 @@ func parseFields(
 // conditionOption parses NX, XX, GT or LT into flags. It returns 1 if arg is one of those options,
 // and 0 otherwise.
 func conditionOption(flags *command.OpFlags, arg []byte) (used int, err *resp.Error) {
-	flag, bad := parse.ExpireConditions([][]byte{arg})
+	flag, parseErr := parse.ExpireConditions([][]byte{arg})
 	switch {
-	case bad != nil:
+	case parseErr != nil:
 		return 0, nil
 	case *flags != 0 && *flags != flag:
 		return 0, resp.Err("Multiple condition flags specified")
@@ -140,14 +140,14 @@ type fieldExpiry struct {
 // not start with one. name is the command name to use in errors.
 func (x *fieldExpiry) option(name []byte, args [][]byte, now int64) (used int, err *resp.Error) {
 	unit := parse.ExpiryOption(args[0])
-	other := resp.EqualFold(args[0], x.keyword)
+	isKeyword := resp.EqualFold(args[0], x.keyword)
 	switch {
-	case unit == parse.NoExpiry && !other:
+	case unit == parse.NoExpiry && !isKeyword:
 		return 0, nil
 	case x.given:
 		return 0, resp.Errf("Only one of EX, PX, EXAT, PXAT or %s arguments can be specified",
 			strings.ToUpper(x.keyword))
-	case other:
+	case isKeyword:
 		x.given = true
 		x.hasKeyword = true
 		return 1, nil
@@ -155,6 +155,6 @@ func (x *fieldExpiry) option(name []byte, args [][]byte, now int64) (used int, e
 		return 0, resp.Err("missing expire time")
 	}
 	x.given = true
-	x.at, err = fieldTime(name, args[1], unit, now)
+	x.at, err = parseExpiry(name, args[1], unit, now)
 	return 2, err
 }

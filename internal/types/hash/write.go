@@ -80,7 +80,7 @@ func replaceValue(c *command.Call, h *store.Collection, value []byte, expireAt i
 }
 
 func doHIncrBy(c *command.Call) {
-	by, ok := parse.Int(c, c.Args[3])
+	delta, ok := parse.Int(c, c.Args[3])
 	if !ok {
 		return
 	}
@@ -96,9 +96,9 @@ func doHIncrBy(c *command.Call) {
 			return
 		}
 	}
-	sum := v + by
+	sum := v + delta
 	// The sum has overflowed if it moved in the opposite direction from the increment.
-	if (sum > v) != (by > 0) {
+	if (sum > v) != (delta > 0) {
 		c.W.Error(command.ErrOverflow)
 		return
 	}
@@ -108,12 +108,12 @@ func doHIncrBy(c *command.Call) {
 }
 
 func doHIncrByFloat(c *command.Call) {
-	by, ok := parse.LongFloat(c.Args[3])
+	delta, ok := parse.LongFloat(c.Args[3])
 	switch {
 	case !ok:
 		c.W.Error(parse.ErrNotFloat)
 		return
-	case by.IsInf():
+	case delta.IsInf():
 		c.W.Errf("value is NaN or Infinity")
 		return
 	}

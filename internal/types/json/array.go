@@ -9,7 +9,7 @@ import "bytes"
 
 // resolveIndex converts an index, which counts from the end if negative, to an absolute index. ok
 // is false if v is not an array or the index is out of range.
-func (d *document) resolve(v value, index int) (i int, ok bool) {
+func (d *document) resolveIndex(v value, index int) (i int, ok bool) {
 	if !v.is(Array) {
 		return 0, false
 	}
@@ -41,7 +41,7 @@ func (d *document) element(v value, i int) value {
 	items := v.body()
 	d.scan(len(items))
 	for hasPages(items) {
-		at, before := pageWith(items, i)
+		at, before := findPage(items, i)
 		_, id, _ := pageAt(items, at)
 		items = d.itemsOf(id)
 		i -= before
@@ -86,7 +86,7 @@ func (d *document) changeElement(v value, index int, change func(old value) valu
 	if v.tag() == tagArray {
 		return d.changeInlineElement(v, index, change)
 	}
-	i, ok := d.resolve(v, index)
+	i, ok := d.resolveIndex(v, index)
 	if !ok {
 		return nil
 	}
@@ -191,7 +191,7 @@ func (d *document) keepElements(v value, from, to int) value {
 			return true
 		}
 		kept = append(kept, element...)
-		return d.scratch.hold(len(element))
+		return d.scratch.charge(len(element))
 	})
 	d.deleteAllPages(v.body())
 	return d.fitArray(kept)

@@ -17,7 +17,7 @@ type budget struct {
 	err  *resp.Error
 	// inUse is the scratch memory currently in use, in bytes, and charged is the amount that has
 	// been charged to the call so far. Releasing memory does not reduce charged.
-	held, borrowed int
+	inUse, charged int
 }
 
 // unlimited returns a budget without limits, for work that is not part of a command.
@@ -47,8 +47,8 @@ func (b *budget) convert(number []byte) bool { return b.work(parse.FloatSteps(nu
 // borrow charges scratch memory. The amount must not depend on the capacity of a reused buffer,
 // because that differs between replicas, and all replicas must reject the same commands.
 func (b *budget) borrow(bytes int) bool {
-	b.held += bytes
-	if b.held > b.borrowed {
+	b.inUse += bytes
+	if b.inUse > b.charged {
 		b.borrowMore()
 	}
 	return b.ok()
@@ -58,21 +58,21 @@ func (b *budget) borrow(bytes int) bool {
 // to call it only once.
 func (b *budget) borrowMore() {
 	const spareBytes = 8 << 10
-	more := b.held - b.borrowed + spareBytes
+	more := b.inUse - b.charged + spareBytes
 	b.call.MayBorrow(more)
-	b.borrowed += more
+	b.charged += more
 }
 
 // release returns borrowed scratch memory to the budget, so that the command can use it again.
-func (b *budget) release(bytes int) { b.held -= bytes }
+func (b *budget) release(bytes int) { b.inUse -= bytes }
 
 // maxRetainedBytes is the size of the largest buffer that is retained for the next command.
-const keepBytes = 16 << 10
+const maxRetainedBytes = 16 << 10
 
 // reuse returns buffer truncated to zero length, or nil if it is too large to be worth retaining.
 func reuse[T any](buffer []T) []T {
 	var element T
-	if uintptr(cap(buffer))*unsafe.Sizeof(element) > keepBytes {
+	if uintptr(cap(buffer))*unsafe.Sizeof(element) > maxRetainedBytes {
 		return nil
 	}
 	return buffer[:0]

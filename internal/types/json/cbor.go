@@ -33,7 +33,7 @@ const (
 )
 
 // cborToJSON converts data, which must hold exactly one CBOR item, to JSON text.
-func textOfCBOR(data []byte) ([]byte, error) {
+func cborToJSON(data []byte) ([]byte, error) {
 	r := cborReader{data: data}
 	r.item(0)
 	if r.bad || len(r.data) > 0 {

@@ -94,21 +94,21 @@ func (d *document) newID() uint64 {
 
 // keyOf builds the key of a record from its prefix byte, its ID and, for a member of a long object,
 // its name. The result is valid until the next call.
-func (d *document) keyOf(first byte, id uint64, name []byte) []byte {
-	d.key = append(binary.AppendUvarint(append(d.key[:0], first), id), name...)
+func (d *document) keyOf(prefix byte, id uint64, name []byte) []byte {
+	d.key = append(binary.AppendUvarint(append(d.key[:0], prefix), id), name...)
 	return d.key
 }
 
 // get returns a record, or nil if it does not exist. It does not see buffered writes.
-func (d *document) get(first byte, id uint64, name []byte) []byte {
+func (d *document) get(prefix byte, id uint64, name []byte) []byte {
 	d.work(lookupSteps + len(name)/command.BytesPerStep)
-	e, _ := d.records.Get(d.keyOf(first, id, name))
+	e, _ := d.records.Get(d.keyOf(prefix, id, name))
 	return e.Value
 }
 
 // write buffers a write. record must not point into the stored records.
 func (d *document) write(a action, key, record []byte) {
-	if d.scratch.hold(writeBytes) && d.work(lookupSteps+command.StepsOf(len(key)+len(record))) {
+	if d.scratch.charge(writeBytes) && d.work(lookupSteps+command.StepsOf(len(key)+len(record))) {
 		d.writes = append(d.writes, write{a, d.scratch.concat(key, nil, nil), record})
 	}
 }
@@ -197,7 +197,7 @@ func (d *document) child(v value, s step) value {
 		if at, end := d.findElement(body, s.index); at < end {
 			return body[at:end]
 		}
-	} else if i, ok := d.resolve(v, s.index); ok {
+	} else if i, ok := d.resolveIndex(v, s.index); ok {
 		return d.element(v, i)
 	}
 	return nil

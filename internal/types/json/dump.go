@@ -49,7 +49,7 @@ func decode(v *rdb.Value) ([]rdb.Element, error) {
 
 // parseModule parses the document in a Redis module value.
 func parseModule(m *rdb.ModuleValue) (value, error) {
-	text, err := textOf(m)
+	text, err := moduleText(m)
 	if err != nil {
 		return nil, err
 	}
@@ -62,7 +62,7 @@ func parseModule(m *rdb.ModuleValue) (value, error) {
 }
 
 // moduleText returns the JSON text in a Redis module value of any supported version.
-func textOf(m *rdb.ModuleValue) ([]byte, error) {
+func moduleText(m *rdb.ModuleValue) ([]byte, error) {
 	switch {
 	case m.Version < versionWithIndex || m.Version > versionCBOR:
 		return nil, m.Unsupported()
@@ -71,7 +71,7 @@ func textOf(m *rdb.ModuleValue) ([]byte, error) {
 	case len(m.Items) > 1 && m.Version != versionWithIndex:
 		return nil, errBadValue
 	case m.Version == versionCBOR:
-		return textOfCBOR(m.Items[0].Text)
+		return cborToJSON(m.Items[0].Text)
 	}
 	return m.Items[0].Text, nil
 }

@@ -14,8 +14,8 @@ import (
 // payload returns a DUMP payload for a JSON document in the given version of Redis's format. In
 // versions 2 and 3, data is JSON text, and in version 4 it is CBOR. Any further items follow the
 // data.
-func payload(version int, data string, more ...rdb.Item) string {
-	items := append([]rdb.Item{{Kind: rdb.ItemText, Text: []byte(data)}}, more...)
+func payload(version int, data string, extra ...rdb.Item) string {
+	items := append([]rdb.Item{{Kind: rdb.ItemText, Text: []byte(data)}}, extra...)
 	module := &rdb.ModuleValue{Name: "ReJSON-RL", Version: version, Items: items}
 	return string(rdb.Dump(&rdb.Value{Type: rdb.Module, Module: module}))
 }

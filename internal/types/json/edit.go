@@ -208,7 +208,7 @@ func (d *document) fitAll(values []byte, named bool) []byte {
 	if copied == 0 {
 		return values
 	}
-	d.scratch.hold(len(fitted) + len(values) - copied)
+	d.scratch.charge(len(fitted) + len(values) - copied)
 	return append(fitted, values[copied:]...)
 }
 

@@ -95,9 +95,9 @@ func (x *execution) pathArg(index int) bool {
 
 // intArg parses the argument at index as an integer, and returns def if the argument is missing. If
 // it is not an integer, intArg fails the command.
-func (x *execution) intArg(index int, absent int64) int64 {
+func (x *execution) intArg(index int, def int64) int64 {
 	if index >= len(x.args) {
-		return absent
+		return def
 	}
 	n, err := parse.Integer(x.args[index])
 	if err != nil {
@@ -107,7 +107,7 @@ func (x *execution) intArg(index int, absent int64) int64 {
 }
 
 // maxArgs fails the command if it has more than n arguments, including the command name.
-func (x *execution) atMost(n int) bool {
+func (x *execution) maxArgs(n int) bool {
 	return len(x.args) <= n || x.failArity()
 }
 
@@ -129,13 +129,13 @@ func (x *execution) open(key []byte) bool {
 }
 
 // openAtPath parses the arguments "key [path]" and opens the document, which need not exist.
-func (x *execution) openAtPath() bool { return x.atMost(3) && x.pathArg(2) && x.open(x.args[1]) }
+func (x *execution) openAtPath() bool { return x.maxArgs(3) && x.pathArg(2) && x.open(x.args[1]) }
 
 // exists fails the command if the open document does not exist.
 func (x *execution) exists() bool { return x.doc.root != nil || x.fail(errNoKey) }
 
 // openExisting opens the document at the command's key, and fails the command if it does not exist.
-func (x *execution) openPresent() bool { return x.open(x.args[1]) && x.exists() }
+func (x *execution) openExisting() bool { return x.open(x.args[1]) && x.exists() }
 
 // eachMatch calls found for each value that x.path selects. It is meant for reads only.
 func (x *execution) eachMatch(found func(v value) bool) {

@@ -19,16 +19,16 @@ func CheckRecords(e *store.Entry) error {
 	if size := d.measure(d.root, true); size != d.size {
 		return fmt.Errorf("measured size is %d, but the root record stores %d", size, d.size)
 	}
-	referred := 1
+	referenced := 1
 	for _, w := range d.writes {
 		if w.action == deleteRecord {
-			referred++
+			referenced++
 			continue
 		}
-		referred += d.records.BelowKey(append(w.key, afterAllNames), false) - d.records.BelowKey(w.key, false)
+		referenced += d.records.BelowKey(append(w.key, afterAllNames), false) - d.records.BelowKey(w.key, false)
 	}
-	if referred != d.records.Len() {
-		return fmt.Errorf("found references to %d records, but the document has %d", referred, d.records.Len())
+	if referenced != d.records.Len() {
+		return fmt.Errorf("found references to %d records, but the document has %d", referenced, d.records.Len())
 	}
 	return nil
 }

@@ -71,11 +71,11 @@ func FuzzPath(f *testing.F) {
 	text := `{"a":[1,{"b":"xy","a":[]}],"n":2.5,"s":"` + strings.Repeat("s", 2100) + `","l":` +
 		shapes()[0].document(2600) + `,"o":` + shapes()[1].document(2600) + `}`
 	db := newDatabase(f)
-	f.Fuzz(func(t *testing.T, path string, which uint8) {
+	f.Fuzz(func(t *testing.T, path string, commandIndex uint8) {
 		db.t = t
 		db.want(ok, "JSON.SET", "k", "$", text)
-		words := strings.Fields(commands[int(which)%len(commands)])
-		args := bytesOf(append([]string{words[0], "k", path}, words[1:]...))
+		words := strings.Fields(commands[int(commandIndex)%len(commands)])
+		args := toArgs(append([]string{words[0], "k", path}, words[1:]...))
 		db.Entry = command.AppendCall(command.Begin(db.Entry[:0]), args)
 		db.Entry = command.AppendLimits(db.Entry, command.Limits{Work: 1 << 20, Reply: 1 << 20})
 		failed := false

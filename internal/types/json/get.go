@@ -11,7 +11,7 @@ import (
 func doGet(x *execution) {
 	// The printer is reused by later commands, so the whitespace options must not outlive this one.
 	defer func() { x.printer.layout = layout{} }()
-	paths := x.getOptions(make([][]byte, 0, 4))
+	paths := x.parseGetOptions(make([][]byte, 0, 4))
 	if len(paths) == 0 {
 		// An index past the last argument selects the default path, which is the root.
 		x.pathArg(len(x.args))
@@ -27,7 +27,7 @@ func doGet(x *execution) {
 	}
 	x.printer.printReply(func() {
 		if len(paths) > 1 {
-			x.printSeveral(paths)
+			x.printPaths(paths)
 		} else if !x.printMatches(x.path.legacy) {
 			x.fail(errNoPath)
 		}
@@ -36,7 +36,7 @@ func doGet(x *execution) {
 }
 
 // parseGetOptions parses the options of JSON.GET and appends the remaining arguments to paths.
-func (x *execution) getOptions(paths [][]byte) [][]byte {
+func (x *execution) parseGetOptions(paths [][]byte) [][]byte {
 	for args := x.args[2:]; len(args) > 0; args = args[1:] {
 		var option *[]byte
 		var format []byte
@@ -94,7 +94,7 @@ func (x *execution) printMatches(onlyFirst bool) (found bool) {
 
 // printPaths prints a JSON object with one member per distinct path. If all paths are legacy paths,
 // each member holds the path's first match. Otherwise every member holds an array of all matches.
-func (x *execution) printSeveral(paths [][]byte) {
+func (x *execution) printPaths(paths [][]byte) {
 	legacy := true
 	for _, text := range paths {
 		legacy = legacy && isLegacy(text)

@@ -30,14 +30,14 @@ type database struct {
 
 func newDatabase(t testing.TB) *database { return &database{commandtest.New(t, types.Table(), 2), t} }
 
-func bytesOf(args []string) (all [][]byte) {
+func toArgs(args []string) (all [][]byte) {
 	for _, arg := range args {
 		all = append(all, []byte(arg))
 	}
 	return all
 }
 
-func (db *database) do(args ...string) string { return db.Run(bytesOf(args)) }
+func (db *database) do(args ...string) string { return db.Run(toArgs(args)) }
 
 // want runs the command in args and fails the test unless it returns the given reply.
 func (db *database) want(reply string, args ...string) {
@@ -48,7 +48,7 @@ func (db *database) want(reply string, args ...string) {
 }
 
 // doLimited applies a command with the given limits and returns its reply.
-func (db *database) limited(l command.Limits, line string) string {
+func (db *database) doLimited(l command.Limits, line string) string {
 	var replies []string
 	db.ApplyLimited(l, &replies, line)
 	return replies[0]
@@ -103,20 +103,20 @@ func shapes() []shape {
 		return fmt.Sprintf(`{"id":%06d,"name":"customer-%06d","tags":["new","web"],"price":12.5,"paid":true}`,
 			100000+i, i)
 	}
-	of := func(brackets string, item func(int) string) func(int) string {
+	container := func(brackets string, item func(int) string) func(int) string {
 		return func(bytes int) string { return repeated(brackets, bytes, item) }
 	}
 	middle := func(format string, itemBytes int) func(int) string {
 		return func(bytes int) string { return fmt.Sprintf(format, bytes/itemBytes/2) }
 	}
 	return []shape{
-		{"records", of("[]", record), middle("$[%d].id", 86)},
-		{"members", of("{}", func(i int) string { return fmt.Sprintf(`"field%d":%d`, i, 100000+i) }),
+		{"records", container("[]", record), middle("$[%d].id", 86)},
+		{"members", container("{}", func(i int) string { return fmt.Sprintf(`"field%d":%d`, i, 100000+i) }),
 			middle("$.field%d", 20)},
-		{"short-members", of("{}", func(i int) string { return fmt.Sprintf(`"k%d":1`, i) }), middle("$.k%d", 11)},
-		{"users", of("{}", func(i int) string { return fmt.Sprintf(`"user:%07d":%s`, i, record(i)) }),
+		{"short-members", container("{}", func(i int) string { return fmt.Sprintf(`"k%d":1`, i) }), middle("$.k%d", 11)},
+		{"users", container("{}", func(i int) string { return fmt.Sprintf(`"user:%07d":%s`, i, record(i)) }),
 			middle(`$["user:%07d"].id`, 101)},
-		{"digits", of("[]", func(i int) string { return strconv.Itoa(i % 10) }), middle("$[%d]", 2)},
+		{"digits", container("[]", func(i int) string { return strconv.Itoa(i % 10) }), middle("$[%d]", 2)},
 		{"long-string", func(bytes int) string { return `{"text":"` + strings.Repeat("x", bytes) + `","n":1}` },
 			func(int) string { return "$.n" }},
 	}
@@ -126,7 +126,7 @@ func TestMemory_IsCloseToTheCompactText(t *testing.T) {
 	for _, s := range shapes() {
 		for _, size := range []struct {
 			bytes, keys int
-			most        float64
+			maxRatio    float64
 		}{{200, 500, 1.3}, {1000, 100, 1.3}, {256 << 10, 1, 2}} {
 			db := newDatabase(t)
 			text := s.document(size.bytes)
@@ -139,9 +139,9 @@ func TestMemory_IsCloseToTheCompactText(t *testing.T) {
 			}
 			ratio := float64(used) / float64(size.keys*len(text))
 			t.Logf("%s, %d bytes: %.2f", s.name, len(text), ratio)
-			if ratio > size.most || ratio < 0.5 {
+			if ratio > size.maxRatio || ratio < 0.5 {
 				t.Errorf("%s, %d bytes: memory usage is %.2f times the text size, want 0.5 to %v",
-					s.name, len(text), ratio, size.most)
+					s.name, len(text), ratio, size.maxRatio)
 			}
 		}
 	}
@@ -156,18 +156,18 @@ func TestMemory_SmallDocumentUsesAboutAsMuchAsAString(t *testing.T) {
 		}
 		return n
 	}
-	most := 0
+	maxOverhead := 0
 	for _, s := range shapes() {
 		for bytes := 1; bytes <= 200; bytes++ {
 			text := s.document(bytes)
 			db.do("DEL", "doc:100", "str:100")
 			db.want(ok, "JSON.SET", "doc:100", "$", text)
 			db.want(ok, "SET", "str:100", text)
-			most = max(most, usage("doc:100")-usage("str:100"))
+			maxOverhead = max(maxOverhead, usage("doc:100")-usage("str:100"))
 		}
 	}
-	if most > 8 {
-		t.Errorf("a document uses up to %d bytes more than the same text as a string, want at most 8", most)
+	if maxOverhead > 8 {
+		t.Errorf("a document uses up to %d bytes more than the same text as a string, want at most 8", maxOverhead)
 	}
 }
 
@@ -178,7 +178,7 @@ func TestEdit_SingleValueIsCheapInALargeDocument(t *testing.T) {
 		db.want(ok, "JSON.SET", "k", "$", s.document(bytes))
 		for _, line := range []string{"JSON.SET k %s 12345678", "JSON.NUMINCRBY k %s 1", "JSON.DEL k %s"} {
 			line = fmt.Sprintf(line, s.path(bytes))
-			if reply := db.limited(command.Limits{Work: 500}, line); reply[0] == '-' || reply == ":0\r\n" {
+			if reply := db.doLimited(command.Limits{Work: 500}, line); reply[0] == '-' || reply == ":0\r\n" {
 				t.Errorf("%s: %s = %q, want success within 500 steps", s.name, line, reply)
 			}
 		}
@@ -221,7 +221,7 @@ func TestField_IsReadAndChangedWithoutAllocations(t *testing.T) {
 func (db *database) runner(commands ...[]string) func() {
 	var requests [][][]byte
 	for _, args := range commands {
-		requests = append(requests, bytesOf(args))
+		requests = append(requests, toArgs(args))
 	}
 	call := new(command.Call)
 	stripe := db.Data.Stripe(db.Data.Hash(requests[0][1]))
@@ -292,7 +292,7 @@ func wantAllOrNothing(t *testing.T, text, line string, limits func(n int64) comm
 	db.want(ok, "JSON.SET", "k", "$", text)
 	db.want(":1\r\n", "COPY", "k", "copy")
 	before := commandtest.Fingerprint(db.Data, db.Now)
-	for n := int64(1); db.limited(limits(n), line)[0] == '-'; n *= 3 {
+	for n := int64(1); db.doLimited(limits(n), line)[0] == '-'; n *= 3 {
 		if commandtest.Fingerprint(db.Data, db.Now) != before || n > 1<<30 {
 			t.Fatalf("%.40s failed with limits %+v, and either modified the data or fails regardless of the limits",
 				line, limits(n))
@@ -323,7 +323,7 @@ func TestLimits_RejectShortRequestsWithLargeEffects(t *testing.T) {
 		"JSON.SET k $[0] " + strings.Repeat("[", 127) + strings.Repeat("]", 127):        "recursion limit",
 		"JSON.ARRAPPEND deep $..* " + strings.Repeat("[", 28) + strings.Repeat("]", 28): "recursion limit",
 	} {
-		if got := db.limited(limits, line); !strings.Contains(got, want) {
+		if got := db.doLimited(limits, line); !strings.Contains(got, want) {
 			t.Errorf("%.50s = %.100q, want an error containing %q", line, got, want)
 		}
 	}
@@ -337,7 +337,7 @@ func TestPath_CannotMultiplyTheMatchesOfASmallDocument(t *testing.T) {
 	limits := command.Limits{Scratch: 32 << 20}
 	for _, name := range []string{"JSON.GET", "JSON.TYPE", "JSON.DEL", "JSON.ARRPOP"} {
 		for _, path := range []string{"$..*..*..*..*..*..*", "$" + strings.Repeat("[0,0]", 40)} {
-			if got := db.limited(limits, name+" k "+path); !strings.Contains(got, "too often") {
+			if got := db.doLimited(limits, name+" k "+path); !strings.Contains(got, "too often") {
 				t.Errorf("%s %.20s = %.100q, want the error for too many matches", name, path, got)
 			}
 		}
@@ -353,7 +353,7 @@ func TestSize_StaysWithinWhatRestoreAccepts(t *testing.T) {
 		db.W.Buf = db.W.Buf[:0]
 		db.Data.LockAll()
 		defer db.Data.UnlockAll()
-		new(command.Call).Write(db.Commands.Find(args[0]), bytesOf(args), &db.W, db, db.Now, limit, 1)
+		new(command.Call).Write(db.Commands.Find(args[0]), toArgs(args), &db.W, db, db.Now, limit, 1)
 		return string(db.W.Buf)
 	}
 	db.want(ok, "JSON.SET", "k", "$", "[]")
@@ -404,7 +404,7 @@ func TestPattern_WithCountedRepeatsFitsTheWorkLimit(t *testing.T) {
 	const address = `"user.name12345@example.com"`
 	db.want(ok, "JSON.SET", "k", "$", "["+strings.Repeat(address+",", 20)+"0]")
 	limits := command.Limits{Work: 50_000, Reply: 100_000, Scratch: 8 << 20} // 1/1000 of the default
-	got := db.limited(limits, `JSON.GET k $[?@=~"^[a-z0-9._-]{1,64}@[a-z0-9.-]{1,63}$"]`)
+	got := db.doLimited(limits, `JSON.GET k $[?@=~"^[a-z0-9._-]{1,64}@[a-z0-9.-]{1,63}$"]`)
 	if strings.Count(got, address) != 20 {
 		t.Errorf("JSON.GET = %q, want all 20 addresses", got)
 	}
@@ -533,8 +533,8 @@ func TestFilter_OrdersBooleansButNotContainersSinceVersion2(t *testing.T) {
 		{"@>=$[3]", `[false,true,[1],null]`, document},
 		{"@==$[2]", `[false,true,{"a":1},null]`, `[false,true,{"a":1},null]`},
 	} {
-		left := map[clusterversion.Version]string{clusterversion.V1: c.inVersion1, clusterversion.V2: c.inVersion2}
-		for version, want := range left {
+		remaining := map[clusterversion.Version]string{clusterversion.V1: c.inVersion1, clusterversion.V2: c.inVersion2}
+		for version, want := range remaining {
 			db.Version = version
 			db.want(ok, "JSON.SET", "k", "$", document)
 			db.do("JSON.DEL", "k", "$[?("+c.filter+")]")

@@ -19,20 +19,20 @@ type node struct {
 	children []*node
 }
 
-func (n *node) write(to *strings.Builder) {
-	to.WriteString(n.text)
+func (n *node) write(b *strings.Builder) {
+	b.WriteString(n.text)
 	for i, child := range n.children {
 		if i > 0 {
-			to.WriteByte(',')
+			b.WriteByte(',')
 		}
 		if n.text == "{" {
-			to.WriteString(`"` + n.names[i] + `":`)
+			b.WriteString(`"` + n.names[i] + `":`)
 		}
-		child.write(to)
+		child.write(b)
 	}
 	if n.text == "[" || n.text == "{" {
 		// In ASCII, each closing bracket is two positions after its opening bracket.
-		to.WriteByte(n.text[0] + 2)
+		b.WriteByte(n.text[0] + 2)
 	}
 }
 
@@ -47,18 +47,18 @@ func (n *node) String() string {
 // arrays and objects move between the inline form and the long form, which spans several records.
 type model struct {
 	*rand.Rand
-	db    *database
-	root  *node
-	names int
+	db        *database
+	root      *node
+	nameCount int
 }
 
 // newName returns a unique member name, which is occasionally very long.
 func (m *model) newName() string {
-	m.names++
+	m.nameCount++
 	if m.IntN(500) == 0 {
-		return strings.Repeat("n", 3000) + strconv.Itoa(m.names)
+		return strings.Repeat("n", 3000) + strconv.Itoa(m.nameCount)
 	}
-	return "name-" + strconv.Itoa(m.names)
+	return "name-" + strconv.Itoa(m.nameCount)
 }
 
 // newValue returns a random value that contains roughly size scalars.
@@ -73,8 +73,8 @@ func (m *model) newValue(size int) *node {
 		return &node{text: strconv.Itoa(m.IntN(1000))}
 	}
 	n := &node{text: [...]string{"[", "[", "{"}[m.IntN(3)]}
-	for most := 1 + m.IntN(2)*m.IntN(size); size > 0; {
-		part := min(1+m.IntN(most), size, max(size-1, 1))
+	for maxPart := 1 + m.IntN(2)*m.IntN(size); size > 0; {
+		part := min(1+m.IntN(maxPart), size, max(size-1, 1))
 		n.children = append(n.children, m.newValue(part))
 		if n.text == "{" {
 			n.names = append(n.names, m.newName())

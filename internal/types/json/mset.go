@@ -11,8 +11,8 @@ const tripleArgs = 3
 // targets holds the locations that one JSON.MSET triple writes to, and the condition that each
 // location must still meet when it is written.
 type targets struct {
-	all  []location
-	only precondition // ifAbsent for a new member, otherwise ifPresent
+	locations []location
+	cond      precondition // ifAbsent for a new member, otherwise ifPresent
 }
 
 // doMSet implements JSON.MSET. Like Redis, it resolves all paths before it writes anything. A path
@@ -29,7 +29,7 @@ func doMSet(x *execution) {
 	}
 	// Each triple's scratch memory is released after its write, but the resolved locations stay
 	// charged.
-	held := x.held
+	inUse := x.inUse
 	for i, t := range resolved {
 		triple := x.args[1+i*tripleArgs:]
 		x.parser.reset()
@@ -38,8 +38,8 @@ func doMSet(x *execution) {
 			return
 		}
 		x.transact()
-		x.eachLocation(t.all, func(l *location) { x.replaceAt(l.steps, v, t.only) })
-		x.held = held
+		x.eachLocation(t.locations, func(l *location) { x.replaceAt(l.steps, v, t.cond) })
+		x.inUse = inUse
 	}
 	if x.ok() && x.call.RecordsSteps() {
 		x.recordTriples()
@@ -50,7 +50,7 @@ func doMSet(x *execution) {
 // resolveTargets returns the locations that x.path refers to in the open document.
 func (x *execution) resolveTargets() targets {
 	d := &x.doc
-	t := targets{only: ifPresent}
+	t := targets{cond: ifPresent}
 	if d.root == nil && !x.path.isRoot() {
 		x.fail(errNotAtRoot)
 		return t
@@ -65,7 +65,7 @@ func (x *execution) resolveTargets() targets {
 		case d.find(d.root, steps[:last]) == nil:
 			return
 		default:
-			t.only = ifAbsent
+			t.cond = ifAbsent
 		}
 		steps = slices.Clone(steps)
 		for i, v := 0, d.root; i < len(steps) && x.ok(); i++ {
@@ -76,7 +76,7 @@ func (x *execution) resolveTargets() targets {
 			}
 			v = d.child(v, steps[i])
 		}
-		t.all = append(t.all, location{steps: steps})
+		t.locations = append(t.locations, location{steps: steps})
 	})
 	if matches == 0 {
 		x.fail(errNotStatic)

@@ -28,41 +28,41 @@ func isFloat(text []byte) bool {
 // integer, meaning that it has no fraction or exponent. If ok is false, n is the offset of the
 // syntax error.
 func scanNumber(text []byte) (n int, integer, ok bool) {
-	has := func(a, b byte) bool { return n < len(text) && (text[n] == a || text[n] == b) }
-	digits := func() bool {
+	nextIs := func(a, b byte) bool { return n < len(text) && (text[n] == a || text[n] == b) }
+	skipDigits := func() bool {
 		start := n
 		for n < len(text) && isDigit(text[n]) {
 			n++
 		}
 		return n > start
 	}
-	if has('-', '-') {
+	if nextIs('-', '-') {
 		n++
 	}
 	first := n
-	if !digits() {
+	if !skipDigits() {
 		return n, false, false
 	}
 	if text[first] == '0' && n > first+1 {
 		return first + 1, false, false
 	}
-	whole := n
-	if has('.', '.') {
+	intEnd := n
+	if nextIs('.', '.') {
 		n++
-		if !digits() {
+		if !skipDigits() {
 			return n, false, false
 		}
 	}
-	if has('e', 'E') {
+	if nextIs('e', 'E') {
 		n++
-		if has('+', '-') {
+		if nextIs('+', '-') {
 			n++
 		}
-		if !digits() {
+		if !skipDigits() {
 			return n, false, false
 		}
 	}
-	return n, n == whole, true
+	return n, n == intEnd, true
 }
 
 func isDigit(b byte) bool { return '0' <= b && b <= '9' }
@@ -100,7 +100,7 @@ const maxNumberBytes = 32
 // round-trip. The formatting matches Redis, for example 1.0, 0.00001, 1e-6 and 1.5e16.
 func appendFloat(dst []byte, f float64) []byte {
 	var scratch [maxNumberBytes]byte
-	if size := math.Abs(f); size == 0 || (1e-5 <= size && size < 1e16) {
+	if abs := math.Abs(f); abs == 0 || (1e-5 <= abs && abs < 1e16) {
 		text := strconv.AppendFloat(scratch[:0], f, 'f', -1, 64)
 		if !isFloat(text) {
 			text = append(text, ".0"...)

@@ -42,7 +42,7 @@ func countInPages(items []byte) (total int) {
 
 // findPage returns the offset of the page that contains element i, and the number of elements
 // before that page. If i is past the end, it returns the last page.
-func pageWith(items []byte, i int) (at, before int) {
+func findPage(items []byte, i int) (at, before int) {
 	for {
 		n, _, next := pageAt(items, at)
 		if i < before+n || next == len(items) {
@@ -72,7 +72,7 @@ func (d *document) spliceItems(items []byte, c spliceOp, top bool) []byte {
 	}
 	// Splice each affected page, and collect the resulting items in middle. The pages in
 	// items[start:end] are then replaced with new pages that hold middle.
-	start, before := pageWith(items, c.from)
+	start, before := findPage(items, c.from)
 	end := start
 	var middle []byte
 	for end == start || before < c.to {
@@ -123,15 +123,15 @@ func (d *document) joinNeighbor(items []byte, start, end int, middle []byte) (in
 // them. It reuses the IDs of the pages in old, and deletes the records of any old pages that are
 // left over.
 func (d *document) paginate(items, old []byte) (pages []byte) {
-	divide := func(a, b int) int { return (a + b - 1) / b }
+	ceilDiv := func(a, b int) int { return (a + b - 1) / b }
 	total := count(items)
-	parts := max(divide(len(items), pageBytes), divide(total, pageItems), 1)
-	wantBytes := divide(len(items), parts)
-	wantItems := divide(total, parts)
+	parts := max(ceilDiv(len(items), pageBytes), ceilDiv(total, pageItems), 1)
+	targetBytes := ceilDiv(len(items), parts)
+	targetItems := ceilDiv(total, parts)
 	for len(items) > 0 {
 		n := 1
 		end := skip(items, 0, 1)
-		for ; n < wantItems && end < min(wantBytes, len(items)); n++ {
+		for ; n < targetItems && end < min(targetBytes, len(items)); n++ {
 			next := skip(items, end, 1)
 			if next > pageBytes {
 				break

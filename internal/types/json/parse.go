@@ -214,7 +214,7 @@ func (p *parser) plainText() []byte {
 }
 
 // container parses an array or an object. closer is its closing bracket.
-func (p *parser) container(t tag, last byte) bool {
+func (p *parser) container(t tag, closer byte) bool {
 	if p.depth == maxDepth {
 		return p.failAt(errTooDeep.Text)
 	}
@@ -223,13 +223,13 @@ func (p *parser) container(t tag, last byte) bool {
 	p.deepest = max(p.deepest, p.depth)
 	start := p.open()
 	firstMember := len(p.members)
-	for more := !p.accept(last); more; {
+	for more := !p.accept(closer); more; {
 		if (t == tagObject && !p.name()) || !p.value() {
 			return false
 		}
 		more = p.accept(',')
-		if !more && !p.accept(last) {
-			return p.failAt("expected `,` or `" + string(last) + "`")
+		if !more && !p.accept(closer) {
+			return p.failAt("expected `,` or `" + string(closer) + "`")
 		}
 	}
 	p.depth--

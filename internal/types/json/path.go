@@ -87,9 +87,9 @@ type pathParser struct {
 
 // parse parses a complete path into dst, reusing the capacity of dst.steps. Names in the result may
 // point into text.
-func (p *pathParser) parse(text []byte, to *path) bool {
+func (p *pathParser) parse(text []byte, dst *path) bool {
 	const scratchPerByte = 64
-	*to = path{steps: to.steps[:0], legacy: isLegacy(text)}
+	*dst = path{steps: dst.steps[:0], legacy: isLegacy(text)}
 	p.text = text
 	p.at = 0
 	p.nesting = 0
@@ -100,12 +100,12 @@ func (p *pathParser) parse(text []byte, to *path) bool {
 		return false
 	case string(text) == ".":
 		return true
-	case !to.legacy:
+	case !dst.legacy:
 		p.at++
-	case p.next() != '.' && p.next() != '[' && !p.dotted(to, false):
+	case p.next() != '.' && p.next() != '[' && !p.dotted(dst, false):
 		return false
 	}
-	return p.segments(to) && (p.at == len(text) || p.expected("`.` or `[`"))
+	return p.segments(dst) && (p.at == len(text) || p.expected("`.` or `[`"))
 }
 
 // expected reports a syntax error at the current position, which is counted in bytes starting at 1.
@@ -140,18 +140,18 @@ func (p *pathParser) accept(token string) bool {
 }
 
 // segments parses zero or more segments.
-func (p *pathParser) segments(to *path) bool {
+func (p *pathParser) segments(dst *path) bool {
 	for ok := true; ok; {
 		switch p.peek() {
 		case '[':
-			ok = p.bracketed(to, false)
+			ok = p.bracketed(dst, false)
 		case '.':
 			p.at++
 			descends := p.next() == '.'
 			if descends {
 				p.at++
 			}
-			ok = p.dotted(to, descends)
+			ok = p.dotted(dst, descends)
 		default:
 			return true
 		}
@@ -170,13 +170,13 @@ func (p *path) add(descends bool, selectors ...selector) {
 }
 
 // dotted parses the name, wildcard or bracketed selectors that follow a dot.
-func (p *pathParser) dotted(to *path, descends bool) bool {
+func (p *pathParser) dotted(dst *path, descends bool) bool {
 	switch p.next() {
 	case '[':
-		return p.bracketed(to, descends)
+		return p.bracketed(dst, descends)
 	case '*':
 		p.at++
-		to.add(descends, selector{kind: selectAll})
+		dst.add(descends, selector{kind: selectAll})
 		return true
 	}
 	rest := p.text[p.at:]
@@ -190,7 +190,7 @@ func (p *pathParser) dotted(to *path, descends bool) bool {
 		return p.expected("a name")
 	}
 	p.at += n
-	to.add(descends, selector{step: step{name: rest[:n]}})
+	dst.add(descends, selector{step: step{name: rest[:n]}})
 	return true
 }
 
@@ -203,7 +203,7 @@ var nameBytes = func() (allowed [256]bool) {
 }()
 
 // bracketed parses a comma-separated list of selectors in brackets.
-func (p *pathParser) bracketed(to *path, descends bool) bool {
+func (p *pathParser) bracketed(dst *path, descends bool) bool {
 	p.at++
 	selectors := make([]selector, 0, 1)
 	for more := true; more; more = p.accept(",") {
@@ -213,7 +213,7 @@ func (p *pathParser) bracketed(to *path, descends bool) bool {
 		}
 		selectors = append(selectors, s)
 	}
-	to.add(descends, selectors...)
+	dst.add(descends, selectors...)
 	return p.accept("]") || p.expected("`]`")
 }
 
@@ -246,11 +246,11 @@ func (p *pathParser) selector() (s selector, ok bool) {
 
 // integer parses an array index, and returns def if there is none. It clamps the index to the int32
 // range, which is safe because no array is that long.
-func (p *pathParser) integer(absent int) (n int, ok bool) {
+func (p *pathParser) integer(def int) (n int, ok bool) {
 	p.peek()
 	size, integer, ok := scanNumber(p.text[p.at:])
 	if !ok || !integer {
-		return absent, false
+		return def, false
 	}
 	digits, negative := bytes.CutPrefix(p.text[p.at:p.at+size], []byte("-"))
 	for _, digit := range digits {
@@ -269,7 +269,7 @@ func (p *pathParser) quoted() (text []byte, ok bool) {
 	quote := p.next()
 	p.at++
 	plain, _, closed := bytes.Cut(p.text[p.at:], []byte{quote})
-	if closed && utf8.Valid(plain) && !bytes.ContainsFunc(plain, escapes) { // fast path
+	if closed && utf8.Valid(plain) && !bytes.ContainsFunc(plain, runeNeedsEscape) { // fast path
 		p.at += len(plain) + 1
 		return plain, true
 	}

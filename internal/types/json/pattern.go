@@ -46,7 +46,7 @@ func (s *selection) matches(c *condition, text, patternText []byte) bool {
 
 // checkLiteralPattern fails the command if the condition has a literal pattern that is too large.
 // Patterns that come from the document are checked later, by compile.
-func (p *pathParser) literalPattern(c *condition) bool {
+func (p *pathParser) checkLiteralPattern(c *condition) bool {
 	v := c.right.literal
 	if c.op != opMatches || v == nil || !v.is(String) {
 		return true

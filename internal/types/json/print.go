@@ -19,16 +19,16 @@ type printer struct {
 
 // replySize tracks the size of the reply for printReply.
 type replySize struct {
-	mayCount bool // whether this is the first pass
-	counting bool // whether text is only being measured, not retained
-	finished int  // total size of the reply's completed texts
-	dropped  int  // bytes of the current text dropped from printer.text
-	longest  int  // size of the longest completed text
+	mayMeasure bool // whether this is the first pass
+	measuring  bool // whether text is only being measured, not retained
+	finished   int  // total size of the reply's completed texts
+	dropped    int  // bytes of the current text dropped from printer.text
+	longest    int  // size of the longest completed text
 }
 
 // measureAboveBytes is the amount by which a reply may exceed the size of its document before the
 // printer stops building it and only measures it.
-const countAboveBytes = 4 << 20
+const measureAboveBytes = 4 << 20
 
 // layout holds the whitespace options of JSON.GET. The zero value produces compact JSON.
 type layout struct {
@@ -53,9 +53,9 @@ func (p *printer) reset() {
 func (p *printer) printReply(print func()) {
 	w := p.doc.call.W
 	start := len(w.Buf)
-	p.mayCount = true
+	p.mayMeasure = true
 	print()
-	if !p.counting || !p.doc.ok() {
+	if !p.measuring || !p.doc.ok() {
 		return
 	}
 	longest := p.longest
@@ -73,7 +73,7 @@ func (p *printer) sendText() {
 	if !p.fits(len(p.text)) {
 		return
 	}
-	if !p.counting {
+	if !p.measuring {
 		p.doc.call.W.Bulk(p.text)
 	}
 	size := p.dropped + len(p.text)
@@ -91,7 +91,7 @@ func (p *printer) write(b []byte) bool {
 		if !p.fits(need) {
 			return false
 		}
-		if p.counting {
+		if p.measuring {
 			return p.drop(len(b))
 		}
 		if !p.grow(need) {
@@ -111,8 +111,8 @@ func (p *printer) fits(length int) bool {
 	if c.Limits.Reply != 0 && int64(size) > c.Limits.Reply {
 		return c.MayReply(size) // fails the command
 	}
-	if p.mayCount && !p.counting && int64(size) > countAboveBytes+p.doc.size {
-		p.counting = true
+	if p.mayMeasure && !p.measuring && int64(size) > measureAboveBytes+p.doc.size {
+		p.measuring = true
 		p.doc.release(p.capacity)
 		p.capacity = 0
 	}
@@ -196,7 +196,7 @@ func (p *printer) separate() bool {
 // breakLine writes the newline and indentation for the current nesting level, which are empty for
 // compact output.
 func (p *printer) breakLine() bool {
-	if p.counting {
+	if p.measuring {
 		return p.drop(len(p.newline) + p.level*len(p.indent))
 	}
 	ok := len(p.newline) == 0 || p.write(p.newline)

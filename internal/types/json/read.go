@@ -24,7 +24,7 @@ func (x *execution) replyEach(reply func(v value)) {
 
 // typedRead describes a read command that applies only to values of one type, such as JSON.STRLEN.
 type typedRead struct {
-	of    ValueType
+	typ   ValueType
 	reply func(x *execution, v value)
 	// noKey and noKeyLegacy are the errors for a missing key with a JSONPath and a legacy path,
 	// respectively. noValue and otherType are the errors for a legacy path that matches nothing or
@@ -35,7 +35,7 @@ type typedRead struct {
 
 // do executes the command, whose arguments are "key [path]".
 func (r typedRead) do(x *execution) {
-	if x.atMost(3) && x.pathArg(2) {
+	if x.maxArgs(3) && x.pathArg(2) {
 		r.replyTo(x, func(v value) { r.reply(x, v) })
 	}
 }
@@ -55,7 +55,7 @@ func (r *typedRead) replyTo(x *execution, reply func(v value)) {
 		r.replyToLegacy(x, reply)
 	default:
 		x.replyEach(func(v value) {
-			if v.is(r.of) {
+			if v.is(r.typ) {
 				reply(v)
 			} else {
 				x.w.Null()
@@ -68,7 +68,7 @@ func (r *typedRead) replyToLegacy(x *execution, reply func(v value)) {
 	switch v := x.firstMatch(); {
 	case v == nil:
 		x.replyNullOr(r.noValue)
-	case v.is(r.of):
+	case v.is(r.typ):
 		reply(v)
 	default:
 		x.fail(r.otherType)
@@ -97,17 +97,17 @@ func replyNames(x *execution, v value) {
 // arrIndex returns the implementation of JSON.ARRINDEX key path value [start [stop]].
 func arrIndex() func(x *execution) {
 	read := &typedRead{
-		of:    Array,
+		typ:   Array,
 		noKey: errNoPath, noKeyLegacy: errNoPath, noValue: errNoPath, otherType: errExpected(Array),
 	}
 	return func(x *execution) {
 		start := x.intArg(4, 0)
 		stop := x.intArg(5, 0)
-		if !x.atMost(6) || !x.pathArg(2) {
+		if !x.maxArgs(6) || !x.pathArg(2) {
 			return
 		}
-		if wanted := x.parser.parse(x.args[3]); wanted != nil {
-			read.replyTo(x, func(v value) { x.w.Int(int64(x.doc.indexOf(v, wanted, start, stop))) })
+		if target := x.parser.parse(x.args[3]); target != nil {
+			read.replyTo(x, func(v value) { x.w.Int(int64(x.doc.indexOf(v, target, start, stop))) })
 		}
 	}
 }
@@ -115,21 +115,21 @@ func arrIndex() func(x *execution) {
 // indexOf returns the index of the first occurrence of target in array between start and stop, or
 // -1 if there is none. A stop of 0 means the end of the array. As in Redis, a start past the end is
 // clamped to the last element.
-func (d *document) indexOf(array, wanted value, start, stop int64) (place int) {
+func (d *document) indexOf(array, target value, start, stop int64) (index int) {
 	n := d.length(array)
 	from := min(clampIndex(start, n), n-1)
 	to := clampIndex(stop, n)
 	if stop == 0 {
 		to = n
 	}
-	place = -1
+	index = -1
 	d.eachElement(array, from, func(i int, v value) bool {
-		if i < to && d.equal(v, wanted, true) {
-			place = i
+		if i < to && d.equal(v, target, true) {
+			index = i
 		}
-		return place < 0 && i+1 < to
+		return index < 0 && i+1 < to
 	})
-	return place
+	return index
 }
 
 // doType implements JSON.TYPE. In RESP3, its reply is wrapped in an additional array.
@@ -221,7 +221,7 @@ func replyNumber(w *resp.Writer, v value) {
 func doDebugMemory(x *execution) {
 	w := x.w
 	d := &x.doc
-	if !x.atMost(4) || !x.pathArg(3) || !x.open(x.args[2]) {
+	if !x.maxArgs(4) || !x.pathArg(3) || !x.open(x.args[2]) {
 		return
 	}
 	switch {

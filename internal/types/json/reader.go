@@ -52,7 +52,7 @@ func (r *Reader) CheckPath(path []byte) error {
 // Select calls visit for each value that path selects in the document. For a string, text is the
 // unquoted and unescaped content, and for any other value it is compact JSON. text is valid only
 // until visit returns.
-func (r *Reader) Select(records *store.Collection, path string, visit func(of ValueType, text []byte)) {
+func (r *Reader) Select(records *store.Collection, path string, visit func(typ ValueType, text []byte)) {
 	x := r.start()
 	r.path = append(r.path[:0], path...)
 	x.doc.load(records)
@@ -60,13 +60,13 @@ func (r *Reader) Select(records *store.Collection, path string, visit func(of Va
 		return
 	}
 	x.eachMatch(func(v value) bool {
-		switch of := v.valueType(); {
-		case of == String:
-			visit(of, unescape(x.doc.text(v)))
+		switch typ := v.valueType(); {
+		case typ == String:
+			visit(typ, unescape(x.doc.text(v)))
 		case v.isContainer():
-			visit(of, x.printed(v))
+			visit(typ, x.compactText(v))
 		default:
-			visit(of, v.body())
+			visit(typ, v.body())
 		}
 		return true
 	})
@@ -77,11 +77,11 @@ func (r *Reader) Select(records *store.Collection, path string, visit func(of Va
 func (r *Reader) Text(records *store.Collection) []byte {
 	x := r.start()
 	x.doc.load(records)
-	return x.printed(x.doc.root)
+	return x.compactText(x.doc.root)
 }
 
 // compactText returns v as compact JSON. The result is valid until the printer is used again.
-func (x *execution) printed(v value) []byte {
+func (x *execution) compactText(v value) []byte {
 	x.printer.text = x.printer.text[:0]
 	x.printer.value(v)
 	return x.printer.text

@@ -15,7 +15,7 @@ func (db *database) read(limit int64, args ...string) (reply string, allocated u
 	db.Data.LockAll()
 	defer db.Data.UnlockAll()
 	db.W.Buf = nil
-	request := bytesOf(args)
+	request := toArgs(args)
 	call := &command.Call{Limits: command.Limits{Reply: limit}}
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
@@ -60,9 +60,9 @@ func TestGet_BuildsALongReplyThatFits(t *testing.T) {
 	db := newDatabase(t)
 	db.want(ok, "JSON.SET", "k", "$", `{"a":[[],{},"",1],"b":{"c":[2]}}`)
 	// In this template, ">" stands for one level of indentation.
-	const short = "{\n>\"a\": [\n>>[],\n>>{},\n>>\"\",\n>>1\n>],\n>\"b\": {\n>>\"c\": [\n>>>2\n>>]\n>}\n}"
+	const template = "{\n>\"a\": [\n>>[],\n>>{},\n>>\"\",\n>>1\n>],\n>\"b\": {\n>>\"c\": [\n>>>2\n>>]\n>}\n}"
 	indent := strings.Repeat("[", 1<<19)
-	text := strings.ReplaceAll(short, ">", indent)
+	text := strings.ReplaceAll(template, ">", indent)
 	args := []string{"JSON.GET", "k", "INDENT", indent, "NEWLINE", "\n", "SPACE", " "}
 	reply, allocated := db.read(int64(len(resptest.Bulk(text))), args...)
 	if reply != resptest.Bulk(text) || allocated > 2*uint64(len(text))+32<<20 {

@@ -19,17 +19,17 @@ func (s *scratch) reset() {
 
 // charge adds scratch memory to the budget until the next reset, and reports whether the command
 // may continue.
-func (s *scratch) hold(bytes int) bool {
+func (s *scratch) charge(bytes int) bool {
 	s.pending += bytes
 	return s.budget.borrow(bytes)
 }
 
 // alloc returns an empty buffer with capacity n, which is valid until the next reset.
 func (s *scratch) alloc(n int) []byte {
-	s.hold(n)
+	s.charge(n)
 	if n > cap(s.arena)-len(s.arena) {
 		// Start a new chunk. Buffers that were returned earlier keep the old chunk alive.
-		s.arena = make([]byte, 0, max(n, min(2*cap(s.arena)+n, keepBytes)))
+		s.arena = make([]byte, 0, max(n, min(2*cap(s.arena)+n, maxRetainedBytes)))
 	}
 	start := len(s.arena)
 	s.arena = s.arena[:start+n]

@@ -21,10 +21,10 @@ const (
 // eachInDocument calls found for each value that p selects, starting from the document's root. It
 // fails the command if there are too many matches.
 func (s *selection) eachInDocument(p *path, found func(v value) bool) {
-	left := spareSteps + stepsPerByte*s.doc.size
+	remaining := spareSteps + stepsPerByte*s.doc.size
 	s.each(s.doc.root, p, func(v value) bool {
-		left -= int64(len(p.steps) + len(s.trail))
-		if left < 0 {
+		remaining -= int64(len(p.steps) + len(s.trail))
+		if remaining < 0 {
 			return s.doc.fail(errManyMatches)
 		}
 		return found(v)
@@ -67,31 +67,31 @@ func (s *selection) walk(v value, segments []segment, found func(v value) bool) 
 }
 
 // apply calls visit for each child of the container v that the selector matches.
-func (s *selection) apply(by *selector, v value, visit func(to step, child value) bool) bool {
+func (s *selection) apply(sel *selector, v value, visit func(to step, child value) bool) bool {
 	d := s.doc
 	switch {
-	case by.kind == selectAll:
+	case sel.kind == selectAll:
 		return d.eachChild(v, visit)
-	case by.kind == selectFilter:
+	case sel.kind == selectFilter:
 		return d.eachChild(v, func(to step, child value) bool {
-			return !s.eval(by.filter, child) || visit(to, child)
+			return !s.eval(sel.filter, child) || visit(to, child)
 		})
-	case by.name != nil:
-		child := d.member(v, by.name)
-		return child == nil || visit(by.step, child)
-	case by.kind == selectChild:
-		i, ok := d.resolve(v, by.index)
+	case sel.name != nil:
+		child := d.member(v, sel.name)
+		return child == nil || visit(sel.step, child)
+	case sel.kind == selectChild:
+		i, ok := d.resolveIndex(v, sel.index)
 		return !ok || visit(step{index: i}, d.element(v, i))
 	case !v.is(Array):
 		return true
 	}
 	// The selector is a slice of the form [index:end:stride].
 	n := d.length(v)
-	from := clampIndex(int64(by.index), n)
-	to := clampIndex(int64(by.end), n)
+	from := clampIndex(int64(sel.index), n)
+	to := clampIndex(int64(sel.end), n)
 	more := true
 	d.eachElement(v, from, func(i int, child value) bool {
-		if i < to && (i-from)%by.stride == 0 {
+		if i < to && (i-from)%sel.stride == 0 {
 			more = visit(step{index: i}, child)
 		}
 		return more && i+1 < to

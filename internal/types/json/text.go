@@ -15,11 +15,11 @@ import (
 func needsEscape(b byte) bool { return b < ' ' || b == '"' || b == '\\' }
 
 // runeNeedsEscape is like needsEscape, but for a rune.
-func escapes(r rune) bool { return r < utf8.RuneSelf && needsEscape(byte(r)) }
+func runeNeedsEscape(r rune) bool { return r < utf8.RuneSelf && needsEscape(byte(r)) }
 
 // appendEscaped appends r in stored form.
 func appendEscaped(dst []byte, r rune) []byte {
-	if escapes(r) {
+	if runeNeedsEscape(r) {
 		return jsonescape.Append(dst, byte(r))
 	}
 	return utf8.AppendRune(dst, r)

@@ -21,7 +21,7 @@ func (x *execution) transact() {
 
 // checkDepth fails the command if storing the parsed values inside depth enclosing containers would
 // exceed maxDepth.
-func (x *execution) fitsBelow(depth int) bool {
+func (x *execution) checkDepth(depth int) bool {
 	return depth+x.parser.deepest <= maxDepth || x.fail(errTooDeep)
 }
 
@@ -36,7 +36,7 @@ type location struct {
 //
 // The locations are sorted so that editing one never invalidates a later one. Nested values come
 // before their container, and array elements are ordered from last to first.
-func (x *execution) locate() (all []location) {
+func (x *execution) locate() (locations []location) {
 	const locationBytes, stepBytes = 64, 40
 	x.selection.eachInDocument(&x.path, func(value) bool {
 		steps := slices.Concat(x.path.steps, x.selection.trail)
@@ -45,13 +45,13 @@ func (x *execution) locate() (all []location) {
 			steps[i].name = bytes.Clone(steps[i].name)
 			size += len(steps[i].name)
 		}
-		all = append(all, location{steps, len(all)})
+		locations = append(locations, location{steps, len(locations)})
 		return x.borrow(size) && x.work(size/8) // includes its share of the sort
 	})
 	if !x.ok() {
 		return nil
 	}
-	slices.SortFunc(all, func(a, b location) int {
+	slices.SortFunc(locations, func(a, b location) int {
 		for i := range min(len(a.steps), len(b.steps)) {
 			if order := compareSteps(a.steps[i], b.steps[i]); order != 0 {
 				return order
@@ -59,10 +59,10 @@ func (x *execution) locate() (all []location) {
 		}
 		return cmp.Or(len(b.steps)-len(a.steps), a.match-b.match)
 	})
-	if len(all) > 1 {
+	if len(locations) > 1 {
 		x.transact()
 	}
-	return all
+	return locations
 }
 
 // compareSteps orders the children of a container, by ascending name or descending index. Redis
@@ -71,10 +71,10 @@ func compareSteps(a, b step) int { return cmp.Or(bytes.Compare(a.name, b.name), 
 
 // eachLocation calls edit for each location, and charges the resulting growth of the document to
 // the command.
-func (x *execution) eachLocation(all []location, edit func(l *location)) {
-	for i := 0; i < len(all) && x.ok(); i++ {
+func (x *execution) eachLocation(locations []location, edit func(l *location)) {
+	for i := 0; i < len(locations) && x.ok(); i++ {
 		size := x.doc.size
-		edit(&all[i])
+		edit(&locations[i])
 		if i > 0 && x.doc.size > size { // the request's size already covers the first edit
 			x.call.MayGrow(int(x.doc.size - size))
 		}
@@ -137,9 +137,9 @@ func (x *execution) update(t ValueType, change func(old value, r *result) value)
 		}
 		return x.ok()
 	}
-	all := x.locate()
-	x.results = make([]result, len(all))
-	x.eachLocation(all, func(l *location) { edit(l.steps, &x.results[l.match]) })
+	locations := x.locate()
+	x.results = make([]result, len(locations))
+	x.eachLocation(locations, func(l *location) { edit(l.steps, &x.results[l.match]) })
 	return x.ok()
 }
 

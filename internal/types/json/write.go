@@ -21,7 +21,7 @@ func (op operation) do(x *execution) {
 	if operand != nil && !operand.is(Number) {
 		x.fail(errBadNumber)
 	}
-	if !x.ok() || !x.openPresent() {
+	if !x.ok() || !x.openExisting() {
 		return
 	}
 	change := func(old value, r *result) value {
@@ -104,21 +104,21 @@ func doStrAppend(x *execution) {
 	if len(x.args) == 3 {
 		pathAt = len(x.args)
 	}
-	if !x.atMost(4) || !x.pathArg(pathAt) {
+	if !x.maxArgs(4) || !x.pathArg(pathAt) {
 		return
 	}
-	tail := x.parser.parse(x.args[len(x.args)-1])
-	if tail != nil && !tail.is(String) {
+	suffix := x.parser.parse(x.args[len(x.args)-1])
+	if suffix != nil && !suffix.is(String) {
 		x.fail(errExpected(String))
 	}
-	if !x.ok() || !x.openPresent() {
+	if !x.ok() || !x.openExisting() {
 		return
 	}
 	d := &x.doc
 	x.updateLengths(String, func(old value, r *result) value {
-		longer := d.scratch.build(tagString, d.text(old), tail.body(), nil)
-		r.number = d.length(longer)
-		return d.exchange(old, longer)
+		joined := d.scratch.build(tagString, d.text(old), suffix.body(), nil)
+		r.number = d.length(joined)
+		return d.exchange(old, joined)
 	})
 }
 
@@ -147,7 +147,7 @@ func (x *execution) insert(texts [][]byte, indexFor func(n int) int64) {
 			return
 		}
 	}
-	if !x.openPresent() {
+	if !x.openExisting() {
 		return
 	}
 	d := &x.doc
@@ -158,7 +158,7 @@ func (x *execution) insert(texts [][]byte, indexFor func(n int) int64) {
 		if at < 0 || at > int64(n) {
 			x.fail(errInsertAt)
 		}
-		if !x.fitsBelow(x.depth+1) || !x.work(len(texts)) {
+		if !x.checkDepth(x.depth+1) || !x.work(len(texts)) {
 			return nil
 		}
 		r.number = n + len(texts)
@@ -173,7 +173,7 @@ func doArrPop(x *execution) {
 		x.fail(errFormat)
 	}
 	index := x.intArg(3, -1)
-	if !x.atMost(4) || !x.pathArg(2) || !x.openPresent() {
+	if !x.maxArgs(4) || !x.pathArg(2) || !x.openExisting() {
 		return
 	}
 	d := &x.doc
@@ -207,7 +207,7 @@ func doArrPop(x *execution) {
 func doArrTrim(x *execution) {
 	start := x.intArg(3, 0)
 	stop := x.intArg(4, 0)
-	if !x.pathArg(2) || !x.openPresent() {
+	if !x.pathArg(2) || !x.openExisting() {
 		return
 	}
 	x.updateLengths(Array, func(old value, r *result) value {

@@ -145,7 +145,7 @@ func doCopy(c *command.Call) {
 
 // copyGrowth is the Spec.Growth function of COPY. It returns lower and upper bounds on the number
 // of bytes that the command adds.
-func copyGrowth(s *command.Sizes, args [][]byte) (least, most int64) {
+func copyGrowth(s *command.Sizes, args [][]byte) (minBytes, maxBytes int64) {
 	return s.StoredBytes(args[1]) - s.StoredBytes(args[2]), s.ValueBytes(args[1]) + s.Pending
 }
 

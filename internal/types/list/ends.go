@@ -89,18 +89,18 @@ func (end listEnd) doPop(c *command.Call) {
 	if !ok {
 		return
 	}
-	counted := len(c.Args) > 2
+	hasCount := len(c.Args) > 2
 	list := openList(c)
 	switch {
 	case list == nil:
 		return
 	case list.Len() > 0:
 		n := int(min(count, int64(list.Len())))
-		if counted {
+		if hasCount {
 			c.W.Array(n)
 		}
 		end.pop(c, list, n)
-	case counted:
+	case hasCount:
 		c.W.NullArray()
 	default:
 		c.W.Null()
@@ -131,23 +131,23 @@ func doRPopLPush(c *command.Call) { moveElement(c, right, left) }
 func moveElement(c *command.Call, from, to listEnd) {
 	source := c.Args[1]
 	destination := c.Args[2]
-	s := openExisting(c, c.W.Null)
-	if s == nil {
+	src := openExisting(c, c.W.Null)
+	if src == nil {
 		return
 	}
-	d := c.Open(destination, store.KindList)
-	if d == nil {
+	dst := c.Open(destination, store.KindList)
+	if dst == nil {
 		return
 	}
-	i, end := from.positions(s, 1)
-	if !collection.MayReplyRange(c, s, i, end) {
+	i, end := from.positions(src, 1)
+	if !collection.MayReplyRange(c, src, i, end) {
 		return
 	}
-	var small [128]byte
+	var buf [128]byte
 	// Copy the value, because modifying the lists may overwrite it.
-	value := append(small[:0], s.At(i).Value...)
-	s.Cut(i, end)
-	to.push(d, value)
+	value := append(buf[:0], src.At(i).Value...)
+	src.Cut(i, end)
+	to.push(dst, value)
 	orderMoveEvents(c, from, to)
 	// Record the move in the change log as a separate step for each key: a pop and a push.
 	c.RecordRemoval(from.popCommand(), source, 1)
@@ -175,9 +175,9 @@ func (end listEnd) pushCommand() string {
 // and the destination key reports a push.
 func moveEvent(args [][]byte, _ *command.KeyList, keyIndex int) string {
 	if keyIndex == 0 {
-		return endAt(args[3]).popCommand()
+		return validatedEnd(args[3]).popCommand()
 	}
-	return endAt(args[4]).pushCommand()
+	return validatedEnd(args[4]).pushCommand()
 }
 
 // orderMoveEvents arranges for a move's push event to be published before its pop event, as in
@@ -193,12 +193,12 @@ func orderMoveEvents(c *command.Call, from, to listEnd) {
 // multiPopEvent is the Spec.EventOf function of LMPOP and BLMPOP, whose LEFT or RIGHT argument
 // comes directly after the keys.
 func multiPopEvent(args [][]byte, keys *command.KeyList, _ int) string {
-	return endAt(args[keys.Position(keys.Len()-1)+1]).popCommand()
+	return validatedEnd(args[keys.Position(keys.Len()-1)+1]).popCommand()
 }
 
 // validatedEnd converts a LEFT or RIGHT argument, which must already have been validated, to a
 // listEnd.
-func endAt(word []byte) listEnd {
+func validatedEnd(word []byte) listEnd {
 	end, _ := parseListEnd(word)
 	return end
 }

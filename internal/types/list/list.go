@@ -156,13 +156,13 @@ func doLRem(c *command.Call) {
 // removeAt removes the elements at the given positions, which must be in ascending order. It works
 // from the tail so that the remaining positions stay valid, and removes each run of adjacent
 // elements in a single step.
-func removeAt(list *store.Collection, found []int) {
-	for last := len(found) - 1; last >= 0; {
+func removeAt(list *store.Collection, positions []int) {
+	for last := len(positions) - 1; last >= 0; {
 		first := last
-		for first > 0 && found[first-1] == found[first]-1 {
+		for first > 0 && positions[first-1] == positions[first]-1 {
 			first--
 		}
-		list.Cut(found[first], found[last]+1)
+		list.Cut(positions[first], positions[last]+1)
 		last = first - 1
 	}
 }

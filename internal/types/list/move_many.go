@@ -30,22 +30,22 @@ type moveOptions struct {
 
 // parseMoveOptions parses the optional arguments of LMOVEM, such as COUNT 3 BULK. Without them, the
 // command moves a single element.
-func parseMoveOptions(args [][]byte) (b moveOptions, err *resp.Error) {
+func parseMoveOptions(args [][]byte) (opts moveOptions, err *resp.Error) {
 	if len(args) == 0 {
 		return moveOptions{count: 1}, nil
 	}
 	if len(args) != 3 {
-		return b, command.ErrSyntax
+		return opts, command.ErrSyntax
 	}
 	selector := parse.Choice(args[0], "exactly", "count")
 	ordering := parse.Choice(args[2], "obo", "bulk")
 	if selector == 0 || ordering == 0 {
-		return b, command.ErrSyntax
+		return opts, command.ErrSyntax
 	}
-	b.exactly = selector == 1
-	b.oneByOne = ordering == 1
-	b.count, err = parse.PositiveCount(args[1])
-	return b, err
+	opts.exactly = selector == 1
+	opts.oneByOne = ordering == 1
+	opts.count, err = parse.PositiveCount(args[1])
+	return opts, err
 }
 
 // moveMany executes LMOVEM and BLMOVEM. The reply lists the moved elements in the order in which
@@ -53,7 +53,7 @@ func parseMoveOptions(args [][]byte) (b moveOptions, err *resp.Error) {
 func moveMany(c *command.Call, options [][]byte) {
 	from, fromErr := parseListEnd(c.Args[3])
 	to, toErr := parseListEnd(c.Args[4])
-	b, err := parseMoveOptions(options)
+	opts, err := parseMoveOptions(options)
 	if c.ReplyIfError(cmp.Or(fromErr, toErr, err)) {
 		return
 	}
@@ -61,8 +61,8 @@ func moveMany(c *command.Call, options [][]byte) {
 	if source == nil {
 		return
 	}
-	n := int(min(b.count, int64(source.Len())))
-	if n == 0 || (b.exactly && int64(n) < b.count) {
+	n := int(min(opts.count, int64(source.Len())))
+	if n == 0 || (opts.exactly && int64(n) < opts.count) {
 		c.W.NullArray()
 		return
 	}
@@ -75,7 +75,7 @@ func moveMany(c *command.Call, options [][]byte) {
 		return
 	}
 	// Moving elements one by one reverses their order if both lists use the same end.
-	if b.oneByOne && from == to {
+	if opts.oneByOne && from == to {
 		slices.Reverse(values)
 	}
 	c.W.Array(n)

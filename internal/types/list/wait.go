@@ -77,15 +77,15 @@ func (end listEnd) doBlockingPop(c *command.Call) {
 
 // readyToMove is the Wait.Ready function of BLMOVE and BRPOPLPUSH, which wait only for their source
 // list. waited is true if the request has already been waiting.
-func readyToMove(c *command.Call, again bool) command.Found {
-	return collection.FirstReady(c, c.Args[1:2], store.KindList, again)
+func readyToMove(c *command.Call, waited bool) command.Found {
+	return collection.FirstReady(c, c.Args[1:2], store.KindList, waited)
 }
 
 // readyToMoveMany is the Wait.Ready function of BLMOVEM. With EXACTLY, the request keeps waiting
 // until the source has enough elements.
-func readyToMoveMany(c *command.Call, again bool) command.Found {
-	found := readyToMove(c, again)
-	if b, err := parseMoveOptions(c.Args[6:]); err == nil && b.exactly && int64(found.N) < b.count {
+func readyToMoveMany(c *command.Call, waited bool) command.Found {
+	found := readyToMove(c, waited)
+	if opts, err := parseMoveOptions(c.Args[6:]); err == nil && opts.exactly && int64(found.N) < opts.count {
 		found.Args = nil
 	}
 	return found

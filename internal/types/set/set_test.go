@@ -72,9 +72,9 @@ func TestSAdd_ExistingMemberKeepsVersion(t *testing.T) {
 // both kinds, which hold multiples of 2 and of 3, and compares the results with the arithmetically
 // expected members.
 func TestCombinations_AreCorrectForSmallAndLargeSets(t *testing.T) {
-	multiples := func(n int, wanted func(i int) bool) (all []string) {
+	membersWhere := func(n int, include func(i int) bool) (all []string) {
 		for i := range n {
-			if wanted(i) {
+			if include(i) {
 				all = append(all, fmt.Sprint("member:", i))
 			}
 		}
@@ -85,9 +85,9 @@ func TestCombinations_AreCorrectForSmallAndLargeSets(t *testing.T) {
 		inA := func(i int) bool { return i < sizes[0] && i%2 == 0 }
 		inB := func(i int) bool { return i < sizes[1] && i%3 == 0 }
 		x := commandtest.New(t, types.Table(), 2)
-		x.Run(bytes.Fields([]byte("SADD a " + strings.Join(multiples(sizes[0], inA), " "))))
-		x.Run(bytes.Fields([]byte("SADD b " + strings.Join(multiples(sizes[1], inB), " "))))
-		for line, wanted := range map[string]func(i int) bool{
+		x.Run(bytes.Fields([]byte("SADD a " + strings.Join(membersWhere(sizes[0], inA), " "))))
+		x.Run(bytes.Fields([]byte("SADD b " + strings.Join(membersWhere(sizes[1], inB), " "))))
+		for line, include := range map[string]func(i int) bool{
 			"SINTERSTORE result a b":   func(i int) bool { return inA(i) && inB(i) },
 			"SINTERSTORE result a a":   inA,
 			"SUNIONSTORE result a b a": func(i int) bool { return inA(i) || inB(i) },
@@ -95,7 +95,7 @@ func TestCombinations_AreCorrectForSmallAndLargeSets(t *testing.T) {
 			"SDIFFSTORE result a a":    func(int) bool { return false },
 		} {
 			x.Line(line)
-			want := multiples(30_000, wanted)
+			want := membersWhere(30_000, include)
 			// SINTER looks up each member, so it also detects a member that is stored at the wrong
 			// position in the tree.
 			if got := members(x.Line("SINTER result result")); !slices.Equal(got, want) {

@@ -28,7 +28,7 @@ func parseXAdd(c *command.Call) (t trimOptions, id newID, fields [][]byte) {
 	}
 	switch {
 	case err != nil:
-	case t.once.given && !id.next && !t.once.force:
+	case t.idmp.given && !id.auto && !t.idmp.force:
 		err = resp.Err("syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs")
 	default:
 		err = t.check(true)
@@ -49,7 +49,7 @@ func parseXAdd(c *command.Call) (t trimOptions, id newID, fields [][]byte) {
 // doXAdd executes XADD. It appends the entry and then trims the stream if requested. If the request
 // is a retry of an idempotent request, it only replies with the ID of the original entry.
 func doXAdd(c *command.Call) {
-	t, wanted, fields := parseXAdd(c)
+	t, requested, fields := parseXAdd(c)
 	if fields == nil {
 		return
 	}
@@ -57,17 +57,17 @@ func doXAdd(c *command.Call) {
 	switch {
 	case s == nil:
 		return
-	case !s.exists && t.noCreation:
+	case !s.exists && t.noMkStream:
 		c.W.Null()
 		return
 	}
 	var p *producers
-	if t.once.given {
+	if t.idmp.given {
 		p = s.producers(c.Now)
-		if t.once.key == nil {
-			t.once.key = contentKey(fields)
+		if t.idmp.key == nil {
+			t.idmp.key = contentKey(fields)
 		}
-		if first, duplicate := p.find(t.once.request); duplicate && !t.once.force {
+		if first, duplicate := p.find(t.idmp.request); duplicate && !t.idmp.force {
 			p.Duplicates++
 			p.save()
 			c.SetEvent(c.Args[1], command.Silent)
@@ -75,37 +75,37 @@ func doXAdd(c *command.Call) {
 			return
 		}
 	}
-	id, err := wanted.after(s.last, c.Now)
+	id, err := requested.resolve(s.last, c.Now)
 	if c.ReplyIfError(err) || !s.mayTrim(c, &t, entriesPerNode) {
 		return
 	}
 	s.add(id, fields)
 	if p != nil {
-		p.record(t.once.request, id)
+		p.record(t.idmp.request, id)
 	}
 	removed, exact := s.trim(c, &t)
 	if removed > 0 {
 		c.AddEvent(c.Args[1], "xtrim")
 	}
 	s.save()
-	recordXAdd(c, &t.once, exact, id, fields)
+	recordXAdd(c, &t.idmp, exact, id, fields)
 	writeStreamID(c.W, id)
 }
 
 // recordXAdd records an XADD in the change log, with the ID that was assigned to the entry. If
 // exact is not nil, it replaces the request's trimming options; see stream.trim.
-func recordXAdd(c *command.Call, once *idempotence, exact [][]byte, id streamID, fields [][]byte) {
+func recordXAdd(c *command.Call, idmp *idempotence, exact [][]byte, id streamID, fields [][]byte) {
 	idPos := len(c.Args) - len(fields) - 1 // position of the ID
 	options := c.Args[2:idPos]
 	if exact != nil {
-		options = append(exact, once.args...)
-		if once.force {
+		options = append(exact, idmp.args...)
+		if idmp.force {
 			options = append(options, []byte("force"))
 		}
 	}
 	var scratch [41]byte
 	text := id.text(scratch[:0])
-	if once.given { // IDMP requires the ID *, so keep the original argument
+	if idmp.given { // IDMP requires the ID *, so keep the original argument
 		text = c.Args[idPos]
 	}
 	recordCommand(c, "xadd", options, text, fields)
@@ -134,28 +134,28 @@ func recordCommand(c *command.Call, name string, options [][]byte, id []byte, fi
 // number ("5-*", which sets autoSeq), or requests a fully generated ID ("*", which sets auto).
 type newID struct {
 	streamID
-	nextSeq, next bool
+	autoSeq, auto bool
 }
 
 func parseNewID(arg []byte) (n newID, err *resp.Error) {
 	if string(arg) == "*" {
-		return newID{next: true}, nil
+		return newID{auto: true}, nil
 	}
-	arg, n.nextSeq = bytes.CutSuffix(arg, []byte("-*"))
+	arg, n.autoSeq = bytes.CutSuffix(arg, []byte("-*"))
 	n.streamID, err = parseStreamID(arg, 0)
 	return n, err
 }
 
 // resolve returns the ID to assign to a new entry, given the stream's last ID and the current time
 // in Unix milliseconds. It returns an error if the ID would not be greater than last.
-func (n newID) after(last streamID, now int64) (streamID, *resp.Error) {
+func (n newID) resolve(last streamID, now int64) (streamID, *resp.Error) {
 	following, ok := last.next()
 	switch {
 	case !ok:
 		return last, resp.Err("The stream has exhausted the last possible ID, unable to add more items")
-	case n.next && uint64(now) > last.Ms:
+	case n.auto && uint64(now) > last.Ms:
 		return streamID{Ms: uint64(now)}, nil
-	case n.next, n.nextSeq && n.Ms == last.Ms && last.Seq < math.MaxUint64:
+	case n.auto, n.autoSeq && n.Ms == last.Ms && last.Seq < math.MaxUint64:
 		return following, nil
 	case !last.less(n.streamID):
 		return last, errStreamTop
@@ -170,13 +170,13 @@ func doXSetID(c *command.Call) {
 	var deleted streamID
 	added := int64(-1)
 	for i := 3; i < len(c.Args) && err == nil; i += 2 {
-		more := i+1 < len(c.Args)
+		hasValue := i+1 < len(c.Args)
 		switch word := parse.Keyword(c.Args[i]); {
-		case word == "entriesadded" && more:
+		case word == "entriesadded" && hasValue:
 			if added, err = parse.Integer(c.Args[i+1]); added < 0 {
 				err = resp.Err("entries_added must be positive")
 			}
-		case word == "maxdeletedid" && more:
+		case word == "maxdeletedid" && hasValue:
 			if deleted, err = parseStreamID(c.Args[i+1], 0); err == nil && id.less(deleted) {
 				err = resp.Err("The ID specified in XSETID is smaller than the provided max_deleted_entry_id")
 			}

@@ -43,7 +43,7 @@ const (
 
 // parseDeletions parses the arguments of XDELEX and XACKDEL, which have the form "[KEEPREF | DELREF
 // | ACKED] IDS numids id...".
-func parseDeletions(args [][]byte) (r references, ids [][]byte, err *resp.Error) {
+func parseDeletions(args [][]byte) (r referencePolicy, ids [][]byte, err *resp.Error) {
 	given := false
 	for i := 0; i < len(args); i++ {
 		refs, isRefs := parseReferences(args[i])
@@ -78,7 +78,7 @@ func doXAckDel(c *command.Call) { deleteEntries(c, c.Args[3:], c.Args[2]) }
 
 // deleteEntries executes XDELEX or, if a group name is given, XACKDEL. XACKDEL first acknowledges
 // each entry in that group, and skips entries that were not pending.
-func deleteEntries(c *command.Call, args [][]byte, name []byte) {
+func deleteEntries(c *command.Call, args [][]byte, groupName []byte) {
 	refs, args, err := parseDeletions(args)
 	if c.ReplyIfError(err) {
 		return
@@ -88,10 +88,10 @@ func deleteEntries(c *command.Call, args [][]byte, name []byte) {
 		return
 	}
 	var g *group
-	if name != nil {
-		g = s.group(name)
+	if groupName != nil {
+		g = s.group(groupName)
 	}
-	if !s.exists || (name != nil && g == nil) {
+	if !s.exists || (groupName != nil && g == nil) {
 		c.W.Array(len(args))
 		for range args {
 			c.W.Int(entryMissing)
@@ -106,7 +106,7 @@ func deleteEntries(c *command.Call, args [][]byte, name []byte) {
 	if !c.MayWork(len(ids) * len(groups)) {
 		return
 	}
-	entries := s.Len()
+	oldLen := s.Len()
 	c.W.Array(len(ids))
 	for _, id := range ids {
 		if g != nil && !g.acknowledge(id) {
@@ -116,7 +116,7 @@ func deleteEntries(c *command.Call, args [][]byte, name []byte) {
 		c.W.Int(s.removeReferenced(groups, id, refs, g != nil))
 	}
 	// Suppress the keyspace event if no entry was deleted.
-	if s.Len() == entries {
+	if s.Len() == oldLen {
 		c.SetEvent(c.Args[1], command.Silent)
 	}
 	s.save()
@@ -125,7 +125,7 @@ func deleteEntries(c *command.Call, args [][]byte, name []byte) {
 // removeReferenced deletes an entry, handling the groups' references to it as r specifies, and
 // returns the entry's status code. acknowledged is true if XACKDEL has just acknowledged the entry,
 // in which case it is reported as deleted even if it was no longer in the stream.
-func (s *stream) removeReferenced(groups []*group, id streamID, r references, acknowledged bool) int64 {
+func (s *stream) removeReferenced(groups []*group, id streamID, r referencePolicy, acknowledged bool) int64 {
 	if r == onlyAcknowledged && referenced(groups, id) {
 		return entryReferenced
 	}

@@ -30,18 +30,18 @@ func (s *stream) dump() *rdb.Stream {
 		group := rdb.Group{Name: g.name, Last: rdb.StreamID(g.last), Read: g.read}
 		// The stream identifies a consumer by its number, whereas package rdb uses its index in the
 		// list.
-		places := map[uint32]int{}
+		consumerIndex := map[uint32]int{}
 		for i, c := range g.consumers() {
-			places[c.number] = i
+			consumerIndex[c.number] = i
 			group.Consumers = append(group.Consumers, rdb.Consumer{Name: c.name, Seen: c.seen, Active: c.active})
 		}
-		places[noConsumer] = rdb.NoConsumer
+		consumerIndex[noConsumer] = rdb.NoConsumer
 		var released []pending
 		from, to := g.positions(nil, streamID{}, maxStreamID)
 		for i := from; i < to; i++ {
 			p := g.pendingAt(i)
 			dumped := p.dump()
-			dumped.Consumer = places[p.consumer]
+			dumped.Consumer = consumerIndex[p.consumer]
 			group.Pending = append(group.Pending, dumped)
 			if p.consumer == noConsumer {
 				released = append(released, p)
@@ -60,7 +60,7 @@ func (s *stream) dump() *rdb.Stream {
 // dumpEntry converts a stored entry to its RDB representation. The result aliases value.
 func (s *stream) dumpEntry(key, value []byte) rdb.StreamEntry {
 	entry := rdb.StreamEntry{ID: rdb.StreamID(s.idOf(key))}
-	for r := s.readEntry(value); r.left > 0; {
+	for r := s.readEntry(value); r.remaining > 0; {
 		entry.Fields = append(entry.Fields, r.next(nil))
 	}
 	return entry
@@ -68,7 +68,7 @@ func (s *stream) dumpEntry(key, value []byte) rdb.StreamEntry {
 
 // dump converts a pending entry to its RDB representation. The caller must fill in the consumer.
 func (p pending) dump() rdb.Pending {
-	return rdb.Pending{ID: rdb.StreamID(p.id), Delivered: p.delivered(), Count: uint64(p.times)}
+	return rdb.Pending{ID: rdb.StreamID(p.id), Delivered: p.delivered(), Count: uint64(p.deliveries)}
 }
 
 // dump returns the producers with all of their requests, or nil if the stream has never used
@@ -91,18 +91,18 @@ func (p *producers) dump() *rdb.Producers {
 
 // restore adds the entries and groups in src to the stream, which must either be new or have no
 // groups. For a new stream, the elements are collected in scratch and then stored in bulk.
-func (s *stream) restore(from *rdb.Stream, scratch *store.StreamElements) {
+func (s *stream) restore(src *rdb.Stream, scratch *store.StreamElements) {
 	if !s.exists {
 		s.restored = scratch
 	}
-	for _, e := range from.Entries {
+	for _, e := range src.Entries {
 		s.add(streamID(e.ID), e.Fields)
 	}
-	s.last = streamID(from.Last)
-	s.deleted = streamID(from.MaxDeleted)
-	s.added = int64(from.Added)
+	s.last = streamID(src.Last)
+	s.deleted = streamID(src.MaxDeleted)
+	s.added = int64(src.Added)
 	s.save()
-	for _, group := range from.Groups {
+	for _, group := range src.Groups {
 		g := s.create(group.Name, streamID(group.Last), group.Read)
 		numbers := make([]uint32, len(group.Consumers))
 		for i, consumer := range group.Consumers {
@@ -117,7 +117,7 @@ func (s *stream) restore(from *rdb.Stream, scratch *store.StreamElements) {
 			if p.Consumer != rdb.NoConsumer {
 				owner = numbers[p.Consumer]
 			}
-			g.assign(pending{id: streamID(p.ID), consumer: owner, at: p.Delivered, times: int64(p.Count)}, 0)
+			g.assign(pending{id: streamID(p.ID), consumer: owner, deliveredAt: p.Delivered, deliveries: int64(p.Count)}, 0)
 		}
 	}
 	if s.restored != nil {
@@ -129,23 +129,23 @@ func (s *stream) restore(from *rdb.Stream, scratch *store.StreamElements) {
 
 // restoreRecent restores the state that only Redis 8.6 and later serialize, namely released entries
 // and idempotent requests. It is called after restore. now is in Unix milliseconds.
-func (s *stream) restoreRecent(from *rdb.Stream, now int64) {
-	for i := range from.Groups {
-		if group := &from.Groups[i]; group.UsesRelease() {
+func (s *stream) restoreRecent(src *rdb.Stream, now int64) {
+	for i := range src.Groups {
+		if group := &src.Groups[i]; group.UsesRelease() {
 			s.group(group.Name).restoreReleased(group.Released)
 		}
 	}
-	if from.Producers.Unused() {
+	if src.Producers.Unused() {
 		return
 	}
 	p := s.producers(now)
-	p.Seconds = min(max(from.Producers.Seconds, 1), rdb.MostSeconds)
-	p.MaxRequests = min(max(from.Producers.MaxRequests, 1), rdb.MostRequests)
-	p.Added = from.Producers.Added
-	p.Duplicates = from.Producers.Duplicates
+	p.Seconds = min(max(src.Producers.Seconds, 1), rdb.MaxSeconds)
+	p.MaxRequests = min(max(src.Producers.MaxRequests, 1), rdb.MaxRequests)
+	p.Added = src.Producers.Added
+	p.Duplicates = src.Producers.Duplicates
 	p.save()
 	p = s.producers(now) // reload, because the settings determine which requests have expired
-	for _, producer := range from.Producers.List {
+	for _, producer := range src.Producers.List {
 		for _, r := range producer.Requests {
 			if id := streamID(r.Entry); !id.less(p.oldest) {
 				p.insert(request{producer.Name, r.Key}, id)

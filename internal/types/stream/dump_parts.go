@@ -85,7 +85,7 @@ func readOutline(outline *store.Collection, elements store.Elements) (counts map
 		case sidePending:
 			counts[string(e.Key[:len(e.Key)-idBytes])]++
 			p := decodePending(streamID{}, e.Value)
-			keep = p.consumer == noConsumer || p.times == math.MaxInt64 // see rdb.Group.UsesRelease
+			keep = p.consumer == noConsumer || p.deliveries == math.MaxInt64 // see rdb.Group.UsesRelease
 		case sideOwned:
 			counts[string(e.Key[:len(e.Key)-idBytes])]++
 			keep = false
@@ -108,7 +108,7 @@ func records[T any](
 	prefix = bytes.Clone(prefix)
 	count := counts[string(prefix)]
 	return rdb.Series[T]{Len: count, All: func(yield func(T) bool) {
-		for left := count; left > 0; {
+		for remaining := count; remaining > 0; {
 			e, side, ok := next()
 			if !ok {
 				return
@@ -119,7 +119,7 @@ func records[T any](
 			if !yield(convert(streamIDOf(e.Key[len(prefix):]), e.Value)) {
 				return
 			}
-			left--
+			remaining--
 		}
 	}}
 }

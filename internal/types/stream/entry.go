@@ -63,22 +63,22 @@ func (f *entryFormat) idOf(key []byte) streamID {
 // order. The encoding is big-endian, and the number of leading one bits gives the number of bytes
 // that follow the first.
 func appendOrdered(dst []byte, n uint64) []byte {
-	more := min((bits.Len64(n|1)-1)/7, 8)
-	dst = append(dst, ^(byte(0xff)>>more)|byte(n>>(8*more)))
-	for more--; more >= 0; more-- {
-		dst = append(dst, byte(n>>(8*more)))
+	extra := min((bits.Len64(n|1)-1)/7, 8)
+	dst = append(dst, ^(byte(0xff)>>extra)|byte(n>>(8*extra)))
+	for extra--; extra >= 0; extra-- {
+		dst = append(dst, byte(n>>(8*extra)))
 	}
 	return dst
 }
 
 // cutOrdered decodes a number written by appendOrdered and returns the remaining bytes.
 func cutOrdered(b []byte) (n uint64, rest []byte) {
-	more := bits.LeadingZeros8(^b[0])
-	n = uint64(b[0] & (0xff >> more))
-	for _, next := range b[1 : 1+more] {
+	extra := bits.LeadingZeros8(^b[0])
+	n = uint64(b[0] & (0xff >> extra))
+	for _, next := range b[1 : 1+extra] {
 		n = n<<8 | uint64(next)
 	}
-	return n, b[1+more:]
+	return n, b[1+extra:]
 }
 
 // appendEntry appends the encoded value of an entry to dst, which must be empty. fields holds
@@ -134,7 +134,7 @@ func (f *entryFormat) shapeOf(scratch []byte, fields [][]byte) (at int, ok bool)
 // remaining is the number of names and values not yet returned. If shaped is false, the names are
 // interleaved with the values instead of coming from a shape.
 type entryReader struct {
-	left          int
+	remaining     int
 	shaped        bool
 	names, values []byte
 }
@@ -142,21 +142,21 @@ type entryReader struct {
 func (f *entryFormat) readEntry(value []byte) entryReader {
 	n, size := binary.Uvarint(value)
 	if n%2 == 0 {
-		return entryReader{left: int(n), values: value[size:]}
+		return entryReader{remaining: int(n), values: value[size:]}
 	}
 	shape, _, _ := command.CutBytes(f.shapes[n/2:])
 	fields, at := binary.Uvarint(shape)
-	return entryReader{left: 2 * int(fields), shaped: true, names: shape[at:], values: value[size:]}
+	return entryReader{remaining: 2 * int(fields), shaped: true, names: shape[at:], values: value[size:]}
 }
 
 // next returns the next name or value. The result aliases the stored data, except that a value
 // stored as an integer is formatted and appended to digits.
 func (r *entryReader) next(digits []byte) (b []byte) {
-	r.left--
+	r.remaining--
 	switch {
 	case !r.shaped:
 		b, r.values, _ = command.CutBytes(r.values)
-	case r.left%2 == 1:
+	case r.remaining%2 == 1:
 		b, r.names, _ = command.CutBytes(r.names)
 	default:
 		n, size := binary.Uvarint(r.values)
@@ -177,11 +177,11 @@ func (f *entryFormat) writeEntry(w *resp.Writer, e store.Element) {
 
 // writeClaimed writes an entry in the format of XREADGROUP with CLAIM, which adds the milliseconds
 // since the entry's last delivery and the number of previous deliveries.
-func (f *entryFormat) writeClaimed(w *resp.Writer, e store.Element, idle, times int64) {
+func (f *entryFormat) writeClaimed(w *resp.Writer, e store.Element, idle, deliveries int64) {
 	w.Array(4)
 	f.writeContent(w, e)
 	w.Int(idle)
-	w.Int(times)
+	w.Int(deliveries)
 }
 
 // writeContent writes an entry's ID and fields.
@@ -189,7 +189,7 @@ func (f *entryFormat) writeContent(w *resp.Writer, e store.Element) {
 	writeStreamID(w, f.idOf(e.Key))
 	var digits [20]byte
 	r := f.readEntry(e.Value)
-	for w.Array(r.left); r.left > 0; {
+	for w.Array(r.remaining); r.remaining > 0; {
 		w.Bulk(r.next(digits[:0]))
 	}
 }

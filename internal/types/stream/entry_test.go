@@ -52,7 +52,7 @@ func TestStreamEntry_FieldsRoundTripWithAnyShape(t *testing.T) {
 			for range 2 * rapid.IntRange(1, 4).Draw(t, "fields") {
 				want = append(want, []byte(word.Draw(t, "word")))
 			}
-			for r := f.readEntry(f.appendEntry(nil, want)); r.left > 0; {
+			for r := f.readEntry(f.appendEntry(nil, want)); r.remaining > 0; {
 				got = append(got, r.next(nil))
 			}
 			if !slices.EqualFunc(got, want, bytes.Equal) || len(f.shapes) > maxShapeBytes {
@@ -67,8 +67,8 @@ func TestStreamEntry_FieldsRoundTripWithAnyShape(t *testing.T) {
 // the field a and the value 7, and then appends to the stream and reads it back.
 func TestStreamEntry_StoredFormatCanBeReadAndAppendedTo(t *testing.T) {
 	id := string(streamID{5, 1}.append(nil))
-	numbers := id + string(make([]byte, 23)) + "\x01\x00\x00\x00\x00"
-	value := "\x01\x02\x01\x01\x02\x01\x0f" + "\x01\x01\x00\x38" + numbers + "\x00\x00\x00\x00\x00\x00\x00\x04\x03\x01\x01a"
+	header := id + string(make([]byte, 23)) + "\x01\x00\x00\x00\x00"
+	value := "\x01\x02\x01\x01\x02\x01\x0f" + "\x01\x01\x00\x38" + header + "\x00\x00\x00\x00\x00\x00\x00\x04\x03\x01\x01a"
 	x := commandtest.New(t, testTable(t), 2)
 	if err := testTable(t).Apply(x.Data, 1, command.AppendStore(command.Begin(nil), []byte("s"), store.KindStream, []byte(value), 0), nil); err != nil {
 		t.Fatal(err)

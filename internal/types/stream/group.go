@@ -39,10 +39,10 @@ type consumer struct {
 
 // pending describes an entry that a group has delivered but that has not been acknowledged yet.
 type pending struct {
-	id       streamID
-	consumer uint32 // the owner's number, or noConsumer
-	at       int64  // last delivery, in Unix ms; for released entries, see firstRelease
-	times    int64  // number of deliveries
+	id          streamID
+	consumer    uint32 // the owner's number, or noConsumer
+	deliveredAt int64  // last delivery, in Unix ms; for released entries, see firstRelease
+	deliveries  int64  // number of deliveries
 }
 
 // decodeGroup decodes a group's record. See stream.go for the layout of all records.
@@ -247,20 +247,20 @@ func (g *group) pending(id streamID) (p pending, ok bool) {
 
 // assign stores p as a pending entry owned by p.consumer, and updates the indexes. prevOwner is the
 // number of the previous owner, or 0 if the entry was not pending.
-func (g *group) assign(p pending, before uint32) {
+func (g *group) assign(p pending, prevOwner uint32) {
 	var scratch [20]byte
 	v := be.AppendUint32(scratch[:0], p.consumer)
-	v = be.AppendUint64(be.AppendUint64(v, uint64(p.at)), uint64(p.times))
+	v = be.AppendUint64(be.AppendUint64(v, uint64(p.deliveredAt)), uint64(p.deliveries))
 	if g.indexed {
 		g.unindex(p.id)
 		g.put(g.deliveredKey(p), nil)
 	}
 	g.put(p.id.append(g.groupKey(sidePending)), v)
-	if before == p.consumer {
+	if prevOwner == p.consumer {
 		return
 	}
-	if before != 0 {
-		g.side.Delete(p.id.append(g.groupKey(sideOwned, before)))
+	if prevOwner != 0 {
+		g.side.Delete(p.id.append(g.groupKey(sideOwned, prevOwner)))
 	}
 	g.put(p.id.append(g.groupKey(sideOwned, p.consumer)), nil)
 }
@@ -283,7 +283,7 @@ func (g *group) advance(id, first streamID) {
 	case g.read != unknownRead && !g.last.less(first) && !g.hasGapAfter(g.last):
 		g.read++
 	case g.added != 0:
-		g.read = g.distance(id, first)
+		g.read = g.entriesUpTo(id, first)
 	}
 	g.last = id
 }
@@ -296,7 +296,7 @@ func (s *stream) hasGapAfter(id streamID) bool {
 // entriesUpTo returns the number of entries that have ever been added to the stream up to and
 // including id, or unknownRead if it cannot be determined, for example because of deletions. first
 // must be s.first().
-func (s *stream) distance(id, first streamID) int64 {
+func (s *stream) entriesUpTo(id, first streamID) int64 {
 	length := int64(s.Len())
 	switch {
 	case s.added == 0:
@@ -326,7 +326,7 @@ func (g *group) lag() any {
 	case g.read != unknownRead && !g.hasGapAfter(g.last):
 		return g.added - g.read
 	}
-	if read := g.distance(g.last, first); read != unknownRead {
+	if read := g.entriesUpTo(g.last, first); read != unknownRead {
 		return g.added - read
 	}
 	return nil

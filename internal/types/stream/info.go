@@ -128,7 +128,7 @@ func doXGroupSetID(c *command.Call) {
 	g.read = min(o.read, g.added)
 	if string(c.Args[4]) != "$" {
 		var err *resp.Error
-		g.last, err = parseRangeEnd(c.Args[4], false, 0)
+		g.last, err = parseRangeBound(c.Args[4], false, 0)
 		if c.ReplyIfError(err) {
 			return
 		}
@@ -164,12 +164,12 @@ func doXGroupCreateConsumer(c *command.Call) {
 func doXGroupDelConsumer(c *command.Call) {
 	if g := namedGroup(c, openForXGroup(c, false)); g != nil {
 		pending := int64(0)
-		if leaving := g.consumer(c.Args[4]); leaving != nil {
-			pending = leaving.pending()
+		if member := g.consumer(c.Args[4]); member != nil {
+			pending = member.pending()
 			if !c.MayWork(recordSteps * int(pending)) {
 				return
 			}
-			leaving.remove()
+			member.remove()
 		}
 		c.W.Int(pending)
 	}
@@ -258,20 +258,20 @@ func doXInfoStream(c *command.Call) {
 		rejectArguments(c)
 		return
 	}
-	var more []any
+	var details []any
 	if full {
-		more = []any{
+		details = []any{
 			"entries", func() { writeEntries(c, s, streamID{}, maxStreamID, count, false) },
 			"groups", func() { s.writeGroups(c, count) },
 		}
 	} else {
-		more = []any{
+		details = []any{
 			"groups", s.count([]byte{sideGroup}),
 			"first-entry", func() { s.writeEntryAt(c.W, 0) },
 			"last-entry", func() { s.writeEntryAt(c.W, s.Len()-1) },
 		}
 	}
-	c.W.Pairs(slices.Concat(s.info(), s.producers(c.Now).info(c), more)...)
+	c.W.Pairs(slices.Concat(s.info(), s.producers(c.Now).info(c), details)...)
 }
 
 // info returns the name-value pairs that begin the reply to XINFO STREAM, with or without FULL.
@@ -340,14 +340,14 @@ func (g *group) writeConsumers(c *command.Call, count int64) {
 // nil.
 func (g *group) writePending(w *resp.Writer, owner *consumer, count int64) {
 	from, to := g.positions(owner, streamID{}, maxStreamID)
-	to = endOf(from, to, count)
+	to = limitEnd(from, to, count)
 	g.addWork(to - from)
 	w.Array(to - from)
 	for i := from; i < to; i++ {
 		if p := g.pendingAt(i); owner == nil {
-			w.List(p.id, g.nameOf(p.consumer), p.delivered(), p.times)
+			w.List(p.id, g.nameOf(p.consumer), p.delivered(), p.deliveries)
 		} else {
-			w.List(p.id, p.at, p.times)
+			w.List(p.id, p.deliveredAt, p.deliveries)
 		}
 	}
 }

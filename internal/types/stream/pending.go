@@ -54,7 +54,7 @@ func openGroup(c *command.Call) *group {
 func doXPending(c *command.Call) {
 	if len(c.Args) == 3 {
 		if g := openGroup(c); g != nil {
-			g.summary(c.W)
+			g.writeSummary(c.W)
 		}
 		return
 	}
@@ -104,7 +104,7 @@ func doXPending(c *command.Call) {
 			writeStreamID(c.W, p.id)
 			c.W.Bulk(g.nameOf(p.consumer))
 			c.W.Int(p.idle(c.Now))
-			c.W.Int(p.times)
+			c.W.Int(p.deliveries)
 			n++
 		}
 		return n
@@ -113,7 +113,7 @@ func doXPending(c *command.Call) {
 
 // writeSummary writes the reply for the summary form of XPENDING, which consists of the number of
 // pending entries, their lowest and highest IDs, and a count for each consumer.
-func (g *group) summary(w *resp.Writer) {
+func (g *group) writeSummary(w *resp.Writer) {
 	from, to := g.span(g.groupKey(sidePending))
 	w.Array(4)
 	w.Count(to - from)
@@ -141,12 +141,12 @@ func (g *group) summary(w *resp.Writer) {
 // claim holds the arguments that XCLAIM and XAUTOCLAIM have in common. Both commands transfer idle
 // pending entries to a consumer, typically after the previous owner has failed.
 type claim struct {
-	group    *group
-	consumer *consumer
-	idle     int64 // minimum time since the last delivery, in ms
-	at       int64 // delivery time to set, in Unix ms
-	times    int64 // delivery count to set, or -1 to increment it
-	justID   bool
+	group       *group
+	consumer    *consumer
+	minIdle     int64 // minimum time since the last delivery, in ms
+	deliveredAt int64 // delivery time to set, in Unix ms
+	deliveries  int64 // delivery count to set, or -1 to increment it
+	justID      bool
 }
 
 // newClaim parses the min-idle-time argument of the named command. If the argument is invalid, it
@@ -156,7 +156,7 @@ func newClaim(c *command.Call, name string) (t claim, ok bool) {
 	if !ok {
 		c.W.Errf("Invalid min-idle-time argument for %s", name)
 	}
-	return claim{idle: idle, at: c.Now, times: -1}, ok
+	return claim{minIdle: idle, deliveredAt: c.Now, deliveries: -1}, ok
 }
 
 // mayClaim charges an entry that might be claimed against the command's limits, and reports whether
@@ -181,7 +181,7 @@ func (t *claim) mayClaimFrom(c *command.Call, first streamID, count int64) bool 
 		p := g.pendingAt(i)
 		i++
 		c.AddWork(1)
-		if g.has(p.id) && !p.idleFor(t.idle, c.Now) {
+		if g.has(p.id) && !p.idleFor(t.minIdle, c.Now) {
 			continue
 		}
 		if !t.mayClaim(c, p.id) {
@@ -194,16 +194,16 @@ func (t *claim) mayClaimFrom(c *command.Call, first streamID, count int64) bool 
 
 // claimEntry transfers a pending entry to the claiming consumer and writes it to the reply.
 func (t *claim) claimEntry(w *resp.Writer, p pending, now int64) {
-	before := p.consumer
+	prevOwner := p.consumer
 	p.consumer = t.consumer.number
-	p.at = t.at
+	p.deliveredAt = t.deliveredAt
 	switch {
-	case t.times >= 0:
-		p.times = t.times
+	case t.deliveries >= 0:
+		p.deliveries = t.deliveries
 	case !t.justID:
-		p.times = oneMore(p.times)
+		p.deliveries = incrementDeliveries(p.deliveries)
 	}
-	t.group.assign(p, before)
+	t.group.assign(p, prevOwner)
 	t.consumer.active = now
 	if t.justID {
 		writeStreamID(w, p.id)
@@ -256,10 +256,10 @@ func doXClaim(c *command.Call) {
 			// pending.
 			case !g.has(id):
 				g.acknowledge(id)
-			case !found && !force, found && !p.idleFor(t.idle, c.Now):
+			case !found && !force, found && !p.idleFor(t.minIdle, c.Now):
 			default:
 				if !found {
-					p = pending{id: id, times: 1}
+					p = pending{id: id, deliveries: 1}
 				}
 				t.claimEntry(c.W, p, c.Now)
 				n++
@@ -280,30 +280,30 @@ func (t *claim) parse(options [][]byte, now int64) (force bool, last streamID, e
 		return v
 	}
 	for i := 0; i < len(options) && err == nil; i++ {
-		more := i+1 < len(options)
+		hasValue := i+1 < len(options)
 		switch word := parse.Keyword(options[i]); {
 		case word == "force":
 			force = true
 		case word == "justid":
 			t.justID = true
-		case word == "idle" && more:
+		case word == "idle" && hasValue:
 			i++
-			t.at = now - number(i, "IDLE")
-		case word == "time" && more:
+			t.deliveredAt = now - number(i, "IDLE")
+		case word == "time" && hasValue:
 			i++
-			t.at = number(i, "TIME")
-		case word == "retrycount" && more:
+			t.deliveredAt = number(i, "TIME")
+		case word == "retrycount" && hasValue:
 			i++
-			t.times = max(number(i, "RETRYCOUNT"), -1)
-		case word == "lastid" && more:
+			t.deliveries = max(number(i, "RETRYCOUNT"), -1)
+		case word == "lastid" && hasValue:
 			i++
 			last, err = parseStreamID(options[i], 0)
 		default:
 			err = resp.Errf("Unrecognized XCLAIM option '%s'", command.Quoted(options[i]))
 		}
 	}
-	if t.at < 0 || t.at > now { // not an error, because the client's clock may differ from ours
-		t.at = now
+	if t.deliveredAt < 0 || t.deliveredAt > now { // not an error, because the client's clock may differ from ours
+		t.deliveredAt = now
 	}
 	return force, last, err
 }
@@ -358,7 +358,7 @@ func (t *claim) claimFrom(c *command.Call, first streamID, count int64) {
 	i, _ := g.positions(nil, first, maxStreamID)
 	_, end := g.span(g.groupKey(sidePending))
 	var next streamID // stays 0-0 if the scan reaches the end
-	var gone []streamID
+	var deleted []streamID
 	c.W.Array(3)
 	// The cursor comes first in the reply but is known last, so it is written as the header.
 	collection.ReplyCounted(c.W, func(int) { writeStreamID(c.W, next) }, func() int {
@@ -367,13 +367,13 @@ func (t *claim) claimFrom(c *command.Call, first streamID, count int64) {
 				p := g.pendingAt(i)
 				if !g.has(p.id) {
 					g.acknowledge(p.id)
-					gone = append(gone, p.id)
+					deleted = append(deleted, p.id)
 					end--
 					count--
 					continue
 				}
 				i++
-				if p.idleFor(t.idle, c.Now) {
+				if p.idleFor(t.minIdle, c.Now) {
 					t.claimEntry(c.W, p, c.Now)
 					n++
 					count--
@@ -386,8 +386,8 @@ func (t *claim) claimFrom(c *command.Call, first streamID, count int64) {
 		}
 		return 0
 	})
-	c.W.Array(len(gone))
-	for _, id := range gone {
+	c.W.Array(len(deleted))
+	for _, id := range deleted {
 		writeStreamID(c.W, id)
 	}
 }

@@ -319,11 +319,11 @@ func parseSettings(args [][]byte) (seconds, maxRequests uint64, err *resp.Error)
 		return 0, 0, resp.Err("At least one parameter must be specified")
 	}
 	for ; len(args) > 0 && err == nil; args = args[min(2, len(args)):] {
-		switch more := len(args) > 1; {
-		case resp.EqualFold(args[0], "idmp-duration") && more:
-			err = parseSetting(&seconds, args[1], "IDMP-DURATION", rdb.MostSeconds, "seconds")
-		case resp.EqualFold(args[0], "idmp-maxsize") && more:
-			err = parseSetting(&maxRequests, args[1], "IDMP-MAXSIZE", rdb.MostRequests, "entries")
+		switch hasValue := len(args) > 1; {
+		case resp.EqualFold(args[0], "idmp-duration") && hasValue:
+			err = parseSetting(&seconds, args[1], "IDMP-DURATION", rdb.MaxSeconds, "seconds")
+		case resp.EqualFold(args[0], "idmp-maxsize") && hasValue:
+			err = parseSetting(&maxRequests, args[1], "IDMP-MAXSIZE", rdb.MaxRequests, "entries")
 		default:
 			err = command.ErrSyntax
 		}
@@ -331,14 +331,14 @@ func parseSettings(args [][]byte) (seconds, maxRequests uint64, err *resp.Error)
 	return seconds, maxRequests, err
 }
 
-func parseSetting(to *uint64, arg []byte, name string, limit int64, unit string) *resp.Error {
+func parseSetting(dst *uint64, arg []byte, name string, limit int64, unit string) *resp.Error {
 	n, err := parse.Integer(arg)
 	switch {
-	case *to != 0:
+	case *dst != 0:
 		return resp.Errf("%s specified multiple times", name)
 	case err == nil && (n < 1 || n > limit):
 		return resp.Errf("%s must be between 1 and %d %s", name, limit, unit)
 	}
-	*to = uint64(n)
+	*dst = uint64(n)
 	return err
 }

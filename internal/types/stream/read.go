@@ -56,9 +56,9 @@ type streamRead struct {
 	block           []byte // BLOCK timeout in ms, or nil if the request does not block
 	keys, ids       [][]byte
 
-	claims bool  // CLAIM was given, so idle pending entries are delivered first
-	idle   int64 // minimum idle time for CLAIM, in ms
-	quota  quota
+	claims  bool  // CLAIM was given, so idle pending entries are delivered first
+	minIdle int64 // minimum idle time for CLAIM, in ms
+	quota   quota
 }
 
 // parse parses the request. The IDs are validated later, by open.
@@ -119,7 +119,7 @@ func (r *streamRead) option(args [][]byte, isGroup bool) (used int, err *resp.Er
 		}
 	case "claim":
 		r.claims = true
-		r.idle = n
+		r.minIdle = n
 		if err != nil {
 			err = resp.Err("min-idle-time is not an integer or out of range")
 		} else if n < 0 {
@@ -296,7 +296,7 @@ func doXRead(c *command.Call) {
 			if r.write(c, &sources[i]) {
 				n++
 			}
-			if r.quota.spent() || (r.group == nil && c.W.Exceeded()) {
+			if r.quota.exhausted() || (r.group == nil && c.W.Exceeded()) {
 				break
 			}
 		}

@@ -26,7 +26,7 @@ type script struct {
 func newScript(t *testing.T) script { return script{commandtest.New(t, types.Table(), 2), t} }
 
 // flatReply runs a command and returns the strings and integers in its reply, separated by spaces.
-func (s script) values(line string) string {
+func (s script) flatReply(line string) string {
 	var all []string
 	for r, rest, ok := resp.CutReply([]byte(s.Line(line))); ok; r, rest, ok = resp.CutReply(rest) {
 		switch {
@@ -41,14 +41,14 @@ func (s script) values(line string) string {
 
 func (s script) want(line, values string) {
 	s.t.Helper()
-	if got := s.values(line); got != values {
+	if got := s.flatReply(line); got != values {
 		s.t.Errorf("%s = %q, want %q", line, got, values)
 	}
 }
 
-func (s script) wantPart(line, part string) {
+func (s script) wantContains(line, part string) {
 	s.t.Helper()
-	if got := s.values(line); !strings.Contains(got, part) {
+	if got := s.flatReply(line); !strings.Contains(got, part) {
 		s.t.Errorf("%s = %q, want it to contain %q", line, got, part)
 	}
 }
@@ -87,7 +87,7 @@ func TestXReadGroup_ClaimTakesReleasedThenLongestIdleThenNewEntries(t *testing.T
 		s.Line("XNACK s g FATAL IDS 1 3-1")
 		s.Advance(20 * time.Millisecond)
 		if copied {
-			s.restore("s", s.values("DUMP s"))
+			s.restore("s", s.flatReply("DUMP s"))
 		}
 		s.want("XREADGROUP GROUP g b COUNT 1 CLAIM 20 STREAMS s >", "s 4-1 f v 1700000000030 1")
 		s.want("XREADGROUP GROUP g b CLAIM 21 STREAMS s >",
@@ -138,13 +138,13 @@ func TestXAdd_DetectsRetriesUntilTheRequestExpires(t *testing.T) {
 	s.want("XADD s IDMP p i * f v", "1700000000000-0")
 	s.Advance(100*time.Second - time.Millisecond)
 	s.Line("XADD s IDMP q i * f v")
-	s.restore("copy", s.values("DUMP s"))
+	s.restore("copy", s.flatReply("DUMP s"))
 	for _, key := range []string{"s", "copy"} {
 		s.want("XADD "+key+" IDMP p i * f v", "1700000000000-0")
 	}
 	s.Advance(time.Millisecond)
 	for _, key := range []string{"s", "copy"} {
-		s.wantPart("XINFO STREAM "+key, "pids-tracked 1 iids-tracked 1 iids-added 2 iids-duplicates 1")
+		s.wantContains("XINFO STREAM "+key, "pids-tracked 1 iids-tracked 1 iids-added 2 iids-duplicates 1")
 		s.want("XINFO STREAM "+key+" REQUESTS", "q i 1700000099999-0")
 		s.want("XADD "+key+" IDMP p i * f v", "1700000100000-0")
 	}
@@ -161,7 +161,7 @@ func TestXAdd_RemovesExpiredRequestsOfOtherProducers(t *testing.T) {
 	for i := range 7 {
 		s.Line(fmt.Sprintf("XADD s IDMP p %d MAXLEN 0 * f v", i))
 	}
-	if dump := s.values("DUMP s"); strings.Contains(dump, "gone") {
+	if dump := s.flatReply("DUMP s"); strings.Contains(dump, "gone") {
 		t.Errorf("DUMP = %q, want a payload without %q", dump, "gone")
 	}
 }
@@ -171,7 +171,7 @@ func TestXAdd_ForceAddsEntryWithExplicitID(t *testing.T) {
 	s.want("XADD s IDMP p i FORCE 1700000000000-5 f v", "1700000000000-5")
 	s.want("XADD s IDMP p i FORCE 1700000000000-9 f v", "1700000000000-9")
 	s.want("XADD s IDMP p i * f v", "1700000000000-9")
-	s.wantPart("XINFO STREAM s", "iids-tracked 1")
+	s.wantContains("XINFO STREAM s", "iids-tracked 1")
 }
 
 func TestXAdd_IdmpAutoMatchesHashRecordedByRedis(t *testing.T) {

@@ -36,7 +36,7 @@ func (p pending) delivered() int64 {
 	if p.consumer == noConsumer {
 		return 0
 	}
-	return p.at
+	return p.deliveredAt
 }
 
 // idle returns the number of milliseconds since the entry's last delivery, or -1 if the entry has
@@ -45,28 +45,28 @@ func (p pending) idle(now int64) int64 {
 	if p.consumer == noConsumer {
 		return -1
 	}
-	return max(now-p.at, 0)
+	return max(now-p.deliveredAt, 0)
 }
 
 // idleFor reports whether the entry has been idle for at least minIdle milliseconds, and may
 // therefore be claimed. A released entry can always be claimed.
 func (p pending) idleFor(minIdle, now int64) bool {
-	return minIdle <= 0 || p.consumer == noConsumer || now-p.at >= minIdle
+	return minIdle <= 0 || p.consumer == noConsumer || now-p.deliveredAt >= minIdle
 }
 
 // incrementDeliveries increments a delivery count. It saturates at math.MaxInt64, which is the
 // count that XNACK FATAL sets.
-func oneMore(times int64) int64 {
-	if times == math.MaxInt64 {
-		return times
+func incrementDeliveries(count int64) int64 {
+	if count == math.MaxInt64 {
+		return count
 	}
-	return times + 1
+	return count + 1
 }
 
 // deliveredKey returns the entry's key in the delivery-time index. The result is valid only until
 // the next key is built.
 func (g *group) deliveredKey(p pending) []byte {
-	ordered := uint64(p.at) ^ 1<<63 // flip the sign bit so that negative times sort first
+	ordered := uint64(p.deliveredAt) ^ 1<<63 // flip the sign bit so that negative times sort first
 	return p.id.append(be.AppendUint64(g.groupKey(sideDelivered), ordered))
 }
 
@@ -106,7 +106,7 @@ func (g *group) allPending() (all []pending) {
 	return all
 }
 
-func byTime(a, b pending) int { return cmp.Compare(a.at, b.at) }
+func byTime(a, b pending) int { return cmp.Compare(a.deliveredAt, b.deliveredAt) }
 
 // longestIdle iterates over the pending entries, starting with the one that has been idle longest.
 // The group must not be modified during the iteration.
@@ -131,31 +131,31 @@ func (g *group) longestIdle(c *command.Call) iter.Seq[pending] {
 // release marks a pending entry as released, so that it has no owner. p.consumer is the current
 // owner, or 0 if the entry was not pending.
 func (g *group) release(p pending) {
-	before := p.consumer
+	prevOwner := p.consumer
 	p.consumer = noConsumer
-	p.at = firstRelease + g.releases
+	p.deliveredAt = firstRelease + g.releases
 	g.releases++
-	g.assign(p, before)
+	g.assign(p, prevOwner)
 }
 
 // nackRequest is a parsed XNACK request.
 type nackRequest struct {
 	silent, fatal bool
 	ids           [][]byte
-	times         int64 // RETRYCOUNT, or -1 to derive the delivery count from the mode
+	retryCount    int64 // RETRYCOUNT, or -1 to derive the delivery count from the mode
 	force         bool  // also release entries that are not pending
 }
 
 func (r *nackRequest) parse(args [][]byte) (err *resp.Error) {
-	r.times = -1
+	r.retryCount = -1
 	r.silent = resp.EqualFold(args[0], "silent")
 	r.fatal = resp.EqualFold(args[0], "fatal")
 	if !r.silent && !r.fatal && !resp.EqualFold(args[0], "fail") {
 		return resp.Err("mode must be SILENT, FAIL, or FATAL")
 	}
 	for args = args[1:]; len(args) > 0; args = args[1:] {
-		switch word, more := parse.Keyword(args[0]), len(args) > 1; {
-		case word == "ids" && more:
+		switch word, hasValue := parse.Keyword(args[0]), len(args) > 1; {
+		case word == "ids" && hasValue:
 			n, ok := resp.ParseInt(args[1])
 			if !ok || n < 1 {
 				return resp.Err("numids must be a positive integer")
@@ -167,10 +167,10 @@ func (r *nackRequest) parse(args [][]byte) (err *resp.Error) {
 			args = args[1+n:]
 		case word == "force":
 			r.force = true
-		case word == "retrycount" && more:
+		case word == "retrycount" && hasValue:
 			args = args[1:]
-			r.times, err = parse.Integer(args[0])
-			if r.times < 0 {
+			r.retryCount, err = parse.Integer(args[0])
+			if r.retryCount < 0 {
 				err = resp.Err("Invalid RETRYCOUNT value, must be >= 0")
 			}
 			if err != nil {
@@ -189,16 +189,16 @@ func (r *nackRequest) parse(args [][]byte) (err *resp.Error) {
 // deliveries returns the delivery count to store for a released entry, given its current count.
 // Unless RETRYCOUNT overrides it, SILENT decrements the count, FAIL leaves it unchanged, and FATAL
 // sets it to the maximum.
-func (r *nackRequest) deliveries(before int64) int64 {
+func (r *nackRequest) deliveries(current int64) int64 {
 	switch {
-	case r.times >= 0:
-		return r.times
+	case r.retryCount >= 0:
+		return r.retryCount
 	case r.fatal:
 		return math.MaxInt64
-	case r.silent && before > 0:
-		return before - 1
+	case r.silent && current > 0:
+		return current - 1
 	}
-	return before
+	return current
 }
 
 func doXNack(c *command.Call) {
@@ -223,7 +223,7 @@ func doXNack(c *command.Call) {
 		}
 		g.addWork(g.index())
 		p.id = id
-		p.times = r.deliveries(p.times)
+		p.deliveries = r.deliveries(p.deliveries)
 		g.release(p)
 		n++
 	}

@@ -261,7 +261,7 @@ func (s *stream) between(first, last streamID) (from, to int) {
 // limit entries, or all of them if limit is -1.
 func writeEntries(c *command.Call, s *stream, first, last streamID, limit int64, backwards bool) {
 	from, to := s.between(first, last)
-	if n := endOf(from, to, limit) - from; backwards {
+	if n := limitEnd(from, to, limit) - from; backwards {
 		from = to - n
 	} else {
 		to = from + n

@@ -63,10 +63,10 @@ func TestXGroup_GroupsStayConsistent(t *testing.T) {
 				t.Fatalf("%s = %q, want no error", line, reply)
 			}
 			if i%100 == 0 {
-				checkSide(t, x, line)
+				checkSideRecords(t, x, line)
 			}
 		}
-		checkSide(t, x, "the end")
+		checkSideRecords(t, x, "the end")
 		x.Line("XGROUP DESTROY s ga")
 		x.Line("XGROUP DESTROY s gb")
 		x.Line("XGROUP DESTROY s gc")
@@ -92,7 +92,7 @@ func withStream(x *commandtest.Executor, fn func(s *stream)) {
 // checkSideRecords checks that the records in the stream's side collection are consistent with each
 // other. For example, every pending entry must have a matching record in the index by consumer.
 // after names the last command, for use in failure messages.
-func checkSide(t *testing.T, x *commandtest.Executor, after string) {
+func checkSideRecords(t *testing.T, x *commandtest.Executor, after string) {
 	withStream(x, func(s *stream) {
 		groups := map[uint32]*group{}
 		for _, g := range s.groups() {

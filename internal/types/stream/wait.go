@@ -15,9 +15,9 @@ import (
 // given the BLOCK option. The server calls the Ready function to find out whether a request has
 // anything to read, and runs the command only when it does.
 var (
-	waitForStreams = &command.Wait{Kind: store.KindStream, Limit: streamLimit, Ready: readyStreams}
+	waitForStreams = &command.Wait{Kind: store.KindStream, Limit: blockTimeout, Ready: readyStreams}
 	waitInGroup    = &command.Wait{
-		Kind: store.KindStream, Limit: streamLimit, Ready: readyStreams, Consumers: competingConsumers,
+		Kind: store.KindStream, Limit: blockTimeout, Ready: readyStreams, Consumers: competingConsumers,
 	}
 )
 
@@ -25,14 +25,14 @@ var (
 // the group, because a request with a lower minimum idle time may be able to claim entries when
 // another request cannot.
 func competingConsumers(args [][]byte) string {
-	r := streamRead{idle: -1}
+	r := streamRead{minIdle: -1}
 	_ = r.parse(args) // an invalid request never waits
-	return strconv.FormatInt(r.idle, 10) + " " + string(r.group)
+	return strconv.FormatInt(r.minIdle, 10) + " " + string(r.group)
 }
 
 // blockTimeout implements Wait.Limit. It returns the BLOCK timeout, and waits is false if the
 // request has no BLOCK option.
-func streamLimit(args [][]byte) (limit time.Duration, waits bool, err *resp.Error) {
+func blockTimeout(args [][]byte) (limit time.Duration, waits bool, err *resp.Error) {
 	var r streamRead
 	if err = r.parse(args); err != nil || r.block == nil {
 		return 0, false, err
@@ -44,7 +44,7 @@ func streamLimit(args [][]byte) (limit time.Duration, waits bool, err *resp.Erro
 // readyStreams implements Wait.Ready for XREAD and XREADGROUP. waited is true if the request has
 // already been waiting. If the result has Args, the server runs the command with them, and
 // otherwise the request keeps waiting; see command.Found.
-func readyStreams(c *command.Call, again bool) command.Found {
+func readyStreams(c *command.Call, waited bool) command.Found {
 	var r streamRead
 	if r.parse(c.Args) != nil {
 		return command.Found{Args: c.Args} // run the command so that it replies with the error
@@ -56,7 +56,7 @@ func readyStreams(c *command.Call, again bool) command.Found {
 	case !ok: // the group no longer exists, so all of its consumers receive an error
 		return command.Found{Args: c.Args, Key: r.keys[0], N: math.MaxInt}
 	case r.group != nil:
-		return r.readyInGroup(c, sources, again)
+		return r.readyInGroup(c, sources, waited)
 	}
 	ids := make([][]byte, len(sources))
 	for i := range sources {
@@ -74,10 +74,10 @@ func readyStreams(c *command.Call, again bool) command.Found {
 // XREADGROUP is a write even when it finds nothing, because it updates the consumer's last-seen
 // time. To keep such empty reads out of the replicated log, a new request that finds no entries is
 // only recorded in memory, as a poll; see command.Polls.
-func (r *streamRead) readyInGroup(c *command.Call, sources []streamSource, again bool) command.Found {
+func (r *streamRead) readyInGroup(c *command.Call, sources []streamSource, waited bool) command.Found {
 	for i := range sources {
 		x := &sources[i]
-		if !x.new || (!again && x.group.mustLogPoll(r.consumer, c.Now)) {
+		if !x.new || (!waited && x.group.mustLogPoll(r.consumer, c.Now)) {
 			return command.Found{Args: c.Args}
 		}
 	}
@@ -86,14 +86,14 @@ func (r *streamRead) readyInGroup(c *command.Call, sources []streamSource, again
 	for i := range sources {
 		x := &sources[i]
 		if x.claims {
-			due = min(due, x.group.nextIdle(c, r.idle))
+			due = min(due, x.group.nextIdle(c, r.minIdle))
 		}
 		if x.ready() || due <= c.Now {
 			return command.Found{Args: c.Args, Key: x.key, N: x.group.consumersNeeded(r.count)}
 		}
 	}
 	for _, key := range r.keys {
-		if !again && !c.Polls.Record(key, r.group, r.consumer, c.Now) {
+		if !waited && !c.Polls.Record(key, r.group, r.consumer, c.Now) {
 			return command.Found{Args: c.Args}
 		}
 	}
@@ -151,10 +151,10 @@ func (g *group) nextIdle(c *command.Call, idle int64) int64 {
 		case !g.has(p.id):
 		case p.idleFor(idle, c.Now):
 			return c.Now
-		case p.at > math.MaxInt64-idle:
+		case p.deliveredAt > math.MaxInt64-idle:
 			return math.MaxInt64
 		default:
-			return max(p.at+idle, c.Now+1)
+			return max(p.deliveredAt+idle, c.Now+1)
 		}
 	}
 	return math.MaxInt64

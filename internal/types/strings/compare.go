@@ -15,14 +15,14 @@ import (
 // This file implements conditional writes, which compare a key's current value or its digest with
 // an argument: DELEX, DELIFEQ, and SET with IFEQ, IFNE, IFDEQ or IFDNE.
 
-const testSyntax = "IFEQ ifeq-value | IFNE ifne-value | IFDEQ ifdeq-digest | IFDNE ifdne-digest"
+const compareSyntax = "IFEQ ifeq-value | IFNE ifne-value | IFDEQ ifdeq-digest | IFDNE ifdne-digest"
 
 func comparingCommands() []*command.Spec {
-	const compared = "O(N) where N is the length of the value"
+	const complexity = "O(N) where N is the length of the value"
 	return []*command.Spec{
 		{
 			Name: "digest", Flags: command.FastRead,
-			Since: "8.4.0", Complexity: compared, Syntax: "key",
+			Since: "8.4.0", Complexity: complexity, Syntax: "key",
 			Summary:   "Returns the XXH3 hash of a string, for use with the IFDEQ and IFDNE options.",
 			Do:        doDigest,
 			Unbounded: command.AlwaysUnbounded,
@@ -30,11 +30,11 @@ func comparingCommands() []*command.Spec {
 		{
 			Name: "delex", Flags: command.FastWrite,
 			KeyFlags: "RW delete variable_flags", KeyFlagsOf: delEXKeyFlags,
-			Since: "8.4.0", Complexity: "O(1); with a digest " + compared,
-			Syntax:    "key condition:[" + testSyntax + "]",
+			Since: "8.4.0", Complexity: "O(1); with a digest " + complexity,
+			Syntax:    "key condition:[" + compareSyntax + "]",
 			Summary:   "Deletes a key, optionally depending on whether its value or digest matches an argument.",
 			Do:        doDelEX,
-			Unbounded: func(args [][]byte) bool { return len(args) > 2 && testOf(args[2]).hasDigest() },
+			Unbounded: func(args [][]byte) bool { return len(args) > 2 && parseCompareOp(args[2]).hasDigest() },
 		},
 		{
 			Name: "delifeq", Flags: command.FastWrite, KeyFlags: "RW delete",
@@ -46,36 +46,36 @@ func comparingCommands() []*command.Spec {
 }
 
 // compareOp is the kind of comparison that a request asks for: IFEQ, IFNE, IFDEQ or IFDNE.
-type test uint8
+type compareOp uint8
 
 const (
-	noTest test = iota
+	noCompare compareOp = iota
 	ifEqual
 	ifNotEqual
 	ifDigestEqual
 	ifDigestNotEqual
 )
 
-func testOf(word []byte) test {
+func parseCompareOp(word []byte) compareOp {
 	if len(word) < len("ifeq") { // fast path for most SET options
-		return noTest
+		return noCompare
 	}
-	return test(parse.Choice(word, "ifeq", "ifne", "ifdeq", "ifdne")) // same order as the constants
+	return compareOp(parse.Choice(word, "ifeq", "ifne", "ifdeq", "ifdne")) // same order as the constants
 }
 
-func (t test) hasDigest() bool { return t == ifDigestEqual || t == ifDigestNotEqual }
+func (t compareOp) hasDigest() bool { return t == ifDigestEqual || t == ifDigestNotEqual }
 
 // wantsEqual reports whether the comparison passes only if the value matches. Such a comparison
 // also fails if the key does not exist.
-func (t test) wantsEqual() bool { return t == ifEqual || t == ifDigestEqual }
+func (t compareOp) wantsEqual() bool { return t == ifEqual || t == ifDigestEqual }
 
 // comparison is a compareOp together with the value or digest to compare against.
 type comparison struct {
-	test test
-	with []byte
+	op      compareOp
+	operand []byte
 }
 
-const digestBytes = 16
+const digestHexLen = 16
 
 var errDigest = resp.Err("must be exactly 16 hexadecimal characters")
 
@@ -90,16 +90,16 @@ func digestOf(c *command.Call, value []byte) []byte {
 
 // evaluate reports whether an existing key's value passes the comparison. ok is false if the
 // command has failed.
-func (x comparison) holds(c *command.Call, value []byte) (holds, ok bool) {
-	if !x.test.hasDigest() {
-		return bytes.Equal(value, x.with) == x.test.wantsEqual(), true
+func (x comparison) evaluate(c *command.Call, value []byte) (holds, ok bool) {
+	if !x.op.hasDigest() {
+		return bytes.Equal(value, x.operand) == x.op.wantsEqual(), true
 	}
-	if len(x.with) != digestBytes {
+	if len(x.operand) != digestHexLen {
 		c.W.Error(errDigest)
 		return false, false
 	}
 	digest := digestOf(c, value)
-	return bytes.EqualFold(digest, x.with) == x.test.wantsEqual(), digest != nil
+	return bytes.EqualFold(digest, x.operand) == x.op.wantsEqual(), digest != nil
 }
 
 func doDigest(c *command.Call) {
@@ -114,7 +114,7 @@ func doDigest(c *command.Call) {
 }
 
 func delEXKeyFlags(args [][]byte) string {
-	if len(args) > 2 && testOf(args[2]) != noTest {
+	if len(args) > 2 && parseCompareOp(args[2]) != noCompare {
 		return "RW delete"
 	}
 	return "RM delete"
@@ -135,10 +135,10 @@ func doDelEX(c *command.Call) {
 		c.W.Int(1)
 	case e.Kind != command.KindString:
 		c.W.Errf("Key should be of string type if conditions are specified")
-	case testOf(c.Args[2]) == noTest:
+	case parseCompareOp(c.Args[2]) == noCompare:
 		c.W.Errf("Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE")
 	case e.Load():
-		deleteIf(c, comparison{testOf(c.Args[2]), c.Args[3]}, e.Value)
+		deleteIf(c, comparison{parseCompareOp(c.Args[2]), c.Args[3]}, e.Value)
 	}
 }
 
@@ -156,7 +156,7 @@ func doDelIfEqual(c *command.Call) {
 // deleteIf deletes the command's key if its value passes the comparison, and replies with the
 // number of keys deleted.
 func deleteIf(c *command.Call, x comparison, value []byte) {
-	switch holds, ok := x.holds(c, value); {
+	switch holds, ok := x.evaluate(c, value); {
 	case !ok:
 	case holds:
 		c.Delete(c.Args[1])
@@ -168,9 +168,9 @@ func deleteIf(c *command.Call, x comparison, value []byte) {
 
 // hasComparison reports whether a SET request may contain a comparison option. It does not parse
 // the request, so it can mistake an option's argument for an option.
-func hasTest(args [][]byte) bool {
+func hasComparison(args [][]byte) bool {
 	for _, word := range args[3:] {
-		if testOf(word) != noTest {
+		if parseCompareOp(word) != noCompare {
 			return true
 		}
 	}
@@ -185,7 +185,7 @@ func doSetCompared(c *command.Call) {
 		return
 	}
 	e := c.Entry(key)
-	sets, ok := o.allows(c, e)
+	allowed, ok := o.allows(c, e)
 	if !ok {
 		return
 	}
@@ -195,20 +195,20 @@ func doSetCompared(c *command.Call) {
 			return
 		}
 		c.W.Bulk(e.Value)
-	case returnsOld || !sets:
+	case returnsOld || !allowed:
 		c.W.Null()
 	default:
 		c.W.OK()
 	}
-	if !sets {
+	if !allowed {
 		return
 	}
-	at := o.expireAt
+	expireAt := o.expireAt
 	if o.flags&command.KeepTTL != 0 {
-		at = c.ExpiryOf(key)
+		expireAt = c.ExpiryOf(key)
 	}
-	c.NotifyOverwrite(key, at)
-	c.Put(key, c.Args[2], at)
+	c.NotifyOverwrite(key, expireAt)
+	c.Put(key, c.Args[2], expireAt)
 	if o.expireAt > c.Now {
 		c.Notify(key, command.KindString, "expire", false)
 	}
@@ -216,16 +216,16 @@ func doSetCompared(c *command.Call) {
 
 // allows reports whether a conditional SET may write the key. e is the key's current entry, or nil
 // if the key does not exist. ok is false if the command has failed.
-func (o *stringOptions) allows(c *command.Call, e *store.Entry) (sets, ok bool) {
+func (o *stringOptions) allows(c *command.Call, e *store.Entry) (allowed, ok bool) {
 	onlyNew := o.flags&command.IfAbsent != 0
 	switch {
 	case e == nil:
-		return o.flags&command.IfPresent == 0 && !o.compare.test.wantsEqual(), true
+		return o.flags&command.IfPresent == 0 && !o.compare.op.wantsEqual(), true
 	case e.Kind != command.KindString && (!onlyNew || o.flags&command.ReturnOld != 0):
 		c.W.Error(command.ErrWrongType)
 		return false, false
 	case onlyNew:
 		return false, true
 	}
-	return o.compare.holds(c, e.Value)
+	return o.compare.evaluate(c, e.Value)
 }

@@ -18,11 +18,11 @@ type boundedIncrement struct {
 	lower, upper []byte // the bounds, or nil for the limits of the number type
 	saturate     bool   // clamp an out-of-bounds result instead of changing nothing
 
-	unit      parse.ExpiryUnit
-	expiry    []byte // the argument of EX, PX, EXAT or PXAT
-	expireAt  int64  // in Unix ms, or 0 for no expiry; set by checkExpiry
-	persist   bool
-	onlyFirst bool // ENX: set the expiry only if the key has none
+	unit       parse.ExpiryUnit
+	expiry     []byte // the argument of EX, PX, EXAT or PXAT
+	expireAt   int64  // in Unix ms, or 0 for no expiry; set by checkExpiry
+	persist    bool
+	ifNoExpiry bool // ENX: set the expiry only if the key has none
 }
 
 var (
@@ -35,18 +35,18 @@ var (
 func (x *boundedIncrement) parse(args [][]byte) *resp.Error {
 	for ; len(args) > 0; args = args[1:] {
 		word := parse.Keyword(args[0])
-		timed := x.unit != parse.NoExpiry || x.persist
+		hasExpiry := x.unit != parse.NoExpiry || x.persist
 		switch {
 		case word == "saturate" && !x.saturate:
 			x.saturate = true
-		case word == "persist" && !timed && !x.onlyFirst:
+		case word == "persist" && !hasExpiry && !x.ifNoExpiry:
 			x.persist = true
-		case word == "enx" && !x.persist && !x.onlyFirst:
-			x.onlyFirst = true
+		case word == "enx" && !x.persist && !x.ifNoExpiry:
+			x.ifNoExpiry = true
 		case len(args) == 1:
 			return command.ErrSyntax
 		default:
-			if err := x.parseValue(args[0], args[1], timed); err != nil {
+			if err := x.parseValue(args[0], args[1], hasExpiry); err != nil {
 				return err
 			}
 			args = args[1:]
@@ -57,7 +57,7 @@ func (x *boundedIncrement) parse(args [][]byte) *resp.Error {
 
 // parseValue parses an option that takes an argument. hasExpiry is true if an expiry option or
 // PERSIST has already been seen.
-func (x *boundedIncrement) parseValue(option, value []byte, timed bool) *resp.Error {
+func (x *boundedIncrement) parseValue(option, value []byte, hasExpiry bool) *resp.Error {
 	// A nil field means that the option is absent, so an empty argument must be non-nil.
 	if value == nil {
 		value = []byte{}
@@ -82,7 +82,7 @@ func (x *boundedIncrement) parseValue(option, value []byte, timed bool) *resp.Er
 		x.lower = value
 	case word == "ubound" && x.upper == nil:
 		x.upper = value
-	case unit != parse.NoExpiry && !timed:
+	case unit != parse.NoExpiry && !hasExpiry:
 		x.unit = unit
 		x.expiry = value
 	default:
@@ -94,7 +94,7 @@ func (x *boundedIncrement) parseValue(option, value []byte, timed bool) *resp.Er
 // parseNumber parses text as an integer or, with BYFLOAT, as a float. If text is nil, it returns
 // the default value given as the second argument. Both types are represented exactly by a big.Float
 // with the 64-bit precision that parse.LongFloat uses.
-func (x *boundedIncrement) number(text []byte, otherwise *big.Float) (*big.Float, bool) {
+func (x *boundedIncrement) parseNumber(text []byte, otherwise *big.Float) (*big.Float, bool) {
 	switch {
 	case text == nil:
 		return otherwise, true
@@ -102,23 +102,23 @@ func (x *boundedIncrement) number(text []byte, otherwise *big.Float) (*big.Float
 		return parse.LongFloat(text)
 	}
 	n, ok := resp.ParseInt(text)
-	return integer(n), ok
+	return bigFromInt(n), ok
 }
 
-func integer(n int64) *big.Float { return new(big.Float).SetInt64(n) }
+func bigFromInt(n int64) *big.Float { return new(big.Float).SetInt64(n) }
 
 // bounds parses and validates LBOUND and UBOUND, which default to the limits of the number type.
 func (x *boundedIncrement) bounds() (lower, upper *big.Float, err *resp.Error) {
-	lower = integer(math.MinInt64)
-	upper = integer(math.MaxInt64)
+	lower = bigFromInt(math.MinInt64)
+	upper = bigFromInt(math.MaxInt64)
 	expected := "an integer or out of range"
 	if x.float {
 		upper = parse.LargestFloat()
 		lower.Neg(upper)
 		expected = "a valid float"
 	}
-	lower, lowerOK := x.number(x.lower, lower)
-	upper, upperOK := x.number(x.upper, upper)
+	lower, lowerOK := x.parseNumber(x.lower, lower)
+	upper, upperOK := x.parseNumber(x.upper, upper)
 	switch {
 	case !lowerOK:
 		err = resp.Errf("LBOUND is not %s", expected)
@@ -134,7 +134,7 @@ func (x *boundedIncrement) checkExpiry(c *command.Call) (err *resp.Error) {
 	switch {
 	case x.unit != parse.NoExpiry:
 		x.expireAt, err = expiryFromNow(c.Args[0], x.expiry, x.unit, c.Now)
-	case x.onlyFirst:
+	case x.ifNoExpiry:
 		err = resp.Err("ENX flag requires an expiration")
 	}
 	return err
@@ -161,8 +161,8 @@ func doIncrEX(c *command.Call) {
 	}
 	result, changes := x.add(old, lower, upper)
 	applied := new(big.Float).Sub(result, old)
-	value := x.text(result)
-	delta := x.text(applied)
+	value := x.format(result)
+	delta := x.format(applied)
 	switch {
 	case x.float && (value == nil || delta == nil):
 		c.W.Error(errAppliedFloat)
@@ -183,10 +183,10 @@ func doIncrEX(c *command.Call) {
 func (x *boundedIncrement) oldValue(c *command.Call) (old *big.Float, ok bool) {
 	text, exists, ok := c.String(c.Args[1])
 	if !ok || !exists {
-		return integer(0), ok
+		return bigFromInt(0), ok
 	}
 	if len(text) > 0 {
-		old, ok = x.number(text, nil)
+		old, ok = x.parseNumber(text, nil)
 	}
 	switch valid := ok && old != nil; {
 	case !valid && x.float:
@@ -204,7 +204,7 @@ func (x *boundedIncrement) oldValue(c *command.Call) (old *big.Float, ok bool) {
 // add applies the increment to old. If the sum is out of bounds, add returns the nearest bound when
 // SATURATE was given. Otherwise, it returns old, and changes is false.
 func (x *boundedIncrement) add(old, lower, upper *big.Float) (result *big.Float, changes bool) {
-	by, _ := x.number(x.by, integer(1))
+	by, _ := x.parseNumber(x.by, bigFromInt(1))
 	sum := new(big.Float).Add(old, by)
 	switch above, below := sum.Cmp(upper) > 0, sum.Cmp(lower) < 0; {
 	case !above && !below:
@@ -218,7 +218,7 @@ func (x *boundedIncrement) add(old, lower, upper *big.Float) (result *big.Float,
 }
 
 // format formats a number, or returns nil if the number overflows the request's type.
-func (x *boundedIncrement) text(number *big.Float) []byte {
+func (x *boundedIncrement) format(number *big.Float) []byte {
 	if x.float {
 		if parse.Overflows(number) {
 			return nil
@@ -250,7 +250,7 @@ func (x *boundedIncrement) store(c *command.Call, value []byte) {
 	case x.persist && at != 0:
 		at = 0
 		event = "persist"
-	case x.expireAt != 0 && (at == 0 || !x.onlyFirst):
+	case x.expireAt != 0 && (at == 0 || !x.ifNoExpiry):
 		at = x.expireAt
 		event = "expire"
 	}

@@ -10,22 +10,22 @@ import (
 
 // lcsOptions holds the options of LCS, which finds the longest common subsequence of two strings.
 type lcsOptions struct {
-	length, ranges, rangeLengths bool
-	shortest                     int64 // MINMATCHLEN: minimum length of a range in the reply
+	wantLength, wantRanges, withMatchLen bool
+	minMatchLen                          int64 // MINMATCHLEN: minimum length of a range in the reply
 }
 
 func (o *lcsOptions) parse(args [][]byte) (err *resp.Error) {
 	for i := 0; i < len(args); i++ {
 		switch word := parse.Keyword(args[i]); {
 		case word == "idx":
-			o.ranges = true
+			o.wantRanges = true
 		case word == "len":
-			o.length = true
+			o.wantLength = true
 		case word == "withmatchlen":
-			o.rangeLengths = true
+			o.withMatchLen = true
 		case word == "minmatchlen" && i+1 < len(args):
 			i++
-			o.shortest, err = parse.Integer(args[i])
+			o.minMatchLen, err = parse.Integer(args[i])
 			if err != nil {
 				return err
 			}
@@ -33,7 +33,7 @@ func (o *lcsOptions) parse(args [][]byte) (err *resp.Error) {
 			return command.ErrSyntax
 		}
 	}
-	if o.length && o.ranges {
+	if o.wantLength && o.wantRanges {
 		return resp.Err("If you want both the length and indexes, please just use IDX.")
 	}
 	return nil
@@ -69,9 +69,9 @@ func doLCS(c *command.Call) {
 	}
 	table := newLCSTable(a, b)
 	switch {
-	case o.length:
+	case o.wantLength:
 		c.W.Count(table.length)
-	case o.ranges:
+	case o.wantRanges:
 		o.write(c.W, table.ranges(), table.length)
 	default:
 		common := make([]byte, table.length)
@@ -86,12 +86,12 @@ func doLCS(c *command.Call) {
 
 // write writes the reply for the IDX option, omitting ranges shorter than MINMATCHLEN.
 func (o *lcsOptions) write(w *resp.Writer, ranges []lcsRange, length int) {
-	shown := slices.DeleteFunc(ranges, func(r lcsRange) bool { return int64(r.n) < o.shortest })
+	shown := slices.DeleteFunc(ranges, func(r lcsRange) bool { return int64(r.n) < o.minMatchLen })
 	w.Pairs("matches", func() {
 		w.Array(len(shown))
 		for _, r := range shown {
 			match := []any{func() { w.List(r.a, r.a+r.n-1) }, func() { w.List(r.b, r.b+r.n-1) }}
-			if o.rangeLengths {
+			if o.withMatchLen {
 				match = append(match, r.n)
 			}
 			w.List(match...)

@@ -28,7 +28,7 @@ type stringOptions struct {
 }
 
 // existenceFlags is the mask of the NX and XX flags.
-const existence = command.IfAbsent | command.IfPresent
+const existenceFlags = command.IfAbsent | command.IfPresent
 
 // These constants tell parseStringOptions which command's options to accept.
 const (
@@ -41,49 +41,49 @@ const (
 // as Redis: the same option may be given more than once, but two different expiry options or two
 // different conditions are an error.
 func parseStringOptions(name []byte, args [][]byte, allowed int, now int64) (o stringOptions, err *resp.Error) {
-	var chosen parse.ExpiryUnit
+	var expiryUnit parse.ExpiryUnit
 	var expiry []byte // the argument of EX, PX, EXAT or PXAT
-	writes := allowed != allowedGetEX
+	setsValue := allowed != allowedGetEX
 	for i := 0; i < len(args); i++ {
 		word := args[i]
 		hasValue := i+1 < len(args)
 		switch {
-		case writes && resp.EqualFold(word, "nx"):
+		case setsValue && resp.EqualFold(word, "nx"):
 			o.flags |= command.IfAbsent
-		case writes && resp.EqualFold(word, "xx"):
+		case setsValue && resp.EqualFold(word, "xx"):
 			o.flags |= command.IfPresent
-		case writes && resp.EqualFold(word, "keepttl"):
+		case setsValue && resp.EqualFold(word, "keepttl"):
 			o.flags |= command.KeepTTL
-		case !writes && resp.EqualFold(word, "persist"):
+		case !setsValue && resp.EqualFold(word, "persist"):
 			o.persist = true
 		case allowed == allowedSet && resp.EqualFold(word, "get"):
 			o.flags |= command.ReturnOld
-		case allowed == allowedSet && hasValue && o.accepts(testOf(word)):
+		case allowed == allowedSet && hasValue && o.accepts(parseCompareOp(word)):
 			i++
-			o.compare = comparison{testOf(word), args[i]}
+			o.compare = comparison{parseCompareOp(word), args[i]}
 		default:
 			unit := parse.ExpiryOption(word)
-			changesUnit := chosen != parse.NoExpiry && chosen != unit
+			changesUnit := expiryUnit != parse.NoExpiry && expiryUnit != unit
 			if unit == parse.NoExpiry || !hasValue || changesUnit {
 				return o, command.ErrSyntax
 			}
 			i++
-			chosen = unit
+			expiryUnit = unit
 			expiry = args[i]
 		}
 	}
-	hasNoTime := o.persist || o.flags&command.KeepTTL != 0
-	if o.flags&existence == existence || (hasNoTime && chosen != parse.NoExpiry) {
+	forbidsExpiry := o.persist || o.flags&command.KeepTTL != 0
+	if o.flags&existenceFlags == existenceFlags || (forbidsExpiry && expiryUnit != parse.NoExpiry) {
 		return o, command.ErrSyntax
 	}
-	if chosen != parse.NoExpiry {
-		o.expireAt, err = expiryFromNow(name, expiry, chosen, now)
+	if expiryUnit != parse.NoExpiry {
+		o.expireAt, err = expiryFromNow(name, expiry, expiryUnit, now)
 	}
 	return o, err
 }
 
 // accepts reports whether the comparison option t may follow the options parsed so far. As in
 // Redis, NX and XX may come after a comparison option, but not before it.
-func (o *stringOptions) accepts(t test) bool {
-	return t != noTest && o.flags&existence == 0 && (o.compare.test == noTest || o.compare.test == t)
+func (o *stringOptions) accepts(t compareOp) bool {
+	return t != noCompare && o.flags&existenceFlags == 0 && (o.compare.op == noCompare || o.compare.op == t)
 }

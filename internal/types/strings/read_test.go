@@ -40,14 +40,14 @@ func TestGet_RespectsReplyAndBufferLimits(t *testing.T) {
 		x := commandtest.New(t, types.Table(), 2)
 		x.Run([][]byte{[]byte("SET"), []byte("k"), make([]byte, c.value)})
 		x.W.Buf = nil
-		payer := &account{c.remaining}
-		call := command.Call{Limits: command.Limits{Reply: int64(c.limit)}, Account: payer}
+		budget := &account{c.remaining}
+		call := command.Call{Limits: command.Limits{Reply: int64(c.limit)}, Account: budget}
 		x.Data.LockAll()
 		call.Read(x.Commands.Find("get"), bytes.Fields([]byte("GET k")), &x.W, x, x.Now, 1)
 		x.Data.UnlockAll()
-		if !bytes.HasPrefix(x.W.Buf, []byte(c.want)) || payer.remaining != c.remaining {
+		if !bytes.HasPrefix(x.W.Buf, []byte(c.want)) || budget.remaining != c.remaining {
 			t.Errorf("%+v: GET = %.80q with %d bytes left in the account, want prefix %q and %d bytes",
-				c, x.W.Buf, payer.remaining, c.want, c.remaining)
+				c, x.W.Buf, budget.remaining, c.want, c.remaining)
 		}
 	}
 }

@@ -9,7 +9,7 @@ import (
 // moreStringCommands returns the specs of the less common string commands. Unlike most writes in
 // commands.go, these have no dedicated op in the log, and are executed by their Do functions.
 func moreStringCommands() []*command.Spec {
-	const every = "O(N) where N is the number of keys"
+	const perKey = "O(N) where N is the number of keys"
 	return []*command.Spec{
 		{
 			Name: "setrange", Flags: command.GrowingWrite, KeyFlags: "RW update",
@@ -36,7 +36,7 @@ func moreStringCommands() []*command.Spec {
 		{
 			Name: "msetnx", Flags: command.GrowingWrite, KeyFlags: "OW insert",
 			LastKey: -1, KeyStep: 2,
-			Since: "1.0.1", Complexity: every, Syntax: "data:(key value)...",
+			Since: "1.0.1", Complexity: perKey, Syntax: "data:(key value)...",
 			Summary: "Sets the string values of multiple keys, but only if none of the keys exist.",
 			Do:      doMSetNX,
 			Event:   "set", OtherEvent: "set",
@@ -45,7 +45,7 @@ func moreStringCommands() []*command.Spec {
 			Name: "msetex", Flags: command.GrowingWrite,
 			Tips:     "request_policy:multi_shard response_policy:all_succeeded",
 			KeySpecs: []command.KeySpec{{Flags: "OW update", Index: 1, Counted: true, Step: 2}},
-			Since:    "8.4.0", Complexity: every,
+			Since:    "8.4.0", Complexity: perKey,
 			Syntax: "numkeys:integer data:(key value)... condition:[NX | XX] expiration:[" +
 				parse.ExpirySyntax + " | KEEPTTL]",
 			Summary: "Sets the string values of multiple keys, with an optional condition and a shared expiry.",
@@ -176,7 +176,7 @@ func doMSetEX(c *command.Call) {
 
 // setRangeGrowth returns lower and upper bounds on the number of bytes that a SETRANGE request will
 // add; see Spec.Growth.
-func setRangeGrowth(s *command.Sizes, args [][]byte) (least, most int64) {
+func setRangeGrowth(s *command.Sizes, args [][]byte) (minBytes, maxBytes int64) {
 	at, ok := resp.ParseInt(args[2])
 	if !ok || at < 0 || at > s.MaxValue {
 		return 0, 0

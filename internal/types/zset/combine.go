@@ -17,7 +17,7 @@ import (
 // Because the inputs can be large, the computation checks the command's limits on work and scratch
 // memory as it goes (Call.MayWork and Call.MayBorrow).
 
-func sortedCombinations() []*command.Spec {
+func combineCommands() []*command.Spec {
 	const (
 		union = "O(N + M log M) where N is the total number of members in all sources and M is the size of the result"
 		inter = "O(N*K + M log M) where N is the size of the smallest source, K is the number of sources " +
@@ -109,7 +109,7 @@ const (
 )
 
 // combine combines two scores. a is never NaN. If b is NaN, MIN and MAX ignore it.
-func (by aggregate) of(a, b float64) float64 {
+func (by aggregate) combine(a, b float64) float64 {
 	switch {
 	case by == bySum, by == byCount:
 		return orZero(a + b)
@@ -130,30 +130,30 @@ type sortedMerge struct {
 
 // mergeMode specifies whether a command returns, stores or counts its result, which determines the
 // options that it accepts.
-type mergeOptions uint8
+type mergeMode uint8
 
 const (
-	mergeReturns mergeOptions = iota
+	mergeReturns mergeMode = iota
 	mergeStores
 	mergeCounts
 )
 
 // parse parses the request, starting at the numkeys argument at position at, and opens the sources.
 // On failure, it replies with an error and returns false.
-func (m *sortedMerge) read(c *command.Call, at int, options mergeOptions) bool {
-	number, ok := parse.Int(c, c.Args[at])
+func (m *sortedMerge) parse(c *command.Call, at int, mode mergeMode) bool {
+	numKeys, ok := parse.Int(c, c.Args[at])
 	rest := c.Args[at+1:]
 	switch {
 	case !ok:
 		return false
-	case number < 1:
+	case numKeys < 1:
 		c.W.Errf("at least 1 input key is needed for '%s' command", bytes.ToLower(c.Args[0]))
 		return false
-	case number > int64(len(rest)):
+	case numKeys > int64(len(rest)):
 		c.W.Error(command.ErrSyntax)
 		return false
 	}
-	for _, key := range rest[:number] {
+	for _, key := range rest[:numKeys] {
 		s := source{Collection: c.Open(key, store.KindSorted, store.KindSet), weight: 1}
 		if s.Collection == nil {
 			return false
@@ -162,7 +162,7 @@ func (m *sortedMerge) read(c *command.Call, at int, options mergeOptions) bool {
 		m.sources = append(m.sources, s)
 	}
 	m.aggregate = bySum
-	if c.ReplyIfError(m.options(rest[number:], options)) {
+	if c.ReplyIfError(m.parseOptions(rest[numKeys:], mode)) {
 		return false
 	}
 	for i, s := range m.sources {
@@ -178,8 +178,8 @@ func (m *sortedMerge) read(c *command.Call, at int, options mergeOptions) bool {
 
 var errWeight = resp.Err("weight value is not a float")
 
-func (m *sortedMerge) options(args [][]byte, options mergeOptions) *resp.Error {
-	weighted := m.op != opDiff && options != mergeCounts
+func (m *sortedMerge) parseOptions(args [][]byte, mode mergeMode) *resp.Error {
+	weighted := m.op != opDiff && mode != mergeCounts
 	for len(args) > 0 {
 		switch word := parse.Keyword(args[0]); {
 		case weighted && len(args) > len(m.sources) && word == "weights":
@@ -197,10 +197,10 @@ func (m *sortedMerge) options(args [][]byte, options mergeOptions) *resp.Error {
 				return command.ErrSyntax
 			}
 			args = args[2:]
-		case options == mergeReturns && word == "withscores":
+		case mode == mergeReturns && word == "withscores":
 			m.withScores = true
 			args = args[1:]
-		case options == mergeCounts && len(args) > 1 && word == "limit":
+		case mode == mergeCounts && len(args) > 1 && word == "limit":
 			var ok bool
 			m.limit, ok = resp.ParseInt(args[1])
 			if !ok || m.limit < 0 {
@@ -224,19 +224,19 @@ func orZero(v float64) float64 {
 }
 
 // scoredMember is a member of the result and its score. member aliases the memory of a source.
-type scored struct {
+type scoredMember struct {
 	member []byte
 	score  float64
 }
 
 // result computes the result, sorted by score and then by member. It returns nil if the command has
 // exceeded its limits.
-func (m *sortedMerge) result(c *command.Call) (found []scored) {
+func (m *sortedMerge) result(c *command.Call) (found []scoredMember) {
 	if m.op == opUnion {
 		found = m.union(c)
 	} else {
 		m.filter(c, func(member []byte, score float64) bool {
-			found = append(found, scored{member, score})
+			found = append(found, scoredMember{member, score})
 			return c.MayBorrow(command.MergedBytes)
 		})
 	}
@@ -244,13 +244,13 @@ func (m *sortedMerge) result(c *command.Call) (found []scored) {
 	if !c.MayWork(sortSteps * len(found)) {
 		return nil
 	}
-	slices.SortFunc(found, func(a, b scored) int {
+	slices.SortFunc(found, func(a, b scoredMember) int {
 		return cmp.Or(cmp.Compare(a.score, b.score), bytes.Compare(a.member, b.member))
 	})
 	return found
 }
 
-func (m *sortedMerge) union(c *command.Call) (found []scored) {
+func (m *sortedMerge) union(c *command.Call) (found []scoredMember) {
 	index := map[string]int{}
 	for i := range m.sources {
 		s := &m.sources[i]
@@ -259,15 +259,15 @@ func (m *sortedMerge) union(c *command.Call) (found []scored) {
 				return nil
 			}
 			score := orZero(s.score(e))
-			if at, again := index[string(e.Key)]; again {
-				found[at].score = m.aggregate.of(found[at].score, score)
+			if at, seen := index[string(e.Key)]; seen {
+				found[at].score = m.aggregate.combine(found[at].score, score)
 				continue
 			}
 			if !c.MayBorrow(command.MergedBytes + len(e.Key)) {
 				return nil
 			}
 			index[string(e.Key)] = len(found)
-			found = append(found, scored{e.Key, score})
+			found = append(found, scoredMember{e.Key, score})
 		}
 	}
 	return found
@@ -275,12 +275,12 @@ func (m *sortedMerge) union(c *command.Call) (found []scored) {
 
 // filter computes an intersection or a difference, both of which are subsets of the first source.
 // It calls yield for every member of the result, and stops early if yield returns false.
-func (m *sortedMerge) filter(c *command.Call, each func(member []byte, score float64) bool) {
+func (m *sortedMerge) filter(c *command.Call, yield func(member []byte, score float64) bool) {
 	first := &m.sources[0]
 	for _, e := range first.From(0) {
 		c.AddWork(1)
 		score, kept := m.lookUp(c, e.Key, orZero(first.score(e)))
-		if (kept && !each(e.Key, score)) || c.Rejected() {
+		if (kept && !yield(e.Key, score)) || c.Rejected() {
 			return
 		}
 	}
@@ -300,7 +300,7 @@ func (m *sortedMerge) lookUp(c *command.Call, member []byte, score float64) (_ f
 			return 0, false
 		}
 		if found {
-			score = m.aggregate.of(score, other.score(e))
+			score = m.aggregate.combine(score, other.score(e))
 		}
 	}
 	return score, true
@@ -309,7 +309,7 @@ func (m *sortedMerge) lookUp(c *command.Call, member []byte, score float64) (_ f
 // reply executes ZUNION, ZINTER and ZDIFF.
 func (op setOperation) reply(c *command.Call) {
 	m := sortedMerge{op: op}
-	if !m.read(c, 1, mergeReturns) {
+	if !m.parse(c, 1, mergeReturns) {
 		return
 	}
 	found := m.result(c)
@@ -323,7 +323,7 @@ func (op setOperation) reply(c *command.Call) {
 // store executes ZUNIONSTORE, ZINTERSTORE and ZDIFFSTORE.
 func (op setOperation) store(c *command.Call) {
 	m := sortedMerge{op: op}
-	if !m.read(c, 2, mergeStores) {
+	if !m.parse(c, 2, mergeStores) {
 		return
 	}
 	found := m.result(c)
@@ -348,7 +348,7 @@ func storeMember(c *command.Call, z *store.Collection, member []byte, score floa
 
 func doZInterCard(c *command.Call) {
 	m := sortedMerge{op: opInter}
-	if !m.read(c, 1, mergeCounts) {
+	if !m.parse(c, 1, mergeCounts) {
 		return
 	}
 	n := int64(0)

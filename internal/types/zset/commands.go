@@ -10,7 +10,7 @@ import (
 
 // memberCommands returns the specs of the commands that look up, remove, sample or scan the members
 // of a sorted set.
-func sortedMembers() []*command.Spec {
+func memberCommands() []*command.Spec {
 	const logarithmic = "O(log N) where N is the size of the sorted set"
 	return []*command.Spec{
 		{
@@ -77,21 +77,21 @@ func sortedMembers() []*command.Spec {
 type scoreForm uint8
 
 const (
-	noScores    scoreForm = iota
-	flatScores            // members and scores alternate in one array
-	pairedScore           // each member and its score form a nested array
+	noScores     scoreForm = iota
+	flatScores             // members and scores alternate in one array
+	pairedScores           // each member and its score form a nested array
 )
 
 // scoresFor returns the form to use for a reply, given whether WITHSCORES was requested. Scores are
 // flat in RESP2 and paired in RESP3.
-func scoresFor(w *resp.Writer, wanted bool) scoreForm {
+func scoresFor(w *resp.Writer, withScores bool) scoreForm {
 	switch {
-	case !wanted:
+	case !withScores:
 		return noScores
 	case w.Proto < 3:
 		return flatScores
 	}
-	return pairedScore
+	return pairedScores
 }
 
 // width returns the number of elements that each member adds to the reply's top-level array.
@@ -103,7 +103,7 @@ func (f scoreForm) width() int {
 }
 
 func (f scoreForm) write(w *resp.Writer, e store.Element) {
-	if f == pairedScore {
+	if f == pairedScores {
 		w.Array(2)
 	}
 	w.Bulk(e.Key)

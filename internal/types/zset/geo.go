@@ -85,11 +85,11 @@ func parseCoords(args [][]byte) (lon, lat float64, err *resp.Error) {
 func doGeoAdd(c *command.Call) {
 	var a addOptions
 	args := c.Args[2:]
-	isOption := func(arg []byte) bool { return parse.Choice(arg, "nx", "xx", "ch") != 0 && a.option(arg) }
+	isOption := func(arg []byte) bool { return parse.Choice(arg, "nx", "xx", "ch") != 0 && a.parseOption(arg) }
 	for len(args) > 0 && isOption(args[0]) {
 		args = args[1:]
 	}
-	if len(args) == 0 || len(args)%3 != 0 || (a.absent && a.present) {
+	if len(args) == 0 || len(args)%3 != 0 || (a.onlyNew && a.onlyExisting) {
 		c.W.Error(command.ErrSyntax)
 		return
 	}
@@ -105,10 +105,10 @@ func doGeoAdd(c *command.Call) {
 }
 
 func doGeoDist(c *command.Call) {
-	unit := 1.
+	metersPerUnit := 1.
 	if len(c.Args) > 4 {
 		var err *resp.Error
-		if unit, err = parseUnit(c.Args[4]); len(c.Args) > 5 {
+		if metersPerUnit, err = parseUnit(c.Args[4]); len(c.Args) > 5 {
 			err = command.ErrSyntax
 		}
 		if c.ReplyIfError(err) {
@@ -127,7 +127,7 @@ func doGeoDist(c *command.Call) {
 	}
 	lon1, lat1 := geohash.Decode(a.Score)
 	lon2, lat2 := geohash.Decode(b.Score)
-	writeDistance(c.W, geohash.Distance(lon1, lat1, lon2, lat2)/unit)
+	writeDistance(c.W, geohash.Distance(lon1, lat1, lon2, lat2)/metersPerUnit)
 }
 
 // writeDistance writes a distance with four decimal places. It is written as a string even in

@@ -27,9 +27,9 @@ var (
 // options. It does nothing for GEOSEARCH, which specifies its area in options.
 func (g *geoSearch) readCircle(args [][]byte, z *store.Collection) (err *resp.Error) {
 	switch {
-	case g.modern, g.member && z.Len() == 0:
+	case g.areaInOptions, g.byMember && z.Len() == 0:
 		return nil
-	case g.member:
+	case g.byMember:
 		err = g.centerOn(z, args[2])
 	default:
 		err = g.centerAt(args[2:])
@@ -37,7 +37,7 @@ func (g *geoSearch) readCircle(args [][]byte, z *store.Collection) (err *resp.Er
 	if err != nil {
 		return err
 	}
-	return g.readRadius(args[g.options-2:])
+	return g.readRadius(args[g.optionsArg-2:])
 }
 
 // centerOn centers the search on a member of z.
@@ -71,7 +71,7 @@ func (g *geoSearch) readRadius(args [][]byte) (err *resp.Error) {
 		return errGeoRadius
 	}
 	g.unit, err = parseUnit(args[1])
-	g.shaped = true
+	g.hasShape = true
 	g.area.Radius = radius * g.unit
 	return err
 }
@@ -89,7 +89,7 @@ func (g *geoSearch) readBox(args [][]byte) (err *resp.Error) {
 		return errGeoSize
 	}
 	g.unit, err = parseUnit(args[2])
-	g.shaped = true
+	g.hasShape = true
 	g.area.Box = true
 	g.area.Width = width * g.unit
 	g.area.Height = height * g.unit
@@ -115,7 +115,7 @@ func (g *geoSearch) readPolygon(args [][]byte) (used int, err *resp.Error) {
 	}
 	g.area = geohash.Polygon(vertices)
 	g.center = centerPolygon
-	g.shaped = true
+	g.hasShape = true
 	g.unit = 1
 	return 1 + 2*len(vertices), nil
 }
@@ -123,9 +123,9 @@ func (g *geoSearch) readPolygon(args [][]byte) (used int, err *resp.Error) {
 // readOptions parses all options in args. z is needed to look up the member named by FROMMEMBER.
 func (g *geoSearch) readOptions(args [][]byte, z *store.Collection) *resp.Error {
 	for len(args) > 0 {
-		n, err := g.option(args)
-		if n == 0 && err == nil && g.modern {
-			n, err = g.areaOption(args, z)
+		n, err := g.readOption(args)
+		if n == 0 && err == nil && g.areaInOptions {
+			n, err = g.readAreaOption(args, z)
 		}
 		if n == 0 && err == nil {
 			err = command.ErrSyntax
@@ -140,8 +140,8 @@ func (g *geoSearch) readOptions(args [][]byte, z *store.Collection) *resp.Error 
 
 // readOption parses an option that is common to all search commands, or a STORE or STOREDIST
 // option. It returns the number of arguments consumed, or 0 if args starts with any other option.
-func (g *geoSearch) option(args [][]byte) (n int, err *resp.Error) {
-	takesKey := g.stores && !g.modern && len(args) > 1
+func (g *geoSearch) readOption(args [][]byte) (n int, err *resp.Error) {
+	takesKey := g.stores && !g.areaInOptions && len(args) > 1
 	switch word := parse.Keyword(args[0]); {
 	case word == "withdist":
 		g.withDist = true
@@ -161,10 +161,10 @@ func (g *geoSearch) option(args [][]byte) (n int, err *resp.Error) {
 			return 0, cmp.Or(err, errGeoCount)
 		}
 		return 2, nil
-	case g.stores && g.modern && word == "storedist":
+	case g.stores && g.areaInOptions && word == "storedist":
 		g.storeDist = true
 	case takesKey && (word == "store" || word == "storedist"):
-		g.store = args[1]
+		g.storeKey = args[1]
 		g.storeDist = word == "storedist"
 		return 2, nil
 	default:
@@ -176,8 +176,8 @@ func (g *geoSearch) option(args [][]byte) (n int, err *resp.Error) {
 // readAreaOption is like readOption, but parses the options that specify the center or the shape of
 // a GEOSEARCH area. An option may be repeated, but one that conflicts with an earlier option is not
 // consumed, which results in a syntax error.
-func (g *geoSearch) areaOption(args [][]byte, z *store.Collection) (n int, err *resp.Error) {
-	mayBePolygon := g.center == centerPolygon || (g.center == 0 && !g.shaped)
+func (g *geoSearch) readAreaOption(args [][]byte, z *store.Collection) (n int, err *resp.Error) {
+	mayBePolygon := g.center == centerPolygon || (g.center == 0 && !g.hasShape)
 	switch word := parse.Keyword(args[0]); {
 	case word == "bypolygon" && len(args) > 2 && mayBePolygon:
 		n, err = g.readPolygon(args[1:])
@@ -189,7 +189,7 @@ func (g *geoSearch) areaOption(args [][]byte, z *store.Collection) (n int, err *
 		return 3, g.centerAt(args[1:])
 	case word == "byradius" && len(args) > 2 && !g.area.Box:
 		return 3, g.readRadius(args[1:])
-	case word == "bybox" && len(args) > 3 && (g.area.Box || !g.shaped):
+	case word == "bybox" && len(args) > 3 && (g.area.Box || !g.hasShape):
 		return 4, g.readBox(args[1:])
 	}
 	return 0, nil
@@ -199,16 +199,16 @@ func (g *geoSearch) areaOption(args [][]byte, z *store.Collection) (n int, err *
 // command's name.
 func (g *geoSearch) check(name []byte) *resp.Error {
 	switch {
-	case g.store != nil && (g.withDist || g.withHash || g.withCoord):
+	case g.storeKey != nil && (g.withDist || g.withHash || g.withCoord):
 		what := "STORE option in GEORADIUS"
-		if g.modern {
+		if g.areaInOptions {
 			what = "GEOSEARCHSTORE"
 		}
 		return resp.Errf("%s is not compatible with WITHDIST, WITHHASH and WITHCOORD options", what)
-	case g.modern && g.center == 0:
+	case g.areaInOptions && g.center == 0:
 		return resp.Errf("exactly one of FROMMEMBER or FROMLONLAT can be specified for %s",
 			command.Quoted(name))
-	case g.modern && !g.shaped:
+	case g.areaInOptions && !g.hasShape:
 		return resp.Errf("exactly one of BYRADIUS and BYBOX can be specified for %s",
 			command.Quoted(name))
 	case g.any && g.count == 0:

@@ -10,7 +10,7 @@ import (
 
 // popCommands returns the specs of the non-blocking pop commands. The blocking variants are in
 // wait.go.
-func sortedPops() []*command.Spec {
+func popCommands() []*command.Spec {
 	const complexity = "O(M log N) where M is the number of members returned and N is the size of the sorted set"
 	return []*command.Spec{
 		{
@@ -96,7 +96,7 @@ func (end sortedEnd) doPop(c *command.Call) {
 // doZMPop executes ZMPOP, which pops from the first of its keys that is not empty.
 func doZMPop(c *command.Call) {
 	collection.MultiPop(c, store.KindSorted, parseSortedEnd, func(k []byte, z *store.Collection, end sortedEnd, n int) {
-		end.pop(c, z, int64(n), pairedScore)
+		end.pop(c, z, int64(n), pairedScores)
 		c.RecordRemoval(end.popCommand(), k, int64(n))
 	})
 }

@@ -31,15 +31,15 @@ type sortedRange struct {
 	low, high     bound
 	offset, limit int64 // the LIMIT option; a negative limit means no limit
 	withScores    bool
-	chooses       bool // options may set unit and reverse, as in ZRANGE
+	flexible      bool // options may set unit and reverse, as in ZRANGE
 }
 
 // bound is one end of a range by score or by member.
 type bound struct {
-	score    float64
-	member   []byte
-	infinite int8 // -1 is below all members, and 1 is above all members
-	open     bool // the bound was prefixed with "("
+	score     float64
+	member    []byte
+	infinite  int8 // -1 is below all members, and 1 is above all members
+	exclusive bool // the bound was prefixed with "("
 }
 
 var (
@@ -52,11 +52,11 @@ var (
 
 // parse parses the two bounds of a range and the options that follow them. WITHSCORES is accepted
 // only if allowScores is true.
-func (r *sortedRange) parse(request [][]byte, scores bool) (err *resp.Error) {
+func (r *sortedRange) parse(request [][]byte, allowScores bool) (err *resp.Error) {
 	r.limit = -1
 	for args := request[2:]; len(args) > 0; args = args[1:] {
 		switch word := parse.Keyword(args[0]); {
-		case scores && word == "withscores":
+		case allowScores && word == "withscores":
 			r.withScores = true
 		case word == "limit" && len(args) > 2:
 			r.offset, r.limit, err = parse.Integers(args[1], args[2])
@@ -64,11 +64,11 @@ func (r *sortedRange) parse(request [][]byte, scores bool) (err *resp.Error) {
 				return err
 			}
 			args = args[2:]
-		case r.chooses && !r.reverse && word == "rev":
+		case r.flexible && !r.reverse && word == "rev":
 			r.reverse = true
-		case r.chooses && r.unit == byRank && word == "byscore":
+		case r.flexible && r.unit == byRank && word == "byscore":
 			r.unit = byScore
-		case r.chooses && r.unit == byRank && word == "bylex":
+		case r.flexible && r.unit == byRank && word == "bylex":
 			r.unit = byMember
 		default:
 			return command.ErrSyntax
@@ -113,7 +113,7 @@ func (r *sortedRange) parseBounds(first, last []byte) (err *resp.Error) {
 // as 0.
 func parseScoreBound(arg []byte) (b bound, ok bool) {
 	text := string(command.CString(arg, len(arg)))
-	text, b.open = strings.CutPrefix(text, "(")
+	text, b.exclusive = strings.CutPrefix(text, "(")
 	if text == "" {
 		return b, true
 	}
@@ -134,7 +134,7 @@ func parseMemberBound(arg []byte) (b bound, ok bool) {
 	case string(arg) == "+":
 		return bound{infinite: 1}, true
 	}
-	return bound{member: arg[1:], open: arg[0] == '('}, arg[0] == '(' || arg[0] == '['
+	return bound{member: arg[1:], exclusive: arg[0] == '('}, arg[0] == '(' || arg[0] == '['
 }
 
 // below returns the number of members that come before the bound. A member that equals the bound is
@@ -147,21 +147,21 @@ func (b bound) below(z *store.Collection, unit rangeUnit, upper bool) int {
 	case b.infinite > 0:
 		return z.Len()
 	case unit == byScore:
-		return z.BelowScore(b.score, b.open != upper)
+		return z.BelowScore(b.score, b.exclusive != upper)
 	case z.Len() == 0 || z.At(0).Score == z.At(z.Len()-1).Score:
-		return z.BelowKey(b.member, b.open != upper)
+		return z.BelowKey(b.member, b.exclusive != upper)
 	}
 	// Redis leaves the result unspecified if the scores differ. In practice, it returns the
 	// expected members as long as score order and lexicographical order agree, and applications
 	// rely on this.
 	return sort.Search(z.Len(), func(i int) bool {
 		order := bytes.Compare(z.At(i).Key, b.member)
-		return order > 0 || (order == 0 && b.open == upper)
+		return order > 0 || (order == 0 && b.exclusive == upper)
 	})
 }
 
 // positions returns the positions [from, to) that the range selects in z, after applying LIMIT.
-func (r *sortedRange) in(z *store.Collection) (from, to int) {
+func (r *sortedRange) positions(z *store.Collection) (from, to int) {
 	if r.unit == byRank {
 		from, to = collection.Bounds(r.first, r.last, z.Len())
 		if r.reverse {

@@ -64,7 +64,7 @@ func TestTable_RemembersTheLastWrite(t *testing.T) {
 // whileLocked acquires lock, starts the request on several goroutines, and then releases the lock.
 // It returns how many requests finished before the release, and how many returned OK.
 func whileLocked(lock sync.Locker, table *Table, request protocol.Request, clients int) (early, ok int64) {
-	var ended, succeeded atomic.Int64
+	var finished, succeeded atomic.Int64
 	var started, running sync.WaitGroup
 	started.Add(clients)
 	lock.Lock()
@@ -74,12 +74,12 @@ func whileLocked(lock sync.Locker, table *Table, request protocol.Request, clien
 			if table.Do(request).Status == protocol.OK {
 				succeeded.Add(1)
 			}
-			ended.Add(1)
+			finished.Add(1)
 		})
 	}
 	started.Wait()
 	runtime.Gosched()
-	early = ended.Load()
+	early = finished.Load()
 	lock.Unlock()
 	running.Wait()
 	return early, succeeded.Load()

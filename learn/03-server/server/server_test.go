@@ -32,14 +32,14 @@ func withConn(t *testing.T, test func(t *testing.T, conn net.Conn, result func()
 	synctest.Test(t, func(t *testing.T) {
 		clientSide, serverSide := net.Pipe()
 		defer clientSide.Close()
-		ended := make(chan error, 1)
+		done := make(chan error, 1)
 		go func() {
 			defer serverSide.Close()
-			ended <- serveConn(serverSide, table.New())
+			done <- serveConn(serverSide, table.New())
 		}()
 		test(t, clientSide, func() error {
 			select {
-			case err := <-ended:
+			case err := <-done:
 				return err
 			case <-time.After(2 * idleTimeout):
 				return errors.New("serveConn does not return")
@@ -177,8 +177,8 @@ func TestServe_ServesOthersWhileOneClientStalls(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer listener.Close()
-	ended := make(chan error, 1)
-	go func() { ended <- Serve(listener, table.New()) }()
+	done := make(chan error, 1)
+	go func() { done <- Serve(listener, table.New()) }()
 	dial := func() net.Conn {
 		conn, err := net.Dial("tcp", listener.Addr().String())
 		if err != nil {
@@ -200,7 +200,7 @@ func TestServe_ServesOthersWhileOneClientStalls(t *testing.T) {
 	}
 
 	listener.Close()
-	if err := <-ended; err != nil {
+	if err := <-done; err != nil {
 		t.Errorf("Serve returned %v after the listener was closed; want nil", err)
 	}
 	if _, err := protocol.ReadFrame(conn); !errors.Is(err, io.EOF) {

@@ -55,12 +55,12 @@ func TestStore_AcknowledgedWritesSurviveAPowerFailure(t *testing.T) {
 		{protocol.Request{Op: protocol.Delete, Key: "sky"}, map[string]string{"sea": "green"}},
 	} {
 		mustWrite(t, s, c.request)
-		afterPowerCut := disk.CrashClone(nil) // contains only data that was synced
+		afterCrash := disk.CrashClone(nil) // contains only data that was synced
 		if got := s.table.Copy(); !maps.Equal(got, c.want) {
 			t.Fatalf("after %v, the table has %v; want %v.\nExecute the request on s.table, too.", c.request, got, c.want)
 		}
-		s = open(t, afterPowerCut)
-		disk = afterPowerCut
+		s = open(t, afterCrash)
+		disk = afterCrash
 		if got := s.table.Copy(); !maps.Equal(got, c.want) {
 			t.Fatalf("%v returned OK, but after a power failure the table has %v; want %v.\n"+
 				"appendRecord only queues the record in memory. Call s.log.Sync before you reply.",

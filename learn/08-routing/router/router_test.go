@@ -23,13 +23,13 @@ type storeFunc func(protocol.Request) protocol.Reply
 func (f storeFunc) Do(request protocol.Request) protocol.Reply { return f(request) }
 
 // statusName returns a readable name for status.
-func name(status protocol.Status) string {
+func statusName(status protocol.Status) string {
 	return strings.TrimSuffix(protocol.Reply{Status: status}.String(), ": ")
 }
 
 // newRouter returns a router for three fake nodes, with a one-second timeout. Each node replies
 // with the status that statusOf returns for it, and with its own name as the value.
-func newRouter(t *testing.T, replicas int, answer func(node string) protocol.Status) *Router {
+func newRouter(t *testing.T, replicas int, statusOf func(node string) protocol.Status) *Router {
 	m, err := placement.New([]string{"A", "B", "C"}, 16, replicas)
 	if err != nil {
 		t.Fatal(err)
@@ -41,7 +41,7 @@ func newRouter(t *testing.T, replicas int, answer func(node string) protocol.Sta
 			if attempts > 1000 {
 				t.Fatal("the router made more than 1000 attempts.\nSleep for retryPause, and stop after r.timeout.")
 			}
-			return protocol.Reply{Status: answer(node), Value: node}
+			return protocol.Reply{Status: statusOf(node), Value: node}
 		})
 	}
 	return New(m, connect, time.Second)
@@ -104,7 +104,7 @@ func TestRouter_RetriesOnlyWhenItIsSafe(t *testing.T) {
 			if got := strings.Join(reached, " "); got != c.want {
 				t.Fatalf("node 0 returns %q, node 1 returns %q, and node 2 returns %q. Do was called twice "+
 					"with %v.\nIt tried these nodes (first call | second call): %.40s; want %s.\n%s",
-					name(c.answers[0]), name(c.answers[1]), name(c.answers[2]), request, got, c.want, c.advice)
+					statusName(c.answers[0]), statusName(c.answers[1]), statusName(c.answers[2]), request, got, c.want, c.advice)
 			}
 		})
 	}
@@ -156,7 +156,7 @@ func TestRouter_KeepsTryingUntilItsTimeout(t *testing.T) {
 				t.Fatalf("all nodes return %q after %v, and Do returned after %v: %v.\n"+
 					"Elections take time, so keep cycling through the nodes until the clock shows that "+
 					"r.timeout has elapsed.",
-					name(c.answer), c.delay, took, reply)
+					statusName(c.answer), c.delay, took, reply)
 			}
 		})
 	}

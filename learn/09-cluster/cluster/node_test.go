@@ -23,9 +23,9 @@ func TestNode_HasOnlyItsOwnPartitionsAndItsOwnDirectory(t *testing.T) {
 		t.Fatal(err)
 	}
 	owners := layout.Placement.Nodes(layout.Placement.Partition(get.Key))
-	other := nodes[slices.IndexFunc(nodes, func(node string) bool { return !slices.Contains(owners, node) })]
+	nonOwner := nodes[slices.IndexFunc(nodes, func(node string) bool { return !slices.Contains(owners, node) })]
 	dir := t.TempDir()
-	n, err := Open(layout, other, dir)
+	n, err := Open(layout, nonOwner, dir)
 	if err != nil {
 		t.Fatal(err)
 	}

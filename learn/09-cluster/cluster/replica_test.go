@@ -31,9 +31,9 @@ type testReplica struct {
 // SendParts, SendUrgent and SendLarge implement the replica's transport. They deliver a frame
 // directly to its receiver, unless either side is isolated.
 func (r *testReplica) SendParts(to ring.NodeID, parts ...[]byte) bool {
-	other, ok := r.group.Load(to)
-	if ok && !r.isolated.Load() && !other.(*testReplica).isolated.Load() {
-		other.(*testReplica).member.Receive(r.id, slices.Concat(parts...))
+	peer, ok := r.group.Load(to)
+	if ok && !r.isolated.Load() && !peer.(*testReplica).isolated.Load() {
+		peer.(*testReplica).member.Receive(r.id, slices.Concat(parts...))
 	}
 	return ok
 }

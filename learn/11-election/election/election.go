@@ -97,10 +97,10 @@ func (e *Election) enterTerm(term int) {
 // answerCandidate replies to a vote request. It grants the vote if the node has not voted for
 // anyone else in this term, and the candidate's log is at least as up to date as its own.
 func (e *Election) answerCandidate(m raft.Message) {
-	free := e.Vote == 0 || e.Vote == m.From
+	canVote := e.Vote == 0 || e.Vote == m.From
 	lastTerm := e.Log[e.LastIndex()].Term
 	upToDate := m.LastTerm > lastTerm || (m.LastTerm == lastTerm && m.LastIndex >= e.LastIndex())
-	granted := free && upToDate
+	granted := canVote && upToDate
 	if granted {
 		e.Vote = m.From
 		e.resetTimer()

@@ -112,7 +112,7 @@ func (p part) find(wrap func(*Node) replica) *simulator.Result {
 		plans = append(plans, plan)
 	}
 	return simulator.Find(plans, func(w *simulator.World) simulator.System {
-		return &grader{world: w, part: p, wrap: wrap, nodes: map[int]*watched{}, reads: map[[2]string]reading{}}
+		return &grader{world: w, part: p, wrap: wrap, nodes: map[int]*watchedNode{}, reads: map[[2]string]lastRead{}}
 	})
 }
 
@@ -147,7 +147,7 @@ type write struct {
 }
 
 // reading is what a client remembers from its last Get of a key.
-type reading struct {
+type lastRead struct {
 	seen  Vector
 	known writeSet
 }
@@ -159,7 +159,7 @@ type envelope struct {
 }
 
 // watchedNode is a node under test, together with the grader's knowledge about it.
-type watched struct {
+type watchedNode struct {
 	*Node
 	replica replica
 	known   writeSet // the writes that the node has accepted or received through gossip
@@ -173,10 +173,10 @@ type grader struct {
 	world  *simulator.World
 	part   part
 	wrap   func(*Node) replica
-	nodes  map[int]*watched
+	nodes  map[int]*watchedNode
 	writes []write
-	reads  map[[2]string]reading // keyed by client and key
-	sent   []Message             // messages sent in the current step
+	reads  map[[2]string]lastRead // keyed by client and key
+	sent   []Message              // messages sent in the current step
 
 	requested bool // whether the last step was a request rather than a message
 }
@@ -187,7 +187,7 @@ func (g *grader) Start(id int) {
 	if g.nodes[id] != nil {
 		return
 	}
-	n := &watched{peers: map[int]bool{}}
+	n := &watchedNode{peers: map[int]bool{}}
 	n.Node = NewNode(id, g.world.Nodes(), g.world.Rand(id), func(m Message) {
 		g.sent = append(g.sent, m)
 		g.world.Send(id, m.To, envelope{m, n.known})
@@ -251,7 +251,7 @@ func (g *grader) Request(id int, content any) {
 	case "Get":
 		values, seen := n.replica.Get(r.key)
 		g.world.Note("returns %v and the vector %s", slices.Sorted(slices.Values(values)), describeVector(seen))
-		g.reads[[2]string{r.client, r.key}] = reading{maps.Clone(seen), g.history(n.known, r.key)}
+		g.reads[[2]string{r.client, r.key}] = lastRead{maps.Clone(seen), g.history(n.known, r.key)}
 	}
 	if len(g.sent) > 0 {
 		g.world.Fail(ruleQuiet, "In %s, node %d sent %s.", r.verb, id, g.describeSent())
@@ -280,14 +280,14 @@ func (g *grader) check(id int) {
 		return
 	}
 	for i, key := range keys {
-		if shown := g.part.check(g, id, key); len(g.heard(id, key)) > 0 {
+		if shown := g.part.check(g, id, key); len(g.received(id, key)) > 0 {
 			g.nodes[id].shown[i] = key + " = " + shown
 		}
 	}
 }
 
 // received returns the indexes of the writes to key that have reached node id.
-func (g *grader) heard(id int, key string) (indexes []int) {
+func (g *grader) received(id int, key string) (indexes []int) {
 	for i, w := range g.writes {
 		if w.key == key && g.nodes[id].known.has(i) {
 			indexes = append(indexes, i)
@@ -315,7 +315,7 @@ func (g *grader) writeOf(key, value string) int {
 // those that it has received. Like the other checks, it returns the node's value for the diagram.
 func (g *grader) checkLast(id int, key string) string {
 	var want write
-	for _, i := range g.heard(id, key) {
+	for _, i := range g.received(id, key) {
 		if w := g.writes[i]; slices.Compare([]int{w.amount, w.node}, []int{want.amount, want.node}) > 0 {
 			want = w
 		}
@@ -344,28 +344,28 @@ func (g *grader) checkLast(id int, key string) string {
 func (g *grader) checkVersions(id int, key string) string {
 	got, seen := g.nodes[id].replica.Get(key)
 	got = slices.Sorted(slices.Values(got))
-	has := func() string { return fmt.Sprintf("Node %d has %s = %v", id, key, got) }
-	heard := g.heard(id, key)
+	actual := func() string { return fmt.Sprintf("Node %d has %s = %v", id, key, got) }
+	received := g.received(id, key)
 	replacement := func(i int) int { // an index into heard, or -1
-		return slices.IndexFunc(heard, func(j int) bool { return g.writes[j].replaced.has(i) })
+		return slices.IndexFunc(received, func(j int) bool { return g.writes[j].replaced.has(i) })
 	}
-	for _, i := range heard {
+	for _, i := range received {
 		if w := g.writes[i]; replacement(i) < 0 && !slices.Contains(got, w.value) {
 			g.world.Fail(ruleKeep,
 				"%s. It has received %s, which %s wrote on node %d, and has not received any write "+
 					"that replaces it.%s",
-				has(), w.value, w.client, w.node, g.lossHint(id, key, w))
+				actual(), w.value, w.client, w.node, g.lossHint(id, key, w))
 		}
 	}
 	for at, value := range got {
 		if i := g.writeOf(key, value); i < 0 {
-			g.world.Fail(ruleInvention, "%s.", has())
+			g.world.Fail(ruleInvention, "%s.", actual())
 		} else if by := replacement(i); by >= 0 {
-			w := g.writes[heard[by]]
+			w := g.writes[received[by]]
 			g.world.Fail(ruleReplace, "%s, but %s had already seen %s when writing %s.",
-				has(), w.client, value, w.value)
+				actual(), w.client, value, w.value)
 		} else if at > 0 && got[at-1] == value {
-			g.world.Fail(ruleOnce, "%s.", has())
+			g.world.Fail(ruleOnce, "%s.", actual())
 		}
 	}
 
@@ -380,7 +380,7 @@ func (g *grader) checkVersions(id int, key string) string {
 		if seen[node] != want[node] {
 			g.world.Fail(ruleVector, "%s, and Get returns the vector %s; want %s. Replaced writes count "+
 				"too, and each node numbers its writes to a key 1, 2, 3 and so on.",
-				has(), describeVector(seen), describeVector(want))
+				actual(), describeVector(seen), describeVector(want))
 		}
 	}
 	return strings.Join(got, " ")
@@ -389,7 +389,7 @@ func (g *grader) checkVersions(id int, key string) string {
 // lossHint suggests the most likely reason why a write was lost. It returns "" if it has no
 // suggestion.
 func (g *grader) lossHint(id int, key string, lost write) string {
-	if newest := g.writes[len(g.writes)-1]; newest == lost && lost.node == id && len(g.heard(id, key)) > 1 {
+	if newest := g.writes[len(g.writes)-1]; newest == lost && lost.node == id && len(g.received(id, key)) > 1 {
 		return " Was it given a number that this node had already used?"
 	} else if g.requested && newest != lost {
 		return " A Put replaces only the writes that the client's vector covers, even if the node knows " +
@@ -401,13 +401,13 @@ func (g *grader) lossHint(id int, key string, lost write) string {
 // checkCount checks that the counter equals the sum of the updates that the node has received.
 func (g *grader) checkCount(id int, key string) string {
 	got, want := g.nodes[id].replica.Count(key), 0
-	heard := g.heard(id, key)
-	for _, i := range heard {
+	received := g.received(id, key)
+	for _, i := range received {
 		want += g.writes[i].amount
 	}
 	if got != want {
 		var changes []string
-		for _, i := range heard {
+		for _, i := range received {
 			changes = append(changes, fmt.Sprintf("%+d on node %d", g.writes[i].amount, g.writes[i].node))
 		}
 		rule := ruleMerge

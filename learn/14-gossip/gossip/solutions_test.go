@@ -54,7 +54,7 @@ var mistakes = []struct {
 
 func TestGrader_NamesTheRuleThatAMistakeBreaks(t *testing.T) {
 	for _, m := range mistakes {
-		result := parts[m.part-1].find(func(n *Node) replica { return &other{node: n, mistake: m.name} })
+		result := parts[m.part-1].find(func(n *Node) replica { return &altNode{node: n, mistake: m.name} })
 		if result == nil {
 			t.Errorf("the grader accepted a solution that %s", m.name)
 			continue
@@ -85,20 +85,20 @@ func TestMistakes_CoverEveryRuleOfThePage(t *testing.T) {
 
 func TestGrader_AcceptsASolutionThatIsWrittenDifferently(t *testing.T) {
 	for _, p := range parts {
-		simulator.Report(t, p.find(func(n *Node) replica { return &other{node: n} }))
+		simulator.Report(t, p.find(func(n *Node) replica { return &altNode{node: n} }))
 	}
 }
 
 // altNode is an alternative solution with a different design. It picks its peers round-robin,
 // replies before it merges, and merges whole sets of versions rather than one version at a time.
 // Its mistake field names the entry of mistakes to enable, and is empty for the correct version.
-type other struct {
+type altNode struct {
 	node    *Node
 	mistake string
 	peer    int
 }
 
-func (o *other) Tick() {
+func (o *altNode) Tick() {
 	n := o.node
 	o.peer = o.peer%n.Nodes + 1
 	if o.peer == n.ID && o.mistake != "gossips with itself" {
@@ -114,7 +114,7 @@ func (o *other) Tick() {
 	}
 }
 
-func (o *other) Receive(m Message) {
+func (o *altNode) Receive(m Message) {
 	if (!m.IsReply || o.mistake == "responds to replies") && o.mistake != "never replies" {
 		o.node.send(m.From, true)
 	}
@@ -122,10 +122,10 @@ func (o *other) Receive(m Message) {
 		return
 	}
 	for key, theirs := range m.State.Timestamped {
-		o.offer(key, theirs, o.mistake == "takes the value that arrived last")
+		o.mergeTimestamped(key, theirs, o.mistake == "takes the value that arrived last")
 	}
 	for key, theirs := range m.State.Versions {
-		o.unite(key, theirs, o.mistake == "keeps replaced versions in a merge")
+		o.mergeVersions(key, theirs, o.mistake == "keeps replaced versions in a merge")
 	}
 	for key, theirs := range m.State.Counters {
 		ours := o.counter(key)
@@ -134,15 +134,15 @@ func (o *other) Receive(m Message) {
 	}
 }
 
-func (o *other) Set(key, value string, now int) {
-	o.offer(key, Timestamped{value, now, o.node.ID}, o.mistake == "lets its own write win")
+func (o *altNode) Set(key, value string, now int) {
+	o.mergeTimestamped(key, Timestamped{value, now, o.node.ID}, o.mistake == "lets its own write win")
 	if o.mistake == "sends a write immediately" {
 		o.Tick()
 	}
 }
 
 // mergeTimestamped stores w if it wins against the key's current value, or if force is set.
-func (o *other) offer(key string, w Timestamped, force bool) {
+func (o *altNode) mergeTimestamped(key string, w Timestamped, force bool) {
 	old := o.node.State.Timestamped[key]
 	winsTie := w.Time == old.Time && w.Node > old.Node && o.mistake != "does not break ties"
 	if o.mistake == "lets the lower ID win" {
@@ -153,7 +153,7 @@ func (o *other) offer(key string, w Timestamped, force bool) {
 	}
 }
 
-func (o *other) Get(key string) (values []string, seen Vector) {
+func (o *altNode) Get(key string) (values []string, seen Vector) {
 	seen = Vector{}
 	for _, v := range o.node.State.Versions[key] {
 		values = append(values, v.Value)
@@ -168,7 +168,7 @@ func (o *other) Get(key string) (values []string, seen Vector) {
 	return values, seen
 }
 
-func (o *other) Put(key, value string, seen Vector) {
+func (o *altNode) Put(key, value string, seen Vector) {
 	_, known := o.Get(key)
 	switch o.mistake {
 	case "replaces all versions in Put":
@@ -183,11 +183,11 @@ func (o *other) Put(key, value string, seen Vector) {
 	case "writes to a nil vector":
 		seen[o.node.ID] = min(seen[o.node.ID], known[o.node.ID])
 	}
-	o.unite(key, []Version{{value, o.node.ID, known[o.node.ID] + 1, seen}}, false)
+	o.mergeVersions(key, []Version{{value, o.node.ID, known[o.node.ID] + 1, seen}}, false)
 }
 
 // mergeVersions adds more to the key's versions, and then removes duplicates and replaced versions.
-func (o *other) unite(key string, more []Version, keepReplaced bool) {
+func (o *altNode) mergeVersions(key string, more []Version, keepReplaced bool) {
 	all := slices.Concat(o.node.State.Versions[key], more)
 	var kept []Version
 	for _, v := range all {
@@ -206,14 +206,14 @@ func (o *other) unite(key string, more []Version, keepReplaced bool) {
 	o.node.State.Versions[key] = kept
 }
 
-func (o *other) counter(key string) Counter {
+func (o *altNode) counter(key string) Counter {
 	if _, ok := o.node.State.Counters[key]; !ok {
 		o.node.State.Counters[key] = Counter{Vector{}, Vector{}}
 	}
 	return o.node.State.Counters[key]
 }
 
-func (o *other) mergeTotals(ours, theirs Vector) {
+func (o *altNode) mergeTotals(ours, theirs Vector) {
 	for node, total := range theirs {
 		switch {
 		case o.mistake == "adds the totals in a merge":
@@ -224,7 +224,7 @@ func (o *other) mergeTotals(ours, theirs Vector) {
 	}
 }
 
-func (o *other) Add(key string, delta int) {
+func (o *altNode) Add(key string, delta int) {
 	switch c := o.counter(key); {
 	case delta > 0 || o.mistake == "subtracts from the total that was added":
 		c.Added[o.node.ID] += delta
@@ -235,7 +235,7 @@ func (o *other) Add(key string, delta int) {
 	}
 }
 
-func (o *other) Count(key string) (total int) {
+func (o *altNode) Count(key string) (total int) {
 	for _, added := range o.node.State.Counters[key].Added {
 		total += added
 	}

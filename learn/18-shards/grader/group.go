@@ -94,7 +94,7 @@ type check struct {
 	replica Group
 	// noEffectRule is the rule that forbids op from changing anything, or "" if op is allowed to
 	// have an effect.
-	harmless string
+	noEffectRule string
 }
 
 func (c *check) expect(rule string, got, want shards.Reply) {
@@ -113,12 +113,12 @@ func (c *check) clientOp(reply shards.Reply) {
 	}
 	switch {
 	case earlier != nil && (c.server[shard] == c.group || reply.Status == shards.OK):
-		c.harmless = RuleOnce
+		c.noEffectRule = RuleOnce
 		if op.Seq == c.lastSeq[op.Client] { // Nobody is waiting for the reply to an older Append.
 			c.expect(RuleOnce, reply, shards.Reply{Status: shards.OK, Value: earlier.value})
 		}
 	case c.server[shard] != c.group:
-		c.harmless = RuleRejected
+		c.noEffectRule = RuleRejected
 		c.rejected[op.Value] = true
 		c.expect(c.ruleAgainstServing(shard), reply, shards.Reply{Status: shards.WrongGroup})
 	case reply.Status == shards.WrongGroup && c.isFrozen(c.group, c.latest.Shard):
@@ -144,7 +144,7 @@ func (c *check) moveOp(reply shards.Reply) {
 	op := c.op
 	m := c.moves[op.Move]
 	if op.Kind <= m.applied {
-		c.harmless = RuleRepeat
+		c.noEffectRule = RuleRepeat
 	} else {
 		m.applied = op.Kind
 		switch op.Kind {
@@ -194,13 +194,13 @@ func (c *check) fail(rule string, shard int, format string, args ...any) {
 	switch {
 	case isMove && c.op.Shard != shard && c.server[shard] == c.group:
 		rule = RuleOthers
-	case c.harmless != "" && (isMove || shards.ShardOf(c.op.Key) == shard):
-		rule = c.harmless
+	case c.noEffectRule != "" && (isMove || shards.ShardOf(c.op.Key) == shard):
+		rule = c.noEffectRule
 	case c.op.Kind == shards.Install && c.op.Shard == shard:
 		rule = RuleTransfer
 	}
 	after := "After"
-	if c.harmless == RuleRepeat || c.harmless == RuleOnce {
+	if c.noEffectRule == RuleRepeat || c.noEffectRule == RuleOnce {
 		after = "After another copy of"
 	}
 	c.world.Fail(rule, "%s \"%v\", group %d %s.", after, c.op, c.group, fmt.Sprintf(format, args...))
@@ -283,7 +283,7 @@ func (c *check) probeNotServed(shard int) {
 		}
 	} else if c.op.Kind >= shards.Freeze && c.op.Shard == shard {
 		for _, e := range c.executed {
-			if shards.ShardOf(e.op.Key) == shard && holds(c.replica, e.op.Value) {
+			if shards.ShardOf(e.op.Key) == shard && containsText(c.replica, e.op.Value) {
 				c.fail(RuleDelete, shard, "still has the text %s from key %s in its memory, although shard "+
 					"%d has moved away",
 					e.op.Value, e.op.Key, shard)

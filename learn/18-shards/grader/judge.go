@@ -57,8 +57,8 @@ const (
 // keys lists the keys that the plans use, and initialOwners the group that owns each shard at the
 // start of a run.
 var (
-	keys        = []string{"a", "b", "c", "d"}
-	firstOwners = [shards.Count]int{1, 1, 2}
+	keys          = []string{"a", "b", "c", "d"}
+	initialOwners = [shards.Count]int{1, 1, 2}
 )
 
 // move tracks the progress of a move, according to the groups' logs.
@@ -107,7 +107,7 @@ func (s Solution) Build(w *simulator.World) simulator.System { return s.NewJudge
 // NewJudge returns the judge for one run of the solution.
 func (s Solution) NewJudge(w *simulator.World) *Judge {
 	j := &Judge{
-		world: w, solution: s, config: shards.Config{Owners: firstOwners}, server: firstOwners,
+		world: w, solution: s, config: shards.Config{Owners: initialOwners}, server: initialOwners,
 		moves: map[int]*move{}, latest: &move{applied: shards.Drop},
 		values: map[string]string{}, lastSeq: map[int]int{}, rejected: map[string]bool{},
 		movers: map[int]Mover{}, clients: map[int]*watchedClient{},
@@ -130,7 +130,7 @@ func (j *Judge) Name(node int) string {
 // NewGroup returns a group in its initial state.
 func (j *Judge) NewGroup(group int) Group {
 	var owned []int
-	for shard, owner := range firstOwners {
+	for shard, owner := range initialOwners {
 		if owner == group {
 			owned = append(owned, shard)
 		}

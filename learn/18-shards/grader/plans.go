@@ -25,7 +25,7 @@ func Grade(s Solution, seeds int) *simulator.Result {
 }
 
 // uniqueText returns a text to append that is distinct for each number.
-func text(number int) string { return fmt.Sprintf("<%d>", number) }
+func uniqueText(number int) string { return fmt.Sprintf("<%d>", number) }
 
 // groupPlans returns the plans of the first part, which send scripted operations directly to the
 // groups.
@@ -34,7 +34,7 @@ func groupPlans(seeds int) []simulator.Plan {
 		return groups.At(0, group, shards.Op{Kind: shards.Get, Key: key, Client: 3, Seq: 1})
 	}
 	add := func(group int, key string, seq int) simulator.Event {
-		return groups.At(0, group, shards.Op{Kind: shards.Append, Key: key, Value: text(seq), Client: 1, Seq: seq})
+		return groups.At(0, group, shards.Op{Kind: shards.Append, Key: key, Value: uniqueText(seq), Client: 1, Seq: seq})
 	}
 	step := func(group int, kind shards.Kind, move int) simulator.Event {
 		return groups.At(0, group, shards.Op{Kind: kind, Move: move})
@@ -58,8 +58,8 @@ func groupPlans(seeds int) []simulator.Plan {
 // earlier operations.
 func randomScript(seed uint64) simulator.Plan {
 	random := rand.New(rand.NewPCG(seed, 0))
-	var events, moving []simulator.Event
-	owners := firstOwners
+	var events, pendingSteps []simulator.Event
+	owners := initialOwners
 	for number := 1; number <= 80; number++ {
 		key := keys[random.IntN(len(keys))]
 		shard := shards.ShardOf(key)
@@ -70,17 +70,17 @@ func randomScript(seed uint64) simulator.Plan {
 			op := shards.Op{Kind: shards.Get, Key: key, Client: 1 + random.IntN(2), Seq: number}
 			if random.IntN(4) > 0 {
 				op.Kind = shards.Append
-				op.Value = text(number)
+				op.Value = uniqueText(number)
 			}
 			events = append(events, groups.At(0, 1+random.IntN(groups.Count), op), groups.At(0, owners[shard], op))
-		case len(moving) > 0:
-			events = append(events, moving[0])
-			moving = moving[1:]
+		case len(pendingSteps) > 0:
+			events = append(events, pendingSteps[0])
+			pendingSteps = pendingSteps[1:]
 		default:
 			from := owners[shard]
 			owners[shard] = 1 + (from+random.IntN(groups.Count-1))%groups.Count
 			events = append(events, groups.At(0, from, shards.Op{Kind: shards.Freeze, Shard: shard, Move: number}))
-			moving = []simulator.Event{
+			pendingSteps = []simulator.Event{
 				groups.At(0, owners[shard], shards.Op{Kind: shards.Install, Shard: shard, Move: number}),
 				groups.At(0, from, shards.Op{Kind: shards.Drop, Shard: shard, Move: number}),
 			}
@@ -95,7 +95,7 @@ var allEffects = []groups.Effect{groups.Lose, groups.Crash, groups.Delay, groups
 // their messages are subjected to faults.
 func moverPlans(seeds int) []simulator.Plan {
 	write := func(tick, group, seq int) simulator.Event {
-		return groups.At(tick, group, shards.Op{Kind: shards.Append, Key: "a", Value: text(seq), Client: 9, Seq: seq})
+		return groups.At(tick, group, shards.Op{Kind: shards.Append, Key: "a", Value: uniqueText(seq), Client: 9, Seq: seq})
 	}
 	// Shard 0 moves to group 2 and back, and then the empty shard 2 moves. The mover must ignore
 	// two of the requests.
@@ -141,32 +141,32 @@ func clientPlans(seeds int) []simulator.Plan {
 	// Ana and Ben use the same key while its shard moves.
 	busy := simulator.Plan{Nodes: Ben, Ticks: 50, Calm: calm, Events: []simulator.Event{
 		groups.At(1, Ana, ClientRequest{Key: "a"}),
-		groups.At(4, Ana, ClientRequest{"a", text(1)}),
-		groups.At(7, Ben, ClientRequest{"a", text(2)}),
+		groups.At(4, Ana, ClientRequest{"a", uniqueText(1)}),
+		groups.At(7, Ben, ClientRequest{"a", uniqueText(2)}),
 		groups.At(10, Ana, ClientRequest{Key: "a"}),
 		groups.At(11, Mover1, MoveRequest{0, 2}),
-		groups.At(13, Ana, ClientRequest{"a", text(3)}),
+		groups.At(13, Ana, ClientRequest{"a", uniqueText(3)}),
 		groups.At(13, Ben, ClientRequest{Key: "a"}),
-		groups.At(25, Ana, ClientRequest{"c", text(4)}),
+		groups.At(25, Ana, ClientRequest{"c", uniqueText(4)}),
 	}}
 	// A move is stuck because its destination is down. The source's other shard must stay
 	// available.
 	stuck := simulator.Plan{Nodes: Ana, Ticks: 60, Calm: calm, Fixed: true, Events: []simulator.Event{
 		{At: 1, Kind: simulator.Crash, Nodes: []int{3}},
 		groups.At(2, Mover1, MoveRequest{0, 3}),
-		groups.At(10, Ana, ClientRequest{"b", text(1)}),
+		groups.At(10, Ana, ClientRequest{"b", uniqueText(1)}),
 		groups.At(59, Ana, deadline{}),
 	}}
 	// Ana is idle during a move, so any configuration that she has cached is out of date afterwards.
 	idle := simulator.Plan{Nodes: Ana, Ticks: 110, Calm: calm, Events: []simulator.Event{
-		groups.At(1, Ana, ClientRequest{"a", text(1)}),
+		groups.At(1, Ana, ClientRequest{"a", uniqueText(1)}),
 		groups.At(2, Mover1, MoveRequest{0, 2}),
-		groups.At(50, Ana, ClientRequest{"a", text(2)}),
+		groups.At(50, Ana, ClientRequest{"a", uniqueText(2)}),
 	}}
 	// Ana is isolated during a move. Then the old owner goes down, so she never receives a WrongGroup from it.
 	silent := simulator.Plan{Nodes: Ana, Ticks: 110, Calm: calm, Fixed: true, Events: []simulator.Event{
 		{At: 1, Kind: simulator.Cut, Nodes: []int{Ana}},
-		groups.At(1, Ana, ClientRequest{"a", text(1)}),
+		groups.At(1, Ana, ClientRequest{"a", uniqueText(1)}),
 		groups.At(2, Mover1, MoveRequest{0, 2}),
 		{At: 60, Kind: simulator.Crash, Nodes: []int{1}},
 		{At: 61, Kind: simulator.Heal},
@@ -181,7 +181,7 @@ func clientPlans(seeds int) []simulator.Plan {
 			}
 			r := ClientRequest{Key: keys[random.IntN(len(keys))]}
 			if random.IntN(3) > 0 {
-				r.Text = text(number)
+				r.Text = uniqueText(number)
 			}
 			return groups.At(0, Ana+random.IntN(2), r)
 		}),

@@ -191,10 +191,10 @@ func (g *flatGroup) Apply(op shards.Op) shards.Reply {
 		return g.serve(op)
 	}
 	step := [2]int{op.Move, int(op.Kind)}
-	forgets := map[shards.Kind]bug{
+	repeatBugs := map[shards.Kind]bug{
 		shards.Freeze: "freezes again", shards.Install: "installs again", shards.Drop: "drops again",
 	}
-	again := g.bug == forgets[op.Kind] && (op.Kind != shards.Freeze || g.owns[op.Shard])
+	again := g.bug == repeatBugs[op.Kind] && (op.Kind != shards.Freeze || g.owns[op.Shard])
 	if !g.seen[step] || again {
 		g.seen[step] = true
 		g.move(op)
@@ -317,8 +317,8 @@ type eagerMover struct {
 	register shards.Register
 	frozen   map[int]shards.Data // by move
 	done     map[[2]int]bool     // by move and kind
-	own      int
-	last     [2]int
+	ownMove  int
+	lastSent [2]int
 	ticks    int
 }
 
@@ -329,8 +329,8 @@ func (m *eagerMover) Start(shard, to int) {
 	if busy || needless || m.bug == "never moves" {
 		return
 	}
-	m.own = config.Number + 1
-	config.Move = shards.Move{Number: m.own, Shard: shard, From: config.Owners[shard], To: to}
+	m.ownMove = config.Number + 1
+	config.Move = shards.Move{Number: m.ownMove, Shard: shard, From: config.Owners[shard], To: to}
 	if m.bug == "publishes the owner first" {
 		config.Owners[shard] = to
 	}
@@ -340,7 +340,7 @@ func (m *eagerMover) Start(shard, to int) {
 func (m *eagerMover) Tick(send func(int, shards.Op)) {
 	config := m.register.Load()
 	move := config.Move
-	if !config.Moving() || (m.bug == "finishes only its own moves" && move.Number != m.own) {
+	if !config.Moving() || (m.bug == "finishes only its own moves" && move.Number != m.ownMove) {
 		return
 	}
 	done := func(kind shards.Kind) bool { return m.done[[2]int{move.Number, int(kind)}] }
@@ -368,10 +368,10 @@ func (m *eagerMover) Tick(send func(int, shards.Op)) {
 	}
 	step := [2]int{op.Move, int(op.Kind)}
 	m.ticks++
-	if step == m.last && (m.ticks < 3 || m.bug == "mover never retries") {
+	if step == m.lastSent && (m.ticks < 3 || m.bug == "mover never retries") {
 		return
 	}
-	m.last = step
+	m.lastSent = step
 	m.ticks = 0
 	send(group, op)
 	if op.Kind == shards.Install && m.bug == "drops without waiting for Install" {
@@ -389,7 +389,7 @@ func (m *eagerMover) slot(move, shard int) int {
 
 func (m *eagerMover) Receive(_ int, op shards.Op, reply shards.Reply) {
 	switch {
-	case m.bug == "completes any move of the same shard" && m.last == [2]int{op.Move, int(shards.Drop)} &&
+	case m.bug == "completes any move of the same shard" && m.lastSent == [2]int{op.Move, int(shards.Drop)} &&
 		op.Kind == shards.Drop:
 		if config := m.register.Load(); config.Moving() && config.Move.Shard == op.Shard {
 			config.Owners[op.Shard] = config.Move.To

@@ -34,13 +34,13 @@ type watched struct {
 // be sure of it. Normally the driver needs a reply to Decide. However, only a coordinator can
 // propose Committed, so a coordinator that has not done so, and never will, knows that its
 // transaction aborts without sending Decide.
-func (w *watched) knows(outcome txn.Outcome) bool {
+func (w *watched) actOn(outcome txn.Outcome) bool {
 	w.gaveUp = w.gaveUp || outcome == txn.Aborted
 	return outcome == w.decision || (outcome == txn.Aborted && !w.mayCommit)
 }
 
 // whyUnsure explains why the driver cannot be sure of the outcome that it has acted on.
-func (w *watched) knowledge() string {
+func (w *watched) whyUnsure() string {
 	switch stored := w.judge.record(w.id).decision; {
 	case w.decision != txn.Undecided:
 		return "the reply to its Decide said " + w.decision.String()
@@ -77,8 +77,8 @@ func (w *watched) checkSend(group int, op txn.Op) {
 		}
 	case op.Kind == txn.Decide:
 	case op.Kind == txn.Finish:
-		if !hasOutcome || !w.knows(op.Outcome) {
-			fail(RuleObey, "%s", w.knowledge())
+		if !hasOutcome || !w.actOn(op.Outcome) {
+			fail(RuleObey, "%s", w.whyUnsure())
 		}
 		if !slices.ContainsFunc(w.participants, func(group int) bool { return !w.confirmed[group] }) {
 			fail(RuleEnds, "all participants have already replied to Finish, so it has nothing left to send")
@@ -119,7 +119,7 @@ type watchdog struct {
 func (d *watchdog) Tick(send func(int, txn.Op)) {
 	j := d.judge
 	for group := 1; group <= groups.Count; group++ {
-		for _, h := range j.holds[group] {
+		for _, h := range j.prepared[group] {
 			id := h.prepare.Txn
 			if d.recoveries[id] == nil && j.world.Now()-h.since >= int(j.timeout) {
 				send(group, txn.Op{Kind: txn.Timeout, Txn: id})
@@ -312,8 +312,8 @@ func (w *watchedCoordinator) checkOutcome() {
 	switch {
 	case w.reported != txn.Undecided:
 		j.fail(RuleReport, "The outcome of T%d changed from %v to %v.", w.id, w.reported, outcome)
-	case !w.knows(outcome):
-		j.fail(RuleReport, "The coordinator reported that T%d is %v, but %s.", w.id, outcome, w.knowledge())
+	case !w.actOn(outcome):
+		j.fail(RuleReport, "The coordinator reported that T%d is %v, but %s.", w.id, outcome, w.whyUnsure())
 	case outcome == txn.Aborted && w.request.mustCommit:
 		j.fail(RuleCommit, "T%d was aborted, although it ran alone on a perfect network.", w.id)
 	}

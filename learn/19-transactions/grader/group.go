@@ -32,8 +32,8 @@ func (j *Judge) applyScripted(group int, op txn.Op) {
 			}
 		}
 	case txn.Decide:
-		lacksVote := slices.ContainsFunc(op.Participants, func(group int) bool { return !r.votedYes[group] })
-		possible = op.Outcome == txn.Aborted || (!lacksVote && !r.abandoned)
+		missingVote := slices.ContainsFunc(op.Participants, func(group int) bool { return !r.votedYes[group] })
+		possible = op.Outcome == txn.Aborted || (!missingVote && !r.abandoned)
 		op.Participants = nil
 	case txn.Finish:
 		possible = op.Outcome == cmp.Or(r.decision, txn.Aborted)
@@ -69,7 +69,7 @@ func (j *Judge) Applied(group int, op txn.Op, reply txn.Reply, replica Group) {
 	if op.Kind == txn.Prepare && !j.isPrepared(group, op.Txn) {
 		timeout := txn.Op{Kind: txn.Timeout, Txn: op.Txn}
 		if reply := replica.Apply(timeout); reply.Status == txn.InDoubt {
-			c.wrong(RuleVote, timeout, reply, "that Prepare must not have prepared the transaction")
+			c.badReply(RuleVote, timeout, reply, "that Prepare must not have prepared the transaction")
 		}
 	}
 	for _, key := range keys {
@@ -105,13 +105,13 @@ type check struct {
 }
 
 // badReply fails the run because of an incorrect reply to op, which is either c.op or a probe.
-func (c *check) wrong(rule string, to txn.Op, reply txn.Reply, format string, args ...any) {
+func (c *check) badReply(rule string, op txn.Op, reply txn.Reply, format string, args ...any) {
 	reason := fmt.Sprintf(format, args...)
 	if c.probing {
 		c.fail(cmp.Or(c.culprit, rule), "After \"%v\", group %d would reply \"%v\" to \"%v\", but %s.",
-			c.op, c.group, reply, to, reason)
+			c.op, c.group, reply, op, reason)
 	} else {
-		c.fail(rule, "Group %d replied \"%v\" to \"%v\", but %s.", c.group, reply, to, reason)
+		c.fail(rule, "Group %d replied \"%v\" to \"%v\", but %s.", c.group, reply, op, reason)
 	}
 }
 
@@ -128,21 +128,21 @@ func (c *check) read(key string, reply txn.Reply) {
 	switch {
 	case reply.Status == txn.Locked && holder != 0:
 	case writes:
-		c.wrong(RuleReadLock, read, reply, "T%d has prepared a write of %s, and may already have committed",
+		c.badReply(RuleReadLock, read, reply, "T%d has prepared a write of %s, and may already have committed",
 			holder, key)
 	case reply.Status != txn.OK:
-		c.wrong(RuleRead, read, reply, "no prepared transaction writes key %s, so the correct status is OK", key)
+		c.badReply(RuleRead, read, reply, "no prepared transaction writes key %s, so the correct status is OK", key)
 	case reply.Value != it.value:
-		c.wrong(RuleRead, read, reply, "the committed value is [%s]", it.value)
+		c.badReply(RuleRead, read, reply, "the committed value is [%s]", it.value)
 	case known && earlier != it.writes:
 		c.culprit = ""
-		c.wrong(RuleRead, read, reply, "%s already had that version before its latest write. Every write needs a "+
+		c.badReply(RuleRead, read, reply, "%s already had that version before its latest write. Every write needs a "+
 			"new version, whatever its value is", key)
 	case !known && len(it.versions) > it.writes:
 		if c.culprit != RuleFinishOnce {
 			c.culprit = ""
 		}
-		c.wrong(RuleRead, read, reply, "%s has not been written since it had version %d. A version must depend only "+
+		c.badReply(RuleRead, read, reply, "%s has not been written since it had version %d. A version must depend only "+
 			"on the writes in the log", key, it.version)
 	default:
 		it.version = reply.Version
@@ -155,21 +155,21 @@ func (c *check) prepare(reply txn.Reply) {
 	op := c.op
 	switch outcome := c.txn.finished[c.group]; {
 	case reply.Status != txn.Yes && reply.Status != txn.No:
-		c.wrong(RuleVote, op, reply, "the only votes are Yes and No. Transactions that wait for locks can deadlock")
+		c.badReply(RuleVote, op, reply, "the only votes are Yes and No. Transactions that wait for locks can deadlock")
 	case outcome != txn.Undecided:
 		c.culprit = RuleLatePrepare
 		if outcome == txn.Aborted && reply.Status == txn.Yes {
-			c.wrong(RuleLatePrepare, op, reply, "it has already applied \"Finish T%d Aborted\"", op.Txn)
+			c.badReply(RuleLatePrepare, op, reply, "it has already applied \"Finish T%d Aborted\"", op.Txn)
 		}
 	case c.isPrepared(c.group, op.Txn):
 		c.culprit = RuleVote
 		if reply.Status == txn.No && c.txn.decision == txn.Undecided {
-			c.wrong(RuleVote, op, reply, "it voted Yes earlier, and must not change that vote")
+			c.badReply(RuleVote, op, reply, "it voted Yes earlier, and must not change that vote")
 		}
 	case reply.Status == txn.Yes:
 		c.checkYes(op, reply)
 		c.txn.votedYes[c.group] = true
-		c.holds[c.group] = append(c.holds[c.group], hold{op, c.world.Now()})
+		c.prepared[c.group] = append(c.prepared[c.group], preparedTxn{op, c.world.Now()})
 	default:
 		c.culprit = RuleVote
 		c.checkNo(reply)
@@ -182,10 +182,10 @@ func (c *check) checkYes(op txn.Op, reply txn.Reply) {
 		holder, holderWrites := c.holder(key)
 		_, writes := op.Writes[key]
 		if it := c.items[key]; op.Versions[key] != it.version {
-			c.wrong(RuleValidate, op, reply, "T%d has read version %d of %s, which now has version %d",
+			c.badReply(RuleValidate, op, reply, "T%d has read version %d of %s, which now has version %d",
 				op.Txn, op.Versions[key], key, it.version)
 		} else if holder != 0 && (writes || holderWrites) {
-			c.wrong(RuleLock, op, reply, "T%d has voted Yes, so it must hold a lock on %s until its Finish",
+			c.badReply(RuleLock, op, reply, "T%d has voted Yes, so it must hold a lock on %s until its Finish",
 				holder, key)
 		}
 	}
@@ -200,7 +200,7 @@ func (c *check) checkNo(reply txn.Reply) {
 		}
 	}
 	if !c.txn.votedNo[c.group] && c.txn.decision != txn.Aborted {
-		c.wrong(RuleVote, c.op, reply, "all its versions are current, and none of its keys is locked")
+		c.badReply(RuleVote, c.op, reply, "all its versions are current, and none of its keys is locked")
 	}
 }
 
@@ -211,7 +211,7 @@ func (c *check) decide(reply txn.Reply) {
 		c.log("group %d stores the decision: T%d is %v", c.group, c.op.Txn, c.op.Outcome)
 	}
 	if reply.Status != txn.OK || reply.Outcome != c.txn.decision {
-		c.wrong(RuleDecision, c.op, reply, "the reply must have the status OK and the first proposal, %v",
+		c.badReply(RuleDecision, c.op, reply, "the reply must have the status OK and the first proposal, %v",
 			c.txn.decision)
 	}
 	c.culprit = RuleFinish
@@ -221,17 +221,17 @@ func (c *check) decide(reply txn.Reply) {
 // locks in the model, and applies the writes of a commit.
 func (c *check) finish(reply txn.Reply) {
 	if reply.Status != txn.OK {
-		c.wrong(RuleFinish, c.op, reply, "the correct status is OK")
+		c.badReply(RuleFinish, c.op, reply, "the correct status is OK")
 	}
 	c.txn.finished[c.group] = c.op.Outcome
-	i := c.holdOf(c.group, c.op.Txn)
+	i := c.preparedIndex(c.group, c.op.Txn)
 	if i < 0 {
 		c.culprit = RuleFinishOnce
 		return
 	}
 	c.culprit = RuleFinish
-	writes := c.holds[c.group][i].prepare.Writes
-	c.holds[c.group] = slices.Delete(c.holds[c.group], i, i+1)
+	writes := c.prepared[c.group][i].prepare.Writes
+	c.prepared[c.group] = slices.Delete(c.prepared[c.group], i, i+1)
 	for _, key := range keys {
 		if value, ok := writes[key]; ok && c.op.Outcome == txn.Committed {
 			c.items[key].value = value
@@ -245,16 +245,16 @@ func (c *check) finish(reply txn.Reply) {
 // prepared there.
 func (c *check) checkTimeout(reply txn.Reply) {
 	c.culprit = RuleTimeout
-	i := c.holdOf(c.group, c.op.Txn)
+	i := c.preparedIndex(c.group, c.op.Txn)
 	if i < 0 {
 		if reply.Status != txn.OK {
-			c.wrong(RuleTimeout, c.op, reply, "the transaction is not prepared there, so the correct status is OK")
+			c.badReply(RuleTimeout, c.op, reply, "the transaction is not prepared there, so the correct status is OK")
 		}
 		return
 	}
-	want := c.holds[c.group][i].prepare.Participants
+	want := c.prepared[c.group][i].prepare.Participants
 	if reply.Status != txn.InDoubt || !slices.Equal(reply.Participants, want) {
-		c.wrong(RuleTimeout, c.op, reply, "it has voted Yes, so it must reply InDoubt with the participants %v", want)
+		c.badReply(RuleTimeout, c.op, reply, "it has voted Yes, so it must reply InDoubt with the participants %v", want)
 	}
 }
 
@@ -279,7 +279,7 @@ func (c *check) probeLock(replica Group, key string, id int) {
 			c.alsoLocked = fmt.Sprintf(". Either a lock was left behind, or the grader's previous probe, "+
 				`"%v", locked more than its own key`, probe)
 		} else if holder == 0 {
-			c.wrong(RuleVote, probe, reply, "that new transaction has the current version, and %s must not be locked%s",
+			c.badReply(RuleVote, probe, reply, "that new transaction has the current version, and %s must not be locked%s",
 				key, c.alsoLocked)
 		}
 	}

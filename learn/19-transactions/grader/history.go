@@ -72,8 +72,8 @@ func readOf(key, list string) listappend.Op {
 // grader.
 func (j *Judge) checkHistory() {
 	// The checker understands only transactions that append to lists.
-	isOther := func(w *watchedCoordinator) bool { return !w.request.onLists }
-	if len(j.attempts) == 0 || slices.ContainsFunc(j.attempts, isOther) {
+	notOnLists := func(w *watchedCoordinator) bool { return !w.request.onLists }
+	if len(j.attempts) == 0 || slices.ContainsFunc(j.attempts, notOnLists) {
 		return
 	}
 	var txns []listappend.Txn

@@ -72,7 +72,7 @@ type record struct {
 }
 
 // preparedTxn is a transaction that is prepared at a group, and therefore holds locks there.
-type hold struct {
+type preparedTxn struct {
 	prepare txn.Op
 	since   int // the tick in which it was prepared
 }
@@ -89,9 +89,9 @@ type Judge struct {
 	solution Solution
 	fail     func(rule, format string, args ...any)
 
-	items   map[string]*item
-	records map[int]*record
-	holds   [groups.Count + 1][]hold
+	items    map[string]*item
+	records  map[int]*record
+	prepared [groups.Count + 1][]preparedTxn
 
 	timeout  Timeout
 	clients  map[int]*client
@@ -160,7 +160,7 @@ func (j *Judge) State(node int) simulator.State {
 			values = append(values, fmt.Sprintf("%s=[%s]", key, j.items[key].value))
 		}
 	}
-	for _, h := range j.holds[node] {
+	for _, h := range j.prepared[node] {
 		locked := slices.Sorted(maps.Keys(h.prepare.Versions))
 		locks = append(locks, fmt.Sprintf("T%d locks %s", h.prepare.Txn, strings.Join(locked, " ")))
 	}
@@ -169,7 +169,7 @@ func (j *Judge) State(node int) simulator.State {
 
 // Idle reports whether no transaction holds a lock and all running coordinators are done.
 func (j *Judge) Idle() bool {
-	hasLocks := slices.ContainsFunc(j.holds[:], func(holds []hold) bool { return len(holds) > 0 })
+	hasLocks := slices.ContainsFunc(j.prepared[:], func(holds []preparedTxn) bool { return len(holds) > 0 })
 	isBusy := func(c *watchedCoordinator) bool { return j.isRunning(c) && !c.isDone() }
 	return !hasLocks && !slices.ContainsFunc(j.attempts, isBusy)
 }
@@ -215,16 +215,16 @@ func (j *Judge) record(id int) *record {
 
 // preparedIndex returns the index of a transaction in j.prepared[group], or -1 if it is not
 // prepared there.
-func (j *Judge) holdOf(group, id int) int {
-	return slices.IndexFunc(j.holds[group], func(h hold) bool { return h.prepare.Txn == id })
+func (j *Judge) preparedIndex(group, id int) int {
+	return slices.IndexFunc(j.prepared[group], func(h preparedTxn) bool { return h.prepare.Txn == id })
 }
 
-func (j *Judge) isPrepared(group, id int) bool { return j.holdOf(group, id) >= 0 }
+func (j *Judge) isPrepared(group, id int) bool { return j.preparedIndex(group, id) >= 0 }
 
 // holder returns the ID of a transaction that has locked key, and whether that transaction writes
 // the key. The ID is 0 if the key is not locked.
 func (j *Judge) holder(key string) (id int, writes bool) {
-	for _, h := range j.holds[txn.GroupOf(key)] {
+	for _, h := range j.prepared[txn.GroupOf(key)] {
 		if _, ok := h.prepare.Versions[key]; ok {
 			_, writes = h.prepare.Writes[key]
 			return h.prepare.Txn, writes

@@ -362,8 +362,8 @@ func (d *serialDriver) Outcome() txn.Outcome {
 
 func (d *serialDriver) Tick(send func(int, txn.Op)) {
 	d.ticks++
-	isPatient := d.bug == "retries after a No" || d.bug == "mistakes nil writes for unfinished reads"
-	givesUp := (d.ticks > 20 && !isPatient) || d.bug == "always aborts"
+	neverGivesUp := d.bug == "retries after a No" || d.bug == "mistakes nil writes for unfinished reads"
+	givesUp := (d.ticks > 20 && !neverGivesUp) || d.bug == "always aborts"
 	if givesUp && d.proposal == txn.Undecided {
 		d.outcome = txn.Aborted
 	}
@@ -375,8 +375,8 @@ func (d *serialDriver) Tick(send func(int, txn.Op)) {
 	case d.outcome != txn.Undecided:
 		op.Kind = txn.Finish
 		op.Outcome = d.outcome
-		stubborn := map[bool]bug{true: "recovery ignores the decision", false: "coordinator ignores the decision"}
-		if d.bug == stubborn[d.isRecovery] {
+		ignoreBugs := map[bool]bug{true: "recovery ignores the decision", false: "coordinator ignores the decision"}
+		if d.bug == ignoreBugs[d.isRecovery] {
 			op.Outcome = cmp.Or(d.proposal, d.outcome)
 		}
 		send(d.participants[d.finished], op)

@@ -20,7 +20,7 @@ type membership struct {
 	propose func(raft.Command)
 	history []phase // oldest first, starting with the snapshot's configuration
 	target  int     // the index that the learners must reach, or 0 if not yet chosen
-	reached map[int]int
+	matched map[int]int
 	began   bool // whether this leader began the current change
 }
 
@@ -93,30 +93,30 @@ func (m *membership) Quorum(agrees func(id int) bool) bool {
 	if m.is == "counts quorums in its committed configuration" {
 		p = m.phaseAt(m.Commit)
 	}
-	var yes raft.Set
+	var supporters raft.Set
 	for id := 1; id <= m.Nodes; id++ {
 		if agrees(id) {
-			yes |= raft.NewSet(id)
+			supporters |= raft.NewSet(id)
 		}
 	}
-	wins := func(s raft.Set) bool { return 2*(s&yes).Len() > s.Len() }
+	hasMajority := func(s raft.Set) bool { return 2*(s&supporters).Len() > s.Len() }
 	switch {
 	case m.is == "counts a majority of the union":
-		return wins(p.voters())
+		return hasMajority(p.voters())
 	case m.is == "accepts either majority" && p.Joint:
-		return wins(p.Voters) || wins(p.Next)
+		return hasMajority(p.Voters) || hasMajority(p.Next)
 	case m.is == "counts only the new voters" && p.Joint:
-		return wins(p.Next)
+		return hasMajority(p.Next)
 	case m.is == "counts learners" && !p.Joint:
-		return 2*((p.Voters|p.Next)&yes).Len() > p.Voters.Len()
+		return 2*((p.Voters|p.Next)&supporters).Len() > p.Voters.Len()
 	case m.is == "waits for learners" && p.Next != 0:
-		return wins(p.Voters) && wins(p.Next)
+		return hasMajority(p.Voters) && hasMajority(p.Next)
 	case m.is == "counts itself after its removal" && m.Role == raft.Leader && p.Next == 0:
-		return 2*((p.Voters|raft.NewSet(m.ID))&yes).Len() > p.Voters.Len()
+		return 2*((p.Voters|raft.NewSet(m.ID))&supporters).Len() > p.Voters.Len()
 	case m.is == "treats half of the voters as a majority" && !p.Joint:
-		return 2*(p.Voters&yes).Len() >= p.Voters.Len()
+		return 2*(p.Voters&supporters).Len() >= p.Voters.Len()
 	}
-	return wins(p.Voters) && (!p.Joint || wins(p.Next))
+	return hasMajority(p.Voters) && (!p.Joint || hasMajority(p.Next))
 }
 
 func (m *membership) MayCampaign() bool {
@@ -133,8 +133,8 @@ func (m *membership) MayCampaign() bool {
 }
 
 func (m *membership) Lead() {
-	if m.reached == nil || m.is != "keeps confirmations from its last term" {
-		m.reached = map[int]int{}
+	if m.matched == nil || m.is != "keeps confirmations from its last term" {
+		m.matched = map[int]int{}
 	}
 	m.target = 0
 	m.began = false
@@ -147,9 +147,9 @@ func (m *membership) Step(reply raft.Message) {
 	isCurrent := reply.Term == m.Term || m.is == "counts a learner's reply from an older term"
 	isOK := reply.OK || m.is == "treats a rejection as a confirmation"
 	if m.Role == raft.Leader && reply.Kind == raft.AppendReply && isCurrent && isOK {
-		m.reached[reply.From] = max(m.reached[reply.From], reply.Index)
+		m.matched[reply.From] = max(m.matched[reply.From], reply.Index)
 		if m.is == "promotes a learner on its first confirmation" {
-			m.reached[reply.From] = 1 << 30
+			m.matched[reply.From] = 1 << 30
 		}
 		if m.is == "enters the next phase in Step" {
 			m.Advance()
@@ -215,7 +215,7 @@ func (m *membership) haveCaughtUp(learners raft.Set) bool {
 	if m.target == 0 || m.is == "waits for learners to reach its last entry" {
 		m.target = m.LastIndex()
 	}
-	isBehind := func(id int) bool { return m.reached[id] < m.target }
+	isBehind := func(id int) bool { return m.matched[id] < m.target }
 	switch m.is {
 	case "never promotes a learner":
 		return false

@@ -21,12 +21,12 @@ import (
 type snapshots struct {
 	*raft.Core
 	is       variant
-	replies  map[attempt]protocol.Reply
+	replies  map[writeID]protocol.Reply
 	prepared []raft.Snapshot
 }
 
 // writeID identifies a client's write. Retries of the write have the same ID.
-type attempt struct {
+type writeID struct {
 	client uint64
 	seq    int
 }
@@ -34,9 +34,9 @@ type attempt struct {
 // newSnapshots returns a constructor for the snapshot part. The constructor retains state between
 // calls, so use it for only one call to Grade.
 func (v variant) newSnapshots() func(*raft.Core) raft.Snapshots {
-	survivors := map[int]map[attempt]protocol.Reply{} // by node
+	survivors := map[int]map[writeID]protocol.Reply{} // by node
 	return func(core *raft.Core) raft.Snapshots {
-		s := &snapshots{Core: core, is: v, replies: map[attempt]protocol.Reply{}}
+		s := &snapshots{Core: core, is: v, replies: map[writeID]protocol.Reply{}}
 		if v == "keeps its sessions in memory across a crash" {
 			if core.Snapshot.Index > 0 {
 				s.replies = survivors[core.ID]
@@ -48,7 +48,7 @@ func (v variant) newSnapshots() func(*raft.Core) raft.Snapshots {
 }
 
 func (s *snapshots) Apply(command raft.Command, execute func() protocol.Reply) protocol.Reply {
-	key := attempt{command.Client, command.Seq}
+	key := writeID{command.Client, command.Seq}
 	if _, seen := s.replies[key]; !seen || s.is == "has no sessions" {
 		s.replies[key] = execute()
 	}
@@ -77,9 +77,9 @@ func (s *snapshots) Restore(sessions string) {
 	if s.is == "restores sessions only at startup" && len(s.replies) > 0 {
 		return
 	}
-	restored := map[attempt]protocol.Reply{}
+	restored := map[writeID]protocol.Reply{}
 	for line := range strings.Lines(sessions) {
-		var key attempt
+		var key writeID
 		var reply protocol.Reply
 		fmt.Sscanf(line, "%d %d %d %q", &key.client, &key.seq, &reply.Status, &reply.Value)
 		restored[key] = reply

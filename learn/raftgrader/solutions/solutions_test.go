@@ -236,16 +236,16 @@ func TestMistakes_CoverEveryDocumentedRule(t *testing.T) {
 	for _, m := range mistakes {
 		covered[fmt.Sprint(m.step, "/", m.number)] = true
 	}
-	folders := []string{"11-election", "12-replication", "13-raft-store", "16-raft-snapshots", "17-membership"}
-	for _, folder := range folders {
-		page, err := os.ReadFile("../../" + folder + "/README.md")
+	dirs := []string{"11-election", "12-replication", "13-raft-store", "16-raft-snapshots", "17-membership"}
+	for _, dir := range dirs {
+		page, err := os.ReadFile("../../" + dir + "/README.md")
 		rules := regexp.MustCompile(`(?m)^(\d+)\. .*`).FindAllStringSubmatch(string(page), -1)
 		if len(rules) == 0 {
-			t.Fatalf("found no numbered rules in %s/README.md (error: %v)", folder, err)
+			t.Fatalf("found no numbered rules in %s/README.md (error: %v)", dir, err)
 		}
 		for _, rule := range rules {
-			if !covered[folder[:2]+"/"+rule[1]] {
-				t.Errorf("%s: no entry in mistakes breaks rule %s", folder, rule[0])
+			if !covered[dir[:2]+"/"+rule[1]] {
+				t.Errorf("%s: no entry in mistakes breaks rule %s", dir, rule[0])
 			}
 		}
 	}

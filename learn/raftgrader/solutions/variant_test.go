@@ -92,7 +92,7 @@ func (e *election) reset() {
 
 // resetsOn reports whether this variant resets its election timer on receiving m, in addition to
 // the usual cases.
-func (e *election) restartsAt(m raft.Message) bool {
+func (e *election) resetsOn(m raft.Message) bool {
 	switch e.is {
 	case "resets its timer when it denies a vote":
 		return m.Kind == raft.VoteRequest && m.Term >= e.Term
@@ -167,7 +167,7 @@ func (e *election) askForVotes() {
 }
 
 func (e *election) Step(m raft.Message) {
-	if e.Role != raft.Leader && e.restartsAt(m) {
+	if e.Role != raft.Leader && e.resetsOn(m) {
 		e.reset()
 	}
 	if e.is == "ignores message kinds from later steps" && m.Kind > raft.Heartbeat {
@@ -178,7 +178,7 @@ func (e *election) Step(m raft.Message) {
 	}
 	ignoresTerm := e.is == "ignores the term of a reply" && m.Kind == raft.VoteReply
 	if m.Term > e.Term && !ignoresTerm {
-		led := e.Role == raft.Leader
+		wasLeader := e.Role == raft.Leader
 		e.Term = m.Term
 		if e.is != "stays the leader in a newer term" || e.Role != raft.Leader {
 			e.Role = raft.Follower
@@ -189,9 +189,9 @@ func (e *election) Step(m raft.Message) {
 		if e.is != "keeps its vote in a new term" {
 			e.Vote = 0
 		}
-		if led && e.is == "does not reset its timer when it steps down" {
+		if wasLeader && e.is == "does not reset its timer when it steps down" {
 			e.timeout = raft.HeartbeatTicks // as if heartbeats and elections shared one timer
-		} else if led {
+		} else if wasLeader {
 			e.reset()
 		}
 		if e.is == "drops the message that brings a newer term" {
@@ -208,8 +208,8 @@ func (e *election) Step(m raft.Message) {
 	case rejected && e.Role == raft.Candidate && e.is == "campaigns again after a rejection":
 		e.campaign()
 	case m.Kind == raft.VoteRequest:
-		free := e.Vote == 0 || e.is == "votes twice"
-		granted := current && free && e.upToDate(m)
+		canVote := e.Vote == 0 || e.is == "votes twice"
+		granted := current && canVote && e.upToDate(m)
 		if granted {
 			e.Vote = m.From
 		}

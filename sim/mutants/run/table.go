@@ -53,12 +53,12 @@ func updateTable(text, name, result string) (string, error) {
 			}
 		}
 	}
-	changed := match[1]
+	updated := match[1]
 	for _, result := range slices.SortedFunc(maps.Keys(names), byDateAndSeed) {
 		slices.Sort(names[result])
-		changed += fmt.Sprintf("| %s | %s |\n", result, strings.Join(names[result], ", "))
+		updated += fmt.Sprintf("| %s | %s |\n", result, strings.Join(names[result], ", "))
 	}
-	return strings.Replace(text, match[0], changed, 1), nil
+	return strings.Replace(text, match[0], updated, 1), nil
 }
 
 // byDateAndSeed compares results of the form "2026-01-31 | 9". It sorts the newest date first, and

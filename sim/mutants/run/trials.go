@@ -110,8 +110,8 @@ func (t *trials) search(m *mutants.Mutant, seeds int) (*runner.Run, error) {
 		if !r.Failed() {
 			continue
 		}
-		if without := control.Run(ctx, r.Seed, m.Simulator...); without.Failed() {
-			return nil, fmt.Errorf("seed %d also fails without the patch:\n%s", r.Seed, without.Report)
+		if unpatched := control.Run(ctx, r.Seed, m.Simulator...); unpatched.Failed() {
+			return nil, fmt.Errorf("seed %d also fails without the patch:\n%s", r.Seed, unpatched.Report)
 		}
 		return r, nil
 	}

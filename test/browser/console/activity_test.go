@@ -15,9 +15,9 @@ import (
 // A memory limit of one byte makes the node reject writes. The web console's status headline must
 // report this and suggest a remedy, and must recover when the limit is removed.
 func TestConsole_HeadlineReportsRejectedWrites(t *testing.T) {
-	n := node(t)
+	n := startNode(t)
 	c := resptest.Dial(t, n.Addr())
-	p := browser.Open(t, page(n, ""))
+	p := browser.Open(t, pageURL(n, ""))
 	c.Words("CONFIG SET maxmemory 1")
 	p.Wait("document.querySelector('#state.bad')?.textContent === 'rejecting writes'")
 	p.Wait(`document.querySelector('.reasons').textContent.includes('raise memory-limit')`)
@@ -38,14 +38,14 @@ func TestConsole_NoPageClipsATable(t *testing.T) {
 	cfg.Partitions = 2
 	cfg.Console = config.ConsoleWrite
 	cfg.SlowAfter = 0
-	n := cluster(t, 3, cfg).Nodes()[0]
+	n := startCluster(t, 3, cfg).Nodes()[0]
 	c := resptest.Dial(t, n.Addr())
 	key := "report:" + strings.Repeat("daily:", 20)
 	c.Words("FT.CREATE reports SCHEMA title TEXT")
 	c.Words("HSET " + key + " title sales")
 	c.Words("EVAL return(1) 1 " + key)
 
-	p := browser.Open(t, page(n, "activity"))
+	p := browser.Open(t, pageURL(n, "activity"))
 	p.Wait(fmt.Sprintf(`document.querySelector('.slow')?.textContent.includes('%sreport:')`, script.Digest("return(1)")))
 	for _, name := range browser.Value[[]string](p, `[...document.querySelectorAll('main')].map(e => e.id)`) {
 		browser.Value[any](p, fmt.Sprintf(`location.hash = '#/%s'`, name))
@@ -56,8 +56,8 @@ func TestConsole_NoPageClipsATable(t *testing.T) {
 		p.Wait(fmt.Sprintf(`document.querySelector('#%s:not([hidden]) :is(td:not(.none), .terminal)')`, name))
 		for _, width := range []int64{1920, 1366, 1280} {
 			p.Resize(width, 800)
-			if cut := browser.Value[string](p, clipped); cut != "" {
-				t.Errorf("at a width of %d pixels, page %s clips: %s", width, name, cut)
+			if overflow := browser.Value[string](p, clipped); overflow != "" {
+				t.Errorf("at a width of %d pixels, page %s clips: %s", width, name, overflow)
 			}
 		}
 	}

@@ -25,7 +25,7 @@ import (
 // expression becomes true in time.
 
 // startNode starts a node whose console allows writes.
-func node(t *testing.T, options ...func(*vegadb.Config)) *vegadb.Node {
+func startNode(t *testing.T, options ...func(*vegadb.Config)) *vegadb.Node {
 	t.Helper()
 	return vegadbtest.Start(t, append([]func(*vegadb.Config){func(c *vegadb.Config) {
 		c.AdminAddr = "127.0.0.1:0"
@@ -35,7 +35,7 @@ func node(t *testing.T, options ...func(*vegadb.Config)) *vegadb.Node {
 
 // startCluster starts a development cluster. It is shut down after the pages that the test opens
 // have been closed.
-func cluster(t *testing.T, nodes int, cfg vegadb.Config) *vegadb.DevCluster {
+func startCluster(t *testing.T, nodes int, cfg vegadb.Config) *vegadb.DevCluster {
 	t.Helper()
 	c, err := vegadb.StartDevCluster(t.Context(), nodes, vegadb.DevConfig{Node: cfg})
 	if err != nil {
@@ -67,13 +67,13 @@ func put(t *testing.T, db *client.Client, keys ...string) {
 }
 
 // pageURL returns the URL of a page in n's console. An empty name selects the overview.
-func page(n *vegadb.Node, name string) string { return "http://" + n.AdminAddr() + "/#/" + name }
+func pageURL(n *vegadb.Node, name string) string { return "http://" + n.AdminAddr() + "/#/" + name }
 
 // buttonTexts is a JavaScript expression that returns the labels of all visible buttons.
 const buttonTexts = `[...document.querySelectorAll('main:not([hidden]) button')].map(b => b.textContent).join('|')`
 
 func TestConsole_ChartsMoveUnderLoad(t *testing.T) {
-	n := node(t)
+	n := startNode(t)
 	db := connect(t, n.Addr(), client.Options{})
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
@@ -83,7 +83,7 @@ func TestConsole_ChartsMoveUnderLoad(t *testing.T) {
 			time.Sleep(time.Millisecond)
 		}
 	}()
-	p := browser.Open(t, page(n, ""))
+	p := browser.Open(t, pageURL(n, ""))
 	const operations = `document.querySelector('.chart')`
 	p.Wait(operations + `?.querySelector('ul')?.textContent.includes('native.GET')`)
 	p.Wait(`parseFloat(` + operations + `.querySelector('strong').textContent) > 0`)
@@ -101,30 +101,30 @@ func TestConsole_DrainButtonDrainsANode(t *testing.T) {
 	cfg.Partitions = 8
 	cfg.Console = config.ConsoleWrite
 	cfg.Replicas = 2
-	c := cluster(t, 3, cfg)
+	c := startCluster(t, 3, cfg)
 	put(t, connect(t, c.Addrs()[0], client.Options{}), "a", "b", "c")
-	p := browser.Open(t, page(c.Nodes()[0], "cluster"))
-	const last = `document.querySelector('#cluster tbody tr:last-child')`
-	p.Wait(last + `?.textContent.includes('Drain')`)
+	p := browser.Open(t, pageURL(c.Nodes()[0], "cluster"))
+	const lastRow = `document.querySelector('#cluster tbody tr:last-child')`
+	p.Wait(lastRow + `?.textContent.includes('Drain')`)
 	p.Click("#cluster tbody tr:last-child button")
 	p.Wait(`document.querySelector('dialog[open]')?.textContent.includes('move to other nodes')`)
-	if said := browser.Value[string](p, last+`.textContent`); strings.Contains(said, "draining") {
+	if text := browser.Value[string](p, lastRow+`.textContent`); strings.Contains(text, "draining") {
 		t.Fatal("the drain started before the dialog was confirmed")
 	}
 	p.Click("dialog .main")
-	p.Wait(last + `.textContent.includes('draining')`)
-	p.Wait(last + `.children[4].textContent === '0' && ` + last + `.children[3].textContent === '0'`)
+	p.Wait(lastRow + `.textContent.includes('draining')`)
+	p.Wait(lastRow + `.children[4].textContent === '0' && ` + lastRow + `.children[3].textContent === '0'`)
 	p.Click("#cluster tbody tr:last-child button") // the button is now "Cancel drain"
 	p.Wait(`document.querySelector('dialog[open]')`)
 	p.Click("dialog .main")
-	p.Wait(last + `.textContent.includes('active')`)
+	p.Wait(lastRow + `.textContent.includes('active')`)
 }
 
 func TestConsole_KeyBrowserFindsAKeyAndChangesIt(t *testing.T) {
-	n := node(t)
+	n := startNode(t)
 	db := connect(t, n.Addr(), client.Options{})
 	put(t, db, "cart:1", "shop:1", "shop:2")
-	p := browser.Open(t, page(n, "keys"))
+	p := browser.Open(t, pageURL(n, "keys"))
 	p.Wait(`document.querySelectorAll('.list tbody tr').length === 3`)
 	p.Press("c*:1") // the search field has the focus
 	p.Press("\r")
@@ -146,24 +146,24 @@ func TestConsole_KeyBrowserFindsAKeyAndChangesIt(t *testing.T) {
 }
 
 func TestConsole_KeyBrowserShowsElements(t *testing.T) {
-	n := node(t)
-	p := browser.Open(t, page(n, "commands"))
+	n := startNode(t)
+	p := browser.Open(t, pageURL(n, "commands"))
 	p.Wait(`document.activeElement?.getAttribute('aria-label') === 'Command'`)
 	for i, command := range []string{"HSET cart apple 2", "RPUSH queue first second", "XADD log 1-1 user ann"} {
 		p.Press(command)
 		p.Press("\r")
 		p.Wait(fmt.Sprintf(`document.querySelectorAll('.output pre').length === %d && !document.querySelector('.output').textContent.includes('…')`, i+1))
 	}
-	p = browser.Open(t, page(n, "keys"))
+	p = browser.Open(t, pageURL(n, "keys"))
 	p.Wait(`document.querySelectorAll('.list tbody tr').length === 3`)
 	for key, want := range map[string]string{"cart": "apple 2", "queue": "0 first|1 second", "log": "1-1 user: ann"} {
-		press(p, ".list", key)
+		clickButton(p, ".list", key)
 		p.Wait(fmt.Sprintf(`%s.join('|') === %q`, elements, want))
 	}
 }
 
 func TestConsole_CommandsAreExecuted(t *testing.T) {
-	p := browser.Open(t, page(node(t), "commands"))
+	p := browser.Open(t, pageURL(startNode(t), "commands"))
 	p.Wait(`document.activeElement?.getAttribute('aria-label') === 'Command'`)
 	for _, c := range []struct{ line, want string }{
 		{`SET k "two words"`, "OK"}, {"GET k", `"two words"`}, {"NONSENSE", "(error) ERR unknown command"},
@@ -195,26 +195,26 @@ func TestConsole_ReadOnlyUserSeesNoWriteButtons(t *testing.T) {
 	cfg.Partitions = 8
 	cfg.Console = config.ConsoleWrite
 	cfg.UsersFile = users
-	c := cluster(t, 2, cfg)
+	c := startCluster(t, 2, cfg)
 	put(t, connect(t, c.Addrs()[0], client.Options{Username: "ann", Password: "secret"}), "k")
-	for user, writes := range map[string]bool{"rea": false, "ann": true} {
-		p := browser.Open(t, strings.Replace(page(c.Nodes()[0], "cluster"), "http://", "http://"+user+":secret@", 1))
+	for user, canWrite := range map[string]bool{"rea": false, "ann": true} {
+		p := browser.Open(t, strings.Replace(pageURL(c.Nodes()[0], "cluster"), "http://", "http://"+user+":secret@", 1))
 		p.Wait(`document.querySelectorAll('#cluster .strip').length === 2`)
-		if seen := browser.Value[string](p, buttonTexts); strings.Contains(seen, "Drain") != writes || strings.Contains(seen, "Back up") != writes {
-			t.Errorf("user %s sees the buttons %s, want Drain and Back up visible: %v", user, seen, writes)
+		if seen := browser.Value[string](p, buttonTexts); strings.Contains(seen, "Drain") != canWrite || strings.Contains(seen, "Back up") != canWrite {
+			t.Errorf("user %s sees the buttons %s, want Drain and Back up visible: %v", user, seen, canWrite)
 		}
 		p.Press("3") // shortcut for the Keys page
 		p.Wait(`document.querySelector('.list .link')`)
 		p.Click(".list .link")
 		p.Wait(`document.querySelector('.value textarea')?.value === 'value of k'`)
-		if seen := browser.Value[string](p, buttonTexts); strings.Contains(seen, "Delete") != writes || strings.Contains(seen, "Save") != writes {
-			t.Errorf("user %s sees the buttons %s, want Delete and Save visible: %v", user, seen, writes)
+		if seen := browser.Value[string](p, buttonTexts); strings.Contains(seen, "Delete") != canWrite || strings.Contains(seen, "Save") != canWrite {
+			t.Errorf("user %s sees the buttons %s, want Delete and Save visible: %v", user, seen, canWrite)
 		}
 	}
 }
 
 func TestConsole_SwitchingPagesScrollsToTheTop(t *testing.T) {
-	p := browser.Open(t, page(node(t), "commands"))
+	p := browser.Open(t, pageURL(startNode(t), "commands"))
 	p.Wait(`document.activeElement?.getAttribute('aria-label') === 'Command'`)
 	browser.Value[any](p, `document.body.style.minHeight = '5000px', scrollTo(0, 1000), scrollY`)
 	p.Wait(`scrollY > 0`)
@@ -223,14 +223,14 @@ func TestConsole_SwitchingPagesScrollsToTheTop(t *testing.T) {
 }
 
 func TestConsole_OverviewReportsAnUnusableArchive(t *testing.T) {
-	n := node(t, func(c *vegadb.Config) { c.InMemory, c.DataDir = false, t.TempDir() })
+	n := startNode(t, func(c *vegadb.Config) { c.InMemory, c.DataDir = false, t.TempDir() })
 	db := connect(t, n.Addr(), client.Options{})
 	mount := filepath.Join(t.TempDir(), "mount")
 	setting := fmt.Appendf(nil, `{"op":"settings","key":"archive","value":%q}`, filepath.Join(mount, "archive"))
 	if _, err := db.Admin(t.Context(), setting); err != nil {
 		t.Fatal(err)
 	}
-	p := browser.Open(t, page(n, ""))
+	p := browser.Open(t, pageURL(n, ""))
 	const first = `document.querySelector('main:not([hidden])')`
 	p.Wait(first + `?.querySelector('h1 .good')`)
 	// Replace the directory with a file, so that the node cannot recreate the archive.

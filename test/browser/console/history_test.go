@@ -12,20 +12,20 @@ import (
 // truncated. It then opens the history of a key that FLUSHALL has deleted.
 func TestConsole_ShowsTheHistoryOfAKeyOnRequest(t *testing.T) {
 	dir := t.TempDir()
-	n := node(t, func(c *vegadb.Config) {
+	n := startNode(t, func(c *vegadb.Config) {
 		c.InMemory = false
 		c.DataDir = dir
 		c.Partitions = 2
 	})
-	run(t, n, `for i = 1, 300 do redis.call('SET', 'gone', i) end`)
+	runScript(t, n, `for i = 1, 300 do redis.call('SET', 'gone', i) end`)
 	send(t, n.Addr(), "FLUSHALL")
-	run(t, n, `redis.call('HSET', 'cart', 'note', '<b>two words</b>', 'photo', string.rep('x', 5000))`)
+	runScript(t, n, `redis.call('HSET', 'cart', 'note', '<b>two words</b>', 'photo', string.rep('x', 5000))`)
 	const history = `document.querySelector('.history').innerText`
 
-	p := browser.Open(t, page(n, "keys/0/cart"))
+	p := browser.Open(t, pageURL(n, "keys/0/cart"))
 	p.Resize(1280, 1000)
 	p.Wait(`document.querySelector('.elements')`)
-	press(p, ".history", "Show history")
+	clickButton(p, ".history", "Show history")
 	p.Wait(`/the beginning.*HSET cart note "<b>two words.*KiB more.*FLUSHALL, by default/s.test(` + history + `)`)
 	p.Wait(`(e => e.scrollWidth <= e.clientWidth)(document.querySelector('.history .wide'))`)
 
@@ -34,6 +34,6 @@ func TestConsole_ShowsTheHistoryOfAKeyOnRequest(t *testing.T) {
 	// Loading it again must then work.
 	const click = `document.querySelector('.history button').click()`
 	p.Wait(`(` + click + `, ` + click + `, true)`)
-	press(p, ".history", "Show history")
+	clickButton(p, ".history", "Show history")
 	p.Wait(`/FLUSHALL.*SET gone 300/s.test(` + history + `)`)
 }

@@ -19,14 +19,14 @@ const elements = `[...document.querySelectorAll('.elements tbody tr')].map(
 
 // clickButton clicks the first button with the given text inside the element that matches the CSS
 // selector parent. It waits for the button to appear.
-func press(p *browser.Page, inside, text string) {
-	button := fmt.Sprintf(`[...document.querySelectorAll('%s button')].find(b => b.textContent === %q)`, inside, text)
+func clickButton(p *browser.Page, parent, text string) {
+	button := fmt.Sprintf(`[...document.querySelectorAll('%s button')].find(b => b.textContent === %q)`, parent, text)
 	p.Wait(fmt.Sprintf(`(b => b && (b.click(), true))(%s)`, button))
 }
 
 func TestConsole_ValuesCanBePagedSortedAndEdited(t *testing.T) {
-	n := node(t)
-	run(t, n, `for i = 1, 250 do
+	n := startNode(t)
+	runScript(t, n, `for i = 1, 250 do
 			redis.call('ZADD', 'board', i, 'p' .. i)
 			redis.call('XADD', 'log', i .. '-0', 'n', i)
 		end
@@ -37,85 +37,85 @@ func TestConsole_ValuesCanBePagedSortedAndEdited(t *testing.T) {
 		redis.call('BF.ADD', 'seen', 'a')
 		redis.call('JSON.SET', 'order', '$', '{"id":9007199254740993}')
 		redis.call('SET', 'doc', '{"id":9007199254740993,"a":["x, y"]}')`)
-	p := browser.Open(t, page(n, "keys"))
+	p := browser.Open(t, pageURL(n, "keys"))
 	// waitForRows waits until the table matches want, which has the form "COUNT FIRST-ROW to
 	// LAST-ROW".
-	shows := func(want string) {
+	waitForRows := func(want string) {
 		t.Helper()
 		p.Wait(fmt.Sprintf(`(r => r.length + ' ' + r[0] + ' to ' + r.at(-1))(%s) === %q`, elements, want))
 	}
-	press(p, ".list", "board")
-	shows("100 p250 250 to p151 151")
-	press(p, ".value", "Next")
-	shows("100 p150 150 to p51 51")
-	press(p, ".value", "lowest first")
-	shows("100 p1 1 to p100 100")
+	clickButton(p, ".list", "board")
+	waitForRows("100 p250 250 to p151 151")
+	clickButton(p, ".value", "Next")
+	waitForRows("100 p150 150 to p51 51")
+	clickButton(p, ".value", "lowest first")
+	waitForRows("100 p1 1 to p100 100")
 
-	press(p, ".list", "log")
-	shows("100 250-0 n: 250 to 151-0 n: 151")
-	press(p, ".value", "Next")
-	shows("100 150-0 n: 150 to 51-0 n: 51")
+	clickButton(p, ".list", "log")
+	waitForRows("100 250-0 n: 250 to 151-0 n: 151")
+	clickButton(p, ".value", "Next")
+	waitForRows("100 150-0 n: 150 to 51-0 n: 51")
 	p.Wait(`/billing\s+7\s+243\s+7-0\s+↳ worker\s+7/.test(document.querySelector('.groups').innerText)`)
 
 	// The ID is 2^53+1, which JavaScript would round if the page parsed it as a number.
-	press(p, ".list", "doc")
+	clickButton(p, ".list", "doc")
 	p.Wait(fmt.Sprintf(`document.querySelector('.json')?.textContent === %q`,
 		"{\n  \"id\": 9007199254740993,\n  \"a\": [\n    \"x, y\"\n  ]\n}"))
-	press(p, ".list", "seen")
+	clickButton(p, ".list", "seen")
 	p.Wait(`document.querySelector('.value').textContent.includes('Capacity100')`)
 
-	press(p, ".list", "order")
+	clickButton(p, ".list", "order")
 	const editor = `document.querySelector('textarea[aria-label=Document]')`
 	p.Wait(fmt.Sprintf(`%s?.value === %q`, editor, "{\n  \"id\": 9007199254740993\n}"))
 	p.Wait(`(` + editor + `.value = '[1.50]', true)`)
-	press(p, ".value", "Save")
+	clickButton(p, ".value", "Save")
 	p.Wait(fmt.Sprintf(`%s?.value === %q`, editor, "[\n  1.5\n]"))
 
-	press(p, ".list", "queue")
-	press(p, ".value", "tail first")
-	shows("3 -1 a to -3 a")
+	clickButton(p, ".list", "queue")
+	clickButton(p, ".value", "tail first")
+	waitForRows("3 -1 a to -3 a")
 	// This must remove the last element, even though the first has the same value.
-	press(p, ".elements", "Remove")
-	press(p, "dialog[open]", "Remove")
-	shows("2 -1 b to -2 a")
-	press(p, ".elements", "Edit")
+	clickButton(p, ".elements", "Remove")
+	clickButton(p, "dialog[open]", "Remove")
+	waitForRows("2 -1 b to -2 a")
+	clickButton(p, ".elements", "Edit")
 	p.Press("!")
-	press(p, "dialog[open]", "Save")
-	shows("2 -1 b! to -2 a")
-	run(t, n, `redis.call('RPUSH', 'queue', 'of another client')`)
-	press(p, ".elements", "Remove")
-	press(p, "dialog[open]", "Remove")
+	clickButton(p, "dialog[open]", "Save")
+	waitForRows("2 -1 b! to -2 a")
+	runScript(t, n, `redis.call('RPUSH', 'queue', 'of another client')`)
+	clickButton(p, ".elements", "Remove")
+	clickButton(p, "dialog[open]", "Remove")
 	p.Wait(`document.querySelector('dialog[open]')?.textContent.includes('has changed')`)
-	press(p, "dialog[open]", "Cancel")
+	clickButton(p, "dialog[open]", "Cancel")
 
-	press(p, ".list", "cart")
-	shows("1 apple 2 to apple 2")
+	clickButton(p, ".list", "cart")
+	waitForRows("1 apple 2 to apple 2")
 	p.Click(".add input")
 	p.Press("pear\t3\r")
-	shows("2 apple 2 to pear 3")
-	press(p, ".elements", "Edit")
+	waitForRows("2 apple 2 to pear 3")
+	clickButton(p, ".elements", "Edit")
 	p.Press("0")
-	press(p, "dialog[open]", "Save")
-	shows("2 apple 20 to pear 3")
+	clickButton(p, "dialog[open]", "Save")
+	waitForRows("2 apple 20 to pear 3")
 
-	press(p, ".list", "Delete these…")
-	press(p, "dialog[open]", "Delete")
+	clickButton(p, ".list", "Delete these…")
+	clickButton(p, "dialog[open]", "Delete")
 	p.Wait("document.querySelector('.list').textContent.includes('No keys match')")
 }
 
 func TestConsole_MemoryScanDrawsATreemapOfTheReadableKeys(t *testing.T) {
-	n := node(t)
-	run(t, n, `for i = 1, 12000 do redis.call('SET', 'user:' .. i % 3 .. ':' .. i, 'v') end
+	n := startNode(t)
+	runScript(t, n, `for i = 1, 12000 do redis.call('SET', 'user:' .. i % 3 .. ':' .. i, 'v') end
 		redis.call('SET', 'secret', 'v')
 		redis.call('SELECT', 3)
 		redis.call('SETRANGE', 'big', 1000000, 'x')`)
 	send(t, n.Addr(), "ACL", "SETUSER", "default", "resetkeys", "~user:*", "~big")
-	p := browser.Open(t, page(n, "memory"))
+	p := browser.Open(t, pageURL(n, "memory"))
 	p.Resize(1280, 800)
 	// The first click starts a scan, and the second cancels it before any reply can arrive.
 	p.Wait(`(b => b && (b.click(), b.click(), true))(document.querySelector('#memory .main'))`)
 	p.Wait(`/Incomplete.*canceled/.test(document.querySelector('.scanned').textContent)`)
-	press(p, "#memory", "Scan")
+	clickButton(p, "#memory", "Scan")
 	p.Wait(`document.querySelector('.scanned').textContent.includes('All 12,001 keys')`)
 	p.Wait(`document.querySelector('.treemap [title^=big]').clientWidth > 600`)
 	p.Wait(`[...document.querySelectorAll('#memory .wide')].every(e => e.scrollWidth <= e.clientWidth)`)
@@ -126,11 +126,11 @@ func TestConsole_MemoryScanDrawsATreemapOfTheReadableKeys(t *testing.T) {
 }
 
 func TestConsole_LongKeyDoesNotPushColumnsOutOfView(t *testing.T) {
-	n := node(t)
-	run(t, n, `redis.call('SET', 'session:' .. string.rep('0123456789', 30), 'v', 'EX', 1000)
+	n := startNode(t)
+	runScript(t, n, `redis.call('SET', 'session:' .. string.rep('0123456789', 30), 'v', 'EX', 1000)
 		redis.call('JSON.SET', 'document', '$', '1')
 		redis.call('HSET', 'user', 'name', 'Ann')`)
-	p := browser.Open(t, page(n, "keys"))
+	p := browser.Open(t, pageURL(n, "keys"))
 	p.Wait(`document.querySelectorAll('.list .link').length === 3`)
 	for _, width := range []int64{1366, 390} {
 		p.Resize(width, 800)
@@ -140,27 +140,27 @@ func TestConsole_LongKeyDoesNotPushColumnsOutOfView(t *testing.T) {
 }
 
 func TestConsole_HashShowsWhenItsFieldsExpire(t *testing.T) {
-	n := node(t)
-	run(t, n, `redis.call('HSET', 'user', 'name', 'Ann', 'token', 'x')
+	n := startNode(t)
+	runScript(t, n, `redis.call('HSET', 'user', 'name', 'Ann', 'token', 'x')
 		redis.call('HEXPIRE', 'user', 9000, 'FIELDS', 1, 'token')`)
-	p := browser.Open(t, page(n, "keys/0/user"))
+	p := browser.Open(t, pageURL(n, "keys/0/user"))
 	p.Wait(`/^name Ann –,token x 2 h/.test(` + elements + `.sort().join())`)
 }
 
 func TestConsole_HashIsShownToAUserWhoMayNotReadItsExpiry(t *testing.T) {
-	n := node(t)
-	run(t, n, `redis.call('HSET', 'user', 'name', 'Ann')`)
+	n := startNode(t)
+	runScript(t, n, `redis.call('HSET', 'user', 'name', 'Ann')`)
 	if reply := send(t, n.Addr(), "ACL", "SETUSER", "default", "-hpttl"); reply[0] == '-' {
 		t.Fatalf("ACL SETUSER failed: %s", reply)
 	}
 	p := browser.Open(t, "about:blank")
 	p.ExpectForbidden()
-	p.Go(page(n, "keys/0/user"))
+	p.Go(pageURL(n, "keys/0/user"))
 	p.Wait(elements + `.join() === 'name Ann'`)
 }
 
 // runScript executes a Lua script through the node's client port.
-func run(t *testing.T, n *vegadb.Node, script string) {
+func runScript(t *testing.T, n *vegadb.Node, script string) {
 	t.Helper()
 	if reply := send(t, n.Addr(), "EVAL", script, "0"); reply[0] == '-' {
 		t.Fatalf("EVAL failed: %s", reply)

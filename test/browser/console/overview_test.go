@@ -26,7 +26,7 @@ func send(t *testing.T, addr string, args ...string) string {
 
 // memberConfig returns the configuration of a cluster node that stores its data in a new
 // subdirectory of dir. join is the peer address of an existing node, or empty for the first node.
-func member(dir, name, join string) vegadb.Config {
+func memberConfig(dir, name, join string) vegadb.Config {
 	cfg := vegadb.DefaultConfig()
 	cfg.Addr = "127.0.0.1:0"
 	cfg.AdminAddr = "127.0.0.1:0"
@@ -47,7 +47,7 @@ func TestMain(m *testing.M) {
 	if !isNode {
 		os.Exit(m.Run())
 	}
-	n, err := vegadb.Start(member(dir, "killed", join))
+	n, err := vegadb.Start(memberConfig(dir, "killed", join))
 	if err != nil {
 		panic(err)
 	}
@@ -60,8 +60,8 @@ func TestMain(m *testing.M) {
 // must show the other node's errors and events, and must report its failure promptly.
 func TestConsole_OverviewShowsClusterErrorsAndAKilledNodeWithinFiveSeconds(t *testing.T) {
 	dir := t.TempDir()
-	first := vegadbtest.Start(t, func(c *vegadb.Config) { *c = member(dir, "first", "") })
-	vegadbtest.Start(t, func(c *vegadb.Config) { *c = member(dir, "second", first.PeerAddr()) })
+	first := vegadbtest.Start(t, func(c *vegadb.Config) { *c = memberConfig(dir, "first", "") })
+	vegadbtest.Start(t, func(c *vegadb.Config) { *c = memberConfig(dir, "second", first.PeerAddr()) })
 	victim := exec.Command(os.Args[0])
 	victim.Env = append(os.Environ(), "CONSOLE_TEST_NODE="+dir+"\n"+first.PeerAddr())
 	victim.Stderr = os.Stderr
@@ -84,40 +84,40 @@ func TestConsole_OverviewShowsClusterErrorsAndAKilledNodeWithinFiveSeconds(t *te
 		t.Fatal(err)
 	}
 
-	p := browser.Open(t, page(first, ""))
-	says := func(selector, text string) {
+	p := browser.Open(t, pageURL(first, ""))
+	waitForText := func(selector, text string) {
 		t.Helper()
 		p.Wait(fmt.Sprintf(`document.querySelector(%q)?.textContent.includes(%q)`, selector, text))
 	}
-	says("#state.good", "healthy · 3 of 3 nodes up")
+	waitForText("#state.good", "healthy · 3 of 3 nodes up")
 	send(t, address, "FLUSHALL")
 	send(t, address, "SET", "k", "text")
 	for range 3 {
 		send(t, address, "INCR", "k")
 	}
-	says("#errors", "3 errors")
-	says(".events", "flushall by user default")
+	waitForText("#errors", "3 errors")
+	waitForText(".events", "flushall by user default")
 
 	if err := victim.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
 	killed := time.Now()
-	says("#state:not(.good)", "2 of 3 nodes up")
-	says(".summary .reasons", "node killed is down")
+	waitForText("#state:not(.good)", "2 of 3 nodes up")
+	waitForText(".summary .reasons", "node killed is down")
 	if took := time.Since(killed); took > 5*time.Second {
 		t.Errorf("the page reported the dead node after %s, want at most 5s", took)
 	} else {
 		t.Logf("the page reported the dead node after %s", took)
 	}
-	says(".missing", "No metrics from killed")
-	says(".events", "node killed is down")
-	says(".events", "at node killed")
-	says("#errors", "3 errors") // the dead node's history is still shown
+	waitForText(".missing", "No metrics from killed")
+	waitForText(".events", "node killed is down")
+	waitForText(".events", "at node killed")
+	waitForText("#errors", "3 errors") // the dead node's history is still shown
 }
 
 func TestConsole_OverviewShowsTheTextOfErrors(t *testing.T) {
-	n := node(t)
-	p := browser.Open(t, page(n, ""))
+	n := startNode(t)
+	p := browser.Open(t, pageURL(n, ""))
 	resptest.Dial(t, n.Addr()).DoAll("SET k text", "LPOP k")
 	p.Wait(`document.querySelector('.failures:not([hidden])')?.textContent.includes('lpopWRONGTYPE Operation against')`)
 }

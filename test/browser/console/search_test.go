@@ -10,9 +10,9 @@ import (
 // waits for the page to list it as fully built. It then pages through the results of a query, in
 // which HTML must appear as plain text, and finally submits a malformed query.
 func TestConsole_ListsIndexesAndSearchesThem(t *testing.T) {
-	n := node(t)
-	run(t, n, `for i = 1, 25 do redis.call('HSET', 'pet:' .. i, 'name', '<b>Rex</b>', 'age', i) end`)
-	p := browser.Open(t, page(n, "search"))
+	n := startNode(t)
+	runScript(t, n, `for i = 1, 25 do redis.call('HSET', 'pet:' .. i, 'name', '<b>Rex</b>', 'age', i) end`)
+	p := browser.Open(t, pageURL(n, "search"))
 	p.Wait(`document.querySelector('.indexes')?.textContent.includes('has no index')`)
 
 	send(t, n.Addr(), "FT.CREATE", "pets", "PREFIX", "1", "pet:", "SCHEMA", "name", "TEXT", "age", "NUMERIC")
@@ -20,13 +20,13 @@ func TestConsole_ListsIndexesAndSearchesThem(t *testing.T) {
 		"NUMERIC\\s+25\\s+0\\s.*100%/s.test(document.querySelector('.indexes').innerText)")
 
 	const results = `document.querySelector('.query').innerText`
-	press(p, ".indexes", "pets")
+	clickButton(p, ".indexes", "pets")
 	p.Press("@age:[11 25]\r")
 	p.Wait(results + `.includes('1 to 10 of 15 documents') && ` + results + `.includes('<b>Rex</b>')`)
-	press(p, ".query", "Next")
+	clickButton(p, ".query", "Next")
 	p.Wait(results + `.includes('11 to 15 of 15 documents')`)
 
-	press(p, ".indexes", "pets")
+	clickButton(p, ".indexes", "pets")
 	p.Press(" (\r")
 	p.Wait(results + `.includes('Syntax error')`)
 }

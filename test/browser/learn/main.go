@@ -69,8 +69,8 @@ func run(ctx context.Context) error {
 		return err
 	}
 	style = append(slices.Clone(theme.CSS), style...)
-	tab, end := chromedp.NewContext(ctx)
-	defer end()
+	tab, closeTab := chromedp.NewContext(ctx)
+	defer closeTab()
 	var lines []string // one line per recording
 	for _, e := range experiments.All() {
 		url := fmt.Sprintf("http://%s/?%d#/%d", l.Addr(), e.Number, e.Number)
@@ -105,22 +105,22 @@ func run(ctx context.Context) error {
 
 // play opens an experiment with reduced motion, which makes its first run jump to the end, and then
 // returns the result of capture.
-func play[T any](ctx context.Context, url string, height int64, capture chromedp.Action[T]) (none T, err error) {
+func play[T any](ctx context.Context, url string, height int64, capture chromedp.Action[T]) (zero T, err error) {
 	if err := chromedp.Do(ctx, chromedp.EmulateViewport(1180, height)); err != nil {
-		return none, err
+		return zero, err
 	}
 	reducedMotion := emulation.SetEmulatedMediaParams{
 		Features: []*emulation.MediaFeature{{Name: "prefers-reduced-motion", Value: "reduce"}},
 	}
 	if _, err := chromedp.Call(ctx, emulation.SetEmulatedMedia, reducedMotion); err != nil {
-		return none, err
+		return zero, err
 	}
 	if err := chromedp.Do(ctx, chromedp.Navigate(url), chromedp.Click(chromedp.CSS("[data-guess]"))); err != nil {
-		return none, err
+		return zero, err
 	}
 	_, err = chromedp.Run(ctx, chromedp.Poll[any]("window.lab.ended", chromedp.WithPollingTimeout(time.Minute)))
 	if err != nil {
-		return none, err
+		return zero, err
 	}
 	return chromedp.Run(ctx, capture)
 }

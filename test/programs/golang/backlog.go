@@ -22,15 +22,15 @@ func asynqBacklog(tasks int, addr string) {
 	server := asynq.RedisClientOpt{Addr: addr, PoolSize: producers, ReadTimeout: 2 * time.Minute}
 	queue := asynq.NewClient(server)
 	task := asynq.NewTask("mail", make([]byte, 1500))
-	var running sync.WaitGroup
+	var wg sync.WaitGroup
 	for first := range producers {
-		running.Go(func() {
+		wg.Go(func() {
 			for i := first; i < tasks; i += producers {
 				must(queue.Enqueue(task, asynq.ProcessIn(time.Hour)))
 			}
 		})
 	}
-	running.Wait()
+	wg.Wait()
 
 	var ran atomic.Int64
 	worker := asynq.NewServer(server, asynq.Config{Concurrency: 2, LogLevel: asynq.ErrorLevel})

@@ -106,20 +106,20 @@ func checkCache(set func(value string) error, get func() (string, error)) {
 
 func rueidisCache(addr string) {
 	c := newRueidis(addr)
-	other := newRueidis(addr)
+	writer := newRueidis(addr)
 	checkCache(
 		func(v string) error {
-			return other.Do(ctx, other.B().Set().Key("a").Value(v).Ex(time.Minute).Build()).Error()
+			return writer.Do(ctx, writer.B().Set().Key("a").Value(v).Ex(time.Minute).Build()).Error()
 		},
 		func() (string, error) { return c.DoCache(ctx, c.B().Get().Key("a").Cache(), time.Minute).ToString() })
 }
 
 func valkeyCache(addr string) {
 	c := newValkey(addr)
-	other := newValkey(addr)
+	writer := newValkey(addr)
 	checkCache(
 		func(v string) error {
-			return other.Do(ctx, other.B().Set().Key("a").Value(v).Ex(time.Minute).Build()).Error()
+			return writer.Do(ctx, writer.B().Set().Key("a").Value(v).Ex(time.Minute).Build()).Error()
 		},
 		func() (string, error) { return c.DoCache(ctx, c.B().Get().Key("a").Cache(), time.Minute).ToString() })
 }

@@ -15,8 +15,8 @@ import (
 // retry runs a command until it succeeds, for up to 40 seconds. A real application has to do the
 // same, because cluster clients give up before a new leader is elected.
 func retry(command func() error) {
-	for end := time.Now().Add(40 * time.Second); ; time.Sleep(100 * time.Millisecond) {
-		if err := command(); err == nil || time.Now().After(end) {
+	for deadline := time.Now().Add(40 * time.Second); ; time.Sleep(100 * time.Millisecond) {
+		if err := command(); err == nil || time.Now().After(deadline) {
 			check(err)
 			return
 		}
@@ -24,7 +24,7 @@ func retry(command func() error) {
 }
 
 // checkFiftyKeys writes the keys 0 to 49, each with its own name as the value, and reads them back.
-func fiftyKeys(set func(key string) error, get func(key string) (string, error)) {
+func checkFiftyKeys(set func(key string) error, get func(key string) (string, error)) {
 	var got, want [50]string
 	for i := range want {
 		want[i] = strconv.Itoa(i)
@@ -43,7 +43,7 @@ func goRedisCluster(addr string) {
 	// Reload the cluster state every second, as docs/redis-compatibility.md recommends. By default,
 	// the client may keep using a failed leader's address for a minute.
 	c := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{addr}, ClusterStateReloadInterval: time.Second})
-	fiftyKeys(
+	checkFiftyKeys(
 		func(key string) error { return c.Set(ctx, key, key, 0).Err() },
 		func(key string) (string, error) { return c.Get(ctx, key).Result() })
 	var replies []redis.Cmder
@@ -68,14 +68,14 @@ func goRedisCluster(addr string) {
 // reply.
 func rueidisCluster(addr string) {
 	c := newRueidis(addr)
-	fiftyKeys(
+	checkFiftyKeys(
 		func(key string) error { return c.Do(ctx, c.B().Set().Key(key).Value(key).Build()).Error() },
 		func(key string) (string, error) { return c.Do(ctx, c.B().Get().Key(key).Build()).ToString() })
 }
 
 func valkeyCluster(addr string) {
 	c := newValkey(addr)
-	fiftyKeys(
+	checkFiftyKeys(
 		func(key string) error { return c.Do(ctx, c.B().Set().Key(key).Value(key).Build()).Error() },
 		func(key string) (string, error) { return c.Do(ctx, c.B().Get().Key(key).Build()).ToString() })
 }

@@ -19,7 +19,7 @@ import (
 func Queue(role, addr string) {
 	server := asynq.RedisClientOpt{Addr: addr}
 	if role == "work" {
-		ran := lines("ran")
+		recordRun := lineAppender("ran")
 		worker := asynq.NewServer(server, asynq.Config{
 			Concurrency: 16, DelayedTaskCheckInterval: time.Second, LogLevel: asynq.FatalLevel,
 			// By default, a worker sleeps for a second when its queue is empty.
@@ -27,11 +27,11 @@ func Queue(role, addr string) {
 			RetryDelayFunc:    func(int, error, *asynq.Task) time.Duration { return time.Second },
 		})
 		check(worker.Run(asynq.HandlerFunc(func(_ context.Context, t *asynq.Task) error {
-			return ran(string(t.Payload()))
+			return recordRun(string(t.Payload()))
 		})))
 		return
 	}
-	accepted := lines("accepted")
+	recordAccepted := lineAppender("accepted")
 	queue := asynq.NewClient(server)
 	var producers sync.WaitGroup
 	// Two producers are enough, because a worker fetches its jobs one at a time.
@@ -48,7 +48,7 @@ func Queue(role, addr string) {
 					}
 					time.Sleep(50 * time.Millisecond)
 				}
-				check(accepted(id))
+				check(recordAccepted(id))
 			}
 		})
 	}
@@ -61,7 +61,7 @@ func exists(file string) bool {
 }
 
 // lineAppender returns a function that appends a line to a file.
-func lines(file string) func(line string) error {
+func lineAppender(file string) func(line string) error {
 	f := must(os.OpenFile(file, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600))
 	return func(line string) error {
 		_, err := f.WriteString(line + "\n")

@@ -49,8 +49,8 @@ func Run(name, addr string) { report(func() { Programs[name].Run(addr) }) }
 // and exits with code 1.
 func report(program func()) {
 	defer func() {
-		if why := recover(); why != nil {
-			fmt.Printf("FAIL after %q: %v\n", lastStep, why)
+		if reason := recover(); reason != nil {
+			fmt.Printf("FAIL after %q: %v\n", lastStep, reason)
 			os.Exit(1)
 		}
 	}()

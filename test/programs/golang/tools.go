@@ -127,7 +127,7 @@ func ginSessions(addr string) {
 	browser := &http.Client{Jar: must(cookiejar.New(nil))}
 	var counts string
 	for range 3 {
-		counts += page(browser, server.URL)
+		counts += httpGet(browser, server.URL)
 	}
 	equal("counts", counts, "123")
 }
@@ -145,7 +145,7 @@ func redisExporter(addr string) {
 	// slightly later than the leader.
 	var metrics string
 	retry(func() error {
-		metrics = page(http.DefaultClient, server.URL+"/metrics")
+		metrics = httpGet(http.DefaultClient, server.URL+"/metrics")
 		if !strings.Contains(metrics, `redis_db_keys{db="db0"} 2`) {
 			return errors.New("the metrics do not report 2 keys")
 		}
@@ -162,7 +162,7 @@ func redisExporter(addr string) {
 }
 
 // httpGet returns the body of the response to a GET request.
-func page(client *http.Client, url string) string {
+func httpGet(client *http.Client, url string) string {
 	r := must(client.Get(url))
 	defer r.Body.Close()
 	return string(must(io.ReadAll(r.Body)))

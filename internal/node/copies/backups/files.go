@@ -31,7 +31,7 @@ type backupPart struct {
 	ctx    context.Context // canceled by close
 	cancel context.CancelFunc
 
-	start   sync.Once     // either writes the file or releases the unread view
+	once    sync.Once     // either writes the file or releases the unread view
 	written chan struct{} // closed once info and err are set
 	info    nodeapi.BackupInfo
 	err     error
@@ -103,7 +103,7 @@ func (part *backupPart) result() error {
 // writeOnce writes the part's file and releases its view, unless the part has already been written
 // or closed.
 func (m *Manager) writeOnce(part *backupPart) {
-	part.start.Do(func() {
+	part.once.Do(func() {
 		defer close(part.written)
 		defer part.view.Close()
 		part.err = m.write(part)
@@ -151,19 +151,19 @@ func (part *backupPart) readAt(buf []byte, off int64) (int, error) {
 	if part.file == nil {
 		return 0, nodeapi.ErrBackupGone
 	}
-	read, err := part.file.ReadAt(buf, off)
-	if read < len(buf) {
+	n, err := part.file.ReadAt(buf, off)
+	if n < len(buf) {
 		return 0, fmt.Errorf("read the backup of partition %d at offset %d: %w", part.view.Partition, off, err)
 	}
 	// A full read can return io.EOF at the end of the file, which is not an error here.
-	return read, nil
+	return n, nil
 }
 
 // close releases the view and the file. If the file is being written, close interrupts the write
 // and waits for it to stop.
 func (part *backupPart) close() {
 	part.cancel()
-	part.start.Do(func() {
+	part.once.Do(func() {
 		part.view.Close()
 		part.err = nodeapi.ErrBackupGone
 		close(part.written)

@@ -15,8 +15,8 @@ import (
 const (
 	// maxMemoryFileBytes is the maximum size of one partition's backup file on a node without a
 	// disk.
-	backupMemory = 128 << 20
-	chunkBytes   = 64 << 10
+	maxMemoryFileBytes = 128 << 20
+	chunkBytes         = 64 << 10
 )
 
 // ErrTooLargeForMemory is returned by a node without a disk if a partition's file would exceed
@@ -35,7 +35,7 @@ func (m *Manager) writeInMemory(
 	// Available still counts closed files as used until the next garbage collection, so use
 	// Headroom as a lower bound.
 	share := max(budget.Available(), budget.Headroom()) / (maxBackupsInMemory + 1)
-	file := &memoryFile{budget: budget, limit: min(backupMemory, share)}
+	file := &memoryFile{budget: budget, limit: min(maxMemoryFileBytes, share)}
 	info, err := snapshot.Encode(ctx, file, meta, entries)
 	if err != nil {
 		return nil, info, err

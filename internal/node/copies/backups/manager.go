@@ -150,7 +150,7 @@ func (m *Manager) AtBarrier(id txn.ID, view *partition.BackupView) {
 func (m *Manager) Read(
 	ctx context.Context, token uint64, number int, off int64, buf []byte,
 ) (info nodeapi.BackupInfo, read int, err error) {
-	err = m.use(ctx, token, number, func(part *backupPart) error {
+	err = m.withPart(ctx, token, number, func(part *backupPart) error {
 		if err := m.awaitFile(ctx, part); err != nil {
 			return err
 		}
@@ -170,12 +170,12 @@ func (m *Manager) Read(
 // Keep performs a linearizable read and returns its error, for example because another node is the
 // leader. If that read succeeds and the view is still missing, Keep returns nodeapi.ErrBackupGone.
 func (m *Manager) Keep(ctx context.Context, token uint64, number int) error {
-	return m.use(ctx, token, number, func(*backupPart) error { return nil })
+	return m.withPart(ctx, token, number, func(*backupPart) error { return nil })
 }
 
 // withPart calls f with the part of a backup that belongs to the given partition number, and keeps
 // the backup open during the call. It returns nodeapi.ErrBackupGone if there is no such part.
-func (m *Manager) use(ctx context.Context, token uint64, number int, f func(*backupPart) error) error {
+func (m *Manager) withPart(ctx context.Context, token uint64, number int, f func(*backupPart) error) error {
 	try := func() (found bool, err error) {
 		backup := m.open.Acquire(token)
 		if backup == nil {

@@ -65,14 +65,14 @@ func (f diskFunc) OpenForBackup(ctx context.Context, m snapshot.Meta, s snapshot
 // newManager returns a Manager with a fake in-memory disk, and an offset in nanoseconds that the
 // test can set to move the Manager's clock forward.
 func newManager(t *testing.T) (*Manager, *atomic.Int64) {
-	ahead := new(atomic.Int64)
+	clockOffset := new(atomic.Int64)
 	m := NewManager(ManagerOptions{
 		Partitions: newSet(t, store.NewMemory(0)), Founding: 2, Rand: rand.Reader,
-		Clock: func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) },
+		Clock: func() time.Time { return time.Now().Add(time.Duration(clockOffset.Load())) },
 	})
 	m.Disk = diskFunc(m.writeInMemory)
 	t.Cleanup(m.Close)
-	return m, ahead
+	return m, clockOffset
 }
 
 // begin starts a backup and returns its token.
@@ -103,7 +103,7 @@ func TestManager_BackupExcludesWritesAfterBegin(t *testing.T) {
 // TestManager_OpenBackupsAreBounded checks that BeginAll fails while maxBackups backups are open,
 // and succeeds again once a backup has ended or has been idle for backupIdle.
 func TestManager_OpenBackupsAreBounded(t *testing.T) {
-	m, ahead := newManager(t)
+	m, clockOffset := newManager(t)
 	var tokens []uint64
 	for range maxBackups {
 		token, err := begin(t, m)
@@ -123,7 +123,7 @@ func TestManager_OpenBackupsAreBounded(t *testing.T) {
 	check(t, err)
 
 	// Idle backups are closed to make way for new ones, but a recently read backup is not.
-	ahead.Store(int64(backupIdle + time.Second))
+	clockOffset.Store(int64(backupIdle + time.Second))
 	_, err = read(t, m, tokens[1])
 	check(t, err)
 	for range maxBackups - 1 {

@@ -20,7 +20,7 @@ type ArchiveSource struct{ *Log }
 
 // ArchiveSettings returns the values of the cluster settings "archive" and "archive-keep". location
 // is empty if no archive is configured.
-func (a *ArchiveSource) ArchiveSettings() (place string, keep time.Duration) {
+func (a *ArchiveSource) ArchiveSettings() (location string, keep time.Duration) {
 	view := a.Meta.View()
 	if view == nil || view.Setting(metagroup.SettingArchive) == "" {
 		return "", 0
@@ -43,7 +43,7 @@ func (a *ArchiveSource) Led() (numbers []int) {
 // PartitionCount returns the number of partitions in the cluster.
 func (a *ArchiveSource) PartitionCount() int { return len(a.Partitions.Present()) }
 
-func (a *ArchiveSource) at(number int) *partition.Partition {
+func (a *ArchiveSource) partitionAt(number int) *partition.Partition {
 	return a.Partitions.Partitions()[number]
 }
 
@@ -51,7 +51,7 @@ func (a *ArchiveSource) at(number int) *partition.Partition {
 // whether the position includes every write that was acknowledged before the call. It is false if
 // the replica could not establish that before ctx was done.
 func (a *ArchiveSource) End(ctx context.Context, number int) (end changelog.End, confirmed bool, err error) {
-	p := a.at(number)
+	p := a.partitionAt(number)
 	// A cross-partition transaction is acknowledged before it is applied, so also wait for any
 	// prepared transaction.
 	confirmed = a.Partitions.Reader.AwaitRead(ctx, p) == nil && p.Prepared().Wait(ctx) == nil
@@ -63,13 +63,13 @@ func (a *ArchiveSource) End(ctx context.Context, number int) (end changelog.End,
 // whether it reached the end of the change log. The caller must call AwaitDurable before it sends
 // the records anywhere.
 func (a *ArchiveSource) ReadPage(number int, after uint64) (page changelog.Page, atEnd bool, err error) {
-	return a.at(number).ReadChangeLog(after, nil)
+	return a.partitionAt(number).ReadChangeLog(after, nil)
 }
 
 // AwaitDurable waits until the records of a standalone partition would survive a power failure.
 // With Raft it returns immediately, because only committed entries are recorded.
 func (a *ArchiveSource) AwaitDurable(ctx context.Context, number int) error {
-	if a.at(number).Latest() <= a.wal.DurablePos() {
+	if a.partitionAt(number).Latest() <= a.wal.DurablePos() {
 		return nil
 	}
 	return a.wal.Sync(ctx)
@@ -79,9 +79,9 @@ func (a *ArchiveSource) AwaitDurable(ctx context.Context, number int) error {
 // it first writes a new one. It verifies the whole file, because the archive will delete older
 // snapshots in favor of this one.
 func (a *ArchiveSource) OpenNewest(
-	ctx context.Context, number int, atLeast uint64,
+	ctx context.Context, number int, minIndex uint64,
 ) (b changelog.ArchivedSnapshot, f snapshot.File, err error) {
-	info, err := a.Snapshots.VerifyNewest(ctx, a.at(number), atLeast)
+	info, err := a.Snapshots.VerifyNewest(ctx, a.partitionAt(number), minIndex)
 	if err != nil {
 		return b, nil, err
 	}
@@ -92,7 +92,7 @@ func (a *ArchiveSource) OpenNewest(
 	base.Created = info.Created
 	f, err = a.FS.Open(info.Path)
 	return changelog.ArchivedSnapshot{
-		BaseSnapshot: base, Needs: a.needsOf(info.Meta, g), Raft: info.Raft, Bytes: info.Bytes, Entries: info.Entries,
+		BaseSnapshot: base, Needs: a.requiredPosition(info.Meta, g), Raft: info.Raft, Bytes: info.Bytes, Entries: info.Entries,
 	}, f, err
 }
 
@@ -101,7 +101,7 @@ func (a *ArchiveSource) OpenNewest(
 // part. In a cluster, each group tracks its last transaction with every other partition. A
 // standalone node applies all parts of a transaction together, so the current indexes of its
 // partitions are sufficient.
-func (a *ArchiveSource) needsOf(m snapshot.Meta, g *statemachine.Group) (needs changelog.Position) {
+func (a *ArchiveSource) requiredPosition(m snapshot.Meta, g *statemachine.Group) (needs changelog.Position) {
 	for _, other := range slices.Sorted(maps.Keys(g.Shared())) {
 		needs = append(needs, changelog.Cursor{Partition: other, Passed: changelog.BatchID(g.Shared()[other])})
 	}

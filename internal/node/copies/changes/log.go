@@ -55,7 +55,7 @@ func (l *Log) Open() error {
 	if l.Keep == 0 {
 		return recorder.Discard(l.FS, l.Dir.ChangeLogDir())
 	}
-	all := l.Partitions.Partitions()
+	partitions := l.Partitions.Partitions()
 	r, err := recorder.Open(recorder.Options{
 		FS:          l.FS,
 		Dir:         l.Dir.ChangeLogDir(),
@@ -72,7 +72,9 @@ func (l *Log) Open() error {
 			}
 			return base, g.OldestCopy(), nil
 		},
-		Removed: func(number int) bool { return number >= len(all) || all[number].Mode() == partition.ModeAbsent },
+		Removed: func(number int) bool {
+			return number >= len(partitions) || partitions[number].Mode() == partition.ModeAbsent
+		},
 		Created: l.Dir.Manifest.Created.UnixMilli(),
 		Now:     l.Partitions.Now,
 		Ago:     l.Partitions.Clock.Ago,
@@ -147,11 +149,11 @@ func (l *Log) Inventory() (changelog.Inventory, error) {
 	if r == nil {
 		return changelog.Inventory{}, partition.ErrNoChangeLog
 	}
-	all := r.Inventory()
-	all.ClusterID = l.Dir.Cluster.String()
-	all.Roots = l.Dir.Partitions
-	all.VersionOffset = l.VersionOffset()
-	return all, nil
+	inv := r.Inventory()
+	inv.ClusterID = l.Dir.Cluster.String()
+	inv.Roots = l.Dir.Partitions
+	inv.VersionOffset = l.VersionOffset()
+	return inv, nil
 }
 
 // ReadBaseSnapshot reads part of a base snapshot into buffer, starting at offset. It returns the

@@ -29,12 +29,12 @@ type Source struct {
 
 // readBackup loads the entries of a backup into the tables and returns the number of keys. The
 // backup may be partitioned differently from the tables.
-func (i *job) readBackup(ctx context.Context, from *Source) (keys int, err error) {
-	i.Progress(0, from.Bytes)
+func (i *importRun) readBackup(ctx context.Context, src *Source) (keys int, err error) {
+	i.Progress(0, src.Bytes)
 	// The manifest has not been verified yet, so cap its entry count at the size in bytes.
-	i.presize(min(from.Entries, uint64(from.Bytes)))
+	i.presize(min(src.Entries, uint64(src.Bytes)))
 	var done atomic.Int64
-	err = from.Load(ctx, i.Workers, i.backupSink, func(bytes int64) { i.Progress(done.Add(bytes), from.Bytes) })
+	err = src.Load(ctx, i.Workers, i.backupSink, func(bytes int64) { i.Progress(done.Add(bytes), src.Bytes) })
 	for _, t := range i.tables {
 		keys += t.Len()
 	}
@@ -43,33 +43,33 @@ func (i *job) readBackup(ctx context.Context, from *Source) (keys int, err error
 
 // backupSink returns the callback that receives the entries of one backup file. It groups each
 // block of entries by destination partition and loads them into the tables.
-func (i *job) backupSink() snapshot.Sink {
-	sorted := make([][]store.Entry, len(i.tables))
-	var used []int
+func (i *importRun) backupSink() snapshot.Sink {
+	byPartition := make([][]store.Entry, len(i.tables))
+	var nonEmpty []int
 	return func(entries []store.Entry) (err error) {
 		for _, e := range entries {
 			if err := command.CheckKey(e.Key); err != nil {
 				return fmt.Errorf("key %.64q: %w", e.Key, err)
 			}
 			p := int(i.Slots.Of(e.Key))
-			if len(sorted[p]) == 0 {
-				used = append(used, p)
+			if len(byPartition[p]) == 0 {
+				nonEmpty = append(nonEmpty, p)
 			}
 			e.Version = Index
-			sorted[p] = append(sorted[p], e)
+			byPartition[p] = append(byPartition[p], e)
 		}
-		for _, p := range used {
-			err = cmp.Or(err, i.tables[p].LoadAll(sorted[p]))
-			sorted[p] = sorted[p][:0]
+		for _, p := range nonEmpty {
+			err = cmp.Or(err, i.tables[p].LoadAll(byPartition[p]))
+			byPartition[p] = byPartition[p][:0]
 		}
-		used = used[:0]
+		nonEmpty = nonEmpty[:0]
 		return cmp.Or(err, i.checkMemory())
 	}
 }
 
 // checkMemory returns an error if the imported data exceeds the memory limit or the capacity of a
 // partition.
-func (i *job) checkMemory() error {
+func (i *importRun) checkMemory() error {
 	if i.Memory.Over() {
 		return fmt.Errorf("the data needs more than memory-limit (%d bytes); raise it, or if the source used "+
 			"compression, use the same compression settings", i.Memory.Limit())

@@ -32,10 +32,10 @@ type valueBatch struct {
 // A batchKey locates one key and its value in valueBatch.bytes, where keys and values are stored
 // back to back.
 type batchKey struct {
-	value, end int   // offsets of the value; the key ends where the value begins
-	expireAt   int64 // in Unix milliseconds; 0 means no expiration
-	offset     int64 // position in the RDB file, for error messages
-	part       int   // see rdb.Reader.Part
+	valueStart, valueEnd int   // offsets of the value; the key ends where the value begins
+	expireAt             int64 // in Unix milliseconds; 0 means no expiration
+	offset               int64 // position in the RDB file, for error messages
+	part                 int   // see rdb.Reader.Part
 }
 
 // A valueBatch is full when it reaches batchBytes, or earlier if the open batches of all partitions
@@ -48,20 +48,20 @@ const (
 // storeAll stores all keys of an RDB file in the tables and returns their number. It starts the
 // workers and feeds them from the calling goroutine. Batches circulate between the two through the
 // full and free channels, which bounds the memory in use.
-func (i *job) storeAll(ctx context.Context, r *rdb.Reader, size int64) (keys int, err error) {
+func (i *importRun) storeAll(ctx context.Context, r *rdb.Reader, size int64) (keys int, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	// The batches of all partitions fill up at about the same time. The queue is large enough to
 	// hold them all, so that the reader can continue and no worker has to wait for it.
-	queued := len(i.tables) + 2*i.Workers
-	full := make(chan *valueBatch, queued)
-	free := make(chan *valueBatch, len(i.tables)+queued)
+	queueSize := len(i.tables) + 2*i.Workers
+	full := make(chan *valueBatch, queueSize)
+	free := make(chan *valueBatch, len(i.tables)+queueSize)
 	for range cap(free) {
 		free <- &valueBatch{}
 	}
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	for range i.Workers {
-		all.Go(func() {
+		wg.Go(func() {
 			w := i.newWorker()
 			for b := range full {
 				if err := w.store(b); err != nil {
@@ -74,7 +74,7 @@ func (i *job) storeAll(ctx context.Context, r *rdb.Reader, size int64) (keys int
 	}
 	keys, err = i.fillBatches(ctx, r, size, full, free)
 	close(full)
-	all.Wait()
+	wg.Wait()
 	if cause := context.Cause(ctx); cause != nil {
 		return 0, cause
 	}
@@ -84,7 +84,7 @@ func (i *job) storeAll(ctx context.Context, r *rdb.Reader, size int64) (keys int
 // fillBatches reads the file, adds each value to its partition's open batch, and sends each
 // completed batch to full. It stores values that are too large for a batch directly. It returns the
 // number of keys.
-func (i *job) fillBatches(
+func (i *importRun) fillBatches(
 	ctx context.Context,
 	r *rdb.Reader,
 	size int64,
@@ -92,11 +92,11 @@ func (i *job) fillBatches(
 	free <-chan *valueBatch,
 ) (keys int, err error) {
 	open := make([]*valueBatch, len(i.tables))
-	share := i.memoryPerBatch(cap(free))
-	limit := min(batchBytes, openBytes/len(open), share)
+	maxBytes := i.memoryPerBatch(cap(free))
+	limit := min(batchBytes, openBytes/len(open), maxBytes)
 	direct := i.newWorker()
 	if i.Memory.Limit() > 0 {
-		r.PartBytes = share
+		r.PartBytes = maxBytes
 	}
 	r.Admit = i.admitValue
 	var key []byte
@@ -116,7 +116,7 @@ func (i *job) fillBatches(
 		}
 		key = database.AppendKey(key[:0], r.Database, r.Key)
 		p := i.Slots.Of(key)
-		if r.Part > 0 || int64(len(r.Raw))+r.Expansion() > int64(share) {
+		if r.Part > 0 || int64(len(r.Raw))+r.Expansion() > int64(maxBytes) {
 			i.Progress(r.Offset, size)
 			if err := direct.storeCurrent(i.tables[p], key, r); err != nil {
 				return 0, err
@@ -169,7 +169,7 @@ func (w *worker) storeIndexes(r *rdb.Reader, needsTables bool) error {
 
 // admitValue returns an error if the memory budget cannot hold a value of the given size twice,
 // once in the read buffer and once in its table.
-func (i *job) admitValue(bytes int64) error {
+func (i *importRun) admitValue(bytes int64) error {
 	budget := i.Memory.Budget()
 	if i.Memory.Resident()+2*bytes > budget.Size()-budget.Headroom()/4 {
 		return fmt.Errorf("the memory budget is too small for two copies of this value (%d MiB or more); "+
@@ -180,7 +180,7 @@ func (i *job) admitValue(bytes int64) error {
 
 // memoryPerBatch returns the size limit for each batch, such that all batches together use 1/64 of
 // the memory limit. The result is at least 8 KiB, and is unbounded if there is no memory limit.
-func (i *job) memoryPerBatch(batches int) (bytes int) {
+func (i *importRun) memoryPerBatch(batches int) (bytes int) {
 	const share, minBytes = 64, 8 << 10
 	limit := i.Memory.Limit()
 	if limit == 0 {
@@ -191,7 +191,7 @@ func (i *job) memoryPerBatch(batches int) (bytes int) {
 
 // presize creates the tables, sized for the given total number of keys so that they do not have to
 // grow during the import.
-func (i *job) presize(keys uint64) {
+func (i *importRun) presize(keys uint64) {
 	for p := range i.tables {
 		i.tables[p] = i.NewTable(p, int(keys)/len(i.tables))
 	}
@@ -200,9 +200,9 @@ func (i *job) presize(keys uint64) {
 // add appends key and the current value of r to the batch.
 func (b *valueBatch) add(key []byte, r *rdb.Reader) {
 	b.bytes = append(b.bytes, key...)
-	k := batchKey{value: len(b.bytes), expireAt: r.ExpireAt, offset: r.Offset}
+	k := batchKey{valueStart: len(b.bytes), expireAt: r.ExpireAt, offset: r.Offset}
 	b.bytes = append(b.bytes, r.Raw...)
-	k.end = len(b.bytes)
+	k.valueEnd = len(b.bytes)
 	b.keys = append(b.keys, k)
 }
 
@@ -217,17 +217,17 @@ func (b *valueBatch) reset() {
 
 // A worker decodes values and stores them in the tables. Each goroutine has its own worker.
 type worker struct {
-	*job
-	values rdb.Restorer
-	types  *command.Importer
-	ahead  store.Prefetcher
-	hashed [32]hashedKey
+	*importRun
+	values     rdb.Restorer
+	types      *command.Importer
+	prefetcher store.Prefetcher
+	hashed     [32]hashedKey
 }
 
-func (i *job) newWorker() *worker {
+func (i *importRun) newWorker() *worker {
 	// It is safe to use the newest encodings regardless of the cluster version. Other replicas load
 	// the snapshots of this import, so they end up with the same representation.
-	return &worker{job: i, types: command.NewImporter(i.Commands, clusterversion.Newest)}
+	return &worker{importRun: i, types: command.NewImporter(i.Commands, clusterversion.Newest)}
 }
 
 // hashedKey is a key with its hash.
@@ -239,18 +239,18 @@ type hashedKey struct {
 // store decodes and stores all values in b.
 func (w *worker) store(b *valueBatch) error {
 	start := 0
-	for some := range slices.Chunk(b.keys, len(w.hashed)) {
+	for chunk := range slices.Chunk(b.keys, len(w.hashed)) {
 		// Prefetch a chunk of keys before storing them, so that their cache misses overlap.
-		for i, k := range some {
+		for i, k := range chunk {
 			p := &w.hashed[i]
-			p.key = b.bytes[start:k.value:k.value]
+			p.key = b.bytes[start:k.valueStart:k.valueStart]
 			p.hash = b.table.Hash(p.key)
-			w.ahead.Add(b.table, p.hash)
-			start = k.end
+			w.prefetcher.Add(b.table, p.hash)
+			start = k.valueEnd
 		}
-		w.ahead.Flush()
-		for i, k := range some {
-			if err := w.storeValue(b.table, w.hashed[i], k, b.bytes[k.value:k.end]); err != nil {
+		w.prefetcher.Flush()
+		for i, k := range chunk {
+			if err := w.storeValue(b.table, w.hashed[i], k, b.bytes[k.valueStart:k.valueEnd]); err != nil {
 				return err
 			}
 		}

@@ -41,7 +41,7 @@ type Options struct {
 }
 
 // importRun holds the state of one call to Run.
-type job struct {
+type importRun struct {
 	Options
 	tables []*store.Table // indexed by partition; set by presize
 }
@@ -49,26 +49,26 @@ type job struct {
 // Run fills a new node's tables with the keys from src, which is a backup or an RDB file, and
 // closes src. It returns the source code of the function libraries. After an error, the tables may
 // contain some of the keys.
-func Run(ctx context.Context, from *Source, o Options) (libraries [][]byte, err error) {
-	began := time.Now()
+func Run(ctx context.Context, src *Source, o Options) (libraries [][]byte, err error) {
+	start := time.Now()
 	o.MaxValueBytes = cmp.Or(o.MaxValueBytes, command.MaxValueBytes)
-	i := &job{Options: o, tables: make([]*store.Table, o.Slots.Len())}
+	i := &importRun{Options: o, tables: make([]*store.Table, o.Slots.Len())}
 	var keys int
-	if from.File != nil {
-		keys, libraries, err = i.readRDB(ctx, from.File)
+	if src.File != nil {
+		keys, libraries, err = i.readRDB(ctx, src.File)
 	} else {
-		libraries = from.Libraries
-		keys, err = i.readBackup(ctx, from)
+		libraries = src.Libraries
+		keys, err = i.readBackup(ctx, src)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("import %s: %w", o.Name, err)
 	}
-	o.Logger.Info("imported", "file", o.Name, "keys", keys, "took", time.Since(began).Round(time.Millisecond))
+	o.Logger.Info("imported", "file", o.Name, "keys", keys, "took", time.Since(start).Round(time.Millisecond))
 	return libraries, nil
 }
 
 // readRDB stores the keys of a Redis or Valkey RDB file and closes the file.
-func (i *job) readRDB(ctx context.Context, f snapshot.File) (keys int, libraries [][]byte, err error) {
+func (i *importRun) readRDB(ctx context.Context, f snapshot.File) (keys int, libraries [][]byte, err error) {
 	defer f.Close()
 	size, err := f.Size()
 	if err != nil {

@@ -23,7 +23,7 @@ const testKeys = 200
 
 // newOptions returns import options for three partitions, and the slice in which NewTable stores
 // their tables. A memoryLimit of 0 means no limit.
-func target(t *testing.T, memoryLimit int64) (Options, []*store.Table) {
+func newOptions(t *testing.T, memoryLimit int64) (Options, []*store.Table) {
 	tables := make([]*store.Table, 3)
 	memory := store.NewMemory(memoryLimit)
 	return Options{
@@ -80,7 +80,7 @@ var sources = map[string]func(*testing.T) *Source{"RDB": rdbSource, "backup": ba
 
 func TestRun_StoresEachKeyInItsPartitionAtTheFirstIndex(t *testing.T) {
 	for name, source := range sources {
-		o, tables := target(t, 0)
+		o, tables := newOptions(t, 0)
 		if _, err := Run(t.Context(), source(t), o); err != nil {
 			t.Fatalf("%s: Run failed: %v", name, err)
 		}
@@ -103,7 +103,7 @@ func TestRun_StoresEachKeyInItsPartitionAtTheFirstIndex(t *testing.T) {
 
 func TestRun_FailsAboveTheMemoryLimit(t *testing.T) {
 	for name, source := range sources {
-		o, _ := target(t, 1)
+		o, _ := newOptions(t, 1)
 		if _, err := Run(t.Context(), source(t), o); err == nil || !strings.Contains(err.Error(), "memory-limit") {
 			t.Errorf("%s: Run() = %v, want an error that mentions memory-limit", name, err)
 		}
@@ -117,7 +117,7 @@ func TestRun_DoesNotQueueLargeValuesUnderAMemoryLimit(t *testing.T) {
 	value := make([]byte, valueBytes)
 	rand.Read(value) // make it incompressible
 	source := rdbSourceOf(t, keys, &rdb.Value{Text: value})
-	o, _ := target(t, 2*keys*valueBytes)
+	o, _ := newOptions(t, 2*keys*valueBytes)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	if _, err := Run(t.Context(), source, o); err != nil {
@@ -155,7 +155,7 @@ func TestRun_ReadsLargeCollectionsInPartsWithTheSameResult(t *testing.T) {
 			value = &rdb.Value{Type: typ, Stream: stream}
 		}
 		run := func(limit int64) (sum uint64, steps int) {
-			o, tables := target(t, limit)
+			o, tables := newOptions(t, limit)
 			o.Progress = func(int64, int64) { steps++ }
 			if _, err := Run(t.Context(), rdbSourceOf(t, 2, value), o); err != nil {
 				t.Fatal(err)
@@ -178,7 +178,7 @@ func TestRun_ReadsLargeCollectionsInPartsWithTheSameResult(t *testing.T) {
 
 func TestRun_NamesTheValueThatExceedsTheMemoryBudget(t *testing.T) {
 	for bytes, fits := range map[int]bool{4 << 20: true, 19 << 20: false} {
-		o, _ := target(t, 0)
+		o, _ := newOptions(t, 0)
 		o.Memory.Within(footprint.NewBudget(56<<20, footprint.HostProcess{}))
 		_, err := Run(t.Context(), rdbSourceOf(t, 1, &rdb.Value{Text: make([]byte, bytes)}), o)
 		named := strings.Contains(fmt.Sprint(err), `"key0": the memory budget`)

@@ -68,17 +68,17 @@ func (s *Switch) Execute(ctx context.Context, r *wire.AdminRequest) ([]byte, err
 	members := view.Members
 	statuses := make([]wire.StandbyStatus, len(members))
 	errs := make([]error, len(members))
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	for i, m := range members {
 		switch {
 		case m.State == meta.Removed:
 		case m.Up() || m.ID == s.Network.Self():
-			all.Go(func() { errs[i] = s.Network.CallJSON(ctx, m.ID, peers.CallStandby, call, &statuses[i]) })
+			wg.Go(func() { errs[i] = s.Network.CallJSON(ctx, m.ID, peers.CallStandby, call, &statuses[i]) })
 		default:
 			errs[i] = errors.New("the node is down")
 		}
 	}
-	all.Wait()
+	wg.Wait()
 	reply := wire.AdminStandbyReply{Standby: s.State.Status(s.Partitions.Now())}
 	reply.Promoted = view.Setting(meta.SettingStandby) == metagroup.Off
 	for i, err := range errs {

@@ -73,23 +73,23 @@ var errViewLost = errors.New("cannot read the temporary file that holds the keys
 // Parent.DropMoved deletes them.
 func (f *Fork) Fill(t *store.Table, pause func() error) error {
 	t.SetTime(f.First.Timestamp)
-	moves := MovingKeys(f.At, f.Group)
-	compactedAt := f.usage.Taken()
-	var some []store.Entry
+	isMoving := MovingKeys(f.At, f.Group)
+	usedAtCompaction := f.usage.Taken()
+	var batch []store.Entry
 	var keys [][]byte
-	for some = f.View.Next(some); len(some) > 0; some = f.View.Next(some) {
-		some = slices.DeleteFunc(some, func(e store.Entry) bool { return !moves(e.Key) })
-		if err := t.LoadAll(some); err != nil {
+	for batch = f.View.Next(batch); len(batch) > 0; batch = f.View.Next(batch) {
+		batch = slices.DeleteFunc(batch, func(e store.Entry) bool { return !isMoving(e.Key) })
+		if err := t.LoadAll(batch); err != nil {
 			return err
 		}
 		keys = keys[:0]
-		for i := range some {
-			keys = append(keys, some[i].Key)
+		for i := range batch {
+			keys = append(keys, batch[i].Key)
 		}
 		f.parent.delete(f.table, keys)
-		if f.usage.Taken()-compactedAt > f.usage.Budget().Headroom()/compactionsPerHeadroom {
+		if f.usage.Taken()-usedAtCompaction > f.usage.Budget().Headroom()/compactionsPerHeadroom {
 			f.CompactParent()
-			compactedAt = f.usage.Taken()
+			usedAtCompaction = f.usage.Taken()
 		}
 		if err := pause(); err != nil {
 			return err

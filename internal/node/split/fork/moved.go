@@ -61,12 +61,12 @@ func (p *Parent) CountMoved(f *Fork, child *store.Table) {
 }
 
 // changeCount adds delta to the count of moved keys in generation g. The caller must hold p.mu.
-func (p *Parent) changeCount(g store.Generation, by store.Count) {
+func (p *Parent) changeCount(g store.Generation, delta store.Count) {
 	if p.moved == nil {
 		p.moved = map[store.Generation]store.Count{}
 	}
-	was := p.moved[g]
-	p.moved[g] = store.Count{Entries: was.Entries + by.Entries, Expiring: was.Expiring + by.Expiring}
+	old := p.moved[g]
+	p.moved[g] = store.Count{Entries: old.Entries + delta.Entries, Expiring: old.Expiring + delta.Expiring}
 }
 
 // Sweep is like t.SweepUntil, for a table that contains moved keys. When it removes an expired

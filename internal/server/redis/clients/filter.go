@@ -19,14 +19,14 @@ type Filter struct {
 	skipMe     string // "yes", "no", or "" if SKIPME was not given
 }
 
-func (f *Filter) add(holds condition) {
-	f.conditions = append(f.conditions, holds)
+func (f *Filter) add(cond condition) {
+	f.conditions = append(f.conditions, cond)
 }
 
 // Matches reports whether c satisfies all conditions.
 func (f *Filter) Matches(c *Entry) bool {
-	for _, holds := range f.conditions {
-		if !holds(c) {
+	for _, cond := range f.conditions {
+		if !cond(c) {
 			return false
 		}
 	}
@@ -44,8 +44,8 @@ type Scope struct {
 }
 
 var (
-	errListedID = resp.Err("Invalid client ID")
-	errKilledID = resp.Err("client-id should be greater than 0")
+	errListInvalidID = resp.Err("Invalid client ID")
+	errKillInvalidID = resp.Err("client-id should be greater than 0")
 )
 
 // ParseKill parses the arguments that follow CLIENT KILL. A single argument is an address, which
@@ -56,7 +56,7 @@ func ParseKill(args [][]byte, x Scope) (f Filter, err *resp.Error) {
 		f.add(func(c *Entry) bool { return session.FormatAddr(c.Remote) == string(args[0]) })
 		return f, nil
 	}
-	x.badID = errKilledID
+	x.badID = errKillInvalidID
 	f, err = x.parse(args)
 	if f.skipMe == "" {
 		f.add(func(c *Entry) bool { return c.ID != x.Self })
@@ -71,35 +71,35 @@ func (x *Scope) parse(args [][]byte) (f Filter, err *resp.Error) {
 		if len(args) == 1 {
 			return f, request.ErrSyntax
 		}
-		word := strings.ToLower(string(args[0]))
+		keyword := strings.ToLower(string(args[0]))
 		value := string(args[1])
-		name, negated := strings.CutPrefix(word, "not-")
-		var holds condition
-		took := 2
+		name, negated := strings.CutPrefix(keyword, "not-")
+		var cond condition
+		consumed := 2
 		switch {
-		case word == "skipme":
+		case keyword == "skipme":
 			f.skipMe = strings.ToLower(value)
 			if f.skipMe != "yes" && f.skipMe != "no" {
 				return f, request.ErrSyntax
 			}
 			skip := f.skipMe == "yes"
-			holds = func(c *Entry) bool { return !skip || c.ID != x.Self }
-		case word == "maxage", word == "idle":
-			holds, err = x.parseAge(word, args[1])
+			cond = func(c *Entry) bool { return !skip || c.ID != x.Self }
+		case keyword == "maxage", keyword == "idle":
+			cond, err = x.parseAge(keyword, args[1])
 		case name == "id":
-			holds, took, err = x.parseIDs(args)
+			cond, consumed, err = x.parseIDs(args)
 		case name == "db":
-			holds, err = parseDatabaseCondition(strings.ToUpper(word), args[1])
+			cond, err = parseDatabaseCondition(strings.ToUpper(keyword), args[1])
 		case name == "flags", name == "capa":
-			holds, err = parseLetters(name, negated, value)
+			cond, err = parseLetters(name, negated, value)
 		default:
-			holds, err = x.parseText(name, value)
+			cond, err = x.parseText(name, value)
 		}
 		if err != nil {
 			return f, err
 		}
-		f.add(func(c *Entry) bool { return holds(c) != negated })
-		args = args[took:]
+		f.add(func(c *Entry) bool { return cond(c) != negated })
+		args = args[consumed:]
 	}
 	return f, nil
 }
@@ -156,19 +156,19 @@ func (x *Scope) parseAge(name string, arg []byte) (condition, *resp.Error) {
 
 // parseIDs parses the keyword ID and the client IDs that follow it. It also returns the number of
 // arguments consumed.
-func (x *Scope) parseIDs(args [][]byte) (holds condition, took int, err *resp.Error) {
-	wanted := map[uint64]bool{}
-	for took = 1; took < len(args); took++ {
-		id, ok := resp.ParseInt(args[took])
-		if took > 1 && !ok {
+func (x *Scope) parseIDs(args [][]byte) (cond condition, consumed int, err *resp.Error) {
+	ids := map[uint64]bool{}
+	for consumed = 1; consumed < len(args); consumed++ {
+		id, ok := resp.ParseInt(args[consumed])
+		if consumed > 1 && !ok {
 			break
 		}
 		if !ok || id < 1 {
 			return nil, 0, x.badID
 		}
-		wanted[uint64(id)] = true
+		ids[uint64(id)] = true
 	}
-	return func(c *Entry) bool { return wanted[c.ID] }, took, nil
+	return func(c *Entry) bool { return ids[c.ID] }, consumed, nil
 }
 
 func parseDatabaseCondition(name string, arg []byte) (condition, *resp.Error) {

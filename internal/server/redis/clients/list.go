@@ -21,7 +21,7 @@ type Entry struct {
 	Remote, Local        netip.AddrPort
 	OpenedAt, LastActive int64
 	Protocol             metrics.Protocol
-	Listening            bool // subscribed to channels
+	Subscribed           bool // subscribed to channels
 	Blocked, Monitor     bool
 	*session.ClientInfo
 	*session.ClientActivity
@@ -40,7 +40,7 @@ var clientTypes = map[string]string{
 
 // kind returns the client's type, which is "pubsub" or "normal".
 func (c *Entry) kind() string {
-	if c.Listening {
+	if c.Subscribed {
 		return "pubsub"
 	}
 	return "normal"
@@ -54,7 +54,7 @@ func (c *Entry) flags() string {
 		is   bool
 		flag string
 	}{
-		{c.Monitor, "O"}, {c.Listening, "P"}, {c.Queued.Load() >= 0, "x"}, {c.Blocked, "b"}, {c.Tracking, "t"},
+		{c.Monitor, "O"}, {c.Subscribed, "P"}, {c.Queued.Load() >= 0, "x"}, {c.Blocked, "b"}, {c.Tracking, "t"},
 		{c.Broadcast, "B"}, {c.Remote == session.UnixPeer(), "U"}, {c.NoTouch, "T"},
 	} {
 		if f.is {
@@ -105,7 +105,7 @@ func (c *Entry) Line(now int64) string {
 
 // ParseList parses the arguments that follow CLIENT LIST.
 func ParseList(args [][]byte, x Scope) (Filter, *resp.Error) {
-	x.badID = errListedID
+	x.badID = errListInvalidID
 	return x.parse(args)
 }
 

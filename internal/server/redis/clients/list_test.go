@@ -16,15 +16,15 @@ import (
 // command is sent by client 7 at time 5000 ms, so each client is 4 seconds old and has been idle
 // for 2 seconds.
 func TestWriteList_FiltersAndSortsByID(t *testing.T) {
-	at := netip.MustParseAddrPort("127.0.0.1:9")
-	all := func() []Entry {
+	addr := netip.MustParseAddrPort("127.0.0.1:9")
+	newEntries := func() []Entry {
 		info := &session.ClientInfo{Name: "me", LibName: "lib", LibVersion: "1", User: "ann", RESP: 3, Redirect: -1}
 		var list []Entry
 		for _, id := range []uint64{7, 3, 11} {
-			work := &session.ClientActivity{}
-			work.Queued.Store(-1)
-			work.Unsent.Store(5)
-			list = append(list, Entry{ID: id, Remote: at, Local: at, OpenedAt: 1000, LastActive: 3000, Protocol: metrics.ProtocolRESP, ClientInfo: info, ClientActivity: work})
+			activity := &session.ClientActivity{}
+			activity.Queued.Store(-1)
+			activity.Unsent.Store(5)
+			list = append(list, Entry{ID: id, Remote: addr, Local: addr, OpenedAt: 1000, LastActive: 3000, Protocol: metrics.ProtocolRESP, ClientInfo: info, ClientActivity: activity})
 		}
 		return list
 	}
@@ -51,9 +51,9 @@ func TestWriteList_FiltersAndSortsByID(t *testing.T) {
 		"CLIENT LIST MAXAGE 0":                          "-ERR maxage should be greater than 0\r\n",
 		"CLIENT LIST SKIPME perhaps":                    "-ERR syntax error\r\n",
 	} {
-		x := Scope{Now: 5000, Self: 7, HasUser: func(name string) bool { return name == "ann" }}
+		scope := Scope{Now: 5000, Self: 7, HasUser: func(name string) bool { return name == "ann" }}
 		w := resp.Writer{Proto: 2}
-		WriteList(&w, bytes.Fields([]byte(args)), x, all())
+		WriteList(&w, bytes.Fields([]byte(args)), scope, newEntries())
 		if got := string(w.Buf); got != want {
 			t.Errorf("WriteList(%q):\ngot  %q\nwant %q", args, got, want)
 		}

@@ -40,10 +40,10 @@ func parseMetrics(o *Options, args [][]byte) (rest [][]byte, err *resp.Error) {
 	case int(count) > len(args)-2:
 		return nil, resp.Err("METRICS count does not match number of metric types provided")
 	}
-	chosen := map[string]*bool{"CPU": &o.CPU, "NET": &o.Net}
+	flags := map[string]*bool{"CPU": &o.CPU, "NET": &o.Net}
 	for _, arg := range args[2 : 2+count] {
 		name := strings.ToUpper(string(arg))
-		switch metric := chosen[name]; {
+		switch metric := flags[name]; {
 		case metric == nil: // ignored, as in Redis
 		case *metric:
 			return nil, resp.Errf("METRICS %s defined more than once!", name)
@@ -64,7 +64,7 @@ func parseOption(o *Options, args [][]byte, asCluster bool) (rest [][]byte, err 
 		return nil, request.ErrSyntax
 	}
 	n, ok := resp.ParseInt(args[1])
-	upTo := func(most int64) bool { return ok && n >= 1 && n <= most }
+	upTo := func(limit int64) bool { return ok && n >= 1 && n <= limit }
 	rest = args[2:]
 	switch strings.ToLower(string(args[0])) {
 	case "count":

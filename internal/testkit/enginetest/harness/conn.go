@@ -57,13 +57,13 @@ func (h *Harness) Connect() *Conn {
 func (h *Harness) Dial() *resptest.Client {
 	options := h.Server.DriverOptions(session.ClientPort)
 	driver := netloop.NewStreams(options)
-	ours, theirs := net.Pipe()
-	driver.Serve(theirs, func(socket netloop.Socket) netloop.Session {
+	clientEnd, serverEnd := net.Pipe()
+	driver.Serve(serverEnd, func(socket netloop.Socket) netloop.Session {
 		ses, _ := options.Host.Accept(socket, clientAddr, clientAddr)
 		return ses
 	})
 	h.T.Cleanup(func() {
-		ours.Close()
+		clientEnd.Close()
 		h.Engine.Cancel() // abort any scripts that are still running
 		ctx, cancel := context.WithTimeout(context.Background(), Timeout)
 		defer cancel()
@@ -71,7 +71,7 @@ func (h *Harness) Dial() *resptest.Client {
 			h.T.Errorf("closing a session: %v", err)
 		}
 	})
-	return resptest.New(h.T, ours)
+	return resptest.New(h.T, clientEnd)
 }
 
 // The following methods implement the callbacks that a session expects from its driver.
@@ -194,10 +194,10 @@ func (c *Conn) FlushLog() {
 
 // awaitLog waits until the log is durable up to the position that the oldest delayed replies need.
 func (c *Conn) awaitLog() {
-	safe := make(chan struct{})
-	c.Harness.Server.Local.Log.NotifyDurable(c.Session.Gate.Delayed[0].Pos, func() { close(safe) })
+	durable := make(chan struct{})
+	c.Harness.Server.Local.Log.NotifyDurable(c.Session.Gate.Delayed[0].Pos, func() { close(durable) })
 	select {
-	case <-safe:
+	case <-durable:
 	case <-time.After(Timeout):
 		c.T.Fatal("timed out waiting for the log to become durable")
 	}

@@ -175,10 +175,10 @@ func (c *Conn) ScanAll(flags uint8, prefix string, limit uint32) map[string]int 
 
 // WantReply checks a reply's status and, unless that is an error status (16 or higher), its body.
 // desc identifies the check in the failure message.
-func WantReply(t *testing.T, what string, r wire.Response, status wire.Status, body string) {
+func WantReply(t *testing.T, desc string, r wire.Response, status wire.Status, body string) {
 	t.Helper()
 	if r.Status != status || (status < 16 && string(r.Body) != body) {
-		t.Errorf("%s: got %v %q, want %v %q", what, r.Status, r.Body, status, body)
+		t.Errorf("%s: got %v %q, want %v %q", desc, r.Status, r.Body, status, body)
 	}
 }
 

@@ -201,15 +201,15 @@ func (p *Peer) Submit(q *partition.Partition, now int64, entry []byte, sink part
 func (p *Peer) SubmitAll(now int64, parts []partition.Part) (uint64, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	own := make([]partition.Part, len(parts))
+	copies := make([]partition.Part, len(parts))
 	for i, part := range parts {
 		if err := p.LeaderErrors[part.Partition.Number]; err != nil {
 			return 0, err
 		}
-		own[i] = partition.Part{Partition: part.Partition, Entry: bytes.Clone(part.Entry), Sink: part.Sink}
-		p.Entries = append(p.Entries, own[i].Entry)
+		copies[i] = partition.Part{Partition: part.Partition, Entry: bytes.Clone(part.Entry), Sink: part.Sink}
+		p.Entries = append(p.Entries, copies[i].Entry)
 	}
-	p.writes = append(p.writes, pendingWrite{own, now})
+	p.writes = append(p.writes, pendingWrite{copies, now})
 	p.signal()
 	return 0, nil
 }
@@ -285,10 +285,10 @@ func (p *Peer) Waiting() (reads, writes int) {
 // It commits writes in order and grants reads in random order.
 func (p *Peer) AutoComplete(t testing.TB, rng *rand.Rand) {
 	ctx, cancel := context.WithCancel(context.Background())
-	ended := make(chan struct{})
-	t.Cleanup(func() { cancel(); <-ended })
+	done := make(chan struct{})
+	t.Cleanup(func() { cancel(); <-done })
 	go func() {
-		defer close(ended)
+		defer close(done)
 		for {
 			select {
 			case <-ctx.Done():

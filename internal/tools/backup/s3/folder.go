@@ -50,7 +50,7 @@ func (f folder) Lock() (io.Closer, error) { return nil, errors.ErrUnsupported }
 func (f folder) List() (names []string, err error) {
 	for object := range f.client.ListObjectsIter(f.ctx, f.bucket, minio.ListObjectsOptions{Prefix: f.prefix}) {
 		if object.Err != nil {
-			return nil, f.explain(object.Err)
+			return nil, f.translateError(object.Err)
 		}
 		name := strings.TrimSuffix(strings.TrimPrefix(object.Key, f.prefix), "/")
 		// Skip the empty placeholder object that web consoles create for a folder.
@@ -88,7 +88,7 @@ func (f folder) upload(name string, in io.Reader) error {
 	// without TLS, would only slow the upload down.
 	options := minio.PutObjectOptions{PartSize: partBytes, SendContentMd5: true, DisableContentSha256: true}
 	_, err = f.client.PutObject(f.ctx, f.bucket, f.prefix+name, in, size, options)
-	return f.explain(err)
+	return f.translateError(err)
 }
 
 // Put streams the output of write to the store through a pipe. If write fails, the upload is
@@ -115,13 +115,13 @@ func (f folder) Rename(from, to string) error {
 		minio.CopyDestOptions{Bucket: f.bucket, Object: f.prefix + to},
 		minio.CopySrcOptions{Bucket: f.bucket, Object: f.prefix + from})
 	if err != nil {
-		return f.explain(err)
+		return f.translateError(err)
 	}
 	return f.Remove(from)
 }
 
 func (f folder) Remove(name string) error {
-	err := f.explain(f.client.RemoveObject(f.ctx, f.bucket, f.prefix+name, minio.RemoveObjectOptions{}))
+	err := f.translateError(f.client.RemoveObject(f.ctx, f.bucket, f.prefix+name, minio.RemoveObjectOptions{}))
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
@@ -130,7 +130,7 @@ func (f folder) Remove(name string) error {
 
 // translateError converts an error from minio-go into one that tells the user what to do. It
 // returns nil if err is nil.
-func (f folder) explain(err error) error {
+func (f folder) translateError(err error) error {
 	if err == nil {
 		return nil
 	}

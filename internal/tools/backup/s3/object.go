@@ -37,7 +37,7 @@ type object struct {
 func (f folder) Open(name string) (snapshot.File, error) {
 	info, err := f.client.StatObject(f.ctx, f.bucket, f.prefix+name, minio.StatObjectOptions{})
 	if err != nil {
-		return nil, fmt.Errorf("open %s: %w", f.Path(name), f.explain(err))
+		return nil, fmt.Errorf("open %s: %w", f.Path(name), f.translateError(err))
 	}
 	o := &object{folder: f, name: name, size: info.Size, etag: info.ETag}
 	return backup.Pieces(f.Path(name), o.size, o.fetch), nil
@@ -52,18 +52,18 @@ func (o *object) fetch(offset int64) (window []byte, total int64, err error) {
 	}
 	o.window = slices.Grow(o.window[:0], int(size))[:size]
 	for range downloadAttempts {
-		var again bool
-		if again, err = o.download(o.window, offset); !again {
+		var retry bool
+		if retry, err = o.download(o.window, offset); !retry {
 			break
 		}
 	}
-	return o.window, o.size, o.folder.explain(err)
+	return o.window, o.size, o.folder.translateError(err)
 }
 
 // download fills p with the bytes at offset. It fails if the object has been replaced since it was
 // opened. The retry result is true if the response was interrupted partway, in which case the
 // caller should try again.
-func (o *object) download(p []byte, offset int64) (again bool, err error) {
+func (o *object) download(p []byte, offset int64) (retry bool, err error) {
 	var options minio.GetObjectOptions
 	if err := options.SetRange(offset, offset+int64(len(p))-1); err != nil {
 		return false, err

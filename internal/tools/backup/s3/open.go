@@ -23,13 +23,13 @@ import (
 
 const (
 	// stallTimeout is how long a connection may go without progress before it fails.
-	stallTime = time.Minute
+	stallTimeout = time.Minute
 	// cancelGrace is the grace period during which requests still work after Open's context is
 	// canceled.
-	cleanUpTime = 3 * time.Second
+	cancelGrace = 3 * time.Second
 	// iamTimeout limits the request for IAM role credentials, which never receives a response
 	// outside a cloud environment.
-	roleTime = 5 * time.Second
+	iamTimeout = 5 * time.Second
 )
 
 // ErrInvalid is returned if the URL or an environment setting is invalid or missing. The error
@@ -39,8 +39,8 @@ var ErrInvalid = errors.New("cannot use object storage")
 // Open returns the folder for a URL of the form s3://BUCKET/PREFIX, without contacting the store.
 // Requests keep working for three seconds after ctx is canceled, so that an interrupted backup can
 // still write its partial manifest.
-func Open(ctx context.Context, place string) (backup.Folder, error) {
-	bucket, prefix, err := parseURL(place)
+func Open(ctx context.Context, location string) (backup.Folder, error) {
+	bucket, prefix, err := parseURL(location)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
@@ -49,14 +49,14 @@ func Open(ctx context.Context, place string) (backup.Folder, error) {
 		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	requests, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	context.AfterFunc(ctx, func() { time.AfterFunc(cleanUpTime, cancel) })
+	context.AfterFunc(ctx, func() { time.AfterFunc(cancelGrace, cancel) })
 	return folder{ctx: requests, client: client, bucket: bucket, prefix: prefix}, nil
 }
 
 // parseURL splits an s3:// URL into a bucket and a prefix, which is either empty or ends with a
 // slash. Like Amazon's tools, it does not decode percent escapes.
-func parseURL(place string) (bucket, prefix string, err error) {
-	bucket, prefix, _ = strings.Cut(strings.TrimPrefix(place, backup.ObjectScheme), "/")
+func parseURL(location string) (bucket, prefix string, err error) {
+	bucket, prefix, _ = strings.Cut(strings.TrimPrefix(location, backup.ObjectScheme), "/")
 	if s3utils.CheckValidBucketName(bucket) != nil || strings.Contains(bucket, ":") {
 		return "", "", errors.New("want s3://BUCKET/PREFIX; credentials and the store's address are " +
 			"taken from AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_ENDPOINT_URL")
@@ -90,7 +90,7 @@ func newClient() (*minio.Client, error) {
 	keys := credentials.NewChainCredentials([]credentials.Provider{
 		&credentials.EnvAWS{},
 		&credentials.FileAWSCredentials{},
-		&credentials.IAM{Client: &http.Client{Timeout: roleTime}},
+		&credentials.IAM{Client: &http.Client{Timeout: iamTimeout}},
 	})
 	if value, err := keys.GetWithContext(nil); err != nil || value.AccessKeyID == "" {
 		return nil, errors.New("there are no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
@@ -137,11 +137,11 @@ func newTransport(secure bool) (*http.Transport, error) {
 type stallTimeoutConn struct{ net.Conn }
 
 func (c stallTimeoutConn) Read(p []byte) (int, error) {
-	_ = c.SetDeadline(time.Now().Add(stallTime)) // if the connection is closed, Read fails too
+	_ = c.SetDeadline(time.Now().Add(stallTimeout)) // if the connection is closed, Read fails too
 	return c.Conn.Read(p)
 }
 
 func (c stallTimeoutConn) Write(p []byte) (int, error) {
-	_ = c.SetDeadline(time.Now().Add(stallTime))
+	_ = c.SetDeadline(time.Now().Add(stallTimeout))
 	return c.Conn.Write(p)
 }

@@ -27,7 +27,7 @@ func useStore(t *testing.T, url, secret string) {
 // URL.
 func TestOpen_AcceptsOnlyBucketAndPrefix(t *testing.T) {
 	useStore(t, "http://127.0.0.1:1", "secret")
-	for place, want := range map[string]string{
+	for location, want := range map[string]string{
 		"s3://bucket":             "s3://bucket/file",
 		"s3://bucket/":            "s3://bucket/file",
 		"s3://bucket/a b/c%20/":   "s3://bucket/a b/c%20/file",
@@ -37,12 +37,12 @@ func TestOpen_AcceptsOnlyBucketAndPrefix(t *testing.T) {
 		"s3://host:9000/bucket":   "",
 		"s3://key:hunter2@bucket": "",
 	} {
-		dir, err := Open(t.Context(), place)
+		dir, err := Open(t.Context(), location)
 		switch {
 		case want == "" && (!errors.Is(err, ErrInvalid) || strings.Contains(err.Error(), "hunter2")):
-			t.Errorf("Open(%s) returned %v, want ErrInvalid with no password in the message", place, err)
+			t.Errorf("Open(%s) returned %v, want ErrInvalid with no password in the message", location, err)
 		case want != "" && (err != nil || dir.Path("file") != want):
-			t.Errorf("Open(%s) = %v, %v, want a folder in which the file's path is %s", place, dir, err, want)
+			t.Errorf("Open(%s) = %v, %v, want a folder in which the file's path is %s", location, dir, err, want)
 		}
 	}
 	useStore(t, "127.0.0.1:9000", "secret")

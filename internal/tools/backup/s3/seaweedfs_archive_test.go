@@ -55,13 +55,13 @@ func (w *world) write(t *testing.T, keys, bytes int) {
 
 // awaitArchive polls the archive status until cond returns true. The waited argument is the time
 // between the call to awaitArchive and the status request.
-func (w *world) awaitArchive(t *testing.T, wanted func(s *wire.ArchiveStatus, waited time.Duration) bool) {
+func (w *world) awaitArchive(t *testing.T, cond func(s *wire.ArchiveStatus, waited time.Duration) bool) {
 	t.Helper()
 	for begun := time.Now(); ; time.Sleep(100 * time.Millisecond) {
 		var s wire.ClusterStatus
 		waited := time.Since(begun)
 		reply, err := w.db.Admin(t.Context(), []byte(`{"op":"status"}`))
-		if err == nil && json.Unmarshal(reply, &s) == nil && s.Archive != nil && wanted(s.Archive, waited) {
+		if err == nil && json.Unmarshal(reply, &s) == nil && s.Archive != nil && cond(s.Archive, waited) {
 			t.Logf("%+v", s.Archive)
 			return
 		}
@@ -200,18 +200,18 @@ func TestArchive_InSeaweedFSOutlastsItsCluster(t *testing.T) {
 func (w *world) largestRecords(t *testing.T) (dir backup.Folder, name string) {
 	partition := w.folder(t, "archive/p00000")
 	chapters, _ := partition.List()
-	var most int64
+	var maxBytes int64
 	for _, chapter := range chapters {
 		if strings.Contains(chapter, ".") {
 			continue
 		}
 		names, _ := partition.Sub(chapter).List()
-		for _, one := range names {
+		for _, object := range names {
 			var ignored, bytes int64
-			if _, _ = fmt.Sscanf(one, "%d-%d-%d-%d", &ignored, &ignored, &ignored, &bytes); bytes > most {
+			if _, _ = fmt.Sscanf(object, "%d-%d-%d-%d", &ignored, &ignored, &ignored, &bytes); bytes > maxBytes {
 				dir = partition.Sub(chapter)
-				name = one
-				most = bytes
+				name = object
+				maxBytes = bytes
 			}
 		}
 	}

@@ -44,29 +44,29 @@ func (x Indexes) Put(ctx context.Context, db *client.Client, mode Mode) error {
 // changed the definitions in between.
 func putIndexes(ctx context.Context, db *client.Client, old backup.Entry, mode Mode) error {
 	for {
-		now, err := db.GetEntry(ctx, string(old.Key))
-		condition := client.IfVersion(now.Version)
+		current, err := db.GetEntry(ctx, string(old.Key))
+		condition := client.IfVersion(current.Version)
 		switch {
 		case errors.Is(err, client.ErrNotFound):
 			condition = client.IfAbsent()
 		case err != nil:
 			return err
-		case !database.IsDefinitions(old.Key, now.Value):
+		case !database.IsDefinitions(old.Key, current.Value):
 			return errors.New("the key now holds ordinary data; rename it and try again")
 		}
 		// The result has all the preferred indexes, plus the fallback indexes that are missing from
 		// them.
 		preferred := old.Value
-		others := now.Value
+		fallback := current.Value
 		switch mode {
 		case KeepPresent:
-			preferred, others = others, preferred
+			preferred, fallback = fallback, preferred
 		case Exact:
-			others = nil
+			fallback = nil
 		}
 		set, err := definitions.Decode(preferred)
-		missing, errOthers := definitions.Decode(others)
-		if err := cmp.Or(err, errOthers); err != nil {
+		missing, fallbackErr := definitions.Decode(fallback)
+		if err := cmp.Or(err, fallbackErr); err != nil {
 			return err
 		}
 		set.AddMissing(missing)

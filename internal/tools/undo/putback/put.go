@@ -74,7 +74,7 @@ func (r *Result) Total() (sum Counts) {
 }
 
 // countsFor returns the counts of the database that the stored key belongs to.
-func (r *Result) of(stored []byte) *Counts {
+func (r *Result) countsFor(stored []byte) *Counts {
 	db, _ := database.Split(stored)
 	return &r.Databases[db]
 }
@@ -165,7 +165,7 @@ func (p *putter) readNames(ctx context.Context, b *backup.Backup) error {
 			return err
 		case !p.Only.Has(e.Key), p.indexes.Take(e):
 		case e.ExpireAt != 0 && e.ExpireAt <= p.Now().UnixMilli():
-			p.result.of(e.Key).Expired++
+			p.result.countsFor(e.Key).Expired++
 		default:
 			p.setName(e.Key, 0)
 		}
@@ -183,7 +183,7 @@ func (p *putter) compare(ctx context.Context) error {
 			p.setName(key, 1)
 			return nil
 		}
-		p.result.of(key).Newer++
+		p.result.countsFor(key).Newer++
 		if p.Mode == Exact && !p.DryRun {
 			newer = append(newer, string(key))
 		}
@@ -228,7 +228,7 @@ func (p *putter) load(ctx context.Context, b *backup.Backup) error {
 		Name: "the old state", Store: loader.StoreIn(p.db, p.Mode == KeepPresent),
 		Concurrency: putConcurrency, Now: p.Now,
 		OnPresent: func(key []byte) {
-			late.of(key).Present++
+			late.countsFor(key).Present++
 			late.keep(key)
 		},
 	}, cmp.Or(p.Progress, new(loader.Progress)))
@@ -250,7 +250,7 @@ func (p *putter) load(ctx context.Context, b *backup.Backup) error {
 func (p *putter) countGone(ctx context.Context) error {
 	var found Result
 	err := p.eachKey(ctx, func(key []byte) error {
-		found.of(key).Present++
+		found.countsFor(key).Present++
 		return nil
 	})
 	for db := range p.result.Databases {
@@ -307,10 +307,10 @@ func (p *putter) count(key []byte) bool {
 		return false
 	}
 	if !inCluster {
-		p.result.of(key).Missing++
+		p.result.countsFor(key).Missing++
 		return true
 	}
-	p.result.of(key).Present++
+	p.result.countsFor(key).Present++
 	if p.Mode == KeepPresent {
 		p.result.keep(key)
 	}

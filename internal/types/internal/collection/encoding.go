@@ -22,9 +22,9 @@ const (
 
 // View returns a read-only view of the collection stored in e.
 func View(e *store.Entry) *store.Collection {
-	all := new(store.Collection)
-	all.View(e)
-	return all
+	coll := new(store.Collection)
+	coll.View(e)
+	return coll
 }
 
 // Encoding returns the reply to OBJECT ENCODING. It is "listpack" if all elements are short and
@@ -38,11 +38,11 @@ func Encoding(e *store.Entry, maxElements int, large string) string {
 
 // isListpack reports whether Redis would store the collection as a listpack, its compact encoding
 // for a small number of short elements.
-func isListpack(all *store.Collection, most int) bool {
-	if all.Len() > most {
+func isListpack(coll *store.Collection, maxElements int) bool {
+	if coll.Len() > maxElements {
 		return false
 	}
-	for _, element := range all.From(0) {
+	for _, element := range coll.From(0) {
 		if len(element.Key) > listpackBytes || len(element.Value) > listpackBytes {
 			return false
 		}
@@ -66,20 +66,20 @@ func IsIntSet(members *store.Collection) bool {
 
 // isCompact reports whether Redis would store the hash, set or sorted set as a listpack or an
 // intset.
-func isCompact(all *store.Collection) bool {
-	if all.Kind() == store.KindHash {
-		return isListpack(all, ListpackFields)
+func isCompact(coll *store.Collection) bool {
+	if coll.Kind() == store.KindHash {
+		return isListpack(coll, ListpackFields)
 	}
-	return isListpack(all, ListpackElements) || (all.Kind() == store.KindSet && IsIntSet(all))
+	return isListpack(coll, ListpackElements) || (coll.Kind() == store.KindSet && IsIntSet(coll))
 }
 
 // SortIntegers sorts the set members that the command has written to c.W.Buf[start:], provided that
 // Redis would store them as an intset. Redis returns such members in ascending order, and although
 // it does not guarantee that order, applications rely on it.
 func SortIntegers(c *command.Call, start int) {
-	const longest = len("$20\r\n-9223372036854775808\r\n")
+	const maxBulkLen = len("$20\r\n-9223372036854775808\r\n")
 	rest := c.W.Buf[start:]
-	if c.W.Exceeded() || len(rest) > intSetElements*longest {
+	if c.W.Exceeded() || len(rest) > intSetElements*maxBulkLen {
 		return
 	}
 	numbers := make([]int64, 0, 64)
@@ -100,7 +100,7 @@ func SortIntegers(c *command.Call, start int) {
 	}
 	slices.Sort(numbers)
 	c.W.Buf = c.W.Buf[:start]
-	var digits [longest]byte
+	var digits [maxBulkLen]byte
 	for _, n := range numbers {
 		c.W.Bulk(strconv.AppendInt(digits[:0], n, 10))
 	}
@@ -110,9 +110,9 @@ func SortIntegers(c *command.Call, start int) {
 // the given RDB format.
 func Dump(format rdb.Type) func(e *store.Entry) rdb.Value {
 	return func(e *store.Entry) rdb.Value {
-		all := View(e)
-		v := rdb.Value{Type: format, Elements: make([]rdb.Element, 0, all.Len())}
-		for _, element := range all.From(0) {
+		coll := View(e)
+		v := rdb.Value{Type: format, Elements: make([]rdb.Element, 0, coll.Len())}
+		for _, element := range coll.From(0) {
 			v.Elements = append(v.Elements, rdb.Element(element))
 		}
 		return v
@@ -131,9 +131,9 @@ func DumpParts(format rdb.Type) func(store.Elements) (rdb.Value, func()) {
 
 // Restore implements Type.RestoreCollection for the collections that Dump supports. It skips
 // expired elements.
-func Restore(to *store.Collection, v *rdb.Value, now int64, _ *store.StreamElements) {
+func Restore(dst *store.Collection, v *rdb.Value, now int64, _ *store.StreamElements) {
 	v.Elements = slices.DeleteFunc(v.Elements, func(e rdb.Element) bool {
 		return command.Expired(e.ExpireAt, now)
 	})
-	to.Fill(len(v.Elements), func(i int) store.Element { return store.Element(v.Elements[i]) })
+	dst.Fill(len(v.Elements), func(i int) store.Element { return store.Element(v.Elements[i]) })
 }

@@ -87,11 +87,11 @@ func MultiPop[End any](
 }
 
 // MayReplyRange reports whether the elements with indexes in [from, to) fit within the reply limit.
-func MayReplyRange(c *command.Call, all *store.Collection, from, to int) bool {
+func MayReplyRange(c *command.Call, coll *store.Collection, from, to int) bool {
 	if c.Limits.Reply == 0 {
 		return true
 	}
-	for e := range Range(all, from, to, false) {
+	for e := range Range(coll, from, to, false) {
 		if !c.MayReply(command.ElementBytes(e)) {
 			return false
 		}

@@ -12,12 +12,12 @@ import (
 // WaitNumbered returns the Wait for a blocking command whose arguments start with a timeout and a
 // key count, such as BLMPOP.
 func WaitNumbered(kind uint8) *command.Wait {
-	ready := func(c *command.Call, again bool) command.Found {
+	ready := func(c *command.Call, waited bool) command.Found {
 		keys, options, err := parse.NumberedKeys(c.Args, 2)
 		if err != nil {
 			return command.Found{}
 		}
-		found := FirstReady(c, keys, kind, again)
+		found := FirstReady(c, keys, kind, waited)
 		if found.Args != nil {
 			found.Args = append([][]byte{c.Args[0], c.Args[1], []byte("1"), found.Key}, options...)
 		}
@@ -30,23 +30,23 @@ func WaitNumbered(kind uint8) *command.Wait {
 // hiding the timeout argument from it.
 func SkipTimeout(do func(c *command.Call)) func(c *command.Call) {
 	return func(c *command.Call) {
-		own := c.Args
-		c.Args = own[1:]
+		original := c.Args
+		c.Args = original[1:]
 		do(c)
-		c.Args = own
+		c.Args = original
 	}
 }
 
 // FirstReady returns the first key that holds a collection of the given kind, along with the
 // collection's length. It returns the zero value if there is no such key. A key of another type
 // also stops the search, unless the request has already been waiting, as indicated by waited.
-func FirstReady(c *command.Call, keys [][]byte, kind uint8, again bool) command.Found {
+func FirstReady(c *command.Call, keys [][]byte, kind uint8, waited bool) command.Found {
 	for _, key := range keys {
 		switch e := c.Peek(key); {
 		case e == nil:
 		case e.Kind == kind:
 			return command.Found{Args: c.Args, Key: key, N: c.Open(key, kind).Len()}
-		case !again:
+		case !waited:
 			return command.Found{}
 		}
 	}
@@ -56,9 +56,9 @@ func FirstReady(c *command.Call, keys [][]byte, kind uint8, again bool) command.
 // WaitBeforeTimeout returns the Wait for a blocking command whose keys are followed by a timeout,
 // such as BLPOP.
 func WaitBeforeTimeout(kind uint8) *command.Wait {
-	ready := func(c *command.Call, again bool) command.Found {
+	ready := func(c *command.Call, waited bool) command.Found {
 		last := len(c.Args) - 1
-		found := FirstReady(c, c.Args[1:last], kind, again)
+		found := FirstReady(c, c.Args[1:last], kind, waited)
 		if found.Args != nil {
 			found.Args = [][]byte{c.Args[0], found.Key, c.Args[last]}
 		}

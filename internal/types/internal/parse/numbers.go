@@ -15,11 +15,11 @@ import (
 // error. The error texts match Redis exactly, including its grammar.
 
 var (
-	errNotPositive = resp.Err("value is out of range, must be positive")
-	ErrOutOfRange  = resp.Err("value is out of range")
-	ErrNumKeys     = resp.Err("numkeys should be greater than 0")
-	errCount       = resp.Err("count should be greater than 0")
-	errNotNegated  = resp.Err(
+	errNotPositive  = resp.Err("value is out of range, must be positive")
+	ErrOutOfRange   = resp.Err("value is out of range")
+	ErrNumKeys      = resp.Err("numkeys should be greater than 0")
+	errCount        = resp.Err("count should be greater than 0")
+	errNotNegatable = resp.Err(
 		"value is out of range, value must between -9223372036854775807 and 9223372036854775807")
 )
 
@@ -70,8 +70,8 @@ func Int(c *command.Call, arg []byte) (v int64, ok bool) {
 
 // IntAtLeast parses an integer argument. If arg is not an integer or is less than minimum, it
 // replies with err and returns false.
-func IntAtLeast(c *command.Call, least int64, arg []byte, err *resp.Error) (v int64, ok bool) {
-	if v, ok = resp.ParseInt(arg); !ok || v < least {
+func IntAtLeast(c *command.Call, minimum int64, arg []byte, err *resp.Error) (v int64, ok bool) {
+	if v, ok = resp.ParseInt(arg); !ok || v < minimum {
 		c.W.Error(err)
 		return 0, false
 	}
@@ -81,7 +81,7 @@ func IntAtLeast(c *command.Call, least int64, arg []byte, err *resp.Error) (v in
 // NegatableInt is like Int, but also rejects math.MinInt64, which cannot be negated.
 func NegatableInt(c *command.Call, arg []byte) (v int64, ok bool) {
 	if v, ok = Int(c, arg); ok && v == math.MinInt64 {
-		c.W.Error(errNotNegated)
+		c.W.Error(errNotNegatable)
 		return 0, false
 	}
 	return v, ok

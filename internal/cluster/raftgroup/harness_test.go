@@ -26,9 +26,9 @@ type harness struct {
 	rounds  []sentRound
 	install *Install
 
-	applied []string
-	conf    *Configuration
-	slow    bool // if set, records never become durable automatically
+	applied  []string
+	conf     *Configuration
+	slowDisk bool // if set, records never become durable automatically
 }
 
 func (b *harness) Apply(index, term uint64, e []byte, _ Waiter) error {
@@ -106,7 +106,7 @@ func (b *harness) work() {
 		for _, in := range b.fx.Installs {
 			b.install = &in
 		}
-		again = b.fx.Batch != 0 && !b.slow
+		again = b.fx.Batch != 0 && !b.slowDisk
 		if again {
 			b.h.Persisted(b.fx.Batch)
 		}
@@ -139,7 +139,7 @@ func newMessage(t raftpb.MessageType, from, term uint64) *raftpb.Message {
 }
 
 // takeSent removes and returns the sent messages of type t.
-func (b *harness) sent(t raftpb.MessageType) (all []*raftpb.Message) {
+func (b *harness) takeSent(t raftpb.MessageType) (all []*raftpb.Message) {
 	for _, m := range b.out {
 		if m.GetType() == t {
 			all = append(all, m)
@@ -150,17 +150,17 @@ func (b *harness) sent(t raftpb.MessageType) (all []*raftpb.Message) {
 }
 
 // becomeLeader makes the replica the leader, using votes from replica 2, and returns its term.
-func (b *harness) lead() (term uint64) {
+func (b *harness) becomeLeader() (term uint64) {
 	b.t.Helper()
 	for range 100 {
 		b.runTicks(50)
-		for _, m := range slices.Concat(b.sent(raftpb.MsgPreVote), b.sent(raftpb.MsgVote)) {
+		for _, m := range slices.Concat(b.takeSent(raftpb.MsgPreVote), b.takeSent(raftpb.MsgVote)) {
 			if m.GetTo() == 2 {
-				answer := raftpb.MsgPreVoteResp
+				respType := raftpb.MsgPreVoteResp
 				if m.GetType() == raftpb.MsgVote {
-					answer = raftpb.MsgVoteResp
+					respType = raftpb.MsgVoteResp
 				}
-				b.receive(newMessage(answer, 2, m.GetTerm()))
+				b.receive(newMessage(respType, 2, m.GetTerm()))
 				b.work()
 			}
 		}
@@ -191,12 +191,12 @@ func (b *harness) ackFrom(ids ...uint64) {
 }
 
 // ackHeartbeats makes replica 2 respond to the heartbeats that were sent to it.
-func (b *harness) beat() {
-	for _, m := range b.sent(raftpb.MsgHeartbeat) {
+func (b *harness) ackHeartbeats() {
+	for _, m := range b.takeSent(raftpb.MsgHeartbeat) {
 		if m.GetTo() == 2 {
-			answer := newMessage(raftpb.MsgHeartbeatResp, 2, m.GetTerm())
-			answer.Context = m.GetContext()
-			b.receive(answer)
+			resp := newMessage(raftpb.MsgHeartbeatResp, 2, m.GetTerm())
+			resp.Context = m.GetContext()
+			b.receive(resp)
 		}
 	}
 	b.work()
@@ -210,14 +210,14 @@ func (b *harness) status() Status {
 // receiveAppend delivers a MsgApp that the given replica sent as the leader in term. The message
 // has one entry for each element of terms, following the entry with index prev and term prevTerm,
 // and carries the commit index commit.
-func (b *harness) appends(from, term, prev, prevTerm, commit uint64, terms ...uint64) {
+func (b *harness) receiveAppend(from, term, prev, prevTerm, commit uint64, terms ...uint64) {
 	m := newMessage(raftpb.MsgApp, from, term)
 	m.Index = &prev
 	m.LogTerm = &prevTerm
 	m.Commit = &commit
 	for i := range terms {
 		e := &raftpb.Entry{Type: raftpb.EntryNormal.Enum(), Term: &terms[i], Index: proto.Uint64(prev + 1 + uint64(i))}
-		e.Data = putEntry("k", string(run(terms[i], prev+1+uint64(i))[0].Payload))
+		e.Data = putEntry("k", string(entryRecs(terms[i], prev+1+uint64(i))[0].Payload))
 		m.Entries = append(m.Entries, e)
 	}
 	b.receive(m)

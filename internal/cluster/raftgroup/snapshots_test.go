@@ -16,7 +16,7 @@ import (
 // outcome must be unknown.
 func TestSnapshot_CoveredProposalHasUnknownOutcome(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
-	term := b.lead()
+	term := b.becomeLeader()
 	b.ack()
 	var w fakeWaiter
 	b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "mine"), Waiter: &w})
@@ -30,7 +30,7 @@ func TestSnapshot_CoveredProposalHasUnknownOutcome(t *testing.T) {
 		t.Fatalf("requested install = %+v, want one at index %d", b.install, index)
 	}
 	b.h.Installed(testGroup, index, term+1)
-	b.appends(3, term+1, index, term+1, index+1, term+1)
+	b.receiveAppend(3, term+1, index, term+1, index+1, term+1)
 	b.work()
 	if !errors.Is(w.err, ErrUnknown) {
 		t.Errorf("the proposal failed with %v, want ErrUnknown", w.err)
@@ -39,7 +39,7 @@ func TestSnapshot_CoveredProposalHasUnknownOutcome(t *testing.T) {
 
 func TestSnapshot_IsRecordedWithItsCommitIndex(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
-	b.appends(2, 2, 1, 1, 1, 2)
+	b.receiveAppend(2, 2, 1, 1, 1, 2)
 	b.work()
 	b.records = nil
 	b.h.SnapshotArrived(nodeID(2), testGroup, 1, 2, 2, 50, 2, voters(3))
@@ -56,7 +56,7 @@ func TestSnapshot_IsRecordedWithItsCommitIndex(t *testing.T) {
 // first, and install it with the matching configuration.
 func TestSnapshot_OnlyFirstOfTwoConcurrentSnapshotsIsAccepted(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
-	b.appends(2, 2, 1, 1, 1, 2)
+	b.receiveAppend(2, 2, 1, 1, 1, 2)
 	b.work()
 	first := &Configuration{Index: 40, Voters: []uint64{1, 2}, nodes: voters(2).nodes}
 	if !b.h.SnapshotArrived(nodeID(2), testGroup, 1, 2, 2, 50, 2, first) {
@@ -75,7 +75,7 @@ func TestSnapshot_OnlyFirstOfTwoConcurrentSnapshotsIsAccepted(t *testing.T) {
 
 func TestSnapshot_FromAnEarlierTermIsRejected(t *testing.T) {
 	b := newHarness(t, voters(3), nil)
-	b.appends(2, 5, 1, 1, 1, 5)
+	b.receiveAppend(2, 5, 1, 1, 1, 5)
 	b.work()
 	if b.h.SnapshotArrived(nodeID(3), testGroup, 1, 3, 4, 50, 4, voters(3)) {
 		t.Error("SnapshotArrived() = true for a snapshot from an earlier term, want false")
@@ -89,7 +89,7 @@ func TestSnapshot_FromAnEarlierTermIsRejected(t *testing.T) {
 // A replica whose log conflicts with its snapshot must record a reset right after its hard state,
 // before it writes any entries.
 func TestSnapshot_DivergedLogIsResetBeforeOtherRecords(t *testing.T) {
-	for _, shortened := range []bool{false, true} {
+	for _, truncated := range []bool{false, true} {
 		h := NewHost(Options{TickMs: 50, ElectionTicks: 12, HeartbeatTicks: 2, KeepBytes: 4 << 10, CatchUpBytes: 64 << 10, Seed: 1}, 0)
 		err := h.Add(RaftConfig{
 			Group: testGroup, Hard: HardState{Replica: 1, Term: 4, Commit: 1}, Conf: voters(3), Machine: &harness{}, Applied: 9, AppliedTerm: 4, Diverged: true,
@@ -98,7 +98,7 @@ func TestSnapshot_DivergedLogIsResetBeforeOtherRecords(t *testing.T) {
 			t.Fatal(err)
 		}
 		var recs []wal.Record
-		if shortened {
+		if truncated {
 			recs = h.StateRecords()
 		}
 		var fx Effects
@@ -108,12 +108,12 @@ func TestSnapshot_DivergedLogIsResetBeforeOtherRecords(t *testing.T) {
 		// Work must emit the records even if StateRecords already returned them for a log
 		// truncation, because the log may not have had space for them then.
 		for _, recs := range [][]wal.Record{recs, fx.Records} {
-			if !shortened && recs == nil {
+			if !truncated && recs == nil {
 				continue
 			}
 			if len(recs) != 2 || recs[0].Type != RecordState || recs[1].Type != RecordReset || string(recs[1].Payload) != string(ResetRecord(1, 9, 4).Payload) {
 				t.Errorf("truncated=%v: records = %+v, want a hard state and then a reset to index 9",
-					shortened, recs)
+					truncated, recs)
 			}
 		}
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 // commandLatency returns the total latency of a command, in seconds, and its number of calls.
-func seconds(h *harness.Harness, command string) (float64, uint64) {
+func commandLatency(h *harness.Harness, command string) (float64, uint64) {
 	for _, c := range h.Server.Stats().Commands {
 		if c.Name == command {
 			return c.Latency.SumSeconds, c.Calls
@@ -28,7 +28,7 @@ func seconds(h *harness.Harness, command string) (float64, uint64) {
 // fsync. The test stalls the disk, and checks that the delay appears in the latency of SET but not
 // in that of a concurrent GET.
 func TestLatency_IncludesTheDiskWaitOfAWrite(t *testing.T) {
-	const stalled = 30 * time.Millisecond
+	const stallTime = 30 * time.Millisecond
 	disk := harness.NewStallingDisk()
 	h := harness.New(t, harness.Options{Dir: "data", FS: disk.FS(), Policy: wal.Always})
 	listen(h, "loops")
@@ -38,21 +38,21 @@ func TestLatency_IncludesTheDiskWaitOfAWrite(t *testing.T) {
 	defer release()
 	writer.Send("SET k v")
 	suite.Eventually(t, "the reply is waiting for the disk", func() bool { return h.Server.Stats().OutputBytes > 0 })
-	began := time.Now()
+	start := time.Now()
 	reader.Want(nil, "GET absent")
-	if _, calls := seconds(h, "set"); calls != 0 {
+	if _, calls := commandLatency(h, "set"); calls != 0 {
 		t.Errorf("%d writes were counted before their replies were sent, want 0", calls)
 	}
-	suite.Eventually(t, "the disk has stalled long enough", func() bool { return time.Since(began) > stalled })
+	suite.Eventually(t, "the disk has stalled long enough", func() bool { return time.Since(start) > stallTime })
 	release()
 	writer.WantNext("+OK")
-	writing, calls := seconds(h, "set")
-	if calls != 1 || writing < stalled.Seconds() {
+	writeSeconds, calls := commandLatency(h, "set")
+	if calls != 1 || writeSeconds < stallTime.Seconds() {
 		t.Errorf("recorded %d writes taking %.4fs, want 1 taking at least the disk stall of %v",
-			calls, writing, stalled)
+			calls, writeSeconds, stallTime)
 	}
-	if reading, calls := seconds(h, "get"); calls != 1 || reading > writing {
-		t.Errorf("recorded %d reads taking %.4fs, want 1 that is faster than the write", calls, reading)
+	if readSeconds, calls := commandLatency(h, "get"); calls != 1 || readSeconds > writeSeconds {
+		t.Errorf("recorded %d reads taking %.4fs, want 1 that is faster than the write", calls, readSeconds)
 	}
 }
 
@@ -61,10 +61,10 @@ func TestLatency_IncludesTheDiskWaitOfAWrite(t *testing.T) {
 func TestLatency_ExcludesConsoleCommands(t *testing.T) {
 	h := harness.New(t, harness.Options{})
 	listen(h, "loops")
-	here, there := net.Pipe()
-	defer here.Close()
-	h.Server.ServeUser(there, h.Server.Addr(), auth.Everybody())
-	resptest.New(t, here).Want(nil, "GET absent")
+	clientEnd, serverEnd := net.Pipe()
+	defer clientEnd.Close()
+	h.Server.ServeUser(serverEnd, h.Server.Addr(), auth.Everybody())
+	resptest.New(t, clientEnd).Want(nil, "GET absent")
 	if s := h.Server.Stats(); s.Calls != 0 || s.Misses != 0 {
 		t.Errorf("a console command was counted as %d calls and %d misses, want 0 and 0", s.Calls, s.Misses)
 	}

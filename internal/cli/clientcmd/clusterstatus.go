@@ -71,18 +71,18 @@ healthy, if a node is rejecting writes, or if undo, the archive or the standby i
 
 // statusWithVerdict is the output of "cluster status --json": the raw status together with the
 // verdict on the cluster's health.
-type judgedStatus struct {
+type statusWithVerdict struct {
 	*wire.ClusterStatus          // nil for an in-memory node
 	Verdict             string   `json:"verdict"`
 	Problems            []string `json:"problems"` // everything that makes --check fail
 }
 
-func newJudgedStatus(st *wire.ClusterStatus, h status.Health) judgedStatus {
+func newStatusWithVerdict(st *wire.ClusterStatus, h status.Health) statusWithVerdict {
 	problems := []string{}
 	for _, reason := range h.Reasons {
 		problems = append(problems, reason.Text)
 	}
-	return judgedStatus{st, h.Verdict.String(), append(problems, h.Problems...)}
+	return statusWithVerdict{st, h.Verdict.String(), append(problems, h.Problems...)}
 }
 
 // showStatus fetches and prints the cluster's status. An in-memory node does not provide a cluster
@@ -105,11 +105,11 @@ func (a *app) showStatus(ctx context.Context) (h status.Health, err error) {
 		return h, statusErr
 	}
 	h = status.EvaluateInMemory(facts.RejectsWrites)
-	return h, a.printEither("the in-memory node is "+h.Line()+"\n", newJudgedStatus(nil, h))
+	return h, a.printTextOrJSON("the in-memory node is "+h.Line()+"\n", newStatusWithVerdict(nil, h))
 }
 
 func (a *app) printStatus(v *view) error {
-	return a.printEither(statusText(v, a.layout(), a.Now()), newJudgedStatus(v.Status, status.Evaluate(v.Status)))
+	return a.printTextOrJSON(statusText(v, a.layout(), a.Now()), newStatusWithVerdict(v.Status, status.Evaluate(v.Status)))
 }
 
 // statusText formats the complete output of cluster status.
@@ -182,18 +182,18 @@ that cannot vote yet), and a ! marks a replica whose node is down.`,
 			if err != nil {
 				return err
 			}
-			on := ""
+			nodeID := ""
 			if node != "" {
-				n, err := resolve(v, node)
+				n, err := resolveNode(v, node)
 				if err != nil {
 					return err
 				}
-				on = n.ID
+				nodeID = n.ID
 			}
 			var chosen []*wire.PartitionStatus
 			for _, p := range v.Status.Partitions {
 				_, state := v.PartitionState(&p)
-				isOnNode := on == "" || status.HasReplica(&p, on)
+				isOnNode := nodeID == "" || status.HasReplica(&p, nodeID)
 				hasProblem := state != status.Healthy || p.Moving
 				if isOnNode && (hasProblem || !problems) {
 					chosen = append(chosen, &p)
@@ -233,7 +233,7 @@ func (w *waitFlags) bind(cmd *cobra.Command, help string) {
 
 const (
 	// pollInterval is how often waitFor fetches the status.
-	pollEvery = 500 * time.Millisecond
+	pollInterval = 500 * time.Millisecond
 	// pollTimeout is how long waitFor tolerates transient errors, which are expected while nodes
 	// restart.
 	pollTimeout = 30 * time.Second
@@ -243,7 +243,7 @@ const (
 // much time has passed. On a terminal, it displays the text returned by check as a progress line.
 func (a *app) waitFor(ctx context.Context, within time.Duration, check func(*view) (bool, string)) error {
 	line := a.statusLine()
-	defer line.wipe()
+	defer line.erase()
 	begin := a.Now()
 	lastGood := begin
 	last := ""
@@ -263,13 +263,13 @@ func (a *app) waitFor(ctx context.Context, within time.Duration, check func(*vie
 		case !transient(err) || now.Sub(lastGood) > pollTimeout:
 			return err
 		default:
-			last = "no response for " + span(now.Sub(lastGood).Truncate(time.Second)) + ": " + plainMessage(err)
+			last = "no response for " + formatDuration(now.Sub(lastGood).Truncate(time.Second)) + ": " + plainMessage(err)
 			line.show(last)
 		}
 		if within > 0 && now.Sub(begin) >= within {
-			return notYet(fmt.Sprintf("still not done after %s: %s", span(within), withoutBar(last)))
+			return notYet(fmt.Sprintf("still not done after %s: %s", formatDuration(within), withoutBar(last)))
 		}
-		if !timeutil.Sleep(ctx, pollEvery) {
+		if !timeutil.Sleep(ctx, pollInterval) {
 			return ctx.Err()
 		}
 	}

@@ -31,82 +31,82 @@ func (b *harness) propose(value string) uint64 {
 // sentNotices consumes the sent appends. It returns the commit indexes in the empty ones, by
 // recipient.
 func (b *harness) sentNotices() map[uint64][]uint64 {
-	news := map[uint64][]uint64{}
-	for _, m := range b.sent(raftpb.MsgApp) {
+	notices := map[uint64][]uint64{}
+	for _, m := range b.takeSent(raftpb.MsgApp) {
 		if len(m.GetEntries()) == 0 {
-			news[m.GetTo()] = append(news[m.GetTo()], m.GetCommit())
+			notices[m.GetTo()] = append(notices[m.GetTo()], m.GetCommit())
 		}
 	}
-	return news
+	return notices
 }
 
 // newSyncedLeader returns the leader of a group of three in which all replicas are up to date.
-func leading(t *testing.T) *harness {
+func newSyncedLeader(t *testing.T) *harness {
 	b := newHarness(t, voters(3), nil)
-	b.lead()
+	b.becomeLeader()
 	b.ackFrom(2, 3)
 	b.sentNotices()
 	return b
 }
 
 func TestCommitNotice_CommitOfTheNewestEntryIsSentImmediately(t *testing.T) {
-	b := leading(t)
+	b := newSyncedLeader(t)
 	index := b.propose("a")
 	b.sentNotices()
 	b.ackUpTo(2, index)
-	if news := b.sentNotices(); len(news[2]) != 1 || len(news[3]) != 1 || news[2][0] != index || news[3][0] != index {
-		t.Errorf("commit notices = %v, want %d once for each follower", news, index)
+	if notices := b.sentNotices(); len(notices[2]) != 1 || len(notices[3]) != 1 || notices[2][0] != index || notices[3][0] != index {
+		t.Errorf("commit notices = %v, want %d once for each follower", notices, index)
 	}
 }
 
 func TestCommitNotice_IsSkippedWhileLaterEntriesAreUncommitted(t *testing.T) {
-	b := leading(t)
+	b := newSyncedLeader(t)
 	first := b.propose("a")
 	second := b.propose("b")
 	b.sentNotices()
 	b.ackUpTo(2, first)
-	if news := b.sentNotices(); len(news) != 0 {
-		t.Errorf("commit notices = %v while an entry is uncommitted, want none", news)
+	if notices := b.sentNotices(); len(notices) != 0 {
+		t.Errorf("commit notices = %v while an entry is uncommitted, want none", notices)
 	}
 	b.ackUpTo(3, second)
-	if news := b.sentNotices(); len(news[2]) != 1 || news[2][0] != second {
-		t.Errorf("commit notices = %v, want only %d for replica 2", news, second)
+	if notices := b.sentNotices(); len(notices[2]) != 1 || notices[2][0] != second {
+		t.Errorf("commit notices = %v, want only %d for replica 2", notices, second)
 	}
 }
 
 // Later entries may never commit, and when the in-flight window is full, commit notices may be the
 // only appends for a long time. They must not be skipped indefinitely.
 func TestCommitNotice_TwoInARowAreNeverBothSkipped(t *testing.T) {
-	b := leading(t)
+	b := newSyncedLeader(t)
 	first := b.propose("a")
 	second := b.propose("b")
 	b.propose("c")
 	b.sentNotices()
 	b.ackUpTo(2, first)
 	b.ackUpTo(2, second)
-	if news := b.sentNotices(); len(news[3]) != 1 || news[3][0] != second {
-		t.Errorf("commit notices = %v, want only %d for replica 3", news, second)
+	if notices := b.sentNotices(); len(notices[3]) != 1 || notices[3][0] != second {
+		t.Errorf("commit notices = %v, want only %d for replica 3", notices, second)
 	}
 }
 
 // An empty append that does not advance the commit index must still be sent, because it makes the
 // follower resend a lost acknowledgement.
 func TestCommitNotice_FollowerIsAskedForALostAcknowledgement(t *testing.T) {
-	b := leading(t)
+	b := newSyncedLeader(t)
 	b.propose("a")
 	for range 3 {
 		b.sentNotices()
-		b.sent(raftpb.MsgHeartbeat)
+		b.takeSent(raftpb.MsgHeartbeat)
 		b.runTicks(200)
-		b.beat()
-		if news := b.sentNotices(); len(news[2]) == 0 {
+		b.ackHeartbeats()
+		if notices := b.sentNotices(); len(notices[2]) == 0 {
 			t.Fatal("no empty append was sent to a live follower that is behind")
 		}
 	}
 }
 
 func TestCommitNotice_IsMergedIntoTheNextAppend(t *testing.T) {
-	b := leading(t)
+	b := newSyncedLeader(t)
 	index := b.propose("a")
 	b.sentNotices()
 	m := newMessage(raftpb.MsgAppResp, 2, b.status().Term)
@@ -114,7 +114,7 @@ func TestCommitNotice_IsMergedIntoTheNextAppend(t *testing.T) {
 	b.receive(m)
 	b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "b")})
 	b.work()
-	for _, m := range b.sent(raftpb.MsgApp) {
+	for _, m := range b.takeSent(raftpb.MsgApp) {
 		if len(m.GetEntries()) != 1 || m.GetCommit() != index {
 			t.Errorf("an append has %d entries and commit index %d, want a single append with the new "+
 				"entry and the new commit index", len(m.GetEntries()), m.GetCommit())

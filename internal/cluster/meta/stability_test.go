@@ -25,7 +25,7 @@ func TestController_IsStableWhileANodeIsDown(t *testing.T) {
 					"50 passes, want 0", down, nodes, s.Epoch-epoch)
 			}
 			s.up[nodeID(down)] = true
-			s.converged()
+			s.runToConvergence()
 		}
 	}
 }
