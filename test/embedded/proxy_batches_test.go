@@ -190,7 +190,7 @@ func TestCoordinator_ExecutesARequestOnlyAfterItsPredecessorInAnotherPartition(t
 				rawclient.Of(proxy).Send(0, 0, &req, &reply, done)
 				return <-done == nil && (reply.Status == wire.OK || reply.Status == wire.Busy)
 			})
-			body := map[wire.Status]string{wire.OK: ":1\r\n", wire.Busy: "its predecessor was not executed"}[want]
+			body := map[wire.Status]string{wire.OK: ":1\r\n", wire.Busy: "this write was not executed"}[want]
 			if reply.Status != want || !strings.HasPrefix(string(reply.Body), body) {
 				t.Fatalf("write %d returned %v, %q; want %v, %q",
 					req.Sequence, reply.Status, reply.Body, want, body)

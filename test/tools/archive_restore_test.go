@@ -88,7 +88,7 @@ func TestReader_ReportsAMissingOrCorruptObject(t *testing.T) {
 		newest := objects[len(objects)-1]
 		reportName := must(w.dir.Sub("progress").List())[0]
 		for text, f := range map[string]archiveObject{
-			"is missing its newest records": newest, "progress lacks": {w.dir.Sub("progress"), reportName},
+			"is missing its newest records": newest, "progress contains no report": {w.dir.Sub("progress"), reportName},
 		} {
 			content := f.read()
 			must(0, f.dir.Remove(f.name))

@@ -185,7 +185,7 @@ func TestImport_LoadsABackupUnlessItIsCorrupt(t *testing.T) {
 		dir:             "partition-00001.snap",
 		t.TempDir():     "contains no backup",
 		"gs://bucket/x": "a local path or s3://",
-		"s3://bucket/x": "cannot use object storage",
+		"s3://bucket/x": "does not support object storage",
 	} {
 		c := vegadb.DefaultConfig()
 		c.Addr = "127.0.0.1:0"

@@ -312,7 +312,7 @@ func TestFollower_DetectsARollbackOfItsSource(t *testing.T) {
 			if !keepRunning {
 				f = startFollower(t, &standby.Follower{Source: source.db, Target: target})
 			}
-			if err := f.result(); !errors.Is(err, standby.ErrNeedsCopy) || !strings.Contains(err.Error(), "has lost") {
+			if err := f.result(); !errors.Is(err, standby.ErrNeedsCopy) || !strings.Contains(err.Error(), "lost its most recent writes") {
 				t.Errorf("Run() = %v, want ErrNeedsCopy because the source lost writes", err)
 			}
 		}
