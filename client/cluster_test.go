@@ -212,7 +212,8 @@ func TestRouting_SessionReadsRenewTheirTokenAfterASplit(t *testing.T) {
 		}
 		_, err := c.GetBatch(ctx, keys)
 		must(t, err)
-		if len(levels) < 2 || levels[0] != wire.Linearizable || slices.ContainsFunc(levels[1:], func(c wire.Consistency) bool { return c != wire.SessionReads }) {
+		if len(levels) < 2 || levels[0] != wire.Linearizable ||
+			slices.ContainsFunc(levels[1:], func(c wire.Consistency) bool { return c != wire.SessionReads }) {
 			t.Errorf("reads of the new partition used the levels %v, want Linearizable once and "+
 				"then SessionReads", levels)
 		}

@@ -66,7 +66,9 @@ func (c *Client) routeByKeys(cl *call, keys []string) {
 		return
 	}
 	first := r.slots.Of(viewOf(keys[0]))
-	cl.spansPartitions = slices.ContainsFunc(keys[1:], func(key string) bool { return r.slots.Of(viewOf(key)) != first })
+	cl.spansPartitions = slices.ContainsFunc(keys[1:], func(key string) bool {
+		return r.slots.Of(viewOf(key)) != first
+	})
 	switch {
 	case !cl.spansPartitions:
 	case cl.req.Writes():

@@ -247,7 +247,9 @@ func (fc *fakeCluster) unhang(node int) {
 
 // setHooks installs hooks that run before and after each request is executed, so that a test can
 // inject faults. Either hook may be nil. If before returns true, the request is not executed.
-func (fc *fakeCluster) setHooks(before func(int, *fakeSession, *wire.Request) bool, after func(int, *fakeSession, *wire.Request)) {
+func (fc *fakeCluster) setHooks(
+	before func(int, *fakeSession, *wire.Request) bool, after func(int, *fakeSession, *wire.Request),
+) {
 	fc.mu.Lock()
 	defer fc.mu.Unlock()
 	fc.before = before
@@ -356,7 +358,8 @@ func (fc *fakeCluster) execute(node int, fs *fakeSession, r *wire.Request) {
 		return
 	}
 	if r.Flags&wire.FlagSession != 0 && r.Writes() {
-		fs.out = fc.executeOnce(fakeWrite{r.Session, r.Sequence, p}, r, func() []byte { return fc.executeSingle(node, fs, r, p) }, fs.out)
+		fs.out = fc.executeOnce(fakeWrite{r.Session, r.Sequence, p}, r,
+			func() []byte { return fc.executeSingle(node, fs, r, p) }, fs.out)
 		return
 	}
 	fs.out = append(fs.out, fc.executeSingle(node, fs, r, p)...)
@@ -428,7 +431,8 @@ func (fc *fakeCluster) executeBatch(node int, fs *fakeSession, r *wire.Request) 
 	n := 0
 	add := func(op wire.Op, flags uint8, item []byte) {
 		n++
-		itemReq := wire.Request{Op: op, OpFlags: flags, Flags: r.Flags &^ wire.FlagReceipt, Consistency: r.Consistency, Body: item}
+		itemReq := wire.Request{Op: op, OpFlags: flags, Flags: r.Flags &^ wire.FlagReceipt,
+			Consistency: r.Consistency, Body: item}
 		p := fc.partitionOf(&itemReq)
 		if !fc.serves(node, p, &itemReq) {
 			fc.rejected++

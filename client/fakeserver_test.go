@@ -255,7 +255,8 @@ func (s *fakeSession) greet(buf []byte) (int, error) {
 	if err := clientHello.Decode(payload); err != nil {
 		return 0, err
 	}
-	serverHello := wire.ServerHello{Version: clientHello.Negotiate(), Limits: wire.DefaultLimits(), NodeID: "n", ClusterID: "c"}
+	serverHello := wire.ServerHello{Version: clientHello.Negotiate(), Limits: wire.DefaultLimits(),
+		NodeID: "n", ClusterID: "c"}
 	if s.server.hello != nil {
 		serverHello = s.server.hello(clientHello)
 	}

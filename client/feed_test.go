@@ -164,7 +164,8 @@ func TestFeed_DeliversACollectionThatIsLoggedByReference(t *testing.T) {
 
 func TestFeed_DeliversAValueLargerThanOneReply(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		u := newFeedTester(t, "", vegadbtest.Start(t, onDisk(t.TempDir()), func(c *vegadb.Config) { c.MaxValueBytes = 6 << 20 }).Addr())
+		u := newFeedTester(t, "",
+			vegadbtest.Start(t, onDisk(t.TempDir()), func(c *vegadb.Config) { c.MaxValueBytes = 6 << 20 }).Addr())
 		large := strings.Repeat("0123456789", 500_000)
 		for _, value := range []string{"before", large, "after"} {
 			u.do("set b " + value)
@@ -177,7 +178,8 @@ func TestFeed_DeliversAValueLargerThanOneReply(t *testing.T) {
 
 func TestFeed_FailsIfTheChangesAreUnavailable(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		u := newFeedTester(t, "", vegadbtest.Start(t, onDisk(t.TempDir()), func(c *vegadb.Config) { c.Partitions = 1 }).Addr())
+		u := newFeedTester(t, "",
+			vegadbtest.Start(t, onDisk(t.TempDir()), func(c *vegadb.Config) { c.Partitions = 1 }).Addr())
 		cluster, _, _ := strings.Cut(u.feed.Position(), "/")
 		if _, err := u.c.Feed(t.Context(), After("00000000/0:0")); !strings.Contains(fmt.Sprint(err), "from cluster 00000000") {
 			t.Errorf("Feed() with a position from another cluster returned %v, want an error that "+

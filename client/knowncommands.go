@@ -2,7 +2,7 @@
 
 package client
 
-// knownCommands is what Do needs of the server's table of commands. Read only.
+// knownCommands holds the parts of the command table that Do needs. It is read-only.
 var knownCommands = byName(map[commandShape][]string{
 	{first: 0, last: 0, step: 0, readOnly: true}: {
 		"clusterscan",

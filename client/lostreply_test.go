@@ -33,7 +33,8 @@ func (c *replyDropper) dial(ctx context.Context, network, address string) (net.C
 }
 
 func (c *droppingConn) Write(b []byte) (int, error) {
-	if text := c.dropper.text.Load(); text != nil && bytes.Contains(b, []byte(*text)) && c.dropper.text.CompareAndSwap(text, nil) {
+	if text := c.dropper.text.Load(); text != nil && bytes.Contains(b, []byte(*text)) &&
+		c.dropper.text.CompareAndSwap(text, nil) {
 		c.dropNext.Store(true)
 	}
 	return c.Conn.Write(b)

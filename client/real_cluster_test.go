@@ -30,7 +30,9 @@ func TestRealCluster_ServesTheClient(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := startCluster(t, 3)
 		bubble.Step(t, "serves every kind of call", func(t *testing.T) { checkEveryCall(t, cluster, nil) })
-		bubble.Step(t, "publishes its first message to all nodes", func(t *testing.T) { checkPublishReachesAll(t, cluster) })
+		bubble.Step(t, "publishes its first message to all nodes", func(t *testing.T) {
+			checkPublishReachesAll(t, cluster)
+		})
 		bubble.Step(t, "applies each write once during a rolling restart",
 			func(t *testing.T) { checkRollingRestart(t, cluster) })
 	})
@@ -69,7 +71,8 @@ func TestRealCluster_ServesTheClientOverTLS(t *testing.T) {
 		// Close interrupts any handshakes that are still in progress with nodes that the Put did
 		// not need.
 		for i := range 30 {
-			c, err := Open(context.Background(), Options{Dial: bubble.Dialer(t), Addresses: cluster.Addrs(), TLS: tlsConfig, Timeout: time.Minute})
+			c, err := Open(context.Background(),
+				Options{Dial: bubble.Dialer(t), Addresses: cluster.Addrs(), TLS: tlsConfig, Timeout: time.Minute})
 			must(t, err)
 			_, err = c.Put(context.Background(), fmt.Sprint("key-", i), nil)
 			must(t, err)
@@ -81,7 +84,8 @@ func TestRealCluster_ServesTheClientOverTLS(t *testing.T) {
 // checkEveryCall writes 300 keys in a batch, reads them back at several consistency levels and with
 // a scan, and then exercises the calls that address nodes or the whole cluster.
 func checkEveryCall(t *testing.T, cluster *vegadb.DevCluster, tlsConfig *tls.Config) {
-	c, err := Open(context.Background(), Options{Dial: bubble.Dialer(t), Addresses: cluster.Addrs()[:1], TLS: tlsConfig, Timeout: time.Minute})
+	c, err := Open(context.Background(),
+		Options{Dial: bubble.Dialer(t), Addresses: cluster.Addrs()[:1], TLS: tlsConfig, Timeout: time.Minute})
 	must(t, err)
 	defer c.Close()
 	ctx := context.Background()

@@ -37,8 +37,9 @@ func TestRejection_InAReplyBodyReachesTheRetryPolicy(t *testing.T) {
 		"an error caused by the data": {wire.OpCommand, true, "-BUSYGROUP it exists\r\n", wire.OK},
 		"a rejected item":             {wire.OpWriteBatch, false, batch(wire.OK, wire.NoSpace), wire.OK},
 		"an item after a lost reply":  {wire.OpWriteBatch, true, batch(wire.OK, wire.NoSpace), wire.UnknownOutcome},
-		"an expired session":          {wire.OpWriteBatch, false, batch(wire.SessionExpired, wire.SessionExpired), wire.SessionExpired},
-		"expired in one partition":    {wire.OpWriteBatch, false, batch(wire.SessionExpired, wire.OK), wire.OK},
+		"an expired session": {wire.OpWriteBatch, false, batch(wire.SessionExpired, wire.SessionExpired),
+			wire.SessionExpired},
+		"expired in one partition": {wire.OpWriteBatch, false, batch(wire.SessionExpired, wire.OK), wire.OK},
 	} {
 		db := new(Client) // a client without routes, as for a standalone server
 		cl := &call{dst: []byte(c.body), session: &session{conn: new(conn)}}

@@ -203,7 +203,9 @@ func TestWatcher_RequiresPermissionForWholePrefix(t *testing.T) {
 	c, err := Open(t.Context(), Options{Dial: bubble.Dialer(t), Addresses: []string{node.Addr()}, Username: "shop", Password: "secret"})
 	must(t, err)
 	defer c.Close()
-	for prefix, allowed := range map[string]bool{"shop:": true, "shop:cart:": true, "shop": false, "": false, "bank:": false} {
+	for prefix, allowed := range map[string]bool{
+		"shop:": true, "shop:cart:": true, "shop": false, "": false, "bank:": false,
+	} {
 		if _, err := c.WatchPrefix(t.Context(), prefix); (err == nil) != allowed ||
 			(!allowed && !errors.Is(err, ErrPermission)) {
 			t.Errorf("WatchPrefix(%q) returned %v, want allowed = %v", prefix, err, allowed)

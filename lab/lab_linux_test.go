@@ -71,7 +71,8 @@ func TestStory_CommitIsDrawnAfterItsAcknowledgement(t *testing.T) {
 	for o := lostReplyOrder(); o.Seed < 17; o.Seed++ {
 		s := simulator.Run(t, o)
 		commit := s.Marks[slices.IndexFunc(s.Marks, func(m lab.Mark) bool { return m.Kind == "commit" })]
-		if !slices.ContainsFunc(s.Arrows, func(a *lab.Arrow) bool { return a.Text == "saved" && !a.Minor && a.ArrivedAt <= commit.At }) {
+		if !slices.ContainsFunc(s.Arrows,
+			func(a *lab.Arrow) bool { return a.Text == "saved" && !a.Minor && a.ArrivedAt <= commit.At }) {
 			t.Errorf("seed %d: the commit at %v ms is drawn before any acknowledgment arrives", o.Seed, commit.At)
 		}
 	}

@@ -161,7 +161,8 @@ func (t *narrator) onReplica(n *nodeView, now world.Replica) {
 		if n.countWrites(was.Synced, now.Synced) > 0 {
 			t.markAt(-.4, n.number, "disk", "on disk", false)
 		}
-		if now.Leads && was.Leads && t.story.Nodes > 1 && n.countWrites(max(was.Commit, n.inheritedIndex), now.Commit) > 0 {
+		if now.Leads && was.Leads && t.story.Nodes > 1 &&
+			n.countWrites(max(was.Commit, n.inheritedIndex), now.Commit) > 0 {
 			t.narrateCommit(n)
 		}
 		if now.Applied > was.Applied {

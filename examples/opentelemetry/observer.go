@@ -42,7 +42,8 @@ func (o *Observer) Begin(ctx context.Context, operation, _ string) func(client.O
 		attribute.String("db.system.name", "vegadb"), attribute.String("db.operation.name", operation),
 	}
 	began := time.Now()
-	ctx, span := o.tracer.Start(ctx, operation, trace.WithSpanKind(trace.SpanKindClient), trace.WithAttributes(attrs...))
+	ctx, span := o.tracer.Start(ctx, operation, trace.WithSpanKind(trace.SpanKindClient),
+		trace.WithAttributes(attrs...))
 	return func(outcome client.Outcome) {
 		attrs = append(attrs, attribute.String("server.address", outcome.Node))
 		if err := new(client.Error); errors.As(outcome.Err, &err) {

@@ -104,7 +104,8 @@ func startSecuredCluster(t *testing.T) *securedCluster {
 	for _, u := range testUsers {
 		hash, err := auth.HashIterations(u.name, 10_000)
 		must(err)
-		rules := map[role]string{roleAdmin: authtest.Admin, roleWriter: authtest.Writer(u.prefix), roleReader: authtest.Reader(u.prefix)}
+		rules := map[role]string{roleAdmin: authtest.Admin, roleWriter: authtest.Writer(u.prefix),
+			roleReader: authtest.Reader(u.prefix)}
 		fmt.Fprintf(&users, "user %s on #%s %s\n", u.name, hash, rules[u.role])
 	}
 	c := &securedCluster{t: t}
@@ -407,7 +408,8 @@ func TestPermissions_AreTheSameForEveryCommandRoleAndInterface(t *testing.T) {
 					port := []string{"Redis Cluster port", "client port", "router", "console"}[rotation%4]
 					// A user with a key prefix may neither name a key outside it nor run a write
 					// that names no keys.
-					outsidePrefix := u.prefix != "" && ((named && name == "other") || (!named && requiredRole(spec) == roleWriter))
+					outsidePrefix := u.prefix != "" &&
+						((named && name == "other") || (!named && requiredRole(spec) == roleWriter))
 					// Search commands get their keys from an index, which does not exist in this
 					// test.
 					outsidePrefix = outsidePrefix && spec.Group != "search"
@@ -448,7 +450,8 @@ func TestPermissions_AreTheSameForEveryNativeOperation(t *testing.T) {
 		minRole := map[wire.Op]role{
 			wire.OpSnapshot: roleAdmin, wire.OpFlush: roleAdmin, wire.OpAdmin: roleAdmin, wire.OpBackup: roleAdmin,
 			wire.OpPut: roleWriter, wire.OpDelete: roleWriter, wire.OpIncrement: roleWriter, wire.OpExpire: roleWriter,
-			wire.OpPersist: roleWriter, wire.OpWriteBatch: roleWriter, wire.OpPublish: roleWriter, wire.OpRouter: roleAdmin,
+			wire.OpPersist: roleWriter, wire.OpWriteBatch: roleWriter, wire.OpPublish: roleWriter,
+			wire.OpRouter:   roleAdmin,
 			wire.OpExchange: roleAdmin,
 		}
 		for port, addr := range c.ports {
@@ -459,7 +462,8 @@ func TestPermissions_AreTheSameForEveryNativeOperation(t *testing.T) {
 					var reply wire.Response
 					err := rawclient.Of(db).Forward(t.Context(), 0, &wire.Request{Op: op}, &reply)
 					text := fmt.Sprint(string(reply.Body), err)
-					gotDenied := strings.Contains(text, "User "+u.name+" has no permissions to run the 'native."+op.Name()+"'") &&
+					gotDenied := strings.Contains(text,
+						"User "+u.name+" has no permissions to run the 'native."+op.Name()+"'") &&
 						// HISTORY also requires access to all keys, which is a separate check that
 						// follows the role check.
 						!strings.Contains(text, "on all keys")

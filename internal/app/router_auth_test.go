@@ -314,7 +314,9 @@ func TestAuth_WorksWithTLSOnBothSides(t *testing.T) {
 		s.Front.TLSCert = frontCert
 		s.Front.TLSKey = frontKey
 	})
-	c, err := client.Open(t.Context(), client.Options{Addresses: []string{r.Addr()}, Username: "app", Password: "secret", TLS: tlsConfigTrusting(t, frontCert)})
+	c, err := client.Open(t.Context(), client.Options{
+		Addresses: []string{r.Addr()}, Username: "app", Password: "secret", TLS: tlsConfigTrusting(t, frontCert),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -348,11 +350,14 @@ func TestAuth_InvalidRouterSettingsAreRejected(t *testing.T) {
 		change func(*config.Router)
 		want   string
 	}{
-		"no password file":  {func(s *config.Router) { s.ClusterUser, s.ClusterPasswordFile = "u", empty+"x" }, "cluster-password-file"},
-		"empty password":    {func(s *config.Router) { s.ClusterUser, s.ClusterPasswordFile = "u", empty }, "empty"},
-		"no CA":             {func(s *config.Router) { s.ClusterTLSCA = empty + "x" }, "cluster-tls-ca"},
-		"empty CA file":     {func(s *config.Router) { s.ClusterTLSCA = empty }, "no PEM certificate"},
-		"no certificate":    {func(s *config.Router) { s.ClusterTLS, s.ClusterTLSCert, s.ClusterTLSKey = true, empty, empty }, "cluster-tls-cert"},
+		"no password file": {func(s *config.Router) { s.ClusterUser, s.ClusterPasswordFile = "u", empty+"x" },
+			"cluster-password-file"},
+		"empty password": {func(s *config.Router) { s.ClusterUser, s.ClusterPasswordFile = "u", empty }, "empty"},
+		"no CA":          {func(s *config.Router) { s.ClusterTLSCA = empty + "x" }, "cluster-tls-ca"},
+		"empty CA file":  {func(s *config.Router) { s.ClusterTLSCA = empty }, "no PEM certificate"},
+		"no certificate": {func(s *config.Router) {
+			s.ClusterTLS, s.ClusterTLSCert, s.ClusterTLSKey = true, empty, empty
+		}, "cluster-tls-cert"},
 		"bad server cert":   {func(s *config.Router) { s.Front.TLSCert, s.Front.TLSKey = empty, empty }, "certificate"},
 		"port in use":       {func(s *config.Router) { s.Front.Addr = usedPort(t) }, "--addr"},
 		"admin port in use": {func(s *config.Router) { s.Front.AdminAddr = usedPort(t) }, "--admin-addr"},

@@ -27,7 +27,9 @@ import (
 // released all of that connection's requests and replies.
 func (r *testRouter) wantClosedFor(reason metrics.CloseReason) {
 	r.t.Helper()
-	r.eventually("a connection is closed with reason "+reason.String(), func() bool { return r.Server().Stats().Closed[reason.String()] == 1 })
+	r.eventually("a connection is closed with reason "+reason.String(), func() bool {
+		return r.Server().Stats().Closed[reason.String()] == 1
+	})
 	r.eventually("the connection's requests and replies are released", func() bool {
 		st := r.Server().Stats()
 		return st.InFlight == 0 && st.OutputBytes == 0
@@ -136,7 +138,9 @@ func TestLimits_LargeUnreadRepliesAreBounded(t *testing.T) {
 	r := startRouter(t, f, withSmallOutputLimit)
 	c := r.dial()
 	go c.Write(pipeline)
-	r.eventually("the router is waiting for the client to read", func() bool { return r.Server().Stats().InFlight == 0 && r.Server().Stats().OutputBytes > 1<<20 })
+	r.eventually("the router is waiting for the client to read", func() bool {
+		return r.Server().Stats().InFlight == 0 && r.Server().Stats().OutputBytes > 1<<20
+	})
 	if buffered := r.Server().Stats().OutputBytes; buffered > 16<<20 {
 		t.Errorf("OutputBytes = %d, want at most 16 MiB", buffered)
 	}
@@ -287,7 +291,9 @@ func TestLimits_ResetConnectionFinishesItsCommands(t *testing.T) {
 	c.Conn.(orderedConn).Conn.(*net.TCPConn).SetLinger(0)
 	c.Close()
 	close(b.release)
-	r.eventually("no requests or connections remain", func() bool { return r.Server().Stats().InFlight == 0 && r.connections() == 0 })
+	r.eventually("no requests or connections remain", func() bool {
+		return r.Server().Stats().InFlight == 0 && r.connections() == 0
+	})
 	r.dial().Want("last", "GET k")
 }
 

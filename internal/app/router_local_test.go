@@ -174,7 +174,9 @@ func TestRouter_WithoutAClusterClientsGetAnError(t *testing.T) {
 	for _, line := range []string{"PING", "GET k", "MGET a b c d e", "DBSIZE", "KEYS *", "SCAN 0", "FLUSHALL"} {
 		c.Want("-LOADING "+auth.ErrLoading.Text, line)
 	}
-	r.eventually("State reports the connection error", func() bool { return strings.Contains(r.State().What, "no cluster in this test") })
+	r.eventually("State reports the connection error", func() bool {
+		return strings.Contains(r.State().What, "no cluster in this test")
+	})
 	if s := r.State(); s.Ready {
 		t.Errorf("State() = %+v, want not Ready", s)
 	}

@@ -209,7 +209,8 @@ func TestNative_RepliesToEveryOperation(t *testing.T) {
 		{wire.Request{Op: wire.OpCommand, Body: command("PING")}, wire.Unsupported, "only commands with keys can be sent this way"},
 		{wire.Request{Op: wire.OpCommand, Body: command("DEL", f.keyIn(1, 0), f.keyIn(2, 0))}, wire.OK, ":0\r\n"},
 		{wire.Request{Op: wire.OpCommand, Body: []byte{9}}, wire.InvalidArgument, wire.ErrTruncated.Text},
-		{wire.Request{Op: wire.OpSnapshot}, wire.Unsupported, "this operation is not available through a router or a Unix socket; connect to a node's addr instead"},
+		{wire.Request{Op: wire.OpSnapshot}, wire.Unsupported,
+			"this operation is not available through a router or a Unix socket; connect to a node's addr instead"},
 		{wire.Request{Op: wire.Op(200)}, wire.Unsupported, wire.ErrUnknownOp.Text},
 		{wire.Request{Op: wire.OpPing, Flags: wire.FlagDeadline}, wire.Timeout, "the deadline had passed before the request was executed"},
 		{wire.Request{Op: wire.OpScan, Body: wire.AppendScan(nil, startOf(16), 5, "")}, wire.OK, string(make([]byte, 12))},
@@ -225,7 +226,8 @@ func TestNative_RepliesToEveryOperation(t *testing.T) {
 	}
 	topology := c.roundTrip(wire.Request{Op: wire.OpTopology})
 	var decoded wire.Topology
-	if err := decoded.Decode(topology.Body); err != nil || len(decoded.Nodes) != 1 || decoded.Nodes[0].Address != r.Addr() || len(decoded.Partitions) != 16 || decoded.ClusterID != "fake" {
+	if err := decoded.Decode(topology.Body); err != nil || len(decoded.Nodes) != 1 ||
+		decoded.Nodes[0].Address != r.Addr() || len(decoded.Partitions) != 16 || decoded.ClusterID != "fake" {
 		t.Errorf(`TOPOLOGY: error %v, topology %+v; want cluster "fake" with 16 partitions and the router `+
 			"as its only node", err, decoded)
 	}
@@ -362,7 +364,8 @@ func TestNative_ItemsReportTheStatusOfTheirFailedPart(t *testing.T) {
 		}
 	}
 	failing[1] = true
-	if r := c.roundTrip(wire.Request{Op: wire.OpWriteBatch, Body: body}); r.Status != wire.UnknownOutcome || string(r.Body) != wire.UnknownText("who knows") {
+	if r := c.roundTrip(wire.Request{Op: wire.OpWriteBatch, Body: body}); r.Status != wire.UnknownOutcome ||
+		string(r.Body) != wire.UnknownText("who knows") {
 		t.Errorf("reply when all parts fail = %+v, want UNKNOWN_OUTCOME with the cluster's message", r)
 	}
 }

@@ -233,7 +233,8 @@ func testManyClients(t *testing.T, routers []*testRouter) {
 				setReply := c.Next()
 				getReply := c.Next()
 				// The counter values are decimal strings, so compare their lengths first.
-				if setReply != "OK" || getReply != fmt.Sprint(j) || len(n) < len(last) || (len(n) == len(last) && n <= last) {
+				if setReply != "OK" || getReply != fmt.Sprint(j) || len(n) < len(last) ||
+					(len(n) == len(last) && n <= last) {
 					t.Errorf("client %d: INCR = %s after %s, SET = %s, GET = %s; want a larger counter, OK and %d",
 						i, n, last, setReply, getReply, j)
 					return

@@ -58,13 +58,16 @@ func TestRouter_ServesARealCluster(t *testing.T) {
 				{"go-redis works", testGoRedis},
 				{"Go client results match a node", testGoClient},
 				{"session reads see earlier writes", testSessionReads},
-				{"concurrent clients on two routers", func(t *testing.T, _ *testRouter) { testManyClients(t, routers) }},
+				{"concurrent clients on two routers", func(t *testing.T, _ *testRouter) {
+					testManyClients(t, routers)
+				}},
 				{"blocking commands", testBlockingCommands},
 				{"pipelined scripts", func(t *testing.T, r *testRouter) {
 					testPipelinedScripts(t, redis.NewClient(&redis.Options{Addr: r.Addr(), MaxRetries: -1, ReadTimeout: waitLimit}))
 				}},
 				{"pipelined scripts unknown to the nodes", func(t *testing.T, r *testRouter) {
-					testScriptsUnknownToNodes(t, redis.NewClient(&redis.Options{Addr: r.Addr(), MaxRetries: -1, ReadTimeout: waitLimit}))
+					testScriptsUnknownToNodes(t,
+						redis.NewClient(&redis.Options{Addr: r.Addr(), MaxRetries: -1, ReadTimeout: waitLimit}))
 				}},
 				{"pipelined scripts sent directly to a node", func(t *testing.T, _ *testRouter) {
 					testPipelinedScripts(t, redis.NewClient(&redis.Options{Addr: addresses[0], MaxRetries: -1, ReadTimeout: waitLimit}))

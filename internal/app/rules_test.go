@@ -33,7 +33,9 @@ func (c *securedCluster) changeUsers(args ...string) {
 	for port, addr := range c.ports {
 		other := c.dial(addr, "ops")
 		defer other.Close()
-		suite.Eventually(c.t, "the users are up to date on the "+port, func() bool { return exchange(other, []string{"ACL", "LIST"}) == want })
+		suite.Eventually(c.t, "the users are up to date on the "+port, func() bool {
+			return exchange(other, []string{"ACL", "LIST"}) == want
+		})
 	}
 }
 
@@ -48,7 +50,8 @@ func TestRules_AllowExactlyTheirCommandsOnEveryInterface(t *testing.T) {
 		if suite.Long {
 			bits = 9
 		}
-		alwaysAllowed := []string{"info", "multi", "exec", "eval", "vega|as", "vega|exec", "vega|commit", "auth", "hello", "quit", "reset"}
+		alwaysAllowed := []string{"info", "multi", "exec", "eval", "vega|as", "vega|exec",
+			"vega|commit", "auth", "hello", "quit", "reset"}
 		for n := range 2 * bits {
 			// After the first bit, one user per bit is enough to tell all commands apart.
 			if n > 1 && n%2 == 0 {
@@ -71,7 +74,8 @@ func TestRules_AllowExactlyTheirCommandsOnEveryInterface(t *testing.T) {
 			interfaces := c.interfaces(name)
 			eachRequest(t, "mine", func(spec *command.Spec, args []string, _ bool) {
 				for iface, send := range interfaces {
-					if !suite.Long && !containsAny(iface, "router, script", "client port, MULTI", "client port, native") {
+					if !suite.Long &&
+						!containsAny(iface, "router, script", "client port, MULTI", "client port, native") {
 						continue
 					}
 					reply := send(args)
@@ -104,7 +108,8 @@ func TestRules_LimitKeysChannelsAndDatabasesOnEveryInterface(t *testing.T) {
 				"SORT r1 GET other-*": false, "FLUSHALL": false, "KEYS *": true, "SCAN 0 COUNT 1000": true, "RANDOMKEY": true,
 			} {
 				reply := send(strings.Fields(line))
-				gotDenied := denied(reply) || containsAny(reply, "insufficient ACL permissions", "always use database 0")
+				gotDenied := denied(reply) ||
+					containsAny(reply, "insufficient ACL permissions", "always use database 0")
 				if (gotDenied == allowed && !unavailable(reply)) || strings.Contains(reply, "secret") {
 					t.Errorf("%s via %s = %.150q, want allowed = %v and no secret data",
 						line, iface, reply, allowed)
@@ -159,7 +164,9 @@ func TestRemovedUser_LosesItsConnectionsAtEveryPort(t *testing.T) {
 		}
 		c.changeUsers("ACL", "DELUSER", "app")
 		for port, send := range ping {
-			suite.Eventually(c.t, "the connection is closed on the "+port, func() bool { return containsAny(send(), "EOF", "reset", "pipe") })
+			suite.Eventually(c.t, "the connection is closed on the "+port, func() bool {
+				return containsAny(send(), "EOF", "reset", "pipe")
+			})
 		}
 	})
 }

@@ -158,7 +158,9 @@ func TestCategories_MatchEachCommandsAccessLevel(t *testing.T) {
 		-script|flush -script|kill -function|flush -function|kill -function|restore`
 	const reader = writer + " %R~* -@write -publish -spublish +sort +bitfield +georadius +georadiusbymember " +
 		"(~* +eval +evalsha +fcall)"
-	minLevel := map[command.Access]int{command.AccessRead: 1, command.AccessRun: 1, command.AccessWrite: 2, command.AccessLibrary: 2}
+	minLevel := map[command.Access]int{
+		command.AccessRead: 1, command.AccessRun: 1, command.AccessWrite: 2, command.AccessLibrary: 2,
+	}
 	for rules, level := range map[string]int{reader: 1, writer + " ~*": 2, "~* &* +@all": 3} {
 		u := userWith(t, rules)
 		if u.MayWrite() != (level >= 2) || u.MayAdmin() != (level == 3) || u.Unrestricted() != (level == 3) {

@@ -19,10 +19,13 @@ func TestDenial_HasRedisPrefixAndNamesUserCommandAndKey(t *testing.T) {
 	}
 	const keyDenial, long = "NOPERM No permissions to access a key (user u may not run ", maxShownBytes
 	for want, got := range map[string]error{
-		keyDenial + `'mget' on the key "b")`:                                   authorize("MGET a b"),
-		keyDenial + `'object|encoding' on the key "\x1b[2J\xff\"")`:            authorize("OBJECT ENCODING \x1b[2J\xff\""),
-		keyDenial + `'get' on the key "` + strings.Repeat("b", long) + `"...)`: authorize("GET " + strings.Repeat("b", 1<<20)),
-		keyDenial + `'native.PUT' on the key "b\r\n" in database 3)`:           u.DenyKey("native.PUT", []byte(string(database.Prefix(3))+"b\r\n")),
+		keyDenial + `'mget' on the key "b")`: authorize("MGET a b"),
+		keyDenial +
+			`'object|encoding' on the key "\x1b[2J\xff\"")`: authorize("OBJECT ENCODING \x1b[2J\xff\""),
+		keyDenial + `'get' on the key "` + strings.Repeat("b",
+			long) + `"...)`: authorize("GET " + strings.Repeat("b", 1<<20)),
+		keyDenial + `'native.PUT' on the key "b\r\n" in database 3)`: u.DenyKey("native.PUT",
+			[]byte(string(database.Prefix(3))+"b\r\n")),
 
 		`NOPERM No permissions to access a channel (user u may not run 'publish' on the channel "b")`:         authorize("PUBLISH b m"),
 		"NOPERM No permissions to access database (user u may not run 'select' in database 2)":                authorize("SELECT 2"),

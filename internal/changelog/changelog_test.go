@@ -224,10 +224,12 @@ func TestTransaction_CommandsIncludeEachFlushOnceAndInOrder(t *testing.T) {
 }
 
 // samplePage has a record that belongs to a batch and a record that splits the partition.
-var samplePage = Page{After: 4, Last: 9, Changed: 2, Passed: BatchID{2, 6}, Timelines: TimelineHistory{{1, 0}, {7, 2}}, Records: []Record{
-	{Index: 5, Time: 1766080012345, Ops: []byte("ops"), AllKeys: true, Batch: Batch{BatchID{2, 7}, []Member{{0, 0}, {3, 0}}}},
-	{Index: 8, Time: 1766080000000, Ops: []byte{}, Split: Split{Into: 4, At: 8192}, TimeBefore: 1766080012345},
-}}
+var samplePage = Page{After: 4, Last: 9, Changed: 2, Passed: BatchID{2, 6},
+	Timelines: TimelineHistory{{1, 0}, {7, 2}}, Records: []Record{
+		{Index: 5, Time: 1766080012345, Ops: []byte("ops"), AllKeys: true,
+			Batch: Batch{BatchID{2, 7}, []Member{{0, 0}, {3, 0}}}},
+		{Index: 8, Time: 1766080000000, Ops: []byte{}, Split: Split{Into: 4, At: 8192}, TimeBefore: 1766080012345},
+	}}
 
 func TestFile_RoundTripsAndDetectsCorruption(t *testing.T) {
 	head := samplePage

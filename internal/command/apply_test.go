@@ -31,7 +31,7 @@ func findEntry(t *store.Table, key string) (e store.Entry, ok bool) {
 
 // mustApply applies ops to table as a single entry with the given log index and timestamp, and
 // returns the outcome of each op.
-func mustApply(t testing.TB, table *store.Table, index uint64, timestamp int64, ops ...[]byte) (results []opOutcome) {
+func mustApply(t testing.TB, table *store.Table, index uint64, timestamp int64, ops ...[]byte) (results []modelResult) {
 	t.Helper()
 	entry := append(Begin(nil), bytes.Join(ops, nil)...)
 	SetCount(entry, len(ops))
@@ -64,7 +64,8 @@ func TestApply_ExpiredEntryIsReplacedNotExtended(t *testing.T) {
 		if r.status != wire.OK {
 			t.Errorf("%s on an expired key: got status %v, want OK", name, r.status)
 		}
-		if e, ok := findEntry(x.table, "k"); !ok || !bytes.Equal(e.Value, c.want.Value) || e.Version != c.want.Version || e.ExpireAt != c.want.ExpireAt {
+		if e, ok := findEntry(x.table, "k"); !ok || !bytes.Equal(e.Value, c.want.Value) ||
+			e.Version != c.want.Version || e.ExpireAt != c.want.ExpireAt {
 			t.Errorf("after %s on an expired key, the entry is %+v, want %+v", name, e, c.want)
 		}
 	}

@@ -27,9 +27,9 @@ type modelEntry struct {
 	expireAt int64
 }
 
-// opOutcome is a copy of an op's Result that is comparable and remains valid after the Sink
+// modelResult is a copy of an op's Result that is comparable and remains valid after the Sink
 // returns.
-type opOutcome struct {
+type modelResult struct {
 	status   wire.Status
 	kind     ResultKind
 	n        int64
@@ -40,7 +40,7 @@ type opOutcome struct {
 
 // apply applies a single op to the model and returns the outcome that Apply should report. limit is
 // the maximum size of a value, in bytes.
-func (m model) apply(index uint64, timestamp int64, limit int64, o op) (out opOutcome) {
+func (m model) apply(index uint64, timestamp int64, limit int64, o op) (out modelResult) {
 	key := string(o.key)
 	e, live := m[key]
 	if live && e.expireAt != 0 && e.expireAt <= timestamp {
@@ -152,7 +152,7 @@ func (m model) apply(index uint64, timestamp int64, limit int64, o op) (out opOu
 			db, _ := database.Split([]byte(key))
 			return o.flags == 0 || db == int(o.flags-flushOne)
 		})
-		return opOutcome{version: index}
+		return modelResult{version: index}
 	case opSwap:
 		a, b := o.swapped()
 		old := maps.Clone(m)
@@ -164,9 +164,9 @@ func (m model) apply(index uint64, timestamp int64, limit int64, o op) (out opOu
 			}
 			m[key] = e
 		}
-		return opOutcome{version: index}
+		return modelResult{version: index}
 	case opClock:
-		return opOutcome{}
+		return modelResult{}
 	}
 	return out
 }
@@ -192,7 +192,7 @@ func (m model) checksPass(now int64, count uint32, ops []byte) bool {
 }
 
 // incr applies an increment to the entry e, and stores the new value by calling set.
-func (m model) incr(out *opOutcome, o op, e modelEntry, live bool, set func(string, int64)) {
+func (m model) incr(out *modelResult, o op, e modelEntry, live bool, set func(string, int64)) {
 	expireAt := o.expireAt
 	old := int64(0)
 	if live {
@@ -243,7 +243,8 @@ func drawOp(t *rapid.T, dst []byte, now int64, index uint64) []byte {
 	delta := rapid.OneOf(rapid.Int64Range(-3, 3), rapid.SampledFrom([]int64{1<<63 - 1, -1 << 63})).Draw(t, "delta")
 	switch rapid.SampledFrom([]int{opPut, opPut, opPut, opDelete, opIncr, opIncr, opAppend, opExpire, opExpire, opPersist, opGet, opClock, opCheck}).Draw(t, "op") {
 	case opPut:
-		return AppendPut(dst, key, value, PutOp{drawFlags(IfAbsent, IfPresent, IfVersion, KeepTTL, ReturnOld), expiry.Draw(t, "at"), version.Draw(t, "version")})
+		return AppendPut(dst, key, value, PutOp{drawFlags(IfAbsent, IfPresent, IfVersion, KeepTTL, ReturnOld),
+			expiry.Draw(t, "at"), version.Draw(t, "version")})
 	case opDelete:
 		return AppendDelete(dst, key, DeleteOp{drawFlags(IfVersion, ReturnOld), version.Draw(t, "version")})
 	case opIncr:
@@ -251,7 +252,8 @@ func drawOp(t *rapid.T, dst []byte, now int64, index uint64) []byte {
 	case opAppend:
 		return AppendAppend(dst, key, value)
 	case opExpire:
-		return AppendExpire(dst, key, expiry.Draw(t, "at"), drawFlags(ExpireNX, ExpireXX, ExpireGT, ExpireLT, ReturnOld))
+		return AppendExpire(dst, key, expiry.Draw(t, "at"),
+			drawFlags(ExpireNX, ExpireXX, ExpireGT, ExpireLT, ReturnOld))
 	case opPersist:
 		return AppendPersist(dst, key, drawFlags(ReturnOld))
 	case opGet:
@@ -289,12 +291,12 @@ func drawEntry(t *rapid.T, now int64, index uint64) []byte {
 
 // collectOutcomes returns a Sink that appends each result to *outcomes. It panics if the results
 // arrive out of order.
-func collectOutcomes(outcomes *[]opOutcome) Sink {
+func collectOutcomes(outcomes *[]modelResult) Sink {
 	return SinkFunc(func(i int, r *Result) {
 		if i != len(*outcomes) {
 			panic(fmt.Sprintf("got result %d, want result %d next", i, len(*outcomes)))
 		}
-		*outcomes = append(*outcomes, opOutcome{r.Status, r.Kind, r.Int, string(r.Bytes), r.Version, r.ExpireAt})
+		*outcomes = append(*outcomes, modelResult{r.Status, r.Kind, r.Int, string(r.Bytes), r.Version, r.ExpireAt})
 	})
 }
 
@@ -315,7 +317,7 @@ func TestApply_MatchesTheModel(t *testing.T) {
 			now += rapid.Int64Range(0, 5).Draw(t, "elapsed")
 			entry := drawEntry(t, now, index)
 			log = append(log, entry)
-			var got, want []opOutcome
+			var got, want []modelResult
 			if err := applier.Apply(table, index, entry, collectOutcomes(&got)); err != nil {
 				t.Fatal(err)
 			}
@@ -325,11 +327,11 @@ func TestApply_MatchesTheModel(t *testing.T) {
 				var o op
 				ops, _ = o.decode(ops)
 				if rejected && h.count > 1 {
-					want = append(want, opOutcome{status: wire.VersionMismatch})
+					want = append(want, modelResult{status: wire.VersionMismatch})
 					continue
 				}
 				if o.code == opCheck && h.count > 1 {
-					want = append(want, opOutcome{})
+					want = append(want, modelResult{})
 					continue
 				}
 				want = append(want, m.apply(index, now, h.valueLimit, o))

@@ -184,8 +184,10 @@ func TestEntry_ErrorNamesTheUnknownFeature(t *testing.T) {
 			twoOps(AppendSplit(nil, Split{At: 7, Into: 12}), AppendClock(nil)), "must be the only"},
 		{"truncated session", BeginSession(nil, Session{})[:47], "ends within its session"},
 		{"empty", nil, "shorter than its header"},
-		{"huge key length", append(Begin(nil), opGet, 0, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01), "cut short"},
-		{"endless key length", append(Begin(nil), opGet, 0, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01), "cut short"},
+		{"huge key length", append(Begin(nil), opGet, 0, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01),
+			"is truncated"},
+		{"endless key length", append(Begin(nil), opGet, 0, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff,
+			0xff, 0xff, 0xff, 0xff, 0x01), "is truncated"},
 	} {
 		x := newMachine(t)
 		err := theTable.Apply(x.table, 42, c.entry, nil)

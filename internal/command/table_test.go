@@ -76,22 +76,22 @@ func TestNewTable_LikeInheritsUnsetFields(t *testing.T) {
 // resulting error must contain.
 func TestNewTable_RejectsAnInvalidType(t *testing.T) {
 	for want, invalidate := range map[string]func(*Type){
-		"lacks Dump":                 func(typ *Type) { typ.Dump = nil },
-		"lacks Encoding":             func(typ *Type) { typ.Encoding = nil },
-		"lacks EventClass":           func(typ *Type) { typ.EventClass = 0 },
-		"lacks RestoreBlob":          func(typ *Type) { typ.RestoreBlob = nil },
-		"lacks RestoreCollection":    func(typ *Type) { typ.Kind = store.KindStream },
-		"lacks a Kind":               func(typ *Type) { typ.Kind = store.Kinds },
-		"lacks a Format":             func(typ *Type) { typ.Format = rdb.String },
-		"lacks Preview.Size":         func(typ *Type) { typ.Preview = Preview{} },
-		"the same Kind":              func(typ *Type) { typ.Kind = store.KindString },
-		"this name twice":            func(typ *Type) { typ.Commands[0].Name = "other" },
-		"lowercase letters":          func(typ *Type) { typ.Commands[0].Name = "t size" },
-		"must be declared before it": func(typ *Type) { typ.Commands[0].Like = "other" },
-		"needs a Role":               func(typ *Type) { typ.Commands[0] = &Spec{Name: "x", Scope: ScopeNode} },
-		"needs a Scope":              func(typ *Type) { typ.Commands[0] = &Spec{Name: "x", Role: RoleFrontEnd} },
-		"instead of FlagNoMulti":     func(typ *Type) { typ.Commands[0].Flags |= FlagNoMulti },
-		"declares the group":         func(typ *Type) { typ.Commands[0].Group = "nothing" },
+		"is missing Dump":              func(typ *Type) { typ.Dump = nil },
+		"is missing Encoding":          func(typ *Type) { typ.Encoding = nil },
+		"is missing EventClass":        func(typ *Type) { typ.EventClass = 0 },
+		"is missing RestoreBlob":       func(typ *Type) { typ.RestoreBlob = nil },
+		"is missing RestoreCollection": func(typ *Type) { typ.Kind = store.KindStream },
+		"is missing a Kind":            func(typ *Type) { typ.Kind = store.Kinds },
+		"is missing a Format":          func(typ *Type) { typ.Format = rdb.String },
+		"is missing Preview.Size":      func(typ *Type) { typ.Preview = Preview{} },
+		"the same Kind":                func(typ *Type) { typ.Kind = store.KindString },
+		"this name twice":              func(typ *Type) { typ.Commands[0].Name = "other" },
+		"lowercase letters":            func(typ *Type) { typ.Commands[0].Name = "t size" },
+		"must be declared before it":   func(typ *Type) { typ.Commands[0].Like = "other" },
+		"needs a Role":                 func(typ *Type) { typ.Commands[0] = &Spec{Name: "x", Scope: ScopeNode} },
+		"needs a Scope":                func(typ *Type) { typ.Commands[0] = &Spec{Name: "x", Role: RoleFrontEnd} },
+		"instead of FlagNoMulti":       func(typ *Type) { typ.Commands[0].Flags |= FlagNoMulti },
+		"declares the group":           func(typ *Type) { typ.Commands[0].Group = "nothing" },
 	} {
 		typ := completeType("t.size")
 		other := completeType("other")

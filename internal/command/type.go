@@ -130,7 +130,7 @@ func (t *Type) check() error {
 		{"Preview.Size", t.Preview.Size != ""},
 	} {
 		if !part.present {
-			return fmt.Errorf("type %q lacks %s", t.Name, part.name)
+			return fmt.Errorf("type %q is missing %s", t.Name, part.name)
 		}
 	}
 	return nil

@@ -240,12 +240,14 @@ func TestSession_ReadsWaitForTheLastSeenIndex(t *testing.T) {
 	}
 	write(2)
 	c.Try("GET " + key)
-	if barriers := p.TakeBarriers(); len(barriers) != 1 || barriers[0].Arg != part.State().Index || barriers[0].Arg < 5 {
+	if barriers := p.TakeBarriers(); len(barriers) != 1 || barriers[0].Arg != part.State().Index ||
+		barriers[0].Arg < 5 {
 		t.Errorf("after further writes, the barriers are %v, want one for index %d", barriers, part.State().Index)
 	}
 	c.Try("GET " + h.KeyIn(4))
 	if barriers := p.TakeBarriers(); len(barriers) != 1 || barriers[0].Arg != 0 {
-		t.Errorf("for a partition that the connection has not used, the barriers are %v, want one for index 0", barriers)
+		t.Errorf("for a partition that the connection has not used, the barriers are %v, want one for index 0",
+			barriers)
 	}
 }
 

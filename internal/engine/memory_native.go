@@ -97,7 +97,8 @@ func (e *Engine) memoryPage(p *partition.Partition, body *keystats.Request, user
 	})
 	start := time.Now()
 	duty := snapshot.NewDutyCycle(time.Now)
-	for remaining := int(min(cmp.Or(body.Limit, memoryPageKeys), memoryPageKeys)); remaining > 0; remaining -= memoryStepKeys {
+	pageKeys := int(min(cmp.Or(body.Limit, memoryPageKeys), memoryPageKeys))
+	for remaining := pageKeys; remaining > 0; remaining -= memoryStepKeys {
 		if cmp.Or(e.Ctx.Err(), duty.Throttle(e.Ctx)) != nil {
 			return dataset.ErrShuttingDown
 		}

@@ -27,7 +27,8 @@ func TestNative_PutsHonorTheirConditions(t *testing.T) {
 		mismatched := put(wire.WriteIfVersion, "x", 0, version+1)
 		harness.WantReply(t, "if version, wrong version", mismatched, wire.VersionMismatch, "")
 		if mismatched.Version != version {
-			t.Errorf("the VERSION_MISMATCH reply has version %d, want the current version %d", mismatched.Version, version)
+			t.Errorf("the VERSION_MISMATCH reply has version %d, want the current version %d",
+				mismatched.Version, version)
 		}
 		matched := put(wire.WriteIfVersion, "two", 0, version)
 		harness.WantReply(t, "if version, correct version", matched, wire.OK, "")

@@ -50,7 +50,8 @@ func TestEval_CrossPartitionCommandsDoNotLogLargeCollections(t *testing.T) {
 	checkSame := func(request string) {
 		t.Helper()
 		request = strings.ReplaceAll(request, "; ", "\r\n") + "\r\n"
-		if got, want := partitioned.Exchange(request), reference.Exchange(request); got != want || strings.HasPrefix(got, "-") {
+		if got, want := partitioned.Exchange(request), reference.Exchange(request); got != want ||
+			strings.HasPrefix(got, "-") {
 			t.Fatalf("%q returned %.200q, want %.200q and no error", request, got, want)
 		}
 	}
@@ -79,7 +80,8 @@ func TestEval_CrossPartitionCommandsDoNotLogLargeCollections(t *testing.T) {
 				checkSame(fmt.Sprintf("DUMP %s%c; TTL %[1]s%c", tag, kind))
 			}
 		}
-		partitioned = harness.New(t, harness.Options{Dir: "data", FS: disk.CrashClone(nil), Policy: wal.Always}).Connect()
+		partitioned = harness.New(t,
+			harness.Options{Dir: "data", FS: disk.CrashClone(nil), Policy: wal.Always}).Connect()
 	}
 }
 

@@ -103,7 +103,8 @@ func TestBacklog_NoPeerReliesOnANodeWhoseRecordsWaitForSpace(t *testing.T) {
 		c := startPeers(t, 1, wal.Always)
 		n := c.nodes[0]
 		o := peerOptions(t, vfs.NewMem(), wal.Always)
-		caller := peers.NewNetwork(meta.NodeInfo{ID: ring.NodeID{7}, Boot: 1}, metagroup.New(nil, nil, nil), peers.NewStates(), nil, nil)
+		caller := peers.NewNetwork(meta.NodeInfo{ID: ring.NodeID{7}, Boot: 1}, metagroup.New(nil, nil, nil),
+			peers.NewStates(), nil, nil)
 		peers.NewGossip(peers.GossipConfig{Network: caller})
 		if err := caller.Listen(transport.Options{Network: o.Network, Logger: n.logger}); err != nil {
 			t.Fatal(err)

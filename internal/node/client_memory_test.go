@@ -87,7 +87,8 @@ func TestStoredReplies_StayWithinEveryReplicasBudget(t *testing.T) {
 		rejected := c.getDel(strconv.Itoa(clients), sessionAt(began, clients))
 		// Skip the check if so much time has passed that the stored replies may have been
 		// discarded.
-		if inTime := c.nodes[0].Now()-began < 4000; inTime && (used < clients*valueSize || rejected.Status != wire.Busy) {
+		if inTime := c.nodes[0].Now()-began < 4000; inTime &&
+			(used < clients*valueSize || rejected.Status != wire.Busy) {
 			t.Errorf("budget use = %d bytes and status = %v, want at least %d bytes and Busy",
 				used, rejected.Status, clients*valueSize)
 		}

@@ -48,7 +48,8 @@ func TestClusterStats_MatchTheStateOfTheCluster(t *testing.T) {
 						return false
 					}
 				}
-				if leads != partitions || len(s.Peers) != 2 || s.Raft.WorkerIterations == 0 || s.Raft.WorkerBusySeconds == 0 {
+				if leads != partitions || len(s.Peers) != 2 || s.Raft.WorkerIterations == 0 ||
+					s.Raft.WorkerBusySeconds == 0 {
 					return false
 				}
 				sum.Raft.Leaders += s.Raft.Leaders
@@ -66,7 +67,8 @@ func TestClusterStats_MatchTheStateOfTheCluster(t *testing.T) {
 			// snapshot that was sent must have been received and installed.
 			snaps := &sum.Snapshots
 			return sum.Raft.Leaders == partitions+1 && sum.Raft.Followers == 2*(partitions+1) && sum.Raft.Applied >= 30 &&
-				sum.Reads.ByLevel["linearizable"] >= 30 && snaps.Installed >= 2 && snaps.Installed == snaps.Received && snaps.Sent == snaps.Received &&
+				sum.Reads.ByLevel["linearizable"] >= 30 && snaps.Installed >= 2 &&
+				snaps.Installed == snaps.Received && snaps.Sent == snaps.Received &&
 				snaps.SentBytes == snaps.ReceivedBytes && snaps.SentBytes > 0 && snaps.Sending == 0
 		})
 	})
@@ -94,7 +96,8 @@ func TestClusterStats_IsolatedOrRemovedNodeIsDetached(t *testing.T) {
 		}
 		suite.Eventually(t, "all partitions are reported to have lost their majority", func() bool {
 			s := survivor.status.Stats().Cluster
-			return s.Partitions.WithoutMajority == len(survivor.set.Present()) && s.Partitions.Degraded == s.Partitions.WithoutMajority
+			return s.Partitions.WithoutMajority == len(survivor.set.Present()) &&
+				s.Partitions.Degraded == s.Partitions.WithoutMajority
 		})
 
 		c.start(1)

@@ -341,7 +341,8 @@ func TestCorruption_EntryFromANewerVersionFailsStartup(t *testing.T) {
 		if err := l.Close(); err != nil {
 			t.Fatal(err)
 		}
-		if err := startupError(t, clone); !strings.Contains(err.Error(), "index 2") && !strings.Contains(err.Error(), "entry 2") {
+		if err := startupError(t, clone); !strings.Contains(err.Error(), "index 2") &&
+			!strings.Contains(err.Error(), "entry 2") {
 			t.Errorf("startup with the entry %q failed with %v, want an error that names index 2", payload, err)
 		}
 	}

@@ -67,7 +67,9 @@ func submit(n *Node, key, value string) (pos uint64, err error) {
 // writes.
 func TestDisk_FailedFsyncIsFatal(t *testing.T) {
 	for _, policy := range policies {
-		t.Run(policy.String(), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { testFailedFsync(t, policy) }) })
+		t.Run(policy.String(), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { testFailedFsync(t, policy) })
+		})
 	}
 }
 

@@ -192,7 +192,9 @@ func TestEviction_KeepsTheCacheFullInACluster(t *testing.T) {
 		c.churn(c.all[0], "hset", "old", 800)
 		cluster.split(0, 4)
 		cluster.awaitSplit(0, 4)
-		suite.Eventually(t, "the cache stays full", func() bool { return c.all[0].set.Limiter.Usage.Data() > cacheLimit/100*95 })
+		suite.Eventually(t, "the cache stays full", func() bool {
+			return c.all[0].set.Limiter.Usage.Data() > cacheLimit/100*95
+		})
 		c.churn(c.all[0], "hset", "new", 100)
 		for i := range 100 {
 			if !c.has(fmt.Sprint("new", i)) {
@@ -300,7 +302,9 @@ func TestMemoryLimit_CountsProposedWrites(t *testing.T) {
 					return err == nil && <-o.done == nil
 				})
 			}
-			suite.Eventually(t, "all reservations are freed", func() bool { return !n.set.Partition([]byte("a")).HasReservations() })
+			suite.Eventually(t, "all reservations are freed", func() bool {
+				return !n.set.Partition([]byte("a")).HasReservations()
+			})
 		}
 	})
 }

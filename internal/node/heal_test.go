@@ -154,7 +154,8 @@ func TestHeal_PowerLossAtAnyPointKeepsTheCorruptFiles(t *testing.T) {
 		for _, path := range snapshotsOf(t, c.disks[i], group) {
 			bad = append(bad, readFile(t, c.disks[i], path))
 		}
-		recorder := &crasher{mem: c.disks[i], rng: mathrand.New(mathrand.NewSource(newRand(t).Int64())), every: 1, enabled: true}
+		recorder := &crasher{mem: c.disks[i], rng: mathrand.New(mathrand.NewSource(newRand(t).Int64())),
+			every: 1, enabled: true}
 		c.hooks[i].set(recorder.hook)
 		c.start(i)
 		c.awaitHealed(i, group, before.ID)
@@ -170,7 +171,8 @@ func TestHeal_PowerLossAtAnyPointKeepsTheCorruptFiles(t *testing.T) {
 		removed := 0
 		total := len(recorder.crashes)
 		for at, crash := range recorder.crashes {
-			if at%(1+total/suite.Size(25, 100)) != 0 && crash.at.Kind != vfs.OpRename && crash.at.Kind != vfs.OpSyncDir {
+			if at%(1+total/suite.Size(25, 100)) != 0 && crash.at.Kind != vfs.OpRename &&
+				crash.at.Kind != vfs.OpSyncDir {
 				// Test every rename and directory sync, but only a sample of the other operations.
 				continue
 			}
@@ -229,8 +231,12 @@ func containsFile(t *testing.T, disk vfs.FS, contents []byte) bool {
 func TestHeal_InterruptedHealingResumes(t *testing.T) {
 	t.Parallel()
 	for name, at := range map[string]func(vfs.Op) bool{
-		"syncing the damaged directory": func(op vfs.Op) bool { return op.Kind == vfs.OpSyncDir && strings.HasSuffix(op.Name, "damaged") },
-		"removing the low watermark":    func(op vfs.Op) bool { return op.Kind == vfs.OpRename && strings.HasSuffix(op.To, "FLOORS") },
+		"syncing the damaged directory": func(op vfs.Op) bool {
+			return op.Kind == vfs.OpSyncDir && strings.HasSuffix(op.Name, "damaged")
+		},
+		"removing the low watermark": func(op vfs.Op) bool {
+			return op.Kind == vfs.OpRename && strings.HasSuffix(op.To, "FLOORS")
+		},
 	} {
 		bubble.Run(t, name, func(t *testing.T) {
 			c, want := clusterWithData(t)
@@ -360,7 +366,8 @@ func TestHeal_NoReplicaIsDroppedIfAMajorityIsCorrupt(t *testing.T) {
 				c.start(i)
 			}
 		}
-		if now := c.nodes[1].lost.Corrupt(group); now.Replica != hard.Replica || now.Term < hard.Term || now.Vote != hard.Vote {
+		if now := c.nodes[1].lost.Corrupt(group); now.Replica != hard.Replica || now.Term < hard.Term ||
+			now.Vote != hard.Vote {
 			t.Errorf("hard state changed from %+v to %+v, want the same replica and vote, "+
 				"and no lower term", hard, now)
 		}
@@ -415,7 +422,8 @@ func TestHeal_StartupFailsWithoutAHealthyMajority(t *testing.T) {
 			}
 			err = n.Load(t.Context())
 			n.Close()
-			if !errors.Is(err, raftgroup.ErrGap) || !strings.Contains(err.Error(), "group 1:") || !strings.Contains(err.Error(), "only 1 of 2 voters") ||
+			if !errors.Is(err, raftgroup.ErrGap) || !strings.Contains(err.Error(), "group 1:") ||
+				!strings.Contains(err.Error(), "only 1 of 2 voters") ||
 				!strings.Contains(err.Error(), "vega-server check") {
 				t.Fatalf("Load() = %v, want ErrGap with the group, its remaining voters and advice to run "+
 					"vega-server check", err)

@@ -87,7 +87,8 @@ func TestLongEntry_DelaysOnlyItsOwnPartition(t *testing.T) {
 		// loop.
 		write := newOutcome()
 		read := newOutcome()
-		_, submitErr := n.set.Writer.Submit(p, n.Now(), command.AppendPut(command.Begin(nil), []byte(key), []byte("next"), command.PutOp{}), write)
+		_, submitErr := n.set.Writer.Submit(p, n.Now(),
+			command.AppendPut(command.Begin(nil), []byte(key), []byte("next"), command.PutOp{}), write)
 		if grant, err := n.set.Reader.BeginRead(p, wire.Local, 0, read); err != nil || !grant.Wait {
 			t.Fatalf("BeginRead() = %+v, %v; want Wait to be set, so that the read does not block "+
 				"on a lock stripe", grant, err)

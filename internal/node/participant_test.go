@@ -81,7 +81,9 @@ func TestParticipant_PreparedTransactionSurvivesSnapshotsAndPowerLoss(t *testing
 		inLog := c.nthKey(2, 0)
 		c.mustParticipate(1, prepareSet(1, inSnapshot, 0, 1, 2))
 		for _, n := range c.nodes {
-			suite.Eventually(t, "the transaction is prepared", func() bool { return n.set.Partitions()[1].Locks() != nil })
+			suite.Eventually(t, "the transaction is prepared", func() bool {
+				return n.set.Partitions()[1].Locks() != nil
+			})
 			snapshotNow(t, n)
 		}
 		c.mustParticipate(2, prepareSet(1, inLog, 0, 1, 2))

@@ -377,7 +377,8 @@ func TestPeers_FollowerRedirectsToTheLeader(t *testing.T) {
 			suite.Eventually(t, fmt.Sprintf("node %d redirects to the leader", i), func() bool {
 				var notLeader *partition.NotLeaderError
 				_, err := n.set.Writer.Submit(n.set.Partitions()[p], n.Now(), command.AppendPut(command.Begin(nil), []byte("k"), nil, command.PutOp{}), newOutcome())
-				return errors.As(err, &notLeader) && notLeader.Leader == leader.dir.Node && strings.HasPrefix(notLeader.Addr, "client-")
+				return errors.As(err, &notLeader) && notLeader.Leader == leader.dir.Node &&
+					strings.HasPrefix(notLeader.Addr, "client-")
 			})
 		}
 	})

@@ -136,7 +136,9 @@ func TestReceivedSnapshot_OneOfTwoConcurrentSnapshotsIsInstalled(t *testing.T) {
 			if acceptedIndex == 0 {
 				t.Fatalf("partition %d: neither snapshot was accepted: %v", partition, errs)
 			}
-			suite.Eventually(t, "the accepted snapshot is installed", func() bool { return p.State().Index >= acceptedIndex })
+			suite.Eventually(t, "the accepted snapshot is installed", func() bool {
+				return p.State().Index >= acceptedIndex
+			})
 		}
 	})
 }

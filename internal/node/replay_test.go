@@ -68,7 +68,8 @@ func TestReplay_DetectsMissingReplicaState(t *testing.T) {
 			"a member", recoveredNode{Joined: true, HadPeers: true}, []wal.Record{stateRecord(0, 3)},
 			[]wal.Record{stateRecord(1, 3)}, nil, "", statusRaft,
 		},
-		{"a node whose replica was removed", recoveredNode{Joined: true}, []wal.Record{stateRecord(0, 3)}, []wal.Record{stateRecord(1, 3), raftgroup.GoneRecord(1, 3)}, nil, "", statusAbsent},
+		{"a node whose replica was removed", recoveredNode{Joined: true}, []wal.Record{stateRecord(0, 3)},
+			[]wal.Record{stateRecord(1, 3), raftgroup.GoneRecord(1, 3)}, nil, "", statusAbsent},
 		{
 			"a founder whose replica was removed", recoveredNode{HadPeers: true}, []wal.Record{stateRecord(0, 1)},
 			[]wal.Record{stateRecord(1, 1), raftgroup.GoneRecord(1, 1)}, nil, "", statusAbsent,
@@ -86,9 +87,13 @@ func TestReplay_DetectsMissingReplicaState(t *testing.T) {
 		},
 		{"a snapshot of a later replica than the removed one", recoveredNode{Joined: true}, []wal.Record{stateRecord(0, 3)}, []wal.Record{raftgroup.GoneRecord(1, 3)},
 			[]raftgroup.Replica{{ID: 5, Node: recoveredID, Role: raftgroup.Voter}}, "its snapshot contains replica 5", statusAbsent},
-		{"a node with a quarantined replica", recoveredNode{Joined: true, Corrupt: func(uint32) bool { return true }}, []wal.Record{stateRecord(0, 3)}, nil, nil, "", statusCorrupt},
-		{"a corrupt replica, and no meta group", recoveredNode{Joined: true, Corrupt: func(uint32) bool { return true }}, nil, nil, nil, lost, statusCorrupt},
-		{"a snapshot of the removed replica", recoveredNode{Joined: true}, []wal.Record{stateRecord(0, 3)}, []wal.Record{raftgroup.GoneRecord(1, 3)},
+		{"a node with a quarantined replica", recoveredNode{Joined: true, Corrupt: func(uint32) bool { return true }},
+			[]wal.Record{stateRecord(0, 3)}, nil, nil, "", statusCorrupt},
+		{"a corrupt replica, and no meta group", recoveredNode{Joined: true, Corrupt: func(uint32) bool {
+			return true
+		}}, nil, nil, nil, lost, statusCorrupt},
+		{"a snapshot of the removed replica", recoveredNode{Joined: true}, []wal.Record{stateRecord(0, 3)},
+			[]wal.Record{raftgroup.GoneRecord(1, 3)},
 			[]raftgroup.Replica{{ID: 3, Node: recoveredID, Role: raftgroup.Voter}}, "", statusAbsent},
 	} {
 		c.node.ID = recoveredID

@@ -31,7 +31,9 @@ const smallDisk = 12 * 32 << 10
 // temporarily.
 func TestReservedSpace_LogThatFillsItsDiskIsTruncatedAutomatically(t *testing.T) {
 	for _, policy := range policies {
-		t.Run(policy.String(), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { testAutomaticTruncation(t, policy) }) })
+		t.Run(policy.String(), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { testAutomaticTruncation(t, policy) })
+		})
 	}
 }
 
@@ -71,7 +73,9 @@ func testAutomaticTruncation(t *testing.T, policy wal.SyncPolicy) {
 // log and accept writes again.
 func TestReservedSpace_FullLogIsTruncatedOnceSnapshotsFit(t *testing.T) {
 	for _, policy := range policies {
-		t.Run(policy.String(), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { testFullLogTruncation(t, policy) }) })
+		t.Run(policy.String(), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { testFullLogTruncation(t, policy) })
+		})
 	}
 }
 

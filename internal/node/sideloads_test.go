@@ -192,7 +192,8 @@ func TestSideload_FileStaysAsLongAsAnOlderSnapshotNeedsIt(t *testing.T) {
 	if err := startupError(t, bad); !strings.Contains(err.Error(), file) {
 		t.Errorf("startup returned %v, want an error that names %s", err, file)
 	}
-	if report, err := datadir.Repair(bad, "data", datadir.Options{Apply: true}); err != nil || report.Verdict != datadir.Damaged {
+	if report, err := datadir.Repair(bad, "data", datadir.Options{Apply: true}); err != nil ||
+		report.Verdict != datadir.Damaged {
 		t.Fatalf("Repair returned error %v and report %+v, want nil and a report of corruption", err, report)
 	}
 	listsOn(t, bad)

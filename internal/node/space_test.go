@@ -37,7 +37,8 @@ func (c *testCluster) tryPut(key, value string) error {
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(5 * time.Millisecond) {
 		err := c.putOnce(key, value)
 		var notLeader *partition.NotLeaderError
-		leaderChanging := errors.As(err, &notLeader) || errors.Is(err, partition.ErrNoLeader) || errors.Is(err, partition.ErrUnknownOutcome)
+		leaderChanging := errors.As(err, &notLeader) || errors.Is(err, partition.ErrNoLeader) ||
+			errors.Is(err, partition.ErrUnknownOutcome)
 		if (!leaderChanging && !errors.Is(err, wal.ErrBusy)) || time.Now().After(deadline) {
 			return err
 		}

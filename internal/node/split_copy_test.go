@@ -279,7 +279,9 @@ func TestSplit_BackupSwapAndFlushDoNotWaitForTheDeletionOfMovedKeys(t *testing.T
 
 		session := &command.Session{Seq: 1}
 		binary.BigEndian.PutUint64(session.ID[:], uint64(c.nodes[1].Now()))
-		suite.Eventually(t, "SWAPDB", func() bool { return c.nodes[1].Keyspace().SwapDatabases(t.Context(), 0, 1, session) == nil })
+		suite.Eventually(t, "SWAPDB", func() bool {
+			return c.nodes[1].Keyspace().SwapDatabases(t.Context(), 0, 1, session) == nil
+		})
 		swapped := map[string]string{}
 		for key, value := range want {
 			swapped[string(database.AppendKey(nil, 1, []byte(key)))] = value

@@ -323,8 +323,10 @@ func TestSplit_NodeSurvivesPowerLossWhileInstallingAnOfferedSnapshot(t *testing.
 		}
 
 		id := g.Configuration().ReplicaOn(n.dir.Node)
-		if err := n.receiver.ReceiveOffer(t.Context(), m.Group, id, budget.Size()+1, offered); err != memory.ErrDoesNotFit {
-			t.Fatalf("ReceiveOffer of a snapshot larger than the memory budget = %v, want %v", err, memory.ErrDoesNotFit)
+		if err := n.receiver.ReceiveOffer(t.Context(), m.Group, id, budget.Size()+1,
+			offered); err != memory.ErrDoesNotFit {
+			t.Fatalf("ReceiveOffer of a snapshot larger than the memory budget = %v, want %v",
+				err, memory.ErrDoesNotFit)
 		}
 
 		// Simulate a power failure after the replica has started, but before the log has recorded

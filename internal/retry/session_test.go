@@ -95,7 +95,8 @@ func TestSession_ExpiresWellBeforeTheServersLimit(t *testing.T) {
 		t.Errorf("DefaultAges() = %+v, which leaves too little margin for clock skew", ages)
 	}
 	for age, want := range map[time.Duration][2]bool{
-		0: {true, true}, ages.Use: {true, true}, ages.Use + 1: {false, true}, ages.Retry - 1: {false, true}, ages.Retry: {false, false},
+		0: {true, true}, ages.Use: {true, true}, ages.Use + 1: {false, true}, ages.Retry - 1: {false,
+			true}, ages.Retry: {false, false},
 	} {
 		if got := [2]bool{s.AcceptsWrites(ages, created.Add(age)), s.allowsRetry(ages, created.Add(age))}; got != want {
 			t.Errorf("at age %v: [AcceptsWrites allowsRetry] = %v, want %v", age, got, want)

@@ -31,7 +31,8 @@ func TestRetry_RetriableDependsOnOutcomeAndRequest(t *testing.T) {
 	}
 	all := []Request{read, noSession, numbered, forwarded, pinned, multiPartition}
 	for _, c := range []row{
-		{"lost before it was sent", LostUnsent, 0, []Request{read, noSession, numbered, forwarded, multiPartition}, false},
+		{"lost before it was sent", LostUnsent, 0,
+			[]Request{read, noSession, numbered, forwarded, multiPartition}, false},
 		{"lost after it was sent", LostSent, 0, []Request{read, numbered, forwarded, multiPartition}, true},
 		{"moved off a stalled connection", Stalled, 0, []Request{read, numbered, forwarded, multiPartition}, true},
 		{"timed out before it was sent", TimedOut, 0, nil, false},
@@ -44,7 +45,8 @@ func TestRetry_RetriableDependsOnOutcomeAndRequest(t *testing.T) {
 		{"unavailable", Replied, wire.Unavailable, all, false},
 		{"shutting down", Replied, wire.ShuttingDown, all, false},
 		{"loading", Replied, wire.Loading, all, false},
-		{"unknown outcome", Replied, wire.UnknownOutcome, []Request{read, numbered, forwarded, pinned, multiPartition}, true},
+		{"unknown outcome", Replied, wire.UnknownOutcome,
+			[]Request{read, numbered, forwarded, pinned, multiPartition}, true},
 		{"session expired", Replied, wire.SessionExpired, []Request{numbered}, false},
 		{"not found", Replied, wire.NotFound, nil, false},
 		{"not an integer", Replied, wire.NotInteger, nil, false},

@@ -233,7 +233,8 @@ var expressionKinds = map[string]func(g gen) string{
 		case 3:
 			return "string.rep(" + g.pick(g.text(), g.number()) + ", " + g.smallInt() + ")"
 		case 4:
-			return "string.char(" + strconv.Itoa(g.intn(256)) + ", " + strconv.Itoa(g.intn(256)) + "):byte(" + g.smallInt() + ")"
+			return "string.char(" + strconv.Itoa(g.intn(256)) + ", " + strconv.Itoa(g.intn(256)) +
+				"):byte(" + g.smallInt() + ")"
 		}
 		return joined("string.byte(" + g.text() + ", " + g.smallInt() + ", " + g.smallInt() + ")")
 	},
@@ -260,17 +261,22 @@ var expressionKinds = map[string]func(g gen) string{
 		case 1:
 			return "(function() local t = " + g.intArray() + ` table.sort(t) return table.concat(t, " ") end)()`
 		case 2: // ties reveal the order of equal elements
-			return "(function() local t = " + g.intArray() + ` table.sort(t, function(a, b) return a % 5 < b % 5 end) return table.concat(t, " ") end)()`
+			return "(function() local t = " + g.intArray() +
+				` table.sort(t, function(a, b) return a % 5 < b % 5 end) return table.concat(t, " ") end)()`
 		case 3:
-			return "(function() local t = " + g.intArray() + " local x = table.remove(t" + g.pick("", ", 1", ", 2", ", #t", ", 99", ", 0") + `) return tostring(x) .. "|" .. table.concat(t, " ") .. #t end)()`
+			return "(function() local t = " + g.intArray() + " local x = table.remove(t" + g.pick("", ", 1",
+				", 2", ", #t", ", 99", ", 0") + `) return tostring(x) .. "|" .. table.concat(t, " ") .. #t end)()`
 		case 4:
-			return "(function() local t = " + g.intArray() + " table.insert(t, " + g.pick("", "1, ", "#t, ", "#t + 1, ") + `99) return table.concat(t, " ") .. #t end)()`
+			return "(function() local t = " + g.intArray() + " table.insert(t, " + g.pick("",
+				"1, ", "#t, ", "#t + 1, ") + `99) return table.concat(t, " ") .. #t end)()`
 		case 5:
 			return "#" + g.list() + " + select('#', unpack(" + g.list() + "))"
 		case 6:
-			return `(function() local s = 0 for i = "` + g.smallInt() + `", "` + g.smallInt() + `" do s = s + i end return s end)()`
+			return `(function() local s = 0 for i = "` + g.smallInt() + `", "` + g.smallInt() +
+				`" do s = s + i end return s end)()`
 		case 7: // an invalid comparator
-			return "(function() local t, n = " + g.intArray() + ", 0 table.sort(t, function(a, b) n = n + 1 return " + g.pick("true", "a <= b", "n % 2 == 0") + ` end) return table.concat(t, " ") .. n end)()`
+			return "(function() local t, n = " + g.intArray() + ", 0 table.sort(t, function(a, b) n = n + 1 return " +
+				g.pick("true", "a <= b", "n % 2 == 0") + ` end) return table.concat(t, " ") .. n end)()`
 		}
 		return "(function() math.randomseed(" + strconv.Itoa(g.intn(1000)) + ") return math.random(" + g.pick("", "100", "5, 10", "0", "3, 1", "-5, 5") + ") end)()"
 	},
@@ -328,7 +334,8 @@ var expressionKinds = map[string]func(g gen) string{
 		return "struct.size(" + quote(format) + ")"
 	},
 	"bit": func(g gen) string {
-		return "bit." + g.pick("tobit", "bnot", "band", "bor", "bxor", "lshift", "rshift", "arshift", "rol", "ror", "bswap", "tohex") + "(" + g.numeric() + ", " + g.pick(g.smallInt(), g.number()) + ")"
+		return "bit." + g.pick("tobit", "bnot", "band", "bor", "bxor", "lshift", "rshift", "arshift",
+			"rol", "ror", "bswap", "tohex") + "(" + g.numeric() + ", " + g.pick(g.smallInt(), g.number()) + ")"
 	},
 	"argument": func(g gen) string { // numbers passed as command arguments
 		return "redis.call('ECHO', " + g.arithmetic(g.intn(2)) + ")"
@@ -336,7 +343,8 @@ var expressionKinds = map[string]func(g gen) string{
 	"coroutine": func(g gen) string {
 		return "(function() local r = {} local co = coroutine." + g.pick("wrap", "wrap", "create") + "(function(a, b) r[#r + 1] = tostring(a) " +
 			g.pick("for i = 1, 3 do r[#r + 1] = tostring(coroutine.yield(i, a)) end", "pcall(coroutine.yield, 1)", "error('x')", "coroutine.yield() coroutine.yield(1)") +
-			" return b end) for i = 1, " + g.smallInt() + " do " + joined("pcall(co, "+g.value()+", i)") + " r[#r + 1] = type(co) end return table.concat(r, ' ') end)()"
+			" return b end) for i = 1, " + g.smallInt() + " do " + joined("pcall(co, "+g.value()+", i)") +
+			" r[#r + 1] = type(co) end return table.concat(r, ' ') end)()"
 	},
 }
 

@@ -87,7 +87,8 @@ func (e *Engine) loadLibrary(source string, budget Budget) (*Library, error) {
 	}
 	for _, f := range reg.functions {
 		f.Script = Script{
-			digest: f.Name, source: source, flags: f.flags, chunk: c, function: f.Name, instanceBytes: reg.instanceBytes,
+			digest: f.Name, source: source, flags: f.flags, chunk: c, function: f.Name,
+			instanceBytes: reg.instanceBytes,
 		}
 	}
 	return &Library{Name: name, Functions: reg.functions, Bytes: c.size() + len(source) + reg.bytes}, nil

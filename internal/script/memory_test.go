@@ -169,7 +169,10 @@ func TestRun_CountsTheCallersMemoryAndTheBudget(t *testing.T) {
 	run := func(source string, in Input) error { return e.Run(&resp.Writer{Proto: 2}, load(t, e, source), in) }
 	queued := 0
 	err := run("for i = 1, 100 do redis.pcall('PING') end", Input{
-		Call:          func(dst []byte, _ int, _ [][]byte) []byte { queued += 1 << 20; return append(dst, ":1\r\n"...) },
+		Call: func(dst []byte, _ int, _ [][]byte) []byte {
+			queued += 1 << 20
+			return append(dst, ":1\r\n"...)
+		},
 		ExternalBytes: func() int { return queued },
 	})
 	if !errors.Is(err, ErrMemory) || queued > 5<<20 {

@@ -151,14 +151,18 @@ func TestRedirections_MatchRedis(t *testing.T) {
 	p.RemoveLeader(2)
 	p.SetLeader("", 3)
 	moved := fmt.Sprintf("-MOVED %d 10.0.0.2:7000\r\n", ring.Slot([]byte(remoteKey)))
-	const down = "-CLUSTERDOWN partition 2 has no leader at present, so nothing was executed; a majority of its replicas may be unavailable\r\n"
-	const tryAgain = "-TRYAGAIN The partition's leader is changing, or its address is not known yet; try again in a moment\r\n"
+	const down = "-CLUSTERDOWN partition 2 has no leader at present, so nothing was executed; " +
+		"a majority of its replicas may be unavailable\r\n"
+	const tryAgain = "-TRYAGAIN The partition's leader is changing, or its address is not known yet; " +
+		"try again in a moment\r\n"
 	for command, want := range map[string]string{
-		"GET " + remoteKey: moved, "SET " + remoteKey + " v": moved, "TTL " + remoteKey: moved, "DEL {" + remoteKey + "}1 {" +
+		"GET " + remoteKey: moved, "SET " + remoteKey + " v": moved, "TTL " + remoteKey: moved, "DEL {" +
+			remoteKey + "}1 {" +
 			remoteKey + "}2": moved, "MGET " + remoteKey: moved,
-		"GET " + leaderlessKey: down, "INCR " + leaderlessKey: down, "GET " + noAddrKey: tryAgain, "SET " + noAddrKey + " v": tryAgain,
-		"MSET a 1 b": "-ERR wrong number of arguments for 'mset' command\r\n",
-		"ASKING":     "+OK\r\n", "PING": "+PONG\r\n",
+		"GET " + leaderlessKey: down, "INCR " + leaderlessKey: down, "GET " + noAddrKey: tryAgain,
+		"SET " + noAddrKey + " v": tryAgain,
+		"MSET a 1 b":              "-ERR wrong number of arguments for 'mset' command\r\n",
+		"ASKING":                  "+OK\r\n", "PING": "+PONG\r\n",
 	} {
 		if got := c.Try(command); got != want {
 			t.Errorf("%s = %q, want %q", command, got, want)
@@ -174,7 +178,8 @@ func TestRedirections_MatchRedis(t *testing.T) {
 	p.Grant(0, nil)
 	c.Poll()
 	p.Grant(0, partition.NoLeaderError(2))
-	got, want = c.Ready(), "$-1\r\n"+down+fmt.Sprintf("-MOVED %d 2001:db8::7:7000\r\n", ring.Slot([]byte(remoteKey)))+down
+	got, want = c.Ready(), "$-1\r\n"+down+fmt.Sprintf("-MOVED %d 2001:db8::7:7000\r\n",
+		ring.Slot([]byte(remoteKey)))+down
 	if got != want {
 		t.Errorf("pipelined replies = %q, want %q", got, want)
 	}

@@ -73,7 +73,8 @@ func FuzzSession(f *testing.F) {
 			out = append(out, c.Take()...)
 		}
 		runtime.ReadMemStats(&after)
-		if got, limit := after.TotalAlloc-before.TotalAlloc, fuzzAllocBase+fuzzAllocPerInput*uint64(len(data))+fuzzAllocPerOutput*uint64(len(out)); got > limit {
+		if got, limit := after.TotalAlloc-before.TotalAlloc,
+			fuzzAllocBase+fuzzAllocPerInput*uint64(len(data))+fuzzAllocPerOutput*uint64(len(out)); got > limit {
 			t.Errorf("%d bytes of input and %d of output allocated %d bytes, want at most %d", len(data),
 				len(out), got, limit)
 		}

@@ -379,7 +379,8 @@ func TestLimits_ConnectionsAreLimitedInTotalAndPerAddress(t *testing.T) {
 	}
 	addr := open[0].Session.RemoteAddr
 	if ses, reason := h.Server.Admit(addr, addr, open[0]); ses != nil || reason != metrics.ClosedTooManyFromAddress {
-		t.Errorf("fourth connection from one address: close reason = %v, want ClosedTooManyFromAddress", reason.String())
+		t.Errorf("fourth connection from one address: close reason = %v, want ClosedTooManyFromAddress",
+			reason.String())
 	}
 	h.Server.Remove(open[0].Session)
 	if ses, _ := h.Server.Admit(addr, addr, open[0]); ses == nil {

@@ -74,7 +74,9 @@ func TestPushes_CheckPermissionsAtDelivery(t *testing.T) {
 					continue
 				}
 				t.Run(fmt.Sprint(name, "/", change, "/", queued), func(t *testing.T) {
-					h := newAuthHarness(t, harness.Options{Settings: func(c *config.Server) { c.KeyspaceEvents = "KEA" }})
+					h := newAuthHarness(t, harness.Options{Settings: func(c *config.Server) {
+						c.KeyspaceEvents = "KEA"
+					}})
 					setUsers(h, [2]string{"bob", authtest.Admin},
 						[2]string{"shop", authtest.Writer("shop:")})
 					c := connectAs(h, "bob")

@@ -18,7 +18,8 @@ const endlessScript = `EVAL "while true do end" 0` + "\r\n"
 
 // tooSlow is part of the error for a script that was aborted because it was blocking other
 // requests.
-const tooSlow = "the script or transaction was aborted without writing anything, because it ran for too long while other requests waited for it"
+const tooSlow = "the script or transaction was aborted without writing anything, " +
+	"because it ran for too long while other requests waited for it"
 
 // A script whose client has disconnected must not keep running forever, even if it is part of a
 // transaction or has more scripts pipelined after it.

@@ -102,7 +102,7 @@ func compatibilityTables(all []redisCommand) string {
 	}
 	return fmt.Sprintf("Of the %d commands and subcommands of Redis 8.8 (without modules and arrays), "+
 		"%d work as in Redis, %d differ, and %d are missing.\n\n"+
-		"| command | difference |\n| --- | --- |\n%s\n| missing | why |\n| --- | --- |\n%s",
+		"| Command | Difference |\n| --- | --- |\n%s\n| Missing | Why |\n| --- | --- |\n%s",
 		len(all), len(all)-len(differing)-len(missing), len(differing), len(missing),
 		rowsByNote(differing), rowsByNote(missing))
 }

@@ -152,7 +152,8 @@ func TestLimits_CountEachGroupOfAStreamForEachEntry(t *testing.T) {
 	} {
 		var replies []string
 		x.ApplyLimited(command.Limits{Work: 20_000}, &replies, line)
-		if spec, _ := types.Table().Resolve(words(line)); !spec.NeedsLimits(words(line)) || replies[0] != errorReply(command.ErrWorkLimit) {
+		if spec, _ := types.Table().Resolve(words(line)); !spec.NeedsLimits(words(line)) ||
+			replies[0] != errorReply(command.ErrWorkLimit) {
 			t.Errorf("%.50s = %.50q, want NeedsLimits() to be true and the work limit error", line, replies[0])
 		}
 		if commandtest.Fingerprint(x.Data, x.Now) != before {

@@ -11,7 +11,10 @@ import (
 // For each collection type, the test grows one key from 1,000 to 10,000 elements. The increase in
 // the estimate from MEMORY USAGE must be within 15% of the increase in the store's actual size.
 func TestMemoryUsage_IsCloseToActualMemory(t *testing.T) {
-	for _, format := range []string{"HSET k field:%010d 32-bytes-0123456789abcdefghijklm", "SADD k member:%09d", "ZADD k %[1]d member:%013[1]d", "RPUSH k item:%011d", "XADD k * sensor %016d"} {
+	for _, format := range []string{
+		"HSET k field:%010d 32-bytes-0123456789abcdefghijklm", "SADD k member:%09d",
+		"ZADD k %[1]d member:%013[1]d", "RPUSH k item:%011d", "XADD k * sensor %016d",
+	} {
 		x := commandtest.New(t, types.Table(), 2)
 		add := func(from, to int) (estimate, real int64) {
 			for i := from; i < to; i++ {

@@ -72,7 +72,8 @@ func corruption() *Experiment {
 			"but a node that **detects** corruption can stop, and the other replicas are still intact.",
 		Code: []Source{
 			{"internal/storage/wal/format.go", "verifyBatch", "verifies the log's checksums"},
-			{"internal/cluster/raftgroup/corruption.go", "CorruptionCheck", "determines what a corrupt replica may still do"},
+			{"internal/cluster/raftgroup/corruption.go", "CorruptionCheck",
+				"determines what a corrupt replica may still do"},
 		},
 		Read: []Link{
 			{"Repairing a corrupt replica", "docs/repair.md"},

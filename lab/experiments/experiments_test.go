@@ -32,7 +32,8 @@ func TestTexts_ReferOnlyToThingsThatExist(t *testing.T) {
 		}
 		for _, s := range e.Code {
 			name := s.Func[strings.LastIndex(s.Func, ".")+1:]
-			if !contains(s.File, " "+name+"(") && !contains(s.File, ") "+name+"(") && !contains(s.File, "type "+name+" ") && !contains(s.File, "\t"+name+" ") {
+			if !contains(s.File, " "+name+"(") && !contains(s.File, ") "+name+"(") &&
+				!contains(s.File, "type "+name+" ") && !contains(s.File, "\t"+name+" ") {
 				t.Errorf("experiment %d: %s does not declare %s", e.Number, s.File, s.Func)
 			}
 		}

@@ -205,8 +205,12 @@ var sentenceChecks = map[string]func(s sentence) bool{
 	`It runs the transfer on copies .*, and sends each partition its half in a PREPARE message`: func(s sentence) bool {
 		return s.sent(1, 2, "PREPARE", s.now()) && s.sent(1, 3, "PREPARE", s.now())
 	},
-	`The (PREPARE|FINISH) for node (\d) is lost`: func(s sentence) bool { return s.lost(1, s.who(2), s.groups[1], s.now()) },
-	`Node (\d) has PREPARE in its log`:           func(s sentence) bool { return s.hasEntry(s.who(1), "PREPARE", s.at) },
+	`The (PREPARE|FINISH) for node (\d) is lost`: func(s sentence) bool {
+		return s.lost(1, s.who(2), s.groups[1], s.now())
+	},
+	`Node (\d) has PREPARE in its log`: func(s sentence) bool {
+		return s.hasEntry(s.who(1), "PREPARE", s.at)
+	},
 	`It locks (\w+) and votes yes, but does not change the balance yet`: func(s sentence) bool {
 		node := accountNode[s.groups[1]]
 		return s.locked(node, s.at) && s.card(node, s.at).Value == s.card(node, 0).Value && s.sent(node, 1, "yes", s.now())
@@ -226,7 +230,9 @@ var sentenceChecks = map[string]func(s sentence) bool{
 	`It sends FENCE to each partition to find out how far the transfer got`: func(s sentence) bool {
 		return len(s.marks(anyone, "asked", since(s.at))) == 2 && s.sent(s.leader(s.at), anyone, "FENCE", since(s.at))
 	},
-	`Node (\d) will now reject the old coordinator`: func(s sentence) bool { return s.hasEntry(s.who(1), "FENCE", s.at) },
+	`Node (\d) will now reject the old coordinator`: func(s sentence) bool {
+		return s.hasEntry(s.who(1), "FENCE", s.at)
+	},
 	`It reports the transfer's status for (\w+): (.*)`: func(s sentence) bool {
 		node := accountNode[s.groups[1]]
 		coordinator := s.leader(s.at)
@@ -241,7 +247,9 @@ var sentenceChecks = map[string]func(s sentence) bool{
 
 	// Membership changes.
 	`The operator removes node (3) from the cluster`: func(s sentence) bool { return s.node().Role != "spare" },
-	`The new node becomes a learner: .*`:             func(s sentence) bool { return !s.marked(4, "leads", until(s.at)) },
+	`The new node becomes a learner: .*`: func(s sentence) bool {
+		return !s.marked(4, "leads", until(s.at))
+	},
 	`(In a single step, the voters change from .* to nodes 1, 2 and 4|The change starts)`: func(s sentence) bool {
 		return s.marked(4, "leads", s.now()) && (s.order.Bug == "") == (s.groups[1] == "The change starts")
 	},
@@ -346,7 +354,8 @@ func (r run) written(value string) bool {
 func (r run) clockwise(partition, nodes int) (node int) {
 	nearest := 1.
 	for _, p := range r.Ring.Points {
-		if distance := math.Mod(p.At-float64(partition)/float64(len(r.Ring.Owners))+1, 1); p.Node <= nodes && distance < nearest {
+		if distance := math.Mod(p.At-float64(partition)/float64(len(r.Ring.Owners))+1, 1); p.Node <= nodes &&
+			distance < nearest {
 			node = p.Node
 			nearest = distance
 		}

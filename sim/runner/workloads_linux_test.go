@@ -18,7 +18,8 @@ func TestWorkloads_EveryWorkloadMakesProgress(t *testing.T) {
 }
 
 func TestWorkloads_ScriptsThatWaitDuringASplitFindTheirKeys(t *testing.T) {
-	mustPass(t, suite.Size(5, 20), "-rate 5 -faults stalls -every-ms 300 -nodes 3 -partitions 1 -features splits,scripts")
+	mustPass(t, suite.Size(5, 20),
+		"-rate 5 -faults stalls -every-ms 300 -nodes 3 -partitions 1 -features splits,scripts")
 }
 
 // In the catch-up drill, a follower restarts after missing many writes. The seed chooses one

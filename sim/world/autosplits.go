@@ -36,7 +36,8 @@ func (w *World) finishAutoSplits() bool {
 	if !w.cfg.uses(featureAutoSplits) {
 		return true
 	}
-	if !w.setAndWait("split-bytes", "0") || !w.setAndWait("split-rate", "0") || !w.setAndWait("auto-split", "on") || !w.awaitConvergence() {
+	if !w.setAndWait("split-bytes", "0") || !w.setAndWait("split-rate", "0") ||
+		!w.setAndWait("auto-split", "on") || !w.awaitConvergence() {
 		return false
 	}
 	st := w.placed

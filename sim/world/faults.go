@@ -80,7 +80,9 @@ var faults = []fault{
 	}},
 	{kindLinks, "client isolated", func(w *World, m *machine) { w.route(w.anyClient(), m.address, cutPath) }},
 	{kindCorruption, "damage", func(w *World, m *machine) { w.corruptFiles(m, (*disk).anyFile) }},
-	{kindCorruption, "snapshots corrupted", func(w *World, m *machine) { w.corruptFiles(m, (*disk).snapshotsOfRandomPartition) }},
+	{kindCorruption, "snapshots corrupted", func(w *World, m *machine) {
+		w.corruptFiles(m, (*disk).snapshotsOfRandomPartition)
+	}},
 	{kindDescriptors, "no descriptors", (*World).exhaustDescriptors},
 	{kindDisk, "disk about to fail", func(w *World, m *machine) {
 		kinds := []vfs.Kind{vfs.OpWrite, vfs.OpSync, vfs.OpSync, vfs.OpRename, vfs.OpSyncDir, vfs.OpCreate}

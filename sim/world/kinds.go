@@ -20,7 +20,8 @@ const (
 )
 
 var kinds = []string{
-	kindPower, kindKill, kindLinks, kindDisk, kindFull, kindStalls, kindPauses, kindClocks, kindCorruption, kindDescriptors,
+	kindPower, kindKill, kindLinks, kindDisk, kindFull, kindStalls, kindPauses, kindClocks,
+	kindCorruption, kindDescriptors,
 }
 
 // drawKinds selects the kinds of faults for a run. Each kind is included with probability 1/2, and

@@ -128,7 +128,8 @@ func (o *observer) request(conn *clientConn, frame []byte) *Message {
 	if isAccountOp {
 		r.Key = ""
 	}
-	if put := (wire.PutBody{}); req.Op == wire.OpPut && put.Decode(req.OpFlags, req.Body, new(wire.DefaultLimits())) == nil {
+	if put := (wire.PutBody{}); req.Op == wire.OpPut &&
+		put.Decode(req.OpFlags, req.Body, new(wire.DefaultLimits())) == nil {
 		r.Value = excerpt(put.Value)
 	}
 	conn.open[req.ID] = openRequest{r, req.OpFlags}

@@ -28,7 +28,9 @@ func (s *scenarioRun) spreadLeaders() error {
 				return fmt.Errorf("node %d did not become the leader of partition %d (%v)", p+1, p, err)
 			}
 			time.Sleep(100 * time.Millisecond)
-			err = s.w.operator.request(wire.AdminRequest{Op: wire.AdminTransfer, Node: s.w.machines[p].id, Partition: &p})
+			err = s.w.operator.request(wire.AdminRequest{
+				Op: wire.AdminTransfer, Node: s.w.machines[p].id, Partition: &p,
+			})
 		}
 	}
 	return nil

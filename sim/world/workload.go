@@ -109,7 +109,8 @@ func (w *World) startWorkloads(ctx context.Context) {
 				start(w.workloads.archives)
 			}
 		case featureBackups:
-			w.workloads.backups = &backups{ledger: sharedLedger(), user: w.newUser(featureBackups, 2), disk: vfs.NewMem()}
+			w.workloads.backups = &backups{ledger: sharedLedger(), user: w.newUser(featureBackups, 2),
+				disk: vfs.NewMem()}
 			start(w.workloads.backups)
 		}
 	}

@@ -89,7 +89,8 @@ func (l *retention) restoreOldest(ctx context.Context) error {
 	state, err := checker.Restored(ctx, past, undo.At(target))
 	if err != nil {
 		after, _ := w.operator.status()
-		if reach := after.ChangeLog; reach != nil && len(reach.WithoutBase) == 0 && reach.SinceMs <= target.UnixMilli() {
+		if reach := after.ChangeLog; reach != nil && len(reach.WithoutBase) == 0 &&
+			reach.SinceMs <= target.UnixMilli() {
 			w.fail("the status advertises undo back to %v, but the restore failed: %v", since.Sub(w.began), err)
 		}
 		return err

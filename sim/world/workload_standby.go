@@ -95,7 +95,8 @@ func (l *standbyWorkload) run(ctx context.Context) {
 // usable returns the standby's status if it reports that the standby is usable, and nil otherwise.
 func (l *standbyWorkload) usable(ctx context.Context) *wire.StandbyStatus {
 	var reply wire.AdminStandbyReply
-	if adminQuery(ctx, l.target, wire.AdminStandby, &reply) != nil || reply.Standby == nil || reply.Standby.Problem != "" {
+	if adminQuery(ctx, l.target, wire.AdminStandby, &reply) != nil || reply.Standby == nil ||
+		reply.Standby.Problem != "" {
 		return nil
 	}
 	return reply.Standby

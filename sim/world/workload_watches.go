@@ -142,7 +142,8 @@ func (l *watches) check(ctx context.Context) {
 			f.w.eventually(ctx, "the watch on "+f.key, func() error {
 				want, err := l.ledger.readPair(ctx, p)
 				if got := f.values[p.keys[0]]; got != want || err != nil {
-					return errors.Join(fmt.Errorf("the watch reported %d for %s, want %d", got, p.keys[0], p.lowerBound()),
+					return errors.Join(fmt.Errorf("the watch reported %d for %s, want %d",
+						got, p.keys[0], p.lowerBound()),
 						err)
 				}
 				return nil

@@ -148,8 +148,10 @@ func TestRules_CatchEachKindOfViolation(t *testing.T) {
 		{"an unknown directory", file("internal/shiny", module+"/internal/node"), "has no rule"},
 		{"an unknown import", file("internal/node", module+"/internal/shiny"), "may only import"},
 		{"a socket in the replicated core", file("internal/cluster/raftgroup", "net"), "do without"},
-		{"file access that bypasses vfs", sourceFile{Path: "internal/storage/wal/x.go", Package: "internal/storage/wal", OSCalls: []string{"ErrExist", "Open"}}, "calls os.Open"},
-		{"a test importing a higher layer", sourceFile{Path: "client/x_test.go", Package: "client", Test: true, Imports: []string{module}}, ""},
+		{"file access that bypasses vfs", sourceFile{Path: "internal/storage/wal/x.go",
+			Package: "internal/storage/wal", OSCalls: []string{"ErrExist", "Open"}}, "calls os.Open"},
+		{"a test importing a higher layer",
+			sourceFile{Path: "client/x_test.go", Package: "client", Test: true, Imports: []string{module}}, ""},
 		{"a test importing a command", sourceFile{Path: "client/x_test.go", Package: "client", Test: true, Imports: []string{module + "/cmd/server"}}, "as processes"},
 	}
 	for _, c := range cases {

@@ -71,7 +71,8 @@ func (f nameFinder) visit(n ast.Node) (compares bool) {
 		return f.isName(n.Tag)
 	case *ast.BinaryExpr:
 		operands := []ast.Expr{n.X, n.Y}
-		return n.Op != token.ADD && slices.ContainsFunc(operands, f.isName) && slices.ContainsFunc(operands, isStringLiteral)
+		return n.Op != token.ADD && slices.ContainsFunc(operands, f.isName) &&
+			slices.ContainsFunc(operands, isStringLiteral)
 	case *ast.CallExpr:
 		called := types.ExprString(n.Fun)
 		hasStrings := strings.HasPrefix(called, "slices.") || slices.ContainsFunc(n.Args, isStringLiteral)

@@ -155,7 +155,8 @@ func faultProblems(page string, packages map[string][]string) (problems []string
 		}
 		commands := runTests.FindAllStringSubmatch(strings.ReplaceAll(cells[4], "\x00", "|"), -1)
 		for _, m := range names {
-			if !slices.ContainsFunc(commands, func(c []string) bool { return selectsTest(c[1], c[2], m[1], packages) }) {
+			if !slices.ContainsFunc(commands,
+				func(c []string) bool { return selectsTest(c[1], c[2], m[1], packages) }) {
 				problems = append(problems, fmt.Sprintf("%s: no command runs %s", row, m[1]))
 			}
 		}

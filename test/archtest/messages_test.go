@@ -36,7 +36,7 @@ const messagesFile = "testdata/messages.txt"
 // constants, types and functions.
 var messages = []struct{ dir, names string }{
 	{"internal/cluster/transport", `^(purpose|reply|hello$|helloReply$|helloSize|helloReplySize|callHeader|frameHeader|snapshotHeader|bodyTag|endTag|WrongVersion|BadRequest|WrongCluster|WrongNode|OwnAddress|CopyRunning|DuplicateID|NotAdmitted|Busy$)`},
-	{"internal/node/peers", `^((Frame|Call)[A-Z]\w*[^r]|CallTransfer|CallPinLeader|Declining|DiskFull|OverMemory|Pressure|leadersAddrAt|leaderBytes)$`},
+	{"internal/node/peers", `^((Frame|Call)[A-Z]\w*[^r]|CallTransfer|CallPinLeader|Declining|DiskFull|OverMemory|Pressure|leadersAddrOffset|leaderBytes)$`},
 	{"internal/node/members", `^(clusterInfo|verdict|joinReply|peerInfo)$`},
 	{"internal/node/replicas", `^(corruptEntryBytes|transferRequest)$`},
 	{"internal/node/verifier", `^(hashRequest|hashReply)$`},
@@ -51,7 +51,8 @@ var messages = []struct{ dir, names string }{
 	{"internal/engine/search", `^((action|outcome)[A-Z]|cursor(Fetch|Advance|Delete|Request)$)`},
 	{"internal/search/rows", `^(Search|Obsolete|Aggregate|Hybrid|TagValues)$`},
 	{"internal/cluster/relay", `^(Report|Update|Entry|Cursor)$`},
-	{"internal/cluster/txn", `^(kind[A-Z]|Prepare$|Finish$|Fence$|Reply$|Yes$|Stale$|Old$|Occupied$|Moved$|Conflict$|Repeated$)`},
+	{"internal/cluster/txn",
+		`^(kind[A-Z]|Prepare$|Finish$|Fence$|Reply$|Yes$|Stale$|Old$|Occupied$|Moved$|Conflict$|Repeated$)`},
 	{"internal/command", `^(op[A-Z]|entry(Has|Steps|RESP|Once)|If[A-Z]|KeepTTL|ReturnOld|hasExpiry|Expire[A-Z]{2}$|formats$)`},
 }
 

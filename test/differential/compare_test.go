@@ -115,7 +115,9 @@ func equal(mode string, a, b reply) bool {
 		}
 		return true
 	}
-	return a.kind == b.kind && sameText(a.text, b.text) && slices.EqualFunc(a.items, b.items, func(x, y reply) bool { return equal(mode, x, y) })
+	return a.kind == b.kind && sameText(a.text, b.text) && slices.EqualFunc(a.items, b.items, func(x, y reply) bool {
+		return equal(mode, x, y)
+	})
 }
 
 // withoutIdle removes the idle time from each claimed entry. Such an entry has four elements: the
@@ -169,7 +171,8 @@ func canonical(mode string, r reply) string {
 	var list []string
 	// Sort flat lists of fields and values in pairs, so that each value stays with its field.
 	size := 1
-	if (mode == "pairs" || r.kind == '%') && len(r.items)%2 == 0 && r.items[0].items == nil && r.items[len(r.items)-1].items == nil {
+	if (mode == "pairs" || r.kind == '%') && len(r.items)%2 == 0 && r.items[0].items == nil &&
+		r.items[len(r.items)-1].items == nil {
 		size = 2
 	}
 	for pair := range slices.Chunk(r.items, size) {

@@ -133,7 +133,8 @@ func compareWith(t *testing.T, address string) *comparison {
 	}
 	for line := range strings.Lines(string(data)) {
 		if columns := strings.Split(strings.TrimSpace(line), " ~ "); len(columns) == 4 {
-			c.allowed = append(c.allowed, allowance{compileAnchored(columns[0]), compileAnchored(columns[1]), compileAnchored(columns[2])})
+			c.allowed = append(c.allowed,
+				allowance{compileAnchored(columns[0]), compileAnchored(columns[1]), compileAnchored(columns[2])})
 		} else if line[0] != '#' && line != "\n" {
 			t.Fatalf("line in testdata/differences.txt does not have four columns: %s", line)
 		}
@@ -293,7 +294,8 @@ func (c *comparison) compare(redis, vega *resptest.Client, steps []step, same fu
 		if isExec && len(want.items) == len(queued) && len(got.items) == len(queued) {
 			for j, q := range queued {
 				if !same(q, want.items[j], got.items[j]) {
-					return &difference{i, step{append([]string{"EXEC"}, q.wrapper...), q.args, q.mode}, want.items[j], got.items[j]}
+					return &difference{i, step{append([]string{"EXEC"}, q.wrapper...), q.args, q.mode},
+						want.items[j], got.items[j]}
 				}
 			}
 		} else if !same(s, want, got) {

@@ -54,7 +54,8 @@ func TestFollow_NewFollowerContinuesInTheSameDatabase(t *testing.T) {
 				// the previous Follower may already have executed.
 				time.Sleep(300 * time.Millisecond)
 				old.Do("SET", "k", value)
-				for deadline := time.Now().Add(10 * time.Second); !strings.Contains(string(vega.Do("GET", "k")), value); time.Sleep(time.Millisecond) {
+				for deadline := time.Now().Add(10 * time.Second); !strings.Contains(string(vega.Do("GET", "k")),
+					value); time.Sleep(time.Millisecond) {
 					if time.Now().After(deadline) {
 						t.Errorf("GET k in database 3 = %q, want %q", vega.Do("GET", "k"), value)
 						break

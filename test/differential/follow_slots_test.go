@@ -77,7 +77,8 @@ func followMovingSlots(t *testing.T, program string) {
 	must(err)
 	defer db.Close()
 	m := follow.Migration{Options: follow.Options{
-		Source: source, Target: target, Client: db, Logf: t.Logf, Load: loader.LoadOptions{Store: loader.StoreIn(db, false)},
+		Source: source, Target: target, Client: db, Logf: t.Logf,
+		Load: loader.LoadOptions{Store: loader.StoreIn(db, false)},
 	}}
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -90,7 +91,8 @@ func followMovingSlots(t *testing.T, program string) {
 		time.Sleep(10 * time.Millisecond)
 	}
 	for key, move := range map[string]slotMove{"b": moveKeyByKey, "f": moveAtomically} {
-		for followers := m.Followers(); len(followers) == 0 || followers[0].Status().Commands == 0; followers = m.Followers() {
+		for followers := m.Followers(); len(followers) == 0 ||
+			followers[0].Status().Commands == 0; followers = m.Followers() {
 			write()
 		}
 		if err := move(ctx, nodes[0], nodes[1], nodes[0].ClusterKeySlot(ctx, key).Val(), key); err != nil {

@@ -59,7 +59,9 @@ var deployments = map[string]func(t *testing.T, program string) deployment{
 		port := freePort(t)
 		users := "--user mover on >moves ~* " + followPermissions + " --user app on >writes ~* +@all --user default off"
 		realredis.StartProgram(t, program, append([]string{"--port", port}, strings.Fields(users)...)...)
-		return deployment{URL: "redis://app:writes@127.0.0.1:" + port, follow: []string{"redis://mover:moves@127.0.0.1:" + port}}
+		return deployment{
+			URL: "redis://app:writes@127.0.0.1:" + port, follow: []string{"redis://mover:moves@127.0.0.1:" + port},
+		}
 	},
 	"tls": func(t *testing.T, program string) deployment {
 		port := freePort(t)
@@ -74,7 +76,8 @@ var deployments = map[string]func(t *testing.T, program string) deployment{
 		if err != nil {
 			t.Fatal(err)
 		}
-		w := deployment{URL: "rediss://127.0.0.1:" + port, CA: filepath.Join(dir, "ca.crt"), Cert: filepath.Join(dir, "clients/mover.crt"), Key: filepath.Join(dir, "clients/mover.key")}
+		w := deployment{URL: "rediss://127.0.0.1:" + port, CA: filepath.Join(dir, "ca.crt"),
+			Cert: filepath.Join(dir, "clients/mover.crt"), Key: filepath.Join(dir, "clients/mover.key")}
 		realredis.StartProgram(t, program, "--tls-port", port, "--tls-cert-file", filepath.Join(dir, "old/server.crt"), "--tls-key-file", filepath.Join(dir, "old/server.key"),
 			"--tls-ca-cert-file", w.CA, "--tls-auth-clients", "yes")
 		w.follow = []string{w.URL, "--source-ca", w.CA, "--source-cert", w.Cert, "--source-key", w.Key}
@@ -206,9 +209,11 @@ func switchUnderLoad(t *testing.T, old deployment) {
 		}
 	}
 	time.Sleep(2 * time.Second) // let the follower replicate some writes
-	switchOutput, err := exec.CommandContext(ctx, clustertest.Client(t), append([]string{"follow", "--switch", "--addr", node.Addr()}, old.follow...)...).CombinedOutput()
+	switchOutput, err := exec.CommandContext(ctx, clustertest.Client(t),
+		append([]string{"follow", "--switch", "--addr", node.Addr()}, old.follow...)...).CombinedOutput()
 	if err != nil {
-		t.Fatalf("follow --switch failed with %v: %s\nthe follower printed:\n%s", err, switchOutput, followOutput.String())
+		t.Fatalf("follow --switch failed with %v: %s\nthe follower printed:\n%s",
+			err, switchOutput, followOutput.String())
 	}
 	t.Logf("%s", strings.SplitN(string(switchOutput), "\n", 2)[0])
 	time.Sleep(time.Second) // let the clients write to VegaDB

@@ -100,7 +100,8 @@ func TestAcrossPartitions_LargeValuesWithoutAReplicaBehaveAsOnOneNode(t *testing
 			want, wantErr := single.Do(ctx, args...).Result()
 			got, gotErr := c.proxy.Do(ctx, args...).Result()
 			if !reflect.DeepEqual(got, want) || fmt.Sprint(gotErr) != fmt.Sprint(wantErr) {
-				t.Fatalf("%.60q = %.2000s, %v; want %.2000s, %v", args, fmt.Sprint(got), gotErr, fmt.Sprint(want), wantErr)
+				t.Fatalf("%.60q = %.2000s, %v; want %.2000s, %v",
+					args, fmt.Sprint(got), gotErr, fmt.Sprint(want), wantErr)
 			}
 			return got
 		}
@@ -272,7 +273,8 @@ func TestAcrossPartitions_AValueThatIsTooLargeStaysInItsPartition(t *testing.T) 
 				{"RENAME", large, to}, {"COPY", large, to}, {"EVAL", caught, 2, large, to},
 			} {
 				err := c.proxy.Do(ctx, args...).Err()
-				if err == nil || !strings.HasPrefix(err.Error(), "ERR a value is too large to move to another partition") {
+				if err == nil ||
+					!strings.HasPrefix(err.Error(), "ERR a value is too large to move to another partition") {
 					t.Errorf("%q returned %v, want an error that the value is too large to move between partitions",
 						args, err)
 				}

@@ -163,7 +163,9 @@ func TestConsole_SlowLogShowsOnlyKeysThatTheUserMayRead(t *testing.T) {
 	}
 	b.run(fmt.Sprintf("EVAL %q 1 own %d", script, steps))
 	truncated := long[:128] + "…"
-	for user, want := range map[string][]string{"ann": {"", "secret", truncated}, "shop": {"", "", truncated}, "rea": nil} {
+	for user, want := range map[string][]string{
+		"ann": {"", "secret", truncated}, "shop": {"", "", truncated}, "rea": nil,
+	} {
 		if keys := b.as(user).slowKeys("eval"); !slices.Equal(keys, want) {
 			t.Errorf("%s sees %q, want %q", user, keys, want)
 		}

@@ -153,7 +153,8 @@ func TestConsole_PageLoadsItsFilesFromTheNodeOnly(t *testing.T) {
 		t.Fatal(err)
 	}
 	response.Body.Close()
-	if policy := response.Header.Get("Content-Security-Policy"); !strings.Contains(policy, "default-src 'none'") || strings.Contains(policy, "unsafe") {
+	if policy := response.Header.Get("Content-Security-Policy"); !strings.Contains(policy, "default-src 'none'") ||
+		strings.Contains(policy, "unsafe") {
 		t.Errorf("Content-Security-Policy = %s, want default-src 'none' and nothing unsafe", policy)
 	}
 }
@@ -174,7 +175,8 @@ func TestConsole_CommandsAreLimitedByUserPermissionsAndTheConsoleSetting(t *test
 		{config.ConsoleRead, "ann", "PUBLISH news x", readOnly},
 		{config.ConsoleWrite, "ann", "MULTI", "(error) the console runs each command on a separate connection"},
 		{config.ConsoleWrite, "ann", "SELECT 1", "(error) console commands always use database 0"},
-		{config.ConsoleWrite, "ann", "SUBSCRIBE news", "(error) the console runs each command on a separate connection"},
+		{config.ConsoleWrite, "ann", "SUBSCRIBE news",
+			"(error) the console runs each command on a separate connection"},
 		{config.ConsoleWrite, "ann", "MONITOR", "(error) the console runs each command on a separate connection"},
 		{config.ConsoleRead, "ann", "MONITOR", "(error) the console runs each command on a separate connection"},
 		{config.ConsoleRead, "ann", "FLUSHALL", readOnly},

@@ -98,7 +98,9 @@ func TestConfigSet_KeyspaceEventsReachANodeThatIsDown(t *testing.T) {
 			t.Fatal(err)
 		}
 		restartedConn := dialRESP3(t, restarted.Addr())
-		soon(t, "notify-keyspace-events lE", func() string { return restartedConn.Words("CONFIG GET notify-keyspace-events") })
+		soon(t, "notify-keyspace-events lE", func() string {
+			return restartedConn.Words("CONFIG GET notify-keyspace-events")
+		})
 	})
 }
 

@@ -165,7 +165,9 @@ func TestIsolation_NodeIsUnreadyAndDisconnectsItsClients(t *testing.T) {
 				m.placeLeaders("spread") // so that DBSIZE needs another node
 				victim := m.leaderOfB()
 				idle := resptest.Dial(t, addrOf(victim), "SET b 1", "VEGA CONSISTENCY local")
-				wantClientsToFailOver(t, addrOf(victim), func() { m.setLinksOf(hostOf(victim), c.outgoing, c.incoming) })
+				wantClientsToFailOver(t, addrOf(victim), func() {
+					m.setLinksOf(hostOf(victim), c.outgoing, c.incoming)
+				})
 				wantReadyFor(t, 6*time.Second, m.nodes[(victim+1)%3].State, m.nodes[(victim+2)%3].State)
 				wantUnready(t, m.nodes[victim].State(), "is isolated")
 				resptest.Dial(t, addrOf(victim), "CLIENT SETINFO LIB-NAME vega-client").Want("-...", "GET b")

@@ -85,15 +85,20 @@ func TestJoin_RejectionsExplainTheReason(t *testing.T) {
 
 		other := t.TempDir()
 		vegadbtest.Stop(t, vegadbtest.Start(t, onDisk(other, "")))
-		wantErrorText(t, "a node in another cluster", startError(t, onDisk(other, first.PeerAddr())), "belongs to cluster", "remove --join")
+		wantErrorText(t, "a node in another cluster", startError(t, onDisk(other, first.PeerAddr())),
+			"belongs to cluster", "remove --join")
 		// An existing node starts even if its seeds are unreachable.
 		vegadbtest.Stop(t, vegadbtest.Start(t, onDisk(other, "127.0.0.1:1")))
 
-		wantErrorText(t, "a different number of partitions", startError(t, onDisk(t.TempDir(), first.PeerAddr()), func(c *vegadb.Config) { c.Partitions = 8 }),
+		wantErrorText(t, "a different number of partitions",
+			startError(t, onDisk(t.TempDir(), first.PeerAddr()), func(c *vegadb.Config) { c.Partitions = 8 }),
 			fmt.Sprint(first.Facts().Node.Partitions)+" partitions", "omit --partitions")
-		wantErrorText(t, "a client port for a seed", startError(t, onDisk(t.TempDir(), first.Addr())), first.Addr()+" is not a node's peer port", "it is the client port", "8344")
-		wantErrorText(t, "an admin port for a seed", startError(t, onDisk(t.TempDir(), first.AdminAddr())), first.AdminAddr()+" is not a node's peer port", "it is an HTTP server", "8344")
-		wantErrorText(t, "an in-memory node", startError(t, func(c *vegadb.Config) { c.InMemory, c.Join = true, first.PeerAddr() }), "in-memory")
+		wantErrorText(t, "a client port for a seed", startError(t, onDisk(t.TempDir(), first.Addr())),
+			first.Addr()+" is not a node's peer port", "it is the client port", "8344")
+		wantErrorText(t, "an admin port for a seed", startError(t, onDisk(t.TempDir(), first.AdminAddr())),
+			first.AdminAddr()+" is not a node's peer port", "it is an HTTP server", "8344")
+		wantErrorText(t, "an in-memory node",
+			startError(t, func(c *vegadb.Config) { c.InMemory, c.Join = true, first.PeerAddr() }), "in-memory")
 
 		// A node started on a copy of a member's data directory has the same identity as that
 		// member.
@@ -200,7 +205,8 @@ func TestPeers_AuthenticateWithCertificates(t *testing.T) {
 		if second.Facts().Node.ClusterID != first.Facts().Node.ClusterID {
 			t.Error("the second node has a different cluster ID, want it to join the first node's cluster")
 		}
-		wantErrorText(t, "an untrusted certificate", startError(t, onDisk(t.TempDir(), first.PeerAddr()), withTLS(otherCert, otherKey, otherCert)),
+		wantErrorText(t, "an untrusted certificate",
+			startError(t, onDisk(t.TempDir(), first.PeerAddr()), withTLS(otherCert, otherKey, otherCert)),
 			"cannot join a cluster", "certificate")
 	})
 }

@@ -81,7 +81,8 @@ func TestMonitor_ShowsTheCommandsOfScriptsOnceAndInOrderWhereverTheyRun(t *testi
 			}
 
 			// A call that is rejected must not appear either. This one contains a password.
-			got = monitorOutput(t, addr, `EVAL "redis.pcall('MIGRATE', 'host', 1, 'k', 0, 1, 'AUTH', 'pass' .. 'word')" 0`)
+			got = monitorOutput(t, addr,
+				`EVAL "redis.pcall('MIGRATE', 'host', 1, 'k', 0, 1, 'AUTH', 'pass' .. 'word')" 0`)
 			if len(got) != 1 {
 				t.Errorf("MONITOR printed %s for a command that scripts may not call, want only the EVAL", got)
 			}

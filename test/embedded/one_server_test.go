@@ -59,10 +59,12 @@ func testAnyCommandInATransaction(t *testing.T, ports []*redis.Client) {
 	for i, c := range ports {
 		c.MSet(ctx, "old", 1, "gone", 1)
 		// The script is unique to this iteration, so it has been loaded only through this port.
-		digest := c.ScriptLoad(ctx, fmt.Sprint("redis.call('SELECT', 5) return {{{{{{{{{redis.call('DBSIZE')}}}}}}}}} -- ", i)).Val()
+		digest := c.ScriptLoad(ctx,
+			fmt.Sprint("redis.call('SELECT', 5) return {{{{{{{{{redis.call('DBSIZE')}}}}}}}}} -- ", i)).Val()
 		// Each step is a command and its expected reply.
 		steps := [][2]string{
-			{"DBSIZE", "2"}, {"DEL gone", "1"}, {"KEYS *", "[old]"}, {"CLIENT SETNAME me", "OK"}, {"RPUSH new 1", "1"}, {"EVALSHA " + digest + " 0", "[[[[[[[[[0]]]]]]]]]"},
+			{"DBSIZE", "2"}, {"DEL gone", "1"}, {"KEYS *", "[old]"}, {"CLIENT SETNAME me", "OK"},
+			{"RPUSH new 1", "1"}, {"EVALSHA " + digest + " 0", "[[[[[[[[[0]]]]]]]]]"},
 			{"SCAN 0 COUNT 1000 TYPE list", "[0 [new]]"}, {"DBSIZE", "2"}, {"FLUSHDB", "OK"}, {"CLIENT GETNAME", "me"}, {"SET old 2", "OK"}, {"DBSIZE", "1"},
 		}
 		tx := c.TxPipeline()

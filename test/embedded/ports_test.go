@@ -178,8 +178,10 @@ func TestRedisClusterAddr_IsNextToAddrUnlessItIsSetOrTaken(t *testing.T) {
 		if text := log.String(); strings.Count(text, `WARN msg="cannot open the Redis Cluster port`) != 1 {
 			t.Errorf("the log should warn exactly once that the port stays closed, got: %s", text)
 		}
-		wantErrorText(t, "a port in use", startError(t, withAddrs("127.0.0.2:7030", "127.0.0.1:7100")), "--redis-cluster-addr 127.0.0.1:7100")
-		wantErrorText(t, "an open port", startError(t, withAddrs("127.0.0.2:7030", "0.0.0.0:7101")), "redis-cluster-addr", "no password")
+		wantErrorText(t, "a port in use", startError(t, withAddrs("127.0.0.2:7030", "127.0.0.1:7100")),
+			"--redis-cluster-addr 127.0.0.1:7100")
+		wantErrorText(t, "an open port", startError(t, withAddrs("127.0.0.2:7030", "0.0.0.0:7101")),
+			"redis-cluster-addr", "no password")
 
 		node := vegadbtest.Start(t, func(c *vegadb.Config) { c.AdvertiseRedisClusterAddr = "db.example.com:1" })
 		wantErrorText(t, "CLUSTER SLOTS", dialRESP3(t, node.RedisClusterAddr()).Words("CLUSTER SLOTS"),
@@ -239,7 +241,8 @@ func TestRedisClusterPort_OmitsNodesThatHaveItDisabled(t *testing.T) {
 			func(c *vegadb.Config) { c.RedisClusterAddr = config.RedisClusterNone })
 		var ports []string
 		for range 2 {
-			ports = append(ports, vegadbtest.Start(t, onDisk(t.TempDir(), closed.PeerAddr()), sixPartitions).RedisClusterAddr())
+			ports = append(ports,
+				vegadbtest.Start(t, onDisk(t.TempDir(), closed.PeerAddr()), sixPartitions).RedisClusterAddr())
 		}
 		for _, port := range ports {
 			c := dialRESP3(t, port)
@@ -275,7 +278,9 @@ func TestInfo_FieldsAreUniqueAndDoNotShadowRedisFields(t *testing.T) {
 			seen := map[string]bool{}
 			for _, match := range regexp.MustCompile(`(?m)^(\w+):`).FindAllStringSubmatch(info, -1) {
 				name := match[1]
-				shadows := slices.ContainsFunc(redisFields, func(other string) bool { return strings.HasSuffix(name, other) })
+				shadows := slices.ContainsFunc(redisFields, func(other string) bool {
+					return strings.HasSuffix(name, other)
+				})
 				if (seen[name] && name != "module") || (shadows && !slices.Contains(redisFields, name)) {
 					t.Errorf("INFO at %s: the field %s is a duplicate or ends with the name "+
 						"of a Redis field", addr, name)

@@ -30,7 +30,9 @@ func TestPorts_EnforceAuthenticationPermissionsAndTLS(t *testing.T) {
 	// with "shop:". Each user's password is the same as its name.
 	var users strings.Builder
 	users.WriteString("user default off\n")
-	for name, rules := range map[string]string{"root": authtest.Admin, "viewer": authtest.Reader(""), "shop": authtest.Writer("shop:")} {
+	for name, rules := range map[string]string{
+		"root": authtest.Admin, "viewer": authtest.Reader(""), "shop": authtest.Writer("shop:"),
+	} {
 		hash, err := auth.HashIterations(name, 10_000)
 		if err != nil {
 			t.Fatal(err)

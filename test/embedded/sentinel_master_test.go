@@ -233,7 +233,8 @@ func TestSentinel_DiscoveryPortServesNothingElse(t *testing.T) {
 			})
 			c := resptest.Dial(t, discovery, "AUTH default secret", "HELLO 3 AUTH default secret", "CLIENT SETNAME a")
 			c.WantWords("sentinel mymaster", "ROLE")
-			wantErrorText(t, "INFO", c.Do("INFO"), "redis_mode:sentinel", "master0:name=mymaster,status=ok,address="+n.Addr())
+			wantErrorText(t, "INFO", c.Do("INFO"), "redis_mode:sentinel",
+				"master0:name=mymaster,status=ok,address="+n.Addr())
 			if got := c.Do("INFO keyspace memory stats replication"); strings.Contains(got, "#") {
 				t.Errorf("INFO = %q, want no sections about the data", got)
 			}

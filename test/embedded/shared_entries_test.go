@@ -167,7 +167,8 @@ func TestNativeFrames_ShareLogEntriesAndKeepTheirVersionsAndIdempotency(t *testi
 		}
 		for _, attempt := range []string{"first", "repeated"} {
 			var replies []wire.Response
-			if entries := countEntries(t, db, func() { replies = sendFrames(t, addr, requests) }); entries > maxEntries {
+			if entries := countEntries(t, db,
+				func() { replies = sendFrames(t, addr, requests) }); entries > maxEntries {
 				t.Errorf("%s attempt: %d log entries for %d writes, want at most 10", attempt, entries, pipelineDepth)
 			}
 			for i, reply := range replies {

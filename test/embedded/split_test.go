@@ -130,13 +130,15 @@ func TestSplit_ClientsNoticeNothingWhenPartitionsSplit(t *testing.T) {
 			return inprocess.Open(t, client.Options{Addresses: cluster.Addrs(), Timeout: 20 * time.Second})
 		}
 		admin := open()
-		clusterClient := openRedisCluster(t, &redis.ClusterOptions{Addrs: cluster.RedisClusterAddrs(), MaxRedirects: 20})
+		clusterClient := openRedisCluster(t,
+			&redis.ClusterOptions{Addrs: cluster.RedisClusterAddrs(), MaxRedirects: 20})
 		proxy := openRedis(t, &redis.Options{Addr: cluster.Nodes()[1].Addr()})
 		t.Cleanup(func() { clusterClient.Close(); proxy.Close() })
 		counters := map[string]counter{
 			"native": nativeCounter(open()), "session": nativeCounter(open(), client.WithConsistency(client.SessionReads)),
 			"cluster": redisCounter(clusterClient), "proxy": redisCounter(proxy),
-			"pairs": pairCounter(proxy), "transactions": transactionCounter(clusterClient), "scripts": scriptCounter(clusterClient), "proxy-scripts": scriptCounter(proxy),
+			"pairs": pairCounter(proxy), "transactions": transactionCounter(clusterClient),
+			"scripts": scriptCounter(clusterClient), "proxy-scripts": scriptCounter(proxy),
 		}
 		stop := make(chan struct{})
 		var wg sync.WaitGroup

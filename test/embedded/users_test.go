@@ -142,14 +142,16 @@ func TestUsers_ANodeWithoutAMajorityLetsOnlyItsOperatorIn(t *testing.T) {
 		text, err := os.ReadFile(filepath.Join(n.Settings().DataDir, "OPERATOR"))
 		c.must(err)
 		password := strings.TrimSpace(string(text))
-		if health := c.health(n, auth.OperatorName, password); !strings.Contains(health, "logins are rejected") || n.State().Ready {
+		if health := c.health(n, auth.OperatorName, password); !strings.Contains(health, "logins are rejected") ||
+			n.State().Ready {
 			t.Errorf("status = %s, want an unready node that is not accepting logins", health)
 		}
 
 		c.start(0)
 		suite.Eventually(t, "the node is ready", func() bool { return n.State().Ready })
 		c.expect(n.Addr(), "AUTH gone old", "-WRONGPASS", "AUTH ops old", "-WRONGPASS", "AUTH ops new", "+OK")
-		c.expect(n.Addr(), "AUTH node-operator "+password, "+OK", "ACL SETUSER ops resetpass >reset", "+OK", "AUTH ops reset", "+OK")
+		c.expect(n.Addr(), "AUTH node-operator "+password, "+OK", "ACL SETUSER ops resetpass >reset",
+			"+OK", "AUTH ops reset", "+OK")
 	})
 }
 

@@ -52,7 +52,9 @@ func checkArchive(t *testing.T, o clustertest.Options) {
 	archiveDir := filepath.Join(t.TempDir(), "archive")
 	c := clustertest.Start(t, o)
 	request := wire.AdminRequest{Op: wire.AdminSettings, Key: "archive", Value: archiveDir}
-	err := clustertest.Poll(waitCtx(t), func() error { return c.Command(t.Context(), request, new(wire.AdminSettingsReply)) })
+	err := clustertest.Poll(waitCtx(t), func() error {
+		return c.Command(t.Context(), request, new(wire.AdminSettingsReply))
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

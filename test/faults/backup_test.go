@@ -38,7 +38,8 @@ func TestRestore_BuiltClientRestoresIntoAForeignClusterOnlyWhenAsked(t *testing.
 	if code, output := vegaClient(t, source, "backup", dir); code != 0 {
 		t.Fatalf("backup failed: %s", output)
 	}
-	if code, output := vegaClient(t, target, "restore", dir); code == 0 || !strings.Contains(output, "--into-other-cluster") {
+	if code, output := vegaClient(t, target, "restore", dir); code == 0 ||
+		!strings.Contains(output, "--into-other-cluster") {
 		t.Errorf("restore into another cluster: exit code %d, want a failure that mentions "+
 			"--into-other-cluster; output: %s", code, output)
 	}
@@ -51,7 +52,8 @@ func TestRestore_BuiltClientRestoresIntoAForeignClusterOnlyWhenAsked(t *testing.
 		}
 	}
 	intact.with(largest, corrupted(intact[largest])).write(t, dir)
-	if code, output := vegaClient(t, target, "restore", dir, "--into-other-cluster"); code == 0 || !strings.Contains(output, largest) {
+	if code, output := vegaClient(t, target, "restore", dir, "--into-other-cluster"); code == 0 ||
+		!strings.Contains(output, largest) {
 		t.Errorf("restore of a corrupt backup: exit code %d, want a failure that names the "+
 			"file; output: %s", code, output)
 	}
@@ -59,7 +61,8 @@ func TestRestore_BuiltClientRestoresIntoAForeignClusterOnlyWhenAsked(t *testing.
 	if err := os.Remove(filepath.Join(dir, largest)); err != nil {
 		t.Fatal(err)
 	}
-	if code, output := vegaClient(t, target, "restore", dir, "--into-other-cluster"); code == 0 || !strings.Contains(output, largest) {
+	if code, output := vegaClient(t, target, "restore", dir, "--into-other-cluster"); code == 0 ||
+		!strings.Contains(output, largest) {
 		t.Errorf("restore of a backup with a missing file: exit code %d, want a failure that names the "+
 			"file; output: %s", code, output)
 	}

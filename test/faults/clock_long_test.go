@@ -40,7 +40,8 @@ func TestClock_WritesAreNormalOnceAWrongClockIsCorrected(t *testing.T) {
 		cl := c.Client(t)
 		write := func(when string) {
 			for i := range 20 {
-				if _, err := cl.Put(waitCtx(t), fmt.Sprint(when, i), nil, client.WithExpireAt(time.Now().Add(10*time.Minute))); err != nil {
+				if _, err := cl.Put(waitCtx(t), fmt.Sprint(when, i), nil,
+					client.WithExpireAt(time.Now().Add(10*time.Minute))); err != nil {
 					t.Errorf("%d nodes, clock %s: Put failed: %v", nodes, when, err)
 				}
 			}

@@ -179,7 +179,8 @@ func checkFsyncExit(t *testing.T, n *clustertest.Node) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if output := n.Log(30); code != 1 || !strings.Contains(output, "continuing could lose data") || !strings.Contains(output, "input/output error") {
+	if output := n.Log(30); code != 1 || !strings.Contains(output, "continuing could lose data") ||
+		!strings.Contains(output, "input/output error") {
 		t.Errorf("exit code %d, want 1 and a log message about the failed fsync; log: %s", code, output)
 	}
 }

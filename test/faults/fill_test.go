@@ -54,7 +54,8 @@ func snapshotAll(t *testing.T, c *clustertest.Cluster) {
 		if !n.Running() {
 			continue
 		}
-		if r, err := n.Ask(waitCtx(t), wire.Request{Op: wire.OpSnapshot, OpFlags: wire.SnapshotWait}); err != nil || r.Status != wire.OK {
+		if r, err := n.Ask(waitCtx(t), wire.Request{Op: wire.OpSnapshot, OpFlags: wire.SnapshotWait}); err != nil ||
+			r.Status != wire.OK {
 			t.Fatalf("%s: snapshot request = %s %s, %v; want OK", n, r.Status, r.Body, err)
 		}
 	}

@@ -19,7 +19,9 @@ import (
 // corruptSnapshots injects a fault: it kills a node and flips a bit in every snapshot of about half
 // of its partitions. The returned function restarts the node and waits until its replicas have been
 // rebuilt from the other nodes.
-func corruptSnapshots(ctx context.Context, c *clustertest.Cluster, rng *rand.Rand) (func(context.Context) error, error) {
+func corruptSnapshots(
+	ctx context.Context, c *clustertest.Cluster, rng *rand.Rand,
+) (func(context.Context) error, error) {
 	// Skip the first node, which has the complete log and can recover without a snapshot.
 	joined := c.Nodes()[1:]
 	n := joined[rng.IntN(len(joined))]

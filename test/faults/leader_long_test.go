@@ -56,7 +56,9 @@ func TestLeader_IsolatedOrFlappingNodeDoesNotDisruptOtherLeaders(t *testing.T) {
 	c := clustertest.Start(t, threeNodes)
 	victim := c.Node(3)
 	checkNoDisruption(t, c, victim, func() {
-		for _, outage := range []time.Duration{3 * time.Second, 200 * time.Millisecond, 200 * time.Millisecond, 900 * time.Millisecond} {
+		for _, outage := range []time.Duration{
+			3 * time.Second, 200 * time.Millisecond, 200 * time.Millisecond, 900 * time.Millisecond,
+		} {
 			heal := isolate(t, c, victim)
 			sleep(t, outage)
 			heal()

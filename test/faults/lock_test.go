@@ -158,7 +158,8 @@ func TestLock_HolderPausedPastItsLeaseIsRejected(t *testing.T) {
 		t.Fatal(err)
 	}
 	rest, err := io.ReadAll(stdout)
-	if err := errors.Join(err, holder.Wait()); err != nil || string(rest) != "written: refused\nlock: the lock was lost\n" {
+	if err := errors.Join(err, holder.Wait()); err != nil ||
+		string(rest) != "written: refused\nlock: the lock was lost\n" {
 		t.Errorf("the holder printed %q, %v; want a rejected write and a lost lock", rest, err)
 	}
 	if got, err := cl.Get(waitCtx(t), "guarded"); err != nil || string(got) != "by the second" {

@@ -28,8 +28,9 @@ import (
 
 var (
 	lasting     = flag.Duration("lasting", 0, "how long each test injects faults; if 0, each test injects only a few")
-	olderServer = flag.String("older", "", "path to an older vega-server binary to upgrade from (see make test-upgrade)")
-	seedFlag    = flag.Uint64("seed", 0, "seed for all random choices; if 0, suite.Seed chooses it")
+	olderServer = flag.String("older", "",
+		"path to an older vega-server binary to upgrade from (see make test-upgrade)")
+	seedFlag = flag.Uint64("seed", 0, "seed for all random choices; if 0, suite.Seed chooses it")
 )
 
 func TestMain(m *testing.M) {

@@ -139,7 +139,9 @@ func allCommands() (all []*command.Spec) {
 	for _, spec := range types.Table().All() {
 		all = append(append(all, spec), spec.Subs...)
 	}
-	return slices.DeleteFunc(all, func(s *command.Spec) bool { return slices.Contains(disruptiveCommands, s.FullName()) })
+	return slices.DeleteFunc(all, func(s *command.Spec) bool {
+		return slices.Contains(disruptiveCommands, s.FullName())
+	})
 }
 
 // The test sends generated requests for every command (see memory_requests_test.go) and checks the
@@ -248,18 +250,21 @@ func checkManyClients(t *testing.T, m *measuredServer) {
 	repeatWord := func(n int, word string) []string { return slices.Repeat([]string{word}, n) }
 	const script = "local t = {} for i = 1, 40 do t[i] = ('x'):rep(1e5) end return t"
 	loads := map[string][][]string{
-		"unread replies":          repeatCommand(40, get...),
-		"large replies":           repeatCommand(2, append([]string{"HMGET", "{m}hash"}, repeatWord(14, "a")...)...),
-		"replies to writes":       repeatCommand(4, "GETEX", "{m}string", "PERSIST"),
-		"key lists":               repeatCommand(2, "KEYS", "*"),
-		"open transactions":       append(repeatCommand(1, "MULTI"), repeatCommand(3, "SET", "k", element)...),
-		"replies to transactions": slices.Concat(repeatCommand(1, "MULTI"), repeatCommand(14, get...), repeatCommand(1, "EXEC")),
-		"watched keys":            repeatCommand(20, "WATCH", key),
-		"blocked commands":        repeatCommand(1, slices.Concat([]string{"BLPOP"}, repeatWord(20, key), []string{"0"})...),
-		"many arguments":          repeatCommand(1, slices.Concat([]string{"BLPOP"}, repeatWord(30_000, ""), []string{"0"})...),
-		"subscriptions":           repeatCommand(1, append([]string{"SUBSCRIBE"}, key+"1", key+"2", key+"3")...),
-		"scripts":                 repeatCommand(1, "EVAL", script, "0"),
-		"compilations":            repeatCommand(1, "SCRIPT", "LOAD", strings.Repeat("f(function() end)", 200)+"("),
+		"unread replies":    repeatCommand(40, get...),
+		"large replies":     repeatCommand(2, append([]string{"HMGET", "{m}hash"}, repeatWord(14, "a")...)...),
+		"replies to writes": repeatCommand(4, "GETEX", "{m}string", "PERSIST"),
+		"key lists":         repeatCommand(2, "KEYS", "*"),
+		"open transactions": append(repeatCommand(1, "MULTI"), repeatCommand(3, "SET", "k", element)...),
+		"replies to transactions": slices.Concat(repeatCommand(1, "MULTI"), repeatCommand(14, get...),
+			repeatCommand(1, "EXEC")),
+		"watched keys": repeatCommand(20, "WATCH", key),
+		"blocked commands": repeatCommand(1,
+			slices.Concat([]string{"BLPOP"}, repeatWord(20, key), []string{"0"})...),
+		"many arguments": repeatCommand(1,
+			slices.Concat([]string{"BLPOP"}, repeatWord(30_000, ""), []string{"0"})...),
+		"subscriptions": repeatCommand(1, append([]string{"SUBSCRIBE"}, key+"1", key+"2", key+"3")...),
+		"scripts":       repeatCommand(1, "EVAL", script, "0"),
+		"compilations":  repeatCommand(1, "SCRIPT", "LOAD", strings.Repeat("f(function() end)", 200)+"("),
 	}
 	small := [][]string{{"SET", "small", "1"}}
 	// In a cluster, a script that queues behind all the others can exceed request-timeout.

@@ -72,11 +72,13 @@ func TestFormat_ServerRejectsFilesFromANewerVersion(t *testing.T) {
 	for what, tc := range map[string]struct {
 		file, text, wantErr string
 	}{
-		"the manifest":    {"VEGA", replaceInFile(intact["VEGA"], "vega-directory 1", "vega-directory 99"), "newer format"},
-		"the FLOORS file": {"FLOORS", replaceInFile(intact["FLOORS"], "vegadb-floors 1", "vegadb-floors 99"), "newer format"},
-		"a log segment":   {firstSegment, withVersion(intact[firstSegment], 8, 4092, 99), "version 99"},
-		"a snapshot":      {snap, withVersion(intact[snap], 8, 124, 99), "version 99"},
-		"a log entry":     {"", "\xee from a later version, long enough for a header", "entry "},
+		"the manifest": {"VEGA", replaceInFile(intact["VEGA"], "vega-directory 1", "vega-directory 99"),
+			"newer format"},
+		"the FLOORS file": {"FLOORS", replaceInFile(intact["FLOORS"], "vegadb-floors 1", "vegadb-floors 99"),
+			"newer format"},
+		"a log segment": {firstSegment, withVersion(intact[firstSegment], 8, 4092, 99), "version 99"},
+		"a snapshot":    {snap, withVersion(intact[snap], 8, 124, 99), "version 99"},
+		"a log entry":   {"", "\xee from a later version, long enough for a header", "entry "},
 	} {
 		t.Log(what)
 		if tc.file != "" {

@@ -17,9 +17,13 @@ func TestShuffle_ClusterToleratesDuplicatedAndReorderedFrames(t *testing.T) {
 	options := threeNodes
 	options.Sessions = true
 	c, r := scenario{
-		options:    options,
-		workload:   history.Workload{Levels: allLevels, Timeout: 20 * time.Second, Mix: history.Mix{Get: 3, Put: 2, CompareAndPut: 2, Increment: 3}},
-		faults:     []clustertest.Fault{clustertest.Transfer(), clustertest.Isolate(clustertest.AnyLeader, 1500*time.Millisecond), clustertest.Kill(clustertest.AnyLeader, 100*time.Millisecond)},
+		options: options,
+		workload: history.Workload{Levels: allLevels, Timeout: 20 * time.Second,
+			Mix: history.Mix{Get: 3, Put: 2, CompareAndPut: 2, Increment: 3}},
+		faults: []clustertest.Fault{
+			clustertest.Transfer(), clustertest.Isolate(clustertest.AnyLeader, 1500*time.Millisecond),
+			clustertest.Kill(clustertest.AnyLeader, 100*time.Millisecond),
+		},
 		concurrent: []clustertest.Fault{clustertest.Shuffled()},
 		count:      4, interval: 200 * time.Millisecond,
 	}.run(t)

@@ -60,7 +60,8 @@ func TestSnapshot_ServerRecoversFromCorruptNewestSnapshots(t *testing.T) {
 		bad = bad.with(name, corrupted(intact[name]))
 	}
 	bad.write(t, n.DataDir)
-	if ok, output := runCheck(t, n.DataDir); ok || !strings.Contains(output, filepath.Join(n.DataDir, intact.newest()[0])) {
+	if ok, output := runCheck(t, n.DataDir); ok ||
+		!strings.Contains(output, filepath.Join(n.DataDir, intact.newest()[0])) {
 		t.Errorf("vega-server check: ok = %v, want a failure that names the snapshot; output: %s", ok, output)
 	}
 	if changed := bad.differences(readFiles(t, n.DataDir)); changed != "" {

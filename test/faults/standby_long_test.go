@@ -50,7 +50,8 @@ func addressesOf(c *clustertest.Cluster) string {
 
 // client returns a vega-client command that connects to the standby.
 func (s *sites) client(ctx context.Context, args ...string) *exec.Cmd {
-	return exec.CommandContext(ctx, clustertest.Client(s.t), append([]string{"--addr", addressesOf(s.standby)}, args...)...)
+	return exec.CommandContext(ctx, clustertest.Client(s.t),
+		append([]string{"--addr", addressesOf(s.standby)}, args...)...)
 }
 
 func (s *sites) url() string { return "vega://" + addressesOf(s.source) }

@@ -96,7 +96,8 @@ func TestRollingUpgrade_WithKillsAndARollbackKeepsNewWritesOutUntilTheEnd(t *tes
 	options := threeNodes
 	options.Server = *olderServer
 	options.Sessions = true
-	u := &upgrade{t: t, newBinary: clustertest.Server(t), expected: map[string]expectedKey{}, outcomes: map[string]int{}}
+	u := &upgrade{t: t, newBinary: clustertest.Server(t), expected: map[string]expectedKey{},
+		outcomes: map[string]int{}}
 	routerProgram := clustertest.Router(t)
 	u.cluster = clustertest.Start(t, options)
 	status, err := u.cluster.Status(waitCtx(t))

@@ -29,7 +29,7 @@ var (
 const (
 	module = "github.com/redis/go-redis/v9"
 
-	// files matches the library's tests of commands, ACL, Pub/Sub, transactions, JSON and search.
+	// testFiles matches the library's tests of commands, ACL, Pub/Sub, transactions, JSON and search.
 	// Its other files test the library itself, or need Redis replication or other modules.
 	testFiles = `/(commands|(acl|bitmap|himport|hotkeys)_commands|iterator|json|pipeline|pubsub|search(_builders)?|tx)_test\.go$`
 
@@ -146,7 +146,8 @@ func runSuite(t *testing.T, program, dir, address string) []result {
 		t.Fatal(err)
 	}
 	cmd := exec.CommandContext(t.Context(), program, "-test.run", "^TestGinkgoSuite$", "-ginkgo.seed", "1",
-		"-ginkgo.focus-file", testFiles, "-ginkgo.focus", *only, "-ginkgo.timeout", "20m", "-ginkgo.json-report", report)
+		"-ginkgo.focus-file", testFiles, "-ginkgo.focus", *only, "-ginkgo.timeout", "20m",
+		"-ginkgo.json-report", report)
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(),
 		"RE_CLUSTER=true", "REDIS_ENDPOINTS_CONFIG_PATH="+endpoints, "REDIS_VERSION="+newestRedis)

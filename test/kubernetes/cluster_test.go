@@ -40,7 +40,9 @@ func TestPods_FormAClusterThatSurvivesPodReplacement(t *testing.T) {
 			p.waitReady()
 		}
 	}
-	awaitHealthy := func() { pods[0].exec("vega-client", "cluster", "status", "--wait", "--within", waitLimit.String()) }
+	awaitHealthy := func() {
+		pods[0].exec("vega-client", "cluster", "status", "--wait", "--within", waitLimit.String())
+	}
 	check := func(when string) {
 		t.Helper()
 		nodes := pods[0].exec("vega-client", "cluster", "nodes")

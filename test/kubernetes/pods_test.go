@@ -63,7 +63,8 @@ func (n *network) add(name string, spec core.PodSpec) *pod {
 	p := &pod{net: n, name: name, spec: spec}
 	outside := fmt.Sprintf("%s%d", n.bridge, len(n.pods))
 	n.must(clustertest.IP("netns add "+p.netns(), "link add "+outside+" type veth peer name eth0 netns "+p.netns(),
-		"link set "+outside+" master "+n.bridge+" up", "-n "+p.netns()+" link set lo up", "-n "+p.netns()+" link set eth0 up"))
+		"link set "+outside+" master "+n.bridge+" up", "-n "+p.netns()+" link set lo up",
+		"-n "+p.netns()+" link set eth0 up"))
 	n.must(os.MkdirAll(filepath.Dir(p.hosts()), 0o755))
 	n.must(os.WriteFile(p.hosts(), nil, 0o644))
 	n.t.Cleanup(func() {
@@ -108,7 +109,8 @@ func (p *pod) start() {
 	p.net.t.Helper()
 	p.net.lastHost++
 	p.address = fmt.Sprint(p.net.subnet, p.net.lastHost)
-	p.net.must(clustertest.IP("-n "+p.netns()+" address flush dev eth0", "-n "+p.netns()+" address add "+p.address+"/24 dev eth0"))
+	p.net.must(clustertest.IP("-n "+p.netns()+" address flush dev eth0",
+		"-n "+p.netns()+" address add "+p.address+"/24 dev eth0"))
 	p.net.updateDNS()
 	c := p.spec.Containers[0]
 	log, err := os.OpenFile(p.log(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)

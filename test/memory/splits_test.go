@@ -36,7 +36,8 @@ func (r *row) follower(t *testing.T) *clustertest.Node {
 func (r *row) splitWithoutSnapshots(t *testing.T) {
 	// Keep both leaders on one node, which then sees that the follower is stuck and ignores its
 	// memory reports.
-	must(t, r.Command(stepContext(t), wire.AdminRequest{Op: wire.AdminSettings, Key: "leaders", Value: "together"}, nil))
+	must(t,
+		r.Command(stepContext(t), wire.AdminRequest{Op: wire.AdminSettings, Key: "leaders", Value: "together"}, nil))
 	// Free some memory first so that the follower's pause is short, because it must learn of the
 	// split from the log.
 	c := r.dial(t)

@@ -67,7 +67,9 @@ func TestMasks_KeepWhatMatters(t *testing.T) {
 	if got := masked("OK 64 partitions with 2,000 entries (1 KiB) backed up to /b in 20ms\n"); !matches(got, want) {
 		t.Errorf("masked output = %q, want it to match %q", got, want)
 	}
-	for _, different := range []string{"OK 63 partitions with 2,000 entries (1 KiB) backed up to /b in 20ms", "OK 64 partitions backed up"} {
+	for _, different := range []string{
+		"OK 63 partitions with 2,000 entries (1 KiB) backed up to /b in 20ms", "OK 64 partitions backed up",
+	} {
 		if matches(masked(different), want) {
 			t.Errorf("%q matches after masking, want a mismatch", different)
 		}

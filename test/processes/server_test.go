@@ -258,9 +258,12 @@ func testSecondServer(t *testing.T, path string) {
 	data := filepath.Join(dir, "data")
 	p := start(t, path, "--data-dir", data, "--partitions=8")
 	otherDir := filepath.Join(dir, "other")
-	checkFails(t, path, nil, []string{data, "in use"}, "--addr=127.0.0.1:0", "--admin-addr=127.0.0.1:0", "--partitions=8", "--data-dir", data)
-	checkFails(t, path, nil, []string{p.addr, "in use"}, "--addr", p.addr, "--admin-addr=127.0.0.1:0", "--data-dir", otherDir)
-	checkFails(t, path, nil, []string{p.admin, "in use"}, "--addr=127.0.0.1:0", "--admin-addr", p.admin, "--data-dir", otherDir)
+	checkFails(t, path, nil, []string{data, "in use"}, "--addr=127.0.0.1:0", "--admin-addr=127.0.0.1:0",
+		"--partitions=8", "--data-dir", data)
+	checkFails(t, path, nil, []string{p.addr, "in use"}, "--addr", p.addr, "--admin-addr=127.0.0.1:0",
+		"--data-dir", otherDir)
+	checkFails(t, path, nil, []string{p.admin, "in use"}, "--addr=127.0.0.1:0", "--admin-addr",
+		p.admin, "--data-dir", otherDir)
 	if _, err := os.Stat(otherDir); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the server created %s although its port was in use", otherDir)
 	}
@@ -271,7 +274,8 @@ func testSecondServer(t *testing.T, path string) {
 		t.Error(err)
 	}
 	before := listTree(t, data)
-	checkFails(t, path, nil, []string{data, "8"}, "--addr=127.0.0.1:0", "--admin-addr=127.0.0.1:0", "--partitions=16", "--data-dir", data)
+	checkFails(t, path, nil, []string{data, "8"}, "--addr=127.0.0.1:0", "--admin-addr=127.0.0.1:0",
+		"--partitions=16", "--data-dir", data)
 	if after := listTree(t, data); after != before {
 		t.Errorf("a failed startup modified the directory. Before:\n%s\nAfter:\n%s", before, after)
 	}

@@ -138,7 +138,8 @@ func failoverOn(ctx context.Context, o options, name, dir string) (lost int, err
 			return 0, err
 		}
 		lost += missing
-		fmt.Printf("%-32s %-8s %8d %6d %14d %6d %10d\n", group.name, q.name, accepted, kills, leaderKills, missing, twice)
+		fmt.Printf("%-32s %-8s %8d %6d %14d %6d %10d\n",
+			group.name, q.name, accepted, kills, leaderKills, missing, twice)
 	}
 	return lost, nil
 }

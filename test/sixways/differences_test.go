@@ -46,36 +46,38 @@ var nativeRule = rule{"native clients have no CLIENT TRACKING", func(d differenc
 // clusterRule covers a side effect of delivering the invalidation for a client's own write together
 // with the reply: the key may be invalidated even if the write left it unchanged. Because a key is
 // invalidated only once per read, its next real change then causes no invalidation.
-var clusterRule = rule{"in a cluster, a write may invalidate a key that it names and leaves unchanged", func(d difference) bool {
-	if d.way != proxy || d.aspect != trackedKeys {
-		return false
-	}
-	want := keysIn(d.plain[trackedKeys])
-	got := keysIn(d.got[trackedKeys])
-	for _, key := range want {
-		if !slices.Contains(got, key) && !d.invalidatedEarly[key] {
+var clusterRule = rule{"in a cluster, a write may invalidate a key that it names and leaves unchanged",
+	func(d difference) bool {
+		if d.way != proxy || d.aspect != trackedKeys {
 			return false
 		}
-		delete(d.invalidatedEarly, key)
-	}
-	for _, key := range got {
-		if slices.Contains(want, key) {
-			continue
+		want := keysIn(d.plain[trackedKeys])
+		got := keysIn(d.got[trackedKeys])
+		for _, key := range want {
+			if !slices.Contains(got, key) && !d.invalidatedEarly[key] {
+				return false
+			}
+			delete(d.invalidatedEarly, key)
 		}
-		if !slices.Contains(d.args[1:], key) {
-			return false
+		for _, key := range got {
+			if slices.Contains(want, key) {
+				continue
+			}
+			if !slices.Contains(d.args[1:], key) {
+				return false
+			}
+			d.invalidatedEarly[key] = true
 		}
-		d.invalidatedEarly[key] = true
-	}
-	return true
-}}
+		return true
+	}}
 
 // idleTimeRule covers OBJECT IDLETIME, the only reply that does not follow the test's stopped
 // clock. See decision 0140.
-var idleTimeRule = rule{"idle time follows the real clock, and a cluster needs a setting for it", func(d difference) bool {
-	asks := strings.HasPrefix(strings.Join(d.args, " "), "OBJECT IDLETIME ")
-	return asks && d.aspect == reply && idleReply.MatchString(d.plain[reply]) && idleReply.MatchString(d.got[reply])
-}}
+var idleTimeRule = rule{"idle time follows the real clock, and a cluster needs a setting for it",
+	func(d difference) bool {
+		asks := strings.HasPrefix(strings.Join(d.args, " "), "OBJECT IDLETIME ")
+		return asks && d.aspect == reply && idleReply.MatchString(d.plain[reply]) && idleReply.MatchString(d.got[reply])
+	}}
 
 func keysIn(list string) []string {
 	if list == "" {

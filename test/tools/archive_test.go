@@ -443,7 +443,8 @@ func TestUpload_RestartsIfTheStoreLosesIt(t *testing.T) {
 		must(backup.Take(t.Context(), w.db, faultyFolder{backup.Local(disk, "/taken"), w}, backup.Options{}))
 		loseOnce("composed")
 		plan := must(undo.FromArchive(w.open()).Plan(t.Context(), undo.Latest()))
-		must(plan.Write(t.Context(), faultyFolder{backup.Local(disk, "/composed"), w}, undo.Selection{}, backup.Options{}))
+		must(plan.Write(t.Context(), faultyFolder{backup.Local(disk, "/composed"), w},
+			undo.Selection{}, backup.Options{}))
 		for _, dir := range []string{"/taken", "/composed"} {
 			checkEntries(t, contents(t, open(t, disk, dir)), map[string]string{"a": "1", "b": "1"})
 		}

@@ -134,9 +134,10 @@ func TestSync_RejectsReplicasAndUnauthorizedUsers(t *testing.T) {
 		"-ERR SYNC is supported only for redis-cli --rdb, version 6.2 or later. Instead of --cluster backup": {},
 		"-ERR SYNC is supported only for": {"REPLCONF capa eof"},
 		"-ERR Unrecognized":               {"REPLCONF listening-port 6379"},
-		"-NOPERM User reader":             {"ACL SETUSER reader on nopass ~* +@read +replconf", "AUTH reader p", rdbOnly},
-		"-ERR Command not allow":          {rdbOnly, "MULTI"},
-		"":                                {"ACL SETUSER saver on nopass +sync +replconf", "AUTH saver p", rdbOnly},
+		"-NOPERM User reader": {"ACL SETUSER reader on nopass ~* +@read +replconf",
+			"AUTH reader p", rdbOnly},
+		"-ERR Command not allow": {rdbOnly, "MULTI"},
+		"":                       {"ACL SETUSER saver on nopass +sync +replconf", "AUTH saver p", rdbOnly},
 	} {
 		if _, got := fetchRDB(t, addr, commands...); !strings.HasPrefix(got, want) || (want == "" && got != "") {
 			t.Errorf("SYNC after %q returned %q, want %q", commands, got, want)

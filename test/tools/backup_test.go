@@ -320,7 +320,8 @@ func TestBackup_FailedStartCanBeRetriedAfterPowerLoss(t *testing.T) {
 			}
 			return nil
 		})
-		if _, err := backup.Take(t.Context(), denied, backup.Local(fs, "/b"), backup.Options{}); !errors.Is(err, client.ErrPermission) {
+		if _, err := backup.Take(t.Context(), denied, backup.Local(fs, "/b"), backup.Options{}); !errors.Is(err,
+			client.ErrPermission) {
 			t.Fatal(err)
 		}
 		for i, clone := range clones {
@@ -437,7 +438,8 @@ func TestBackup_CorruptionErrorsNameTheFile(t *testing.T) {
 				t.Fatal(err)
 			}
 			problems, err := b.Verify(t.Context(), nil)
-			if err != nil || len(problems) != 1 || !errors.Is(problems[0], backup.ErrCorrupt) || !strings.Contains(problems[0].Error(), victim) {
+			if err != nil || len(problems) != 1 || !errors.Is(problems[0], backup.ErrCorrupt) ||
+				!strings.Contains(problems[0].Error(), victim) {
 				t.Errorf("Verify = %v, %v; want one ErrCorrupt that names the file", problems, err)
 			}
 			var last error

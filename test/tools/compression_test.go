@@ -82,7 +82,8 @@ func TestCompression_OnlyCommandsThatNeedAValueDecompressIt(t *testing.T) {
 			}
 		}
 		c.Want("+OK", "SET", "{k}", compressibleText(1000))
-		if c.Do("GET {k}") != resptest.Bulk(compressibleText(1000)) || decompressions() != 1 || c.Int("MEMORY USAGE {k}") > 200 {
+		if c.Do("GET {k}") != resptest.Bulk(compressibleText(1000)) || decompressions() != 1 ||
+			c.Int("MEMORY USAGE {k}") > 200 {
 			t.Errorf("after one GET: %d decompressions and MEMORY USAGE %d; want the original value, 1 "+
 				"decompression and at most 200 bytes", decompressions(), c.Int("MEMORY USAGE {k}"))
 		}
@@ -115,7 +116,9 @@ func TestCompression_EditsObeyTheMemoryLimit(t *testing.T) {
 			} {
 				c.Want("+OK", "FLUSHALL")
 				for i := range keys {
-					suite.Eventually(t, "SET succeeds", func() bool { return c.Do("SET", fmt.Sprint("{k}", i), compressibleText(maxLen)) == "+OK\r\n" })
+					suite.Eventually(t, "SET succeeds", func() bool {
+						return c.Do("SET", fmt.Sprint("{k}", i), compressibleText(maxLen)) == "+OK\r\n"
+					})
 				}
 				replies := c.DoAll(request...)
 				for _, node := range nodes {
@@ -152,7 +155,8 @@ func TestCompression_ReplicasAgreeAfterEverythingThatMovesData(t *testing.T) {
 				write("SET", fmt.Sprint("string", i), compressibleText(20_000))
 				write("SETRANGE", fmt.Sprint("string", i), 0, "edit")
 				write("HSET", fmt.Sprint("doc", i), "body", compressibleText(400+i%2*20_000))
-				write("JSON.SET", fmt.Sprint("json", i), "$", `{"a":["`+compressibleText(1500)+`"],"b":"`+compressibleText(20_000)+`"}`)
+				write("JSON.SET", fmt.Sprint("json", i), "$",
+					`{"a":["`+compressibleText(1500)+`"],"b":"`+compressibleText(20_000)+`"}`)
 			}
 		}
 		write("FT.CREATE", "docs", "PREFIX", 1, "doc", "SCHEMA", "body", "TEXT")

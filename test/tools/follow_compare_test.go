@@ -34,7 +34,8 @@ func TestCompare_SampleCountsEachKeyOnceAndCoversASmallDataSet(t *testing.T) {
 	}
 	// A random sample of 199 out of 200 keys contains about 126 distinct keys.
 	for _, c := range []struct{ sample, least, most int }{{10_000, keys, keys}, {keys, keys, keys}, {keys - 1, 20, 180}} {
-		r, err := follow.Compare(t.Context(), []follow.Shard{{Server: servers[0]}}, servers[1], c.sample, func(int64) {})
+		r, err := follow.Compare(t.Context(), []follow.Shard{{Server: servers[0]}}, servers[1],
+			c.sample, func(int64) {})
 		if err != nil || len(r.Differences) > 0 || r.Keys < int64(c.least) || r.Keys > int64(c.most) {
 			t.Errorf("Compare with a sample of %d = %+v, %v; want no differences and %d to %d keys",
 				c.sample, r, err, c.least, c.most)

@@ -69,7 +69,8 @@ func TestLead_VegaDBFollowsAnother(t *testing.T) {
 		}
 		write(0)
 		f := follow.New(follow.Options{
-			Source: redis.Server{Dialer: bubble.Dialer(t), Address: l.Addr().String(), Password: "secret"}, Target: target, Client: open(target), Logf: t.Logf,
+			Source: redis.Server{Dialer: bubble.Dialer(t), Address: l.Addr().String(),
+				Password: "secret"}, Target: target, Client: open(target), Logf: t.Logf,
 			Load: loader.LoadOptions{Store: loader.StoreIn(open(target), false)},
 		})
 		wg.Go(func() {
@@ -85,7 +86,8 @@ func TestLead_VegaDBFollowsAnother(t *testing.T) {
 			write(round)
 		}
 		write(-1)
-		if r, err := follow.Compare(ctx, []follow.Shard{{Server: source}}, target, 0, func(int64) {}); err != nil || len(r.Differences) > 0 {
+		if r, err := follow.Compare(ctx, []follow.Shard{{Server: source}}, target, 0, func(int64) {}); err != nil ||
+			len(r.Differences) > 0 {
 			t.Errorf("Compare found %+v, %v; want no differences", r.Differences, err)
 		}
 		for _, db := range []string{"2", "0"} {
@@ -168,7 +170,9 @@ func TestLead_NothingFollowsTheSnapshotUntilTheReplicaAcknowledgesIt(t *testing.
 		readUpTo("name=late")
 
 		must(conn.(interface{ CloseWrite() error }).CloseWrite())
-		for _, want := range []string{"now streaming changes", `left out: the search index "late" of database 0`, "has disconnected"} {
+		for _, want := range []string{
+			"now streaming changes", `left out: the search index "late" of database 0`, "has disconnected",
+		} {
 			if got := <-messages; !strings.HasSuffix(got, want) {
 				t.Errorf("message = %q, want one that ends with %q", got, want)
 			}

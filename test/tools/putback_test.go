@@ -218,7 +218,8 @@ func TestStage_InterruptedValueLeavesNothingBehind(t *testing.T) {
 			_, readErr := n.db.Do(t.Context(), "TYPE", hidden)
 			_, writeErr := n.db.Put(t.Context(), hidden, nil)
 			_, execErr := n.db.Do(t.Context(), "VEGA", "EXEC", 1, "k", "*", 2, "TYPE", hidden)
-			if !errors.Is(readErr, client.ErrInvalidArgument) || !errors.Is(writeErr, client.ErrInvalidArgument) || execErr == nil {
+			if !errors.Is(readErr, client.ErrInvalidArgument) || !errors.Is(writeErr, client.ErrInvalidArgument) ||
+				execErr == nil {
 				t.Errorf("accessing the staging key %q returned %v, %v, %v; want three errors",
 					hidden, readErr, writeErr, execErr)
 			}
@@ -244,7 +245,9 @@ func TestPutBack_FillsMostOfTheMemoryWithOneValueOrKeepsTheOldOne(t *testing.T) 
 			_, db := start(t, 1, 1, func(c *vegadb.Config) { c.MemoryLimit, c.Eviction = 4<<20, policy })
 			store := func(elements int) (err error) {
 				r := loader.Record{Key: []byte("jobs"), Value: rdb.Dump(longList(elements)), Typed: true}
-				storeErr := loader.StoreIn(db, false)(t.Context(), []loader.Record{r}, func(_ int, recordErr error) { err = recordErr })
+				storeErr := loader.StoreIn(db, false)(t.Context(), []loader.Record{r}, func(_ int, recordErr error) {
+					err = recordErr
+				})
 				return errors.Join(err, storeErr)
 			}
 			run(t, db, words("RPUSH", "jobs", "old"))
@@ -295,7 +298,9 @@ func TestLoad_NonAdministratorIsLimitedToOneRequestPerValue(t *testing.T) {
 				Addresses: []string{n.Addr()}, Username: "writer", Password: "password", Timeout: time.Minute,
 			})
 			r := loader.Record{Key: []byte("jobs"), Value: rdb.Dump(longList(elements)), Typed: true}
-			storeErr := loader.StoreIn(writer, false)(t.Context(), []loader.Record{r}, func(_ int, recordErr error) { err = recordErr })
+			storeErr := loader.StoreIn(writer, false)(t.Context(), []loader.Record{r}, func(_ int, recordErr error) {
+				err = recordErr
+			})
 			if err == nil && run(t, writer, words("LLEN", "jobs")) != int64(elements) {
 				t.Errorf("the list of %d elements is incomplete", elements)
 			}

@@ -298,7 +298,9 @@ func TestFollower_DetectsARollbackOfItsSource(t *testing.T) {
 			}
 			// Extend the copy's log before the follower sees it, so that its length does not reveal
 			// the rollback.
-			oldNode := vegadbtest.Start(t, func(c *vegadb.Config) { c.InMemory, c.DataDir, c.Partitions = false, oldDir, 1 })
+			oldNode := vegadbtest.Start(t, func(c *vegadb.Config) {
+				c.InMemory, c.DataDir, c.Partitions = false, oldDir, 1
+			})
 			db := connect(t, oldNode.Addr())
 			for i := range 10 {
 				run(t, db, words("SET", i, 1))
@@ -312,7 +314,8 @@ func TestFollower_DetectsARollbackOfItsSource(t *testing.T) {
 			if !keepRunning {
 				f = startFollower(t, &standby.Follower{Source: source.db, Target: target})
 			}
-			if err := f.result(); !errors.Is(err, standby.ErrNeedsCopy) || !strings.Contains(err.Error(), "lost its most recent writes") {
+			if err := f.result(); !errors.Is(err, standby.ErrNeedsCopy) ||
+				!strings.Contains(err.Error(), "lost its most recent writes") {
 				t.Errorf("Run() = %v, want ErrNeedsCopy because the source lost writes", err)
 			}
 		}

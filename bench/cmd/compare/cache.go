@@ -186,6 +186,7 @@ func (t trace) load(ctx context.Context, b *bench, s *side) (round, error) {
 			}
 		}
 		const counted = traceRequests - traceWarmUp
-		return []sample{{misses, 100 * missed / counted}, {heldData, cachedBytesSum * tracePeriod / counted / 1e6}}, firstErr
+		return []sample{{misses, 100 * missed / counted},
+			{heldData, cachedBytesSum * tracePeriod / counted / 1e6}}, firstErr
 	}, nil
 }

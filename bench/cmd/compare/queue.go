@@ -174,7 +174,8 @@ const ids = Array.from({ length: 4000 }, (_, i) => 'job' + i);
 // scripts in one pipeline, and their keys have no hash tag.
 func removeJobs(ctx context.Context, b *bench, s *side) (round, error) {
 	run := func(action string) error {
-		_, err := output(ctx, b.libraries+"/tools/bin/node", "-e", removalProgram, b.libraries, "redis://"+s.addrs[atLeader], action)
+		_, err := output(ctx, b.libraries+"/tools/bin/node", "-e", removalProgram, b.libraries,
+			"redis://"+s.addrs[atLeader], action)
 		return err
 	}
 	// Report only CPU time, because throughput would include the startup time of Node.js.

@@ -254,7 +254,8 @@ func (r release) installDir(dir string) string { return filepath.Join(dir, r.ser
 func (r release) install(ctx context.Context, dir string) error {
 	_, err := os.Stat(r.installDir(dir) + "/bin/" + r.server)
 	if err != nil {
-		_, err = output(ctx, "micromamba", "create", "-yq", "-p", r.installDir(dir), "-c", "conda-forge", r.server+"="+r.version)
+		_, err = output(ctx, "micromamba", "create", "-yq", "-p", r.installDir(dir),
+			"-c", "conda-forge", r.server+"="+r.version)
 	}
 	return err
 }

@@ -37,7 +37,8 @@ func TestPause_KeepsGrowingWhenItsBoundsChange(t *testing.T) {
 	for range 20 {
 		p.NextJittered((Bounds{time.Millisecond, time.Minute}), 0)
 	}
-	if d, want := p.NextJittered(Bounds{time.Millisecond, time.Second}, 1<<64-1), (Bounds{time.Millisecond, time.Minute}).Last; d != want {
+	if d, want := p.NextJittered(Bounds{time.Millisecond, time.Second},
+		1<<64-1), (Bounds{time.Millisecond, time.Minute}).Last; d != want {
 		t.Errorf("delay after the bounds changed = %v, want %v", d, want)
 	}
 }

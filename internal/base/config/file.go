@@ -33,7 +33,8 @@ func (t *Table[T]) ApplyFile(c *T, path string, data []byte) ([]string, error) {
 		var decodeErr *toml.DecodeError
 		if errors.As(err, &decodeErr) {
 			line, _ := decodeErr.Position()
-			return nil, fmt.Errorf("%s: line %d: %s", path, line, excerpt(strings.TrimPrefix(decodeErr.Error(), "toml: ")))
+			return nil, fmt.Errorf("%s: line %d: %s",
+				path, line, excerpt(strings.TrimPrefix(decodeErr.Error(), "toml: ")))
 		}
 		return nil, fmt.Errorf("%s: %s", path, excerpt(err.Error()))
 	}

@@ -39,7 +39,8 @@ func TestSet_ChangesAllPairsOrNone(t *testing.T) {
 		}
 	}
 	errApply := errors.New("boom")
-	if _, err := l.Set([]Pair{{"memory-limit", "1g"}}, func(old, now *Server) error { return errApply }); !errors.Is(err, errApply) {
+	if _, err := l.Set([]Pair{{"memory-limit", "1g"}},
+		func(old, now *Server) error { return errApply }); !errors.Is(err, errApply) {
 		t.Error(err)
 	}
 	if l.Current().MemoryLimit != 100<<20 {

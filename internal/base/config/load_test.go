@@ -237,7 +237,8 @@ func TestLoad_ReportsTheOriginOfEachValue(t *testing.T) {
 	if err := flags.Parse([]string{"--config=f", "--addr=127.0.0.1:1"}); err != nil {
 		t.Fatal(err)
 	}
-	_, from, err := ServerTable().Resolve(flags, []string{"VEGA_PARTITIONS=2"}, fakeFiles(map[string]string{"f": "partitions = 1\nfsync = \"never\""}))
+	_, from, err := ServerTable().Resolve(flags, []string{"VEGA_PARTITIONS=2"},
+		fakeFiles(map[string]string{"f": "partitions = 1\nfsync = \"never\""}))
 	if err != nil {
 		t.Fatal(err)
 	}

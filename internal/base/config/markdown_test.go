@@ -25,7 +25,7 @@ func (t *Table[T]) markdown(level string) string {
 		for i, s := range section.rows {
 			if i == 0 {
 				fmt.Fprintf(&b, "\n%s %s\n\n", level, section.heading)
-				b.WriteString("| setting | type | default | meaning |\n| --- | --- | --- | --- |\n")
+				b.WriteString("| Setting | Type | Default | Meaning |\n| --- | --- | --- | --- |\n")
 			}
 			fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n",
 				s.Name, strings.ReplaceAll(s.Type(), "|", ", "), codeSpan(s.Get(&c)), describe(s, &c))

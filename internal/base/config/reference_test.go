@@ -36,7 +36,7 @@ Cluster settings apply to every node and are not available as flags. Run
 'vega-client cluster settings' to list them, and 'vega-client cluster settings NAME VALUE' to change
 one. Changes persist across restarts.
 
-| setting | values | default | meaning |
+| Setting | Values | Default | Meaning |
 | --- | --- | --- | --- |
 `
 	values = `

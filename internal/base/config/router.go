@@ -140,7 +140,9 @@ func frontRows() []*SettingOf[Router] {
 		"log-format", "log-level", "shutdown-timeout",
 	}
 	// These help texts replace the server's.
-	helpOverrides := map[string]string{"max-pipeline-bytes": "Maximum total size of one connection's in-flight requests"}
+	helpOverrides := map[string]string{
+		"max-pipeline-bytes": "Maximum total size of one connection's in-flight requests",
+	}
 	var rows []*SettingOf[Router]
 	for _, name := range names {
 		s := Lookup(name)

@@ -151,7 +151,8 @@ func TestRouters_DocumentationMatchesSettingsTable(t *testing.T) {
 		shared = append(shared, "`"+s.Name+"`")
 	}
 	sharedSection := "\n### Clients and the process\n" +
-		"\nThe following settings work [the same way as on a server](configuration.md): " + strings.Join(shared, ", ") + ".\n\n"
+		"\nThe following settings work [the same way as on a server](configuration.md): " + strings.Join(shared,
+		", ") + ".\n\n"
 	golden(t, path, before+begin+table.markdown("###")+sharedSection+end+after)
 }
 

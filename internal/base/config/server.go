@@ -115,7 +115,7 @@ type Server struct {
 	TCPKeepalive             time.Duration // 0 disables keepalive probes
 
 	// Process.
-	IOThreads       int    // 0 selects DefaultIOThreads
+	IOThreads       int    // 0 selects the default
 	LogFormat       string // "text" or "json"
 	OTLPEndpoint    string // OpenTelemetry collector URL; empty disables tracing
 	TraceEvery      int    // trace one in this many commands; 0 disables sampling

@@ -35,7 +35,9 @@ func TestStoredKeys_EncodeTheirDatabase(t *testing.T) {
 }
 
 // keyFragment generates key fragments, chosen so that random keys often resemble database prefixes.
-var keyFragment = rapid.SampledFrom([]string{"\x00", "\x00db", "\x00db0", "\x00db1", "\x00dbf", "\x00dbg", "0", "1", "a", "{t}"})
+var keyFragment = rapid.SampledFrom([]string{
+	"\x00", "\x00db", "\x00db0", "\x00db1", "\x00dbf", "\x00dbg", "0", "1", "a", "{t}",
+})
 
 func drawKey(t *rapid.T) (key []byte) {
 	for _, p := range rapid.SliceOfN(keyFragment, 0, 6).Draw(t, "parts") {

@@ -12,9 +12,13 @@ func TestCommit_IsFoundHoweverTheProgramWasBuilt(t *testing.T) {
 		info debug.BuildInfo
 		want string
 	}{
-		"from a repository": {debug.BuildInfo{Main: mainModule, Settings: []debug.BuildSetting{{Key: "vcs.revision", Value: hash}}}, "0123456789ab"},
+		"from a repository": {debug.BuildInfo{Main: mainModule,
+			Settings: []debug.BuildSetting{{Key: "vcs.revision", Value: hash}}}, "0123456789ab"},
 		"with local changes": {
-			debug.BuildInfo{Main: mainModule, Settings: []debug.BuildSetting{{Key: "vcs.revision", Value: hash}, {Key: "vcs.modified", Value: "true"}}},
+			debug.BuildInfo{
+				Main: mainModule, Settings: []debug.BuildSetting{{Key: "vcs.revision", Value: hash},
+					{Key: "vcs.modified", Value: "true"}},
+			},
 			"0123456789ab.modified",
 		},
 		"by go install of a commit":  {debug.BuildInfo{Main: debug.Module{Path: module, Version: "v0.0.0-20261218171013-fedcba987654"}}, "fedcba987654"},

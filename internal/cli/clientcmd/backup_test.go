@@ -250,7 +250,8 @@ func TestBackup_KeepsASeriesWithMetrics(t *testing.T) {
 	}
 	// A failed backup must leave the metrics unchanged, so that monitoring sees the last success
 	// grow older.
-	testEnv{flags: []string{"--addr", "127.0.0.1:1", "--timeout", "100ms"}}.run(t, "backup", folder, "--keep", "3", "--metrics-file", metrics).want(t, exitUnreachable, "", "~")
+	testEnv{flags: []string{"--addr", "127.0.0.1:1", "--timeout", "100ms"}}.run(t, "backup",
+		folder, "--keep", "3", "--metrics-file", metrics).want(t, exitUnreachable, "", "~")
 	if after, err := os.ReadFile(metrics); err != nil || string(after) != string(text) {
 		t.Errorf("reading the metrics returned %v and %s, want them unchanged", err, after)
 	}
@@ -267,7 +268,9 @@ func TestRestore_ReportsEvictedEntries(t *testing.T) {
 			from.run(t, "setrange", strconv.Itoa(i), "100000", "x")
 		}
 		from.run(t, "backup", dir).want(t, exitOK, "~60 entries", "")
-		cache := serve(t, withPartitions(1), func(c *vegadb.Config) { c.MemoryLimit, c.Eviction = 4<<20, "allkeys-lru" })
+		cache := serve(t, withPartitions(1), func(c *vegadb.Config) {
+			c.MemoryLimit, c.Eviction = 4<<20, "allkeys-lru"
+		})
 		cache.run(t, "restore", dir, "--into-other-cluster", "--concurrency", "1").
 			want(t, exitOK, "", "~evicted at the memory limit")
 	})

@@ -234,7 +234,8 @@ func (a *app) showTick(line *statusLine, t workload.Tick) {
 		text += fmt.Sprintf("   p50 %s   p99 %s", milliseconds(float64(t.P50)/1e3), milliseconds(float64(t.P99)/1e3))
 	}
 	if t.Total > 0 {
-		text += fmt.Sprintf("   %s %3.0f %%", bar(float64(t.Done)/float64(t.Total)), 100*float64(t.Done)/float64(t.Total))
+		text += fmt.Sprintf("   %s %3.0f %%",
+			bar(float64(t.Done)/float64(t.Total)), 100*float64(t.Done)/float64(t.Total))
 	}
 	if t.Errors > 0 {
 		text += a.errStyle().red(fmt.Sprintf("   %s errors", status.Thousands(t.Errors)))

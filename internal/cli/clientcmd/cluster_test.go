@@ -93,7 +93,9 @@ func TestStatus_ReportsProblems(t *testing.T) {
 			st.Partitions[4].Replicas[1].Match = 17
 		},
 			[]string{"is degraded", "1 partition with a replica that is catching up: number 4"}},
-		{"a replica is missing", func(st *wire.ClusterStatus) { st.Partitions[7].Replicas = st.Partitions[7].Replicas[:2] },
+		{"a replica is missing", func(st *wire.ClusterStatus) {
+			st.Partitions[7].Replicas = st.Partitions[7].Replicas[:2]
+		},
 			[]string{"is degraded", "1 partition with fewer live replicas than wanted: number 7"}},
 		{"the meta group has no leader", func(st *wire.ClusterStatus) { st.Meta.Leader = "" }, []string{"is degraded", "the meta group has no leader", "led by nobody"}},
 	} {
@@ -139,10 +141,14 @@ func TestStatus_ShowsNotesAndMovesInProgress(t *testing.T) {
 		f.status.Moves = []wire.MoveStatus{{Partition: 3, From: nodeA, To: nodeC, Step: wire.MoveCatchingUp, Percent: 45, BytesDone: 12 << 20,
 			BytesTotal: 27 << 20, BytesPerSecond: 4 << 20, SecondsLeft: 4}, {Partition: 5, To: nodeB, Step: wire.MoveLearner, SecondsLeft: -1}}
 	})
-	for _, text := range []string{"is healthy", "node db1 is draining: 8 replicas left", "placement is paused", "2 replicas moving",
+	for _, text := range []string{"is healthy", "node db1 is draining: 8 replicas left",
+		"placement is paused", "2 replicas moving",
 		"compression is off on 1 node, using no dictionary on 1 node",
-		"the clock of node db1 has jumped 2 times since the node started", "accepts other nodes without authentication: configure a cluster secret", "joined", " ago",
-		"nodes run different versions: 0.4.0 on 2 nodes, 0.5.0 on 1 node", "nodes have different settings: fsync is always on 1 node, everysec on 1 node", "each partition should have 5 replicas, but the cluster has only 2 nodes",
+		"the clock of node db1 has jumped 2 times since the node started",
+		"accepts other nodes without authentication: configure a cluster secret", "joined", " ago",
+		"nodes run different versions: 0.4.0 on 2 nodes, 0.5.0 on 1 node",
+		"nodes have different settings: fsync is always on 1 node, everysec on 1 node",
+		"each partition should have 5 replicas, but the cluster has only 2 nodes",
 		"3  db1   db3  catching-up  ███░░░░░  45 %  12.0 MiB of 27.0 MiB  4.0 MiB/s    4s",
 		"5  –     db2  learner      ░░░░░░░░   0 %"} {
 		w.run(t, "cluster", "status", "--check").want(t, exitOK, "~"+text, "")
@@ -159,7 +165,8 @@ func TestStatus_ReportsCorruptReplicas(t *testing.T) {
 		}
 	})
 	w.run(t, "cluster", "status").want(t, exitOK, "~is degraded", "")
-	w.run(t, "cluster", "status").want(t, exitOK, "~has corrupt replicas, which the other nodes will replace: partition 3", "")
+	w.run(t, "cluster", "status").want(t, exitOK,
+		"~has corrupt replicas, which the other nodes will replace: partition 3", "")
 	w.run(t, "cluster", "partitions").want(t, exitOK, "~replicas, 1 corrupt", "")
 }
 
@@ -222,7 +229,8 @@ func TestCluster_NodeIsFoundByNameAddressOrID(t *testing.T) {
 		w.run(t, "cluster", "drain", unknown).want(t, exitNotFound, "", "~there is no node")
 	}
 	w.run(t, "cluster", "drain", "10.0.0.9:8342").want(t, exitNotFound, "", "~there is no node \"10.0.0.9:8342\"; the nodes are db1, db2, db3")
-	w.run(t, "cluster", "remove", "db4", "--force").want(t, exitNotFound, "", "~nodes that have been fully removed are not listed")
+	w.run(t, "cluster", "remove", "db4", "--force").want(t, exitNotFound, "",
+		"~nodes that have been fully removed are not listed")
 	w.run(t, "--json", "cluster", "drain", "").want(t, exitNotFound, "", `~"status":"NOT_FOUND"`)
 }
 
@@ -379,7 +387,8 @@ func TestCluster_AgesOfNodeStatesUseTheClustersClock(t *testing.T) {
 			n.Leaving = true
 			n.Since = now - 5000
 		}, "  leaving 5s  "},
-		{"timestamp in the future", func(n *wire.NodeStatus) { n.State, n.Since = wire.NodeJoining, now+86_400_000 }, "  joining 1s  "},
+		{"timestamp in the future", func(n *wire.NodeStatus) { n.State, n.Since = wire.NodeJoining, now+86_400_000 },
+			"  joining 1s  "},
 	} {
 		st := threeNodes()
 		st.TimeMs = now

@@ -48,7 +48,9 @@ func (a *app) warn(v *view, request *wire.AdminRequest) {
 
 // startChange is like sendChange, but for work that the cluster performs in the background. It also
 // prints a hint that the given command waits until the condition described by until holds.
-func (a *app) startChange(ctx context.Context, request wire.AdminRequest, changedText, unchangedText, until, command string) error {
+func (a *app) startChange(
+	ctx context.Context, request wire.AdminRequest, changedText, unchangedText, until, command string,
+) error {
 	err := a.sendChange(ctx, request, changedText, unchangedText)
 	if err == nil {
 		a.informf("to see progress: vega-client cluster status; to wait until %s: vega-client cluster %s",

@@ -109,7 +109,8 @@ func (a *app) showStatus(ctx context.Context) (h status.Health, err error) {
 }
 
 func (a *app) printStatus(v *view) error {
-	return a.printTextOrJSON(statusText(v, a.layout(), a.Now()), newStatusWithVerdict(v.Status, status.Evaluate(v.Status)))
+	return a.printTextOrJSON(statusText(v, a.layout(), a.Now()),
+		newStatusWithVerdict(v.Status, status.Evaluate(v.Status)))
 }
 
 // statusText formats the complete output of cluster status.
@@ -263,7 +264,8 @@ func (a *app) waitFor(ctx context.Context, within time.Duration, check func(*vie
 		case !transient(err) || now.Sub(lastGood) > pollTimeout:
 			return err
 		default:
-			last = "no response for " + formatDuration(now.Sub(lastGood).Truncate(time.Second)) + ": " + plainMessage(err)
+			last = "no response for " + formatDuration(now.Sub(lastGood).Truncate(time.Second)) +
+				": " + plainMessage(err)
 			line.show(last)
 		}
 		if within > 0 && now.Sub(begin) >= within {

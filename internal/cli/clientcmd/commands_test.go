@@ -89,7 +89,8 @@ func TestCommands_UsageErrorsSendNothingAndPointToHelp(t *testing.T) {
 		args    []string
 	}{
 		{"want s3://BUCKET/PREFIX", []string{"backup", "s3://key:secret@bucket/x"}},
-		{"URLs (gs://…) are not supported: specify a local path or s3://", []string{"backup", "verify", "gs://bucket/x"}},
+		{"URLs (gs://…) are not supported: specify a local path or s3://",
+			[]string{"backup", "verify", "gs://bucket/x"}},
 		{"URLs (https://…) are not supported", []string{"load", "https://example.com/dump.rdb"}},
 		{"URLs (s3://…) are not supported", []string{"dump", "s3://bucket/x.rdb"}},
 		{"the path is empty", []string{"backup", ""}},
@@ -146,7 +147,8 @@ func TestCommands_UnreachableServerIsReportedWithAHint(t *testing.T) {
 	r.want(t, exitUnreachable, "", "~vega-server")
 	const badName = "no..host:8342" // the resolver rejects it without a DNS query
 	testEnv{}.run(t, "--addr", badName, "get", "k").want(t, exitUnreachable, "", "~cannot reach "+badName)
-	testEnv{}.run(t, "--addr", address, "bench", "--protocol", "resp").want(t, exitUnreachable, "", "~connection refused")
+	testEnv{}.run(t, "--addr", address, "bench", "--protocol", "resp").want(t, exitUnreachable,
+		"", "~connection refused")
 }
 
 func TestCommands_UnresponsiveAddressIsReportedOrSkipped(t *testing.T) {
@@ -209,7 +211,8 @@ func TestLoad_ReportsInvalidLines(t *testing.T) {
 	w.run(t, "get", "c").want(t, exitOK, "3\n", "")
 	w.run(t, "--json", "load", "-", "--format", "jsonl", "--on-error", "skip").want(t, exitOK, `~"loaded":2`, "~skipped")
 	w.stdin = strings.Repeat("bad\n", 50)
-	if r := w.run(t, "load", "-", "--format", "jsonl", "--on-error", "skip"); strings.Count(r.err, "\n") != 22 || !strings.Contains(r.err, "counted but not printed") {
+	if r := w.run(t, "load", "-", "--format", "jsonl", "--on-error", "skip"); strings.Count(r.err, "\n") != 22 ||
+		!strings.Contains(r.err, "counted but not printed") {
 		t.Errorf("load --on-error skip printed %q, want 22 lines with the skipped records and a summary", r.err)
 	}
 	w.stdin = jsonLine("big", strings.Repeat("x", 2<<20)) + jsonLine("small", "1") // the node's limit is 1 MiB

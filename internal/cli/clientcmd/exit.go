@@ -248,7 +248,7 @@ func errorHint(err error, code int) string {
 	case errors.Is(err, client.ErrReadOnly):
 		return "send writes to the standby's source, or make the standby the primary with vega-client promote"
 	case errors.Is(err, client.ErrTooLarge):
-		return "see vega-server --help for the size limits (--max-value-bytes and others)"
+		return "see vega-server --help for the size limits (such as --max-value-bytes)"
 	case errors.As(err, new(*loader.LineError)):
 		return "to skip such records, use load --on-error skip"
 	}

@@ -223,7 +223,8 @@ func (a *app) loadSummary(name string, f loader.Format, p *loader.Progress, took
 	}
 	return a.printSummary(fields, n, took,
 		fmt.Sprintf("%s: loaded %s (%s)", name, countOf(n, "record"), byteSize(p.Bytes.Load())),
-		countClause(bad, "%s invalid")+countClause(expired, "%s left out: expired")+countClause(present, "%s left out: the keys exist"))
+		countClause(bad, "%s invalid")+countClause(expired, "%s left out: expired")+
+			countClause(present, "%s left out: the keys exist"))
 }
 
 // badLineReporter returns a callback that reports skipped lines, and goes quiet after the first

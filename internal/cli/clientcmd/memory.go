@@ -98,7 +98,8 @@ func usageTable(l layout, r *memscan.Report) string {
 	var rows [][]cell
 	add := func(name, marker string, u keystats.Usage) {
 		share := float64(u.Bytes) / float64(r.Bytes)
-		row := plainCells(name, marker+status.Thousands(u.Keys), marker+byteSize(u.Bytes), fmt.Sprintf("%.0f %%", share*100))
+		row := plainCells(name, marker+status.Thousands(u.Keys), marker+byteSize(u.Bytes),
+			fmt.Sprintf("%.0f %%", share*100))
 		rows = append(rows, append(row, cell{strings.TrimRight(bar(share), "░"), style.cyan}))
 	}
 	var addChildren func(parent memscan.Prefix, indent string)

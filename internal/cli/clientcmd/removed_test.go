@@ -26,7 +26,9 @@ func TestRemovedNode_ReportsItsRemovalBeforeAndAfterARestart(t *testing.T) {
 		}
 		wantRejection := func() {
 			t.Helper()
-			suite.Eventually(t, "the node learns of its removal", func() bool { return strings.Contains(removed.State().Reason, "removed") })
+			suite.Eventually(t, "the node learns of its removal", func() bool {
+				return strings.Contains(removed.State().Reason, "removed")
+			})
 			w.run(t, "--addr", removed.Addr(), "get", "k").want(t, exitBusy, "", "~CLUSTERDOWN this node was removed")
 		}
 		wantRejection()

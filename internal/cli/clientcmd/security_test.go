@@ -37,7 +37,8 @@ func TestPasswords_ComeFromEnvironmentFileOrPrompt(t *testing.T) {
 		t.Fatal(err)
 	}
 	users := filepath.Join(dir, "users.acl")
-	writeFile(t, users, fmt.Sprintf("user default off\nuser reader on %s #%s\nuser shop on ~shop:* +set #%[2]s\n", authtest.Reader(""), hash), 0o600)
+	writeFile(t, users, fmt.Sprintf("user default off\nuser reader on %s #%s\nuser shop on ~shop:* +set #%[2]s\n",
+		authtest.Reader(""), hash), 0o600)
 	w := serve(t, func(c *vegadb.Config) { c.UsersFile = users })
 
 	w.run(t, "--timeout", "1m", "get", "k").want(t, exitDenied, "", "~VEGA_PASSWORD")

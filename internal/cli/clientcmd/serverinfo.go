@@ -17,7 +17,8 @@ func (a *app) versionCommand() *cobra.Command {
 		Example: `  vega-client version`,
 		RunE: func(*cobra.Command, []string) error {
 			platform := runtime.GOOS + "/" + runtime.GOARCH
-			return a.printTextOrJSON(fmt.Sprintf("vega-client %s (%s %s)\n", version.Build(), runtime.Version(), platform),
+			return a.printTextOrJSON(
+				fmt.Sprintf("vega-client %s (%s %s)\n", version.Build(), runtime.Version(), platform),
 				map[string]string{"version": version.Build(), "go": runtime.Version(), "platform": platform})
 		},
 	}

@@ -23,7 +23,9 @@ import (
 
 // openBoth connects to the source cluster at url and to the standby that follows it. The caller
 // must close source.
-func (a *app) openBoth(ctx context.Context, url string, flags *connectionSettings) (source, target *client.Client, err error) {
+func (a *app) openBoth(
+	ctx context.Context, url string, flags *connectionSettings,
+) (source, target *client.Client, err error) {
 	o, err := client.ParseURL(url)
 	if err != nil {
 		return nil, nil, usageError{err}

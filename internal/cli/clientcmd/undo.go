@@ -265,7 +265,8 @@ func (a *app) retain(
 	ctx context.Context, past *undo.Past, target undo.Target, readOnly bool,
 ) (release func(), err error) {
 	if !past.Allows(target) {
-		return nil, rejected("that point in time is older than the history setting allows", status.ChangeLogReach(restorableRange(past), a.Now()))
+		return nil, rejected("that point in time is older than the history setting allows",
+			status.ChangeLogReach(restorableRange(past), a.Now()))
 	}
 	return past.Retain(ctx, target, readOnly)
 }

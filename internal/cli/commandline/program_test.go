@@ -41,10 +41,11 @@ func run(args, environ []string, runRoot func(config.Server) error) (code int, o
 
 func TestProgram_RunsWithTheSettingsInEffect(t *testing.T) {
 	var got config.Server
-	code, _, errOut := run([]string{"--config=f.toml", "--addr=127.0.0.1:7"}, []string{"VEGA_LOG_LEVEL=debug"}, func(c config.Server) error {
-		got = c
-		return nil
-	})
+	code, _, errOut := run([]string{"--config=f.toml", "--addr=127.0.0.1:7"}, []string{"VEGA_LOG_LEVEL=debug"},
+		func(c config.Server) error {
+			got = c
+			return nil
+		})
 	if code != 0 || errOut != "" || got.Partitions != 8 || got.Addr != "127.0.0.1:7" || got.LogLevel != "debug" {
 		t.Errorf("run() = %d with stderr %q and settings %+v, want 0, no errors, and the values from the "+
 			"file, flag and environment", code, errOut, got)
@@ -65,7 +66,8 @@ func TestProgram_ErrorsAreOneLineAndExitCode1(t *testing.T) {
 		"failure":  {nil, errors.New("two\r\nlines"), "two; lines"},
 	} {
 		code, out, errOut := run(tc.args, nil, func(config.Server) error { return tc.err })
-		if code != 1 || out != "" || strings.Count(errOut, "\n") != 1 || !strings.HasPrefix(errOut, "vega-server: ") || !strings.Contains(errOut, tc.want) {
+		if code != 1 || out != "" || strings.Count(errOut, "\n") != 1 ||
+			!strings.HasPrefix(errOut, "vega-server: ") || !strings.Contains(errOut, tc.want) {
 			t.Errorf("%s: run() = %d with stdout %q and stderr %q, want 1 and a one-line error containing %q",
 				name, code, out, errOut, tc.want)
 		}
@@ -107,7 +109,8 @@ func newTestStop() (s *Stop, log *bytes.Buffer, signals chan os.Signal) {
 	log = &bytes.Buffer{}
 	signals = make(chan os.Signal)
 	logger := slog.New(slog.NewTextHandler(log, nil))
-	return &Stop{Timeout: 3 * time.Second, Signals: signals, Logger: logger, SignalNote: "AT ONCE", TimeoutNote: "; GIVEN UP"}, log, signals
+	return &Stop{Timeout: 3 * time.Second, Signals: signals, Logger: logger, SignalNote: "AT ONCE",
+		TimeoutNote: "; GIVEN UP"}, log, signals
 }
 
 func TestProgram_StopAllowsTheFullTimeout(t *testing.T) {
@@ -135,7 +138,9 @@ func TestProgram_StopGivesUpAfterItsTimeLimit(t *testing.T) {
 		defer close(never)
 		hang := func(context.Context) error { <-never; return nil }
 		start := time.Now()
-		if err := s.Run("", hang); err == nil || err.Error() != "shutdown did not finish within 8s; exiting anyway; GIVEN UP" || time.Since(start) != 8*time.Second {
+		if err := s.Run("", hang); err == nil ||
+			err.Error() != "shutdown did not finish within 8s; exiting anyway; GIVEN UP" ||
+			time.Since(start) != 8*time.Second {
 			t.Errorf("Run() returned after %v with %v, want a timeout error after 8s", time.Since(start), err)
 		}
 		done := make(chan error, 1)

@@ -110,7 +110,8 @@ func TestSIGHUP_ReloadsWithoutStoppingTheRouter(t *testing.T) {
 		w.reload = errors.New("users.acl: line 3:\nnonsense")
 		w.signals <- syscall.SIGHUP
 		synctest.Wait()
-		if w.reloads != 2 || !strings.Contains(w.err.String(), "reloaded the files") || !strings.Contains(w.err.String(), "line 3:; nonsense") {
+		if w.reloads != 2 || !strings.Contains(w.err.String(), "reloaded the files") ||
+			!strings.Contains(w.err.String(), "line 3:; nonsense") {
 			t.Errorf("got %d reloads, want 2, with one success and one failure logged; stderr: %s",
 				w.reloads, w.err.String())
 		}
@@ -173,11 +174,12 @@ func TestFailures_AreOneLineAndExitCode1(t *testing.T) {
 		set  func(*testEnv)
 		want string
 	}{
-		"no cluster":       {nil, nil, "--cluster"},
-		"bad setting":      {[]string{"--cluster=a:1", "--max-requests=0"}, nil, "--max-requests"},
-		"unknown flag":     {[]string{"--clster=a:1"}, nil, `did you mean "cluster"?`},
-		"unknown command":  {[]string{"confg"}, nil, `did you mean "config"?`},
-		"variable":         {nil, func(w *testEnv) { w.Environ = []string{"VEGA_ROUTER_CLUTER=a:1"} }, "VEGA_ROUTER_CLUSTER"},
+		"no cluster":      {nil, nil, "--cluster"},
+		"bad setting":     {[]string{"--cluster=a:1", "--max-requests=0"}, nil, "--max-requests"},
+		"unknown flag":    {[]string{"--clster=a:1"}, nil, `did you mean "cluster"?`},
+		"unknown command": {[]string{"confg"}, nil, `did you mean "config"?`},
+		"variable": {nil, func(w *testEnv) { w.Environ = []string{"VEGA_ROUTER_CLUTER=a:1"} },
+			"VEGA_ROUTER_CLUSTER"},
 		"missing file":     {[]string{"--config=nowhere.toml"}, nil, "nowhere.toml"},
 		"exposed":          {[]string{"--cluster=a:1", "--addr=:8350"}, nil, "--allow-no-auth"},
 		"version argument": {[]string{"version", "x"}, nil, `"x"`},

@@ -111,7 +111,8 @@ type testEnv struct {
 // newTestEnv returns an environment that has the given command-line arguments, an in-memory file
 // system and a fakeNode.
 func newTestEnv(args ...string) *testEnv {
-	w := &testEnv{signals: make(chan os.Signal, 4), node: newFakeNode(), files: map[string]string{}, exits: make(chan int, 1)}
+	w := &testEnv{signals: make(chan os.Signal, 4), node: newFakeNode(), files: map[string]string{},
+		exits: make(chan int, 1)}
 	w.Env = Env{
 		Process: commandline.Process{
 			Args: args, Stdin: strings.NewReader(""), Stdout: &w.out, Stderr: &w.err, Signals: w.signals,

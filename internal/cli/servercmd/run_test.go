@@ -242,10 +242,12 @@ func TestBanner_ShowsAddressesAndDurability(t *testing.T) {
 		not    []string
 	}{
 		"default": {func(*config.Server) {}, []string{
-			"127.0.0.1:8342", "native protocol and RESP", "http://127.0.0.1:8343", "./vega-data", "are acknowledged (fsync always)",
+			"127.0.0.1:8342", "native protocol and RESP", "http://127.0.0.1:8343", "./vega-data",
+			"are acknowledged (fsync always)",
 			"vega-client set greeting hello\n", "redis-cli -p 8342 get greeting\n",
 		}, []string{"users", "TLS"}},
-		"in memory":     {func(c *config.Server) { c.InMemory, c.AdminAddr = true, "" }, []string{"when the server exits"}, []string{"vega-data", "fsync", "http"}},
+		"in memory": {func(c *config.Server) { c.InMemory, c.AdminAddr = true, "" },
+			[]string{"when the server exits"}, []string{"vega-data", "fsync", "http"}},
 		"guarded":       {func(c *config.Server) { c.UsersFile, c.TLSCert = "u.acl", "c" }, []string{"users    ops", "over TLS", "Ctrl-C"}, []string{"redis-cli"}},
 		"alone":         {func(*config.Server) {}, []string{"peers    127.0.0.1:8344; other nodes join with --join 127.0.0.1:8344\n", "with 1 key in 64 partitions"}, []string{"cluster status"}},
 		"with a secret": {func(c *config.Server) { c.ClusterSecretFile = "the.secret" }, []string{"other nodes join with --join 127.0.0.1:8344 and a copy of the.secret\n"}, nil},
@@ -254,7 +256,8 @@ func TestBanner_ShowsAddressesAndDurability(t *testing.T) {
 			"db1 is one of 4 nodes in the cluster.", "once 2 of the 3 replicas of its partition have it",
 			"vega-client cluster status\n", "redis-cli -p 8342 get greeting\n",
 		}, []string{"others join"}},
-		"open": {func(c *config.Server) { c.AllowNoAuth, c.Fsync = true, "everysec" }, []string{"allow-no-auth", "lose the last second"}, nil},
+		"open": {func(c *config.Server) { c.AllowNoAuth, c.Fsync = true, "everysec" },
+			[]string{"allow-no-auth", "lose the last second"}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := config.Default()

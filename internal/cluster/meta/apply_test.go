@@ -62,10 +62,14 @@ func TestJoin_RejectsInvalidAndConflictingNodes(t *testing.T) {
 	}
 	m.mustReject(t, WrongCluster, with(func(j *Join) { j.Cluster[5]++ }))
 	m.mustReject(t, WrongCluster, with(func(j *Join) { j.Partitions = 5 }))
-	if text := m.mustReject(t, Conflict, with(func(j *Join) { j.Node.PeerAddr = describe(1).PeerAddr })); !strings.Contains(text, "peer address "+describe(1).PeerAddr) {
+	if text := m.mustReject(t, Conflict, with(func(j *Join) {
+		j.Node.PeerAddr = describe(1).PeerAddr
+	})); !strings.Contains(text, "peer address "+describe(1).PeerAddr) {
 		t.Errorf("Join with a duplicate peer address = %s, want the address in the message", text)
 	}
-	if text := m.mustReject(t, Conflict, with(func(j *Join) { j.Node.Addr = describe(1).Addr })); !strings.Contains(text, "client address "+describe(1).Addr) {
+	if text := m.mustReject(t, Conflict, with(func(j *Join) {
+		j.Node.Addr = describe(1).Addr
+	})); !strings.Contains(text, "client address "+describe(1).Addr) {
 		t.Errorf("Join with a duplicate client address = %s, want the address in the message", text)
 	}
 	m.mustReject(t, Conflict, with(func(j *Join) { j.Node.ID = nodeID(1) })) // a copied data directory

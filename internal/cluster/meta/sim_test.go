@@ -50,7 +50,8 @@ type simGroup struct {
 
 func newSim(t tb, draw func(n int) int, partitions, replicas int) *sim {
 	m := boot(partitions, replicas)
-	s := &sim{machine: m, t: t, randN: draw, up: map[ring.NodeID]bool{nodeID(0): true}, nowMs: 1, graceMs: 20_000, maxMoves: DefaultMaxMoves, nextNode: 1}
+	s := &sim{machine: m, t: t, randN: draw, up: map[ring.NodeID]bool{nodeID(0): true}, nowMs: 1,
+		graceMs: 20_000, maxMoves: DefaultMaxMoves, nextNode: 1}
 	for g := range uint64(partitions + 1) {
 		s.groups = append(s.groups, &simGroup{config: m.Group(g).Actual, seen: *m.Group(g), used: map[uint64]bool{1: true}})
 	}
@@ -67,7 +68,8 @@ func (s *sim) liveMajority(list []Replica) bool {
 // view returns the View that the meta group's leader would pass to Plan. If freeSlots is set, each
 // slot counts as one byte of data.
 func (s *sim) view() *View {
-	v := &View{NowMs: s.nowMs, Alive: map[ring.NodeID]bool{}, MetaCaughtUp: map[uint64]bool{}, GraceMs: s.graceMs, MaxMoves: s.maxMoves}
+	v := &View{NowMs: s.nowMs, Alive: map[ring.NodeID]bool{}, MetaCaughtUp: map[uint64]bool{},
+		GraceMs: s.graceMs, MaxMoves: s.maxMoves}
 	v.LeadersTogether = s.together
 	v.SplitRules = s.rules
 	v.Usage = map[int]*Usage{}
@@ -95,7 +97,8 @@ func (s *sim) view() *View {
 // that only has to remove a learner is not counted.
 func (s *sim) moving() (count int) {
 	for i := range s.Placements {
-		if pl := &s.Placements[i]; !pl.AwaitsSplit() && votersDiffer(votersOf(pl.Actual), pl.Target) && s.liveMajority(pl.Actual) && s.liveMajority(pl.Target) {
+		if pl := &s.Placements[i]; !pl.AwaitsSplit() && votersDiffer(votersOf(pl.Actual), pl.Target) &&
+			s.liveMajority(pl.Actual) && s.liveMajority(pl.Target) {
 			count++
 		}
 	}
@@ -236,7 +239,8 @@ func (s *sim) runToConvergence() {
 	idleTicks := 0
 	for range 200 + 200*max(len(s.Placements), 2*len(s.Members)) {
 		s.tick()
-		if proposed := s.control(); proposed || slices.ContainsFunc(s.Placements, func(p Placement) bool { return !p.Converged() }) || !s.Meta.Converged() {
+		if proposed := s.control(); proposed ||
+			slices.ContainsFunc(s.Placements, func(p Placement) bool { return !p.Converged() }) || !s.Meta.Converged() {
 			idleTicks = 0
 		} else if idleTicks++; idleTicks > 3 {
 			s.checkConverged()
@@ -269,7 +273,9 @@ func (s *sim) checkConverged() {
 	}
 	for i, desired := range ring.Place(members, len(current), s.Replicas, current) {
 		if s.together { // checkTogether verifies the order
-			slices.SortFunc(desired, func(a, b ring.NodeID) int { return rankIn(current[i], a) - rankIn(current[i], b) })
+			slices.SortFunc(desired, func(a, b ring.NodeID) int {
+				return rankIn(current[i], a) - rankIn(current[i], b)
+			})
 		}
 		if !slices.Equal(desired, current[i]) {
 			s.t.Fatalf("partition %d is on %v, want %v", i, current[i], desired)

@@ -45,7 +45,7 @@ func (c *Split) apply(s *State) (bool, Result) {
 			s.initialPartitions(), child)
 	}
 	if first, last := s.slots(true).Range(c.Partition); c.At <= first || c.At > last {
-		return reject(Invalid, "partition %d has the slots %d to %d and cannot be split at %d",
+		return reject(Invalid, "partition %d covers slots %d to %d and cannot be split at %d",
 			c.Partition, first, last, c.At)
 	}
 	s.Placements = append(slices.Clip(s.Placements), Placement{
@@ -55,7 +55,7 @@ func (c *Split) apply(s *State) (bool, Result) {
 		NextID:   parent.NextID,
 		From:     &SplitFrom{c.Partition, c.At},
 	})
-	return true, newResult(OK, "partition %d gets the slots from %d on", child, c.At)
+	return true, newResult(OK, "partition %d takes over the slots starting at %d", child, c.At)
 }
 
 // adoptIDs updates a new partition's target with the replica IDs that its group actually started

@@ -36,7 +36,8 @@ func TestSplit_ReservesAPlaceUntilTheNewGroupReports(t *testing.T) {
 	m.mustReject(t, NotNow, &Split{1, first + 1})
 	m.mustReject(t, NotNow, &Split{3, last})
 	for _, g := range []uint64{2, 4} {
-		m.mustReject(t, NotNow, m.target(g, append(slices.Clone(m.Placements[3].Target), Replica{nodeID(2), 3, Voter})...))
+		m.mustReject(t, NotNow,
+			m.target(g, append(slices.Clone(m.Placements[3].Target), Replica{nodeID(2), 3, Voter})...))
 	}
 	if moves := Moves(m.State); len(moves) != 0 {
 		t.Errorf("Moves() during a split = %+v, want none", moves)

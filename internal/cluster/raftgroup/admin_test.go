@@ -32,7 +32,8 @@ func (a *admin) poll() {
 		return
 	}
 	for _, n := range a.w.nodes {
-		if st, ok := n.status(); ok && !st.Installing && !n.paused() && !a.shouldHost(st.Replica, n.index) && a.w.rng.IntN(20) == 0 {
+		if st, ok := n.status(); ok && !st.Installing && !n.paused() && !a.shouldHost(st.Replica, n.index) &&
+			a.w.rng.IntN(20) == 0 {
 			n.drop()
 		}
 	}

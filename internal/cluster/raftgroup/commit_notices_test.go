@@ -54,7 +54,8 @@ func TestCommitNotice_CommitOfTheNewestEntryIsSentImmediately(t *testing.T) {
 	index := b.propose("a")
 	b.sentNotices()
 	b.ackUpTo(2, index)
-	if notices := b.sentNotices(); len(notices[2]) != 1 || len(notices[3]) != 1 || notices[2][0] != index || notices[3][0] != index {
+	if notices := b.sentNotices(); len(notices[2]) != 1 || len(notices[3]) != 1 ||
+		notices[2][0] != index || notices[3][0] != index {
 		t.Errorf("commit notices = %v, want %d once for each follower", notices, index)
 	}
 }

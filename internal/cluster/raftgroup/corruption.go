@@ -24,7 +24,8 @@ type CorruptionCheck struct {
 // NewCorruptionCheck returns a CorruptionCheck for group. index is the highest index among the
 // group's corrupt snapshots, and mustReach has the same meaning as BaseSnapshot.MustReach.
 func NewCorruptionCheck(group uint32, index, mustReach uint64) *CorruptionCheck {
-	r := NewRecovery(group, BaseSnapshot{Index: index, Raft: true, Source: "the corrupt snapshot", MustReach: mustReach})
+	r := NewRecovery(group,
+		BaseSnapshot{Index: index, Raft: true, Source: "the corrupt snapshot", MustReach: mustReach})
 	r.anyTerm = true
 	return &CorruptionCheck{recovery: r, index: index}
 }

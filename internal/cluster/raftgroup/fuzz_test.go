@@ -90,7 +90,8 @@ func FuzzMessages(f *testing.F) {
 			if m.Round != nil {
 				encoded := appendRound(nil, m.Round.Seq, m.Round.IsResponse, m.Round.body)
 				if err := DecodeMessages(encoded, func(decoded *Message) {
-					if q := decoded.Round; q == nil || q.Seq != m.Round.Seq || q.IsResponse != m.Round.IsResponse || !bytes.Equal(q.body, m.Round.body) {
+					if q := decoded.Round; q == nil || q.Seq != m.Round.Seq ||
+						q.IsResponse != m.Round.IsResponse || !bytes.Equal(q.body, m.Round.body) {
 						t.Fatalf("round encoded as %x was decoded as %+v, which differs from the original",
 							encoded, decoded)
 					}

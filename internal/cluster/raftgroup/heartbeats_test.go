@@ -53,7 +53,8 @@ func TestHeartbeats_AreCoalescedAcrossGroups(t *testing.T) {
 		}
 		beats += sent
 	}
-	if beats != 2*10 || len(sendTicks) != 10 || slices.ContainsFunc(sendTicks, func(tick int) bool { return tick%2 != sendTicks[0]%2 }) {
+	if beats != 2*10 || len(sendTicks) != 10 ||
+		slices.ContainsFunc(sendTicks, func(tick int) bool { return tick%2 != sendTicks[0]%2 }) {
 		t.Errorf("sent %d heartbeats in 20 ticks, with messages on ticks %v; want 20, on "+
 			"every second tick", beats, sendTicks)
 	}

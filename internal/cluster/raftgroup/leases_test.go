@@ -268,7 +268,8 @@ func TestLease_SoleVoterServesNoReadsUntilItCommitsInItsTerm(t *testing.T) {
 	}
 	var w fakeWaiter
 	b.h.Read(testGroup, &w)
-	request := &raftpb.Message{Type: raftpb.MsgReadIndex.Enum(), From: proto.Uint64(2), Entries: []*raftpb.Entry{{Data: []byte("12345678")}}}
+	request := &raftpb.Message{Type: raftpb.MsgReadIndex.Enum(), From: proto.Uint64(2),
+		Entries: []*raftpb.Entry{{Data: []byte("12345678")}}}
 	b.receive(request)
 	b.work()
 	if w.done || len(b.takeSent(raftpb.MsgReadIndexResp)) > 0 {

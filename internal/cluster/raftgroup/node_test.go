@@ -238,7 +238,8 @@ func (n *node) start() {
 	if last := len(n.disk.snapshots); last > 0 {
 		img := &n.disk.snapshots[last-1]
 		m.load(img)
-		base = BaseSnapshot{Index: img.state.Index, Term: img.state.Term, Raft: true, Source: "the snapshot", MustReach: max(n.disk.lowWatermark, img.state.Index)}
+		base = BaseSnapshot{Index: img.state.Index, Term: img.state.Term, Raft: true,
+			Source: "the snapshot", MustReach: max(n.disk.lowWatermark, img.state.Index)}
 	}
 	r := NewRecovery(testGroup, base)
 	for i := range n.disk.records {

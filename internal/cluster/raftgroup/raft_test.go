@@ -386,7 +386,8 @@ func TestPropose_EntryThatFollowsAnotherIsAppendedOnlyInItsTerm(t *testing.T) {
 		t.Fatalf("Appended reported index %d in term %d, want index %d in term %d",
 			first.index, first.term, st.Last, st.Term)
 	}
-	if b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "2"), Waiter: &fakeOrderedWaiter{requiredTerm: first.term + 1}}) {
+	if b.h.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "2"),
+		Waiter: &fakeOrderedWaiter{requiredTerm: first.term + 1}}) {
 		t.Error("Propose() = true for an entry that requires another term, want false")
 	}
 

@@ -32,7 +32,8 @@ func (s faultyPeer) message(b *harness) *raftpb.Message {
 	term := s.pick(0, st.Term, st.Term, st.Term, st.Term, st.Term+1, st.Term-1, math.MaxUint64)
 	m := &raftpb.Message{
 		Type: &kind, To: proto.Uint64(1), From: proto.Uint64(s.pick(0, 1, 2, 2, 3, 3, 4, raft.LocalAppendThread, raft.LocalApplyThread)), Term: &term,
-		LogTerm: proto.Uint64(s.pick(0, 1, st.Term, st.Term-1, math.MaxUint64)), Index: proto.Uint64(randomIndex()), Commit: proto.Uint64(randomIndex()),
+		LogTerm: proto.Uint64(s.pick(0, 1, st.Term, st.Term-1, math.MaxUint64)),
+		Index:   proto.Uint64(randomIndex()), Commit: proto.Uint64(randomIndex()),
 		RejectHint: proto.Uint64(randomIndex()), Reject: proto.Bool(s.IntN(3) == 0),
 	}
 	switch kind {

@@ -86,10 +86,11 @@ func TestRecovery_StandaloneSnapshotAndLogMustBeContiguous(t *testing.T) {
 		"the index decreases":                  {snapshot: 5, log: []uint64{6, 7, 5}, applied: 2, gap: "duplicated"},
 		"index zero":                           {log: []uint64{0}, gap: "has no index"},
 		"old snapshot, complete log":           {snapshot: 5, mustReach: 8, log: []uint64{6, 7, 8}, applied: 3},
-		"old snapshot, log ends early":         {snapshot: 5, mustReach: 8, log: []uint64{6, 7}, applied: 2, gap: "reach index 7, but the group had reached at least 8"},
-		"old snapshot, no log":                 {snapshot: 5, mustReach: 8, gap: "at least 8"},
-		"truncated log with no snapshot":       {mustReach: 9, gap: "at least 9"},
-		"log truncated up to the snapshot":     {snapshot: 9, mustReach: 9, log: []uint64{10}, applied: 1},
+		"old snapshot, log ends early": {snapshot: 5, mustReach: 8, log: []uint64{6, 7},
+			applied: 2, gap: "reach index 7, but the group had reached at least 8"},
+		"old snapshot, no log":             {snapshot: 5, mustReach: 8, gap: "at least 8"},
+		"truncated log with no snapshot":   {mustReach: 9, gap: "at least 9"},
+		"log truncated up to the snapshot": {snapshot: 9, mustReach: 9, log: []uint64{10}, applied: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			base := BaseSnapshot{Index: c.snapshot, Term: 1, MustReach: c.mustReach}
@@ -131,14 +132,16 @@ func TestRecovery_EntriesOfARaftGroupWaitUntilTheyAreCommitted(t *testing.T) {
 		diverged bool
 	}{
 		"nothing is committed": {
-			recs: join(one(stateRec(1, 1, 0)), entryRecs(1, 1, 2)), tail: "1@1 2@1", hard: HardState{Replica: 1, Term: 1},
+			recs: join(one(stateRec(1, 1, 0)), entryRecs(1, 1, 2)), tail: "1@1 2@1",
+			hard: HardState{Replica: 1, Term: 1},
 		},
 		"some entries are committed": {
 			recs:    join(one(stateRec(1, 1, 0)), entryRecs(1, 1, 2, 3), one(stateRec(1, 1, 2)), entryRecs(1, 4)),
 			applied: "1@1 2@1", tail: "3@1 4@1", hard: HardState{Replica: 1, Term: 1, Commit: 2},
 		},
 		"uncommitted entries are overwritten": {
-			recs:    join(one(stateRec(2, 1, 0)), entryRecs(1, 1, 2, 3, 4), one(stateRec(2, 1, 2)), entryRecs(3, 3), one(stateRec(2, 3, 3))),
+			recs: join(one(stateRec(2, 1, 0)), entryRecs(1, 1, 2, 3, 4), one(stateRec(2, 1, 2)),
+				entryRecs(3, 3), one(stateRec(2, 3, 3))),
 			applied: "1@1 2@1 3@3", hard: HardState{Replica: 2, Term: 3, Commit: 3},
 		},
 		"committed entries cannot be overwritten": {
@@ -171,17 +174,20 @@ func TestRecovery_EntriesOfARaftGroupWaitUntilTheyAreCommitted(t *testing.T) {
 		},
 		"received snapshot replaces the log": {
 			base: BaseSnapshot{Index: 50, Term: 4, Raft: true},
-			recs: join(one(stateRec(3, 1, 0)), entryRecs(1, 1, 2, 3), one(ResetRecord(1, 50, 4)), one(stateRec(3, 4, 50)), entryRecs(4, 51, 52)),
+			recs: join(one(stateRec(3, 1, 0)), entryRecs(1, 1, 2, 3), one(ResetRecord(1, 50, 4)),
+				one(stateRec(3, 4, 50)), entryRecs(4, 51, 52)),
 			tail: "51@4 52@4", hard: HardState{Replica: 3, Term: 4, Commit: 50},
 		},
 		"received snapshot overlaps the log": {
 			base: BaseSnapshot{Index: 2, Term: 4, Raft: true},
-			recs: join(one(stateRec(3, 1, 0)), entryRecs(1, 1, 2, 3, 4), one(ResetRecord(1, 2, 4)), one(stateRec(3, 4, 2)), entryRecs(4, 3)),
+			recs: join(one(stateRec(3, 1, 0)), entryRecs(1, 1, 2, 3, 4), one(ResetRecord(1, 2, 4)),
+				one(stateRec(3, 4, 2)), entryRecs(4, 3)),
 			tail: "3@4", hard: HardState{Replica: 3, Term: 4, Commit: 2},
 		},
 		"received snapshot discards later entries": {
 			base: BaseSnapshot{Index: 2, Term: 1, Raft: true},
-			recs: join(one(stateRec(3, 1, 0)), entryRecs(1, 1, 2, 3, 4), one(ResetRecord(1, 2, 1)), one(stateRec(3, 4, 2))),
+			recs: join(one(stateRec(3, 1, 0)), entryRecs(1, 1, 2, 3, 4), one(ResetRecord(1, 2, 1)),
+				one(stateRec(3, 4, 2))),
 			hard: HardState{Replica: 3, Term: 4, Commit: 2},
 		},
 		"crash before a received snapshot was recorded": {
@@ -194,8 +200,9 @@ func TestRecovery_EntriesOfARaftGroupWaitUntilTheyAreCommitted(t *testing.T) {
 			gap:  "a snapshot at index 50 was installed and is now missing",
 		},
 		"received snapshot is missing and has no later entries": {
-			base:    BaseSnapshot{Index: 1, Term: 1, Raft: true},
-			recs:    join(one(stateRec(3, 1, 0)), entryRecs(1, 1, 2), one(stateRec(3, 4, 2)), one(ResetRecord(1, 50, 4))),
+			base: BaseSnapshot{Index: 1, Term: 1, Raft: true},
+			recs: join(one(stateRec(3, 1, 0)), entryRecs(1, 1, 2), one(stateRec(3, 4, 2)),
+				one(ResetRecord(1, 50, 4))),
 			applied: "2@1", gap: "a snapshot at index 50 was installed and is now missing",
 		},
 		"crash before a received snapshot was recorded leaves a diverged log": {
@@ -219,8 +226,9 @@ func TestRecovery_EntriesOfARaftGroupWaitUntilTheyAreCommitted(t *testing.T) {
 			hard: HardState{Replica: 3, Term: 4}, diverged: true,
 		},
 		"diverged log was reset by an earlier startup": {
-			base:    BaseSnapshot{Index: 3, Term: 4, Raft: true},
-			recs:    join(entryRecs(1, 1, 2, 3, 4), one(stateRec(3, 4, 0)), one(ResetRecord(1, 3, 4)), entryRecs(4, 4), one(stateRec(3, 4, 4))),
+			base: BaseSnapshot{Index: 3, Term: 4, Raft: true},
+			recs: join(entryRecs(1, 1, 2, 3, 4), one(stateRec(3, 4, 0)), one(ResetRecord(1, 3, 4)),
+				entryRecs(4, 4), one(stateRec(3, 4, 4))),
 			applied: "4@4", hard: HardState{Replica: 3, Term: 4, Commit: 4},
 		},
 		"diverged log was overwritten by the leader": {
@@ -257,7 +265,8 @@ func TestRecovery_EntriesOfARaftGroupWaitUntilTheyAreCommitted(t *testing.T) {
 			applied: "71@6", hard: HardState{Replica: 6, Term: 6, Commit: 71},
 		},
 		"only the tail of a removed replica's log remains": {
-			recs: join(entryRecs(1, 150, 151), one(stateRec(5, 1, 150)), one(GoneRecord(1, 5)), one(stateRec(6, 2, 0)), entryRecs(2, 1), one(stateRec(6, 2, 1))),
+			recs: join(entryRecs(1, 150, 151), one(stateRec(5, 1, 150)), one(GoneRecord(1, 5)),
+				one(stateRec(6, 2, 0)), entryRecs(2, 1), one(stateRec(6, 2, 1))),
 
 			applied: "1@2", hard: HardState{Replica: 6, Term: 2, Commit: 1},
 		},

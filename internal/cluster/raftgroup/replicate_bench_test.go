@@ -87,7 +87,10 @@ func newBenchCluster(b *testing.B, groups int) *benchCluster {
 		conf.nodes = append(conf.nodes, replicaNode{uint64(i + 1), nodeID(i)})
 	}
 	for i := range c.nodes {
-		n := &benchNode{host: NewHost(Options{TickMs: 50, ElectionTicks: 10, HeartbeatTicks: 2, KeepBytes: 256 << 10, CatchUpBytes: 256 << 20, Seed: 1}, 0)}
+		n := &benchNode{
+			host: NewHost(Options{TickMs: 50, ElectionTicks: 10, HeartbeatTicks: 2, KeepBytes: 256 << 10,
+				CatchUpBytes: 256 << 20, Seed: 1}, 0),
+		}
 		n.host.Now(10_000)
 		for g := range groups {
 			c.leaders[g] = g % len(c.nodes)

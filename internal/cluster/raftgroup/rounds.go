@@ -432,7 +432,9 @@ func (r *replica) completeRounds() {
 	for n := len(q.hostRounds); n > 0; n-- {
 		confirms := func(id uint64) bool { // confirming a later round also counts
 			return id == r.id ||
-				slices.ContainsFunc(q.acks, func(a roundAck) bool { return a.id == id && a.seq >= q.hostRounds[n-1].seq })
+				slices.ContainsFunc(q.acks, func(a roundAck) bool {
+					return a.id == id && a.seq >= q.hostRounds[n-1].seq
+				})
 		}
 		if !r.conf.isQuorum(confirms) {
 			continue

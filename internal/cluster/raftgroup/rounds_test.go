@@ -52,7 +52,8 @@ func (b *harness) receiveRound(from int, seq uint64, isResponse bool, entries ..
 	for i := range entries {
 		body = entries[i].append(body)
 	}
-	if err := DecodeMessages(appendRound(nil, seq, isResponse, body), func(m *Message) { b.h.Receive(nodeID(from), m) }); err != nil {
+	if err := DecodeMessages(appendRound(nil, seq, isResponse, body),
+		func(m *Message) { b.h.Receive(nodeID(from), m) }); err != nil {
 		b.t.Fatal(err)
 	}
 	b.work()
@@ -117,13 +118,31 @@ func TestReadRound_InvalidResponsesAreIgnored(t *testing.T) {
 	conf.Learners = []uint64{4}
 	conf.nodes = append(conf.nodes, replicaNode{4, nodeID(4)})
 	for name, respond := range map[string]func(b *harness, q sentRound, e roundEntry){
-		"without entries":     func(b *harness, q sentRound, _ roundEntry) { b.receiveRound(2, q.m.Seq, true) },
-		"from a learner":      func(b *harness, q sentRound, e roundEntry) { e.from = 4; b.receiveRound(4, q.m.Seq, true, e) },
-		"from a stranger":     func(b *harness, q sentRound, e roundEntry) { e.from = 9; b.receiveRound(9, q.m.Seq, true, e) },
-		"from an older term":  func(b *harness, q sentRound, e roundEntry) { e.term--; b.receiveRound(2, q.m.Seq, true, e) },
-		"from a later term":   func(b *harness, q sentRound, e roundEntry) { e.term++; b.receiveRound(2, q.m.Seq, true, e) },
-		"for another group":   func(b *harness, q sentRound, e roundEntry) { e.group++; b.receiveRound(2, q.m.Seq, true, e) },
-		"for another replica": func(b *harness, q sentRound, e roundEntry) { e.to = 7; b.receiveRound(2, q.m.Seq, true, e) },
+		"without entries": func(b *harness, q sentRound, _ roundEntry) { b.receiveRound(2, q.m.Seq, true) },
+		"from a learner": func(b *harness, q sentRound, e roundEntry) {
+			e.from = 4
+			b.receiveRound(4, q.m.Seq, true, e)
+		},
+		"from a stranger": func(b *harness, q sentRound, e roundEntry) {
+			e.from = 9
+			b.receiveRound(9, q.m.Seq, true, e)
+		},
+		"from an older term": func(b *harness, q sentRound, e roundEntry) {
+			e.term--
+			b.receiveRound(2, q.m.Seq, true, e)
+		},
+		"from a later term": func(b *harness, q sentRound, e roundEntry) {
+			e.term++
+			b.receiveRound(2, q.m.Seq, true, e)
+		},
+		"for another group": func(b *harness, q sentRound, e roundEntry) {
+			e.group++
+			b.receiveRound(2, q.m.Seq, true, e)
+		},
+		"for another replica": func(b *harness, q sentRound, e roundEntry) {
+			e.to = 7
+			b.receiveRound(2, q.m.Seq, true, e)
+		},
 		"to an earlier round": func(b *harness, q sentRound, e roundEntry) { b.receiveRound(2, q.m.Seq-1, true, e) },
 		"to a future round":   func(b *harness, q sentRound, e roundEntry) { b.receiveRound(2, q.m.Seq+1, true, e) },
 		"that is a request":   func(b *harness, q sentRound, e roundEntry) { b.receiveRound(2, q.m.Seq, false, e) },
@@ -273,7 +292,8 @@ func TestReadRound_SkipsAGroupWhoseCommitIndexIsUnknown(t *testing.T) {
 	b.r.appliedTerm-- // as if it had just been elected
 	b.confirm(requests[0])
 	if requests := b.takeRounds(); len(requests) > 0 || w.done {
-		t.Errorf("requests were sent to nodes %v, read done = %v; want no requests and false", nodesOf(requests), w.done)
+		t.Errorf("requests were sent to nodes %v, read done = %v; want no requests and false",
+			nodesOf(requests), w.done)
 	}
 }
 
@@ -473,7 +493,8 @@ func TestReadRound_MalformedRoundIsRejected(t *testing.T) {
 	e := roundEntry{group: 300, to: 1 << 40, from: 2, term: 3}
 	whole := appendRound(nil, 1<<60, false, e.append(nil))
 	var got *Round
-	if err := DecodeMessages(whole, func(m *Message) { got = m.Round }); err != nil || got == nil || got.Seq != 1<<60 || got.IsResponse {
+	if err := DecodeMessages(whole, func(m *Message) { got = m.Round }); err != nil || got == nil ||
+		got.Seq != 1<<60 || got.IsResponse {
 		t.Fatalf("DecodeMessages() returned %+v, %v; want a request with sequence number 1<<60", got, err)
 	}
 	if all := (sentRound{m: got}).entries(); len(all) != 1 || all[0] != e {
@@ -502,7 +523,8 @@ func BenchmarkRound(b *testing.B) {
 		b.Run(fmt.Sprint(groups), func(b *testing.B) {
 			h := NewHost(Options{TickMs: 50, ElectionTicks: 12, HeartbeatTicks: 2, KeepBytes: 4 << 10, CatchUpBytes: 64 << 10}, 0)
 			for g := range groups {
-				c := RaftConfig{Group: uint32(g + 1), Hard: HardState{Replica: 1, Term: 1, Commit: 1}, Conf: voters(3), Machine: &harness{}, Applied: 1, AppliedTerm: 1}
+				c := RaftConfig{Group: uint32(g + 1), Hard: HardState{Replica: 1, Term: 1, Commit: 1},
+					Conf: voters(3), Machine: &harness{}, Applied: 1, AppliedTerm: 1}
 				if err := h.Add(c); err != nil {
 					b.Fatal(err)
 				}

@@ -92,7 +92,8 @@ func TestSnapshot_DivergedLogIsResetBeforeOtherRecords(t *testing.T) {
 	for _, truncated := range []bool{false, true} {
 		h := NewHost(Options{TickMs: 50, ElectionTicks: 12, HeartbeatTicks: 2, KeepBytes: 4 << 10, CatchUpBytes: 64 << 10, Seed: 1}, 0)
 		err := h.Add(RaftConfig{
-			Group: testGroup, Hard: HardState{Replica: 1, Term: 4, Commit: 1}, Conf: voters(3), Machine: &harness{}, Applied: 9, AppliedTerm: 4, Diverged: true,
+			Group: testGroup, Hard: HardState{Replica: 1, Term: 4, Commit: 1}, Conf: voters(3),
+			Machine: &harness{}, Applied: 9, AppliedTerm: 4, Diverged: true,
 		})
 		if err != nil {
 			t.Fatal(err)

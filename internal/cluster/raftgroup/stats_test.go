@@ -23,7 +23,8 @@ func TestStats_CountersShowTheOutcomeOfAFailover(t *testing.T) {
 	c.run(300)
 	l.host.Read(testGroup, &nopWaiter{})
 	c.run(300)
-	if s := l.host.Stats(); s.Applied != 1 || s.Rejected+s.Unknown != 0 || s.ReadRounds != 1 || s.ReadRoundsOK != 1 || s.LogMemoryBytes == 0 || s.ApplyLag != 0 || s.ProposalsPending != 0 {
+	if s := l.host.Stats(); s.Applied != 1 || s.Rejected+s.Unknown != 0 || s.ReadRounds != 1 ||
+		s.ReadRoundsOK != 1 || s.LogMemoryBytes == 0 || s.ApplyLag != 0 || s.ProposalsPending != 0 {
 		t.Errorf("after a write and a read, Stats() = %+v, want one applied write, one confirmed round and "+
 			"nothing pending", s)
 	}
@@ -39,16 +40,20 @@ func TestStats_CountersShowTheOutcomeOfAFailover(t *testing.T) {
 		t.Errorf("Stats() = %+v, want one pending proposal and one pending read", s)
 	}
 	early := fakeWaiter{early: true}
-	l.host.Propose(Proposal{Group: testGroup, Entry: putEntry("k", "lost as well"), Waiter: &early, Early: statemachine.AckEarly})
+	l.host.Propose(Proposal{
+		Group: testGroup, Entry: putEntry("k", "lost as well"), Waiter: &early, Early: statemachine.AckEarly,
+	})
 	c.run(100)
-	if got, want := l.host.PendingBytes(), len(putEntry("k", "lost"))+len(putEntry("k", "lost as well")); got != int64(want) {
+	if got, want := l.host.PendingBytes(), len(putEntry("k", "lost"))+len(putEntry("k",
+		"lost as well")); got != int64(want) {
 		t.Errorf("PendingBytes() = %d, want %d, which includes the write that was acknowledged early", got, want)
 	}
 	c.run(5000)
 	if got := l.host.PendingBytes(); got != 0 {
 		t.Errorf("PendingBytes() = %d on the isolated leader, want 0", got)
 	}
-	if s := l.host.Stats(); s.LeadsLost != 1 || s.Leaderless != 1 || s.Unknown+s.Rejected != 1 || s.ReadsFailed != 1 || s.ProposalsPending+s.ReadsPending != 0 {
+	if s := l.host.Stats(); s.LeadsLost != 1 || s.Leaderless != 1 || s.Unknown+s.Rejected != 1 ||
+		s.ReadsFailed != 1 || s.ProposalsPending+s.ReadsPending != 0 {
 		t.Errorf("isolated leader's Stats() = %+v, want one lost leadership, one failed write, one failed "+
 			"read and nothing pending", s)
 	}

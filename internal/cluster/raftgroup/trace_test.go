@@ -147,7 +147,8 @@ type route struct {
 }
 
 func newTrace(t *testing.T) *trace {
-	tr := &trace{t: t, now: 1_000_000, names: map[string]string{}, shownLost: map[string]bool{}, acks: map[route]string{}}
+	tr := &trace{t: t, now: 1_000_000, names: map[string]string{}, shownLost: map[string]bool{},
+		acks: map[route]string{}}
 	random := rand.Reader
 	rand.Reader = tr
 	t.Cleanup(func() { rand.Reader = random })

@@ -204,7 +204,8 @@ func (n *traceNode) finishSplit() {
 		leads := n.h.ReplicaState(p.group.ID()).Leads
 		s := f.State()
 		n.add(f, t, HardState{Replica: uint64(n.id), Term: s.Term, Commit: s.Index}, leads)
-		n.printf("splits: partition %d keeps %s, partition %d has %s", p.group.ID(), p.contents(), f.ID(), n.parts[f.ID()].contents())
+		n.printf("splits: partition %d keeps %s, partition %d has %s",
+			p.group.ID(), p.contents(), f.ID(), n.parts[f.ID()].contents())
 		return
 	}
 }

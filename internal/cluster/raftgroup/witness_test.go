@@ -54,7 +54,8 @@ type committed struct {
 }
 
 func newWitness(t *testing.T, seed uint64) *witness {
-	return &witness{t: t, seed: seed, leaders: map[uint64]leaderID{}, entries: map[uint64]committed{}, digests: map[uint64]uint64{}}
+	return &witness{t: t, seed: seed, leaders: map[uint64]leaderID{}, entries: map[uint64]committed{},
+		digests: map[uint64]uint64{}}
 }
 
 func (v *witness) fatalf(format string, args ...any) {

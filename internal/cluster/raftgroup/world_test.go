@@ -77,8 +77,9 @@ func newWorld(t *testing.T, voters, spare int, seed uint64) *world {
 func newWorldWithTicks(t *testing.T, voters, spare int, seed uint64, electionTicks, heartbeatTicks int) *world {
 	cryptotest.SetGlobalRandom(t, seed) // seeds Raft's election timeouts
 	w := &world{
-		t: t, rng: rand.New(rand.NewPCG(seed, 1)), now: 1_000_000, cut: map[[2]int]bool{}, heldUntil: map[[2]int]int64{},
-		witness: newWitness(t, seed), electionTicks: electionTicks, heartbeatTicks: heartbeatTicks,
+		t: t, rng: rand.New(rand.NewPCG(seed, 1)), now: 1_000_000, cut: map[[2]int]bool{},
+		heldUntil: map[[2]int]int64{},
+		witness:   newWitness(t, seed), electionTicks: electionTicks, heartbeatTicks: heartbeatTicks,
 	}
 	conf := Voters(voters)
 	w.admin = admin{w: w, lastID: uint64(voters), placement: map[uint64]int{}}
@@ -139,7 +140,8 @@ func (w *world) describe() string {
 			continue
 		}
 		fmt.Fprintf(&b, "node %d: replica %d %v term %d leader %d commit %d applied %d last %d installing %v conf %d voters %v learners %v outgoing %v\n",
-			n.index, s.Replica, n.host.ReplicaState(testGroup).Role, s.Term, s.Leader, s.Commit, s.Applied, s.Last, s.Installing, s.Conf.Index, s.Conf.Voters, s.Conf.Learners, s.Conf.Outgoing)
+			n.index, s.Replica, n.host.ReplicaState(testGroup).Role, s.Term, s.Leader, s.Commit,
+			s.Applied, s.Last, s.Installing, s.Conf.Index, s.Conf.Voters, s.Conf.Learners, s.Conf.Outgoing)
 		b.WriteString(n.host.Describe(testGroup))
 	}
 	return b.String()

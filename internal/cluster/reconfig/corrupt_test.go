@@ -63,7 +63,8 @@ func TestCorruptReplica_ReplacementIsAddedUnderANewID(t *testing.T) {
 
 func TestCorruptReplica_IsNotRemovedWithoutAHealthyMajority(t *testing.T) {
 	for what, s := range map[string]*fixture{
-		"one of two corrupt": newFixture([]int{1, 2}), "two of three corrupt": newFixture([]int{1, 2, 3}), "three of five corrupt": newFixture([]int{1, 2, 3, 4, 5}),
+		"one of two corrupt": newFixture([]int{1, 2}), "two of three corrupt": newFixture([]int{1, 2, 3}),
+		"three of five corrupt": newFixture([]int{1, 2, 3, 4, 5}),
 	} {
 		s.corrupt(2, 3, 4)
 		s.expect(t, what, Action{})

@@ -38,7 +38,8 @@ func target(ids ...int) (list []meta.Replica) {
 // active and caught up. The target consists of the voters and has revision 3. The configuration has
 // index 7 and has already been reported to the meta group.
 func newFixture(voters []int, learners ...int) *fixture {
-	s := &fixture{m: New(4), now: time.Unix(1_000_000, 0), declining: map[ring.NodeID]bool{}, silent: map[ring.NodeID]bool{}}
+	s := &fixture{m: New(4), now: time.Unix(1_000_000, 0), declining: map[ring.NodeID]bool{},
+		silent: map[ring.NodeID]bool{}}
 	var list []raftgroup.Replica
 	for _, id := range voters {
 		list = append(list, raftgroup.Replica{ID: uint64(id), Node: node(id)})
@@ -52,7 +53,8 @@ func newFixture(voters []int, learners ...int) *fixture {
 	s.st = raftgroup.Status{Group: 1, Replica: 1, Leads: true, Sealed: true, Conf: conf}
 	s.pl = meta.Placement{Target: target(voters...), Revision: 3, ActualIndex: 7}
 	for _, r := range list[1:] {
-		s.followers = append(s.followers, raftgroup.Progress{ID: r.ID, Active: true, CaughtUp: true, Learner: r.Role == raftgroup.Learner})
+		s.followers = append(s.followers,
+			raftgroup.Progress{ID: r.ID, Active: true, CaughtUp: true, Learner: r.Role == raftgroup.Learner})
 	}
 	s.v = View{
 		Progress: func(_ uint32, f func(raftgroup.Progress)) {

@@ -35,7 +35,9 @@ func makeCircle(nodes []node) circle {
 			c = append(c, virtualNode{hashVirtual(nodes[i].hash, v), i})
 		}
 	}
-	slices.SortFunc(c, func(a, b virtualNode) int { return cmp.Or(cmp.Compare(a.pos, b.pos), cmp.Compare(a.node, b.node)) })
+	slices.SortFunc(c, func(a, b virtualNode) int {
+		return cmp.Or(cmp.Compare(a.pos, b.pos), cmp.Compare(a.node, b.node))
+	})
 	return c
 }
 

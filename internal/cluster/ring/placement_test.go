@@ -197,10 +197,12 @@ func TestPlacement_DoesNotDependOnTheOrderOfMembers(t *testing.T) {
 		members := drawMembers(t, "members")
 		shuffled := rapid.Permutation(members).Draw(t, "shuffled")
 		current := Place(before, partitions, replicas, nil)
-		if !reflect.DeepEqual(Place(members, partitions, replicas, current), Place(shuffled, partitions, replicas, current)) {
+		if !reflect.DeepEqual(Place(members, partitions, replicas, current),
+			Place(shuffled, partitions, replicas, current)) {
 			t.Fatal("shuffling the members changed the placement")
 		}
-		if !reflect.DeepEqual(Place(members, partitions, replicas, current), Place(append(shuffled, members[0]), partitions, replicas, current)) {
+		if !reflect.DeepEqual(Place(members, partitions, replicas, current),
+			Place(append(shuffled, members[0]), partitions, replicas, current)) {
 			t.Fatal("listing a member twice changed the placement")
 		}
 	})
@@ -325,7 +327,8 @@ func placeByHashing(members []Member, partitions, replicas int) [][]NodeID {
 	out := make([][]NodeID, partitions)
 	for p := range pl.sets {
 		for n := range pl.walk(p) {
-			if len(pl.sets[p]) < pl.replicas && pl.mayAdd(p, n) && pl.nodes[n].held.count < boundedCeil(pl.nodes[n].held.share) {
+			if len(pl.sets[p]) < pl.replicas && pl.mayAdd(p, n) &&
+				pl.nodes[n].held.count < boundedCeil(pl.nodes[n].held.share) {
 				pl.add(p, n)
 				out[p] = append(out[p], pl.nodes[n].id)
 			}
@@ -366,7 +369,8 @@ func TestPlace_IsEvenAndMovesTheMinimum(t *testing.T) {
 		share := partitions * replicas / (n + 1)
 		t.Logf("adding a node to %2d nodes (a share of 1/%d is %d replicas): plain consistent hashing "+
 			"moves %d (at worst %d) and nodes hold %d to %d; Place moves %d (at worst %d) and nodes hold %d to %d",
-			n, n+1, share, movedPlain/tries, worstPlain, minPlain, maxPlain, movedPlace/tries, worstPlace, minPlace, maxPlace)
+			n, n+1, share, movedPlain/tries, worstPlain, minPlain, maxPlain, movedPlace/tries,
+			worstPlace, minPlace, maxPlace)
 		if worstPlace > share+1 || maxPlace-minPlace > 1 {
 			t.Errorf("adding a node to %d nodes: Place moved up to %d replicas for a share of %d, and "+
 				"nodes hold %d to %d; want differences of at most 1", n, worstPlace, share, minPlace, maxPlace)

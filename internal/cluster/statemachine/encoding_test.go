@@ -48,7 +48,10 @@ func sampleState() []byte {
 	g := NewGroup(types.Table(), 1, State{})
 	tab := store.New(store.Options{Stripes: 1, Memory: store.NewMemory(0)})
 	defer tab.Close()
-	for i, entry := range [][]byte{watchEntry("k", false, 9), watchEntry("", true, 9), command.AppendPut(command.Begin(nil), []byte("k"), []byte("v"), command.PutOp{})} {
+	for i, entry := range [][]byte{
+		watchEntry("k", false, 9), watchEntry("", true, 9), command.AppendPut(command.Begin(nil),
+			[]byte("k"), []byte("v"), command.PutOp{}),
+	} {
 		if err := g.Apply(tab, uint64(i+1), 1, entry, nil); err != nil {
 			panic(err)
 		}

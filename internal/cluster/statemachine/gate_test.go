@@ -37,9 +37,11 @@ type gatedReplica struct {
 }
 
 func newGated(t *testing.T) *gatedReplica {
-	g := &gatedReplica{group: NewGroup(types.Table(), 1, State{Term: 1, Index: 1}), table: newTable(t), lines: map[string]string{}}
+	g := &gatedReplica{group: NewGroup(types.Table(), 1, State{Term: 1, Index: 1}), table: newTable(t),
+		lines: map[string]string{}}
 	g.packer = NewPacker(PackerConfig{
-		LogTime: func() int64 { return g.group.Timestamp() }, TimestampAt: 8, Commands: types.Table(), ClientError: gatedMachine{g}.ClientError,
+		LogTime: func() int64 { return g.group.Timestamp() }, TimestampAt: 8, Commands: types.Table(),
+		ClientError: gatedMachine{g}.ClientError,
 	})
 	g.harness = newHarness(t, voters(3), func(c *raftgroup.RaftConfig) {
 		c.Machine = gatedMachine{g}

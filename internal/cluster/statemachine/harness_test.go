@@ -40,7 +40,8 @@ func nodeID(i int) ring.NodeID { return ring.NodeID{byte(i)} }
 // newHarness creates a replica that has applied one entry. configure may adjust its configuration.
 func newHarness(t *testing.T, conf *raftgroup.Configuration, configure func(*raftgroup.RaftConfig)) *harness {
 	b := &harness{t: t, now: 10_000}
-	b.host = raftgroup.NewHost(raftgroup.Options{TickMs: 50, ElectionTicks: 12, HeartbeatTicks: 2, KeepBytes: 4 << 10, CatchUpBytes: 64 << 10, Seed: 1, Classify: Classify}, b.now)
+	b.host = raftgroup.NewHost(raftgroup.Options{TickMs: 50, ElectionTicks: 12, HeartbeatTicks: 2,
+		KeepBytes: 4 << 10, CatchUpBytes: 64 << 10, Seed: 1, Classify: Classify}, b.now)
 	c := raftgroup.RaftConfig{
 		Group: testGroup, Hard: raftgroup.HardState{Replica: 1, Term: 1, Commit: 1}, Conf: conf,
 		Applied: 1, AppliedTerm: 1,
@@ -92,7 +93,8 @@ func (b *harness) receive(m *raftpb.Message) {
 	b.t.Helper()
 	m.To = proto.Uint64(1)
 	frame := raftgroup.AppendMessage(nil, testGroup, m)
-	if err := raftgroup.DecodeMessages(frame, func(m *raftgroup.Message) { b.host.Receive(nodeID(int(m.Raft.GetFrom())), m) }); err != nil {
+	if err := raftgroup.DecodeMessages(frame,
+		func(m *raftgroup.Message) { b.host.Receive(nodeID(int(m.Raft.GetFrom())), m) }); err != nil {
 		b.t.Fatal(err)
 	}
 }

@@ -83,7 +83,8 @@ func (p *participantTrace) run(words []string) string {
 	case "changes":
 		return p.changes(words[1], parseNumber(words[2]))
 	case "split":
-		result := p.apply(command.AppendSplit(command.Begin(nil), command.Split{At: uint16(parseNumber(words[1])), Into: 9}))
+		result := p.apply(command.AppendSplit(command.Begin(nil),
+			command.Split{At: uint16(parseNumber(words[1])), Into: 9}))
 		if fork := leader.group.Fork(); fork != nil {
 			result += fmt.Sprintf("; the new partition has high %v and %d shared ids", fork.participant.high, len(fork.participant.shared))
 		}

@@ -184,7 +184,8 @@ func TestSessions_FullSessionDoesNotStallOthers(t *testing.T) {
 	r.checkStatus("small reply in the full session", r.pop(1, 4, 0, 4000), wire.OK)
 	r.checkStatus("oldest write of the full session", r.pop(1, 1, 0, 5000), wire.OK)
 	r.checkStatus("large reply in another session", r.pop(2, 1, 0, mebibyte), wire.OK)
-	if r.groups[0].CanStoreReply(writeOf(1, 5, 0), 5000, r.nodeBudget) || !r.groups[0].CanStoreReply(writeOf(1, 5, 4), 5000, r.nodeBudget) {
+	if r.groups[0].CanStoreReply(writeOf(1, 5, 0), 5000, r.nodeBudget) ||
+		!r.groups[0].CanStoreReply(writeOf(1, 5, 4), 5000, r.nodeBudget) {
 		t.Error("CanStoreReply must count exactly the replies that the write does not acknowledge")
 	}
 	r.now += 10 * ProtectedMs

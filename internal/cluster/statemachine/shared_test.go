@@ -92,12 +92,15 @@ func TestSharedEntry_EndsAtItsLimits(t *testing.T) {
 		change func(g *gatedReplica, third *streamWaiter)
 		want   []int
 	}{
-		"nothing":         {func(*gatedReplica, *streamWaiter) {}, []int{5}},
-		"alone":           {func(_ *gatedReplica, w *streamWaiter) { w.alone = true }, []int{2, 1, 2}},
-		"watched key":     {func(_ *gatedReplica, w *streamWaiter) { w.watched = true }, []int{2, 1, 2}},
-		"later timestamp": {func(_ *gatedReplica, w *streamWaiter) { command.SetTimestamp(w.entry, traceStart+1) }, []int{2, 3}},
-		"clock step back": {func(_ *gatedReplica, w *streamWaiter) { command.StepBack(w.entry, traceStart) }, []int{2, 1, 2}},
-		"size limit":      {func(g *gatedReplica, _ *streamWaiter) { g.packer.config.SharedBytes = 100 }, []int{2, 2, 1}},
+		"nothing":     {func(*gatedReplica, *streamWaiter) {}, []int{5}},
+		"alone":       {func(_ *gatedReplica, w *streamWaiter) { w.alone = true }, []int{2, 1, 2}},
+		"watched key": {func(_ *gatedReplica, w *streamWaiter) { w.watched = true }, []int{2, 1, 2}},
+		"later timestamp": {func(_ *gatedReplica, w *streamWaiter) { command.SetTimestamp(w.entry, traceStart+1) },
+			[]int{2, 3}},
+		"clock step back": {func(_ *gatedReplica, w *streamWaiter) { command.StepBack(w.entry, traceStart) },
+			[]int{2, 1, 2}},
+		"size limit": {func(g *gatedReplica, _ *streamWaiter) { g.packer.config.SharedBytes = 100 },
+			[]int{2, 2, 1}},
 		"member limit": {func(g *gatedReplica, _ *streamWaiter) {
 			g.queue(slices.Repeat([]string{"incr:a @x"}, maxMembers)...)
 		}, []int{maxMembers, 5}},
@@ -141,7 +144,10 @@ func TestSharedEntry_EachMemberHasItsOwnOutcome(t *testing.T) {
 	g.queue("set:text:x", "incr:old session=1")
 	g.commit()
 	const moved = "a" // has the highest slot of the keys in this test
-	g.host.Propose(raftgroup.Proposal{Group: testGroup, Entry: command.AppendSplit(command.Begin(nil), command.Split{At: ring.Slot([]byte(moved)), Into: 1})})
+	g.host.Propose(raftgroup.Proposal{
+		Group: testGroup, Entry: command.AppendSplit(command.Begin(nil),
+			command.Split{At: ring.Slot([]byte(moved)), Into: 1}),
+	})
 	waiters := g.queue("incr:b @x", "incr:"+moved+" @x", "incr:text @x", "incr:old session=1", "incr:c session=3>2", "incr:b @x")
 	if got := g.commit(); !slices.Equal(got, []int{1, len(waiters)}) {
 		t.Fatalf("members per entry = %v, want [1 %d]", got, len(waiters))
@@ -232,7 +238,8 @@ func TestSharedEntry_WithAnInvalidMemberChangesNothing(t *testing.T) {
 	} {
 		data := newTable(t)
 		g := NewGroup(types.Table(), 1, State{})
-		if err := g.Apply(data, 1, 1, entry, nil); err == nil || IsRejected(err) || data.Len() != 0 || g.State().Index != 0 {
+		if err := g.Apply(data, 1, 1, entry, nil); err == nil || IsRejected(err) || data.Len() != 0 ||
+			g.State().Index != 0 {
 			t.Errorf("%s: Apply returned %v and left %d keys, want a fatal error and no change",
 				name, err, data.Len())
 		}

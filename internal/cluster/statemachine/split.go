@@ -104,7 +104,9 @@ func (g *Group) Narrowed(id uint32, lastSlot uint16, splits []command.Split) (*G
 	}
 	for _, s := range splits {
 		pos.Index++
-		record := changelog.Record{Index: pos.Index, Time: g.appliedTime, Split: changelog.Split{Into: s.Into, At: s.At}}
+		record := changelog.Record{
+			Index: pos.Index, Time: g.appliedTime, Split: changelog.Split{Into: s.Into, At: s.At},
+		}
 		state.logSummary.Records = append(state.logSummary.Records, record)
 		state.logSummary.Last = pos.Index
 	}

@@ -70,15 +70,18 @@ func TestSplit_GroupRejectsMovedSlots(t *testing.T) {
 	}
 	both := command.AppendPut(put(kept), []byte(moved), nil, command.PutOp{})
 	command.SetCount(both, 2)
-	sort := command.AppendCall(command.Begin(nil), [][]byte{[]byte("SORT"), []byte(kept), []byte("BY"), []byte("{" + moved + "}*"), []byte("STORE"), []byte(kept)})
+	sort := command.AppendCall(command.Begin(nil),
+		[][]byte{[]byte("SORT"), []byte(kept), []byte("BY"), []byte("{" + moved + "}*"), []byte("STORE"), []byte(kept)})
 	for name, c := range map[string]struct {
 		entry []byte
 		want  error
 	}{
-		"retained key": {put(kept), nil}, "moved key": {put(moved), ErrMoved}, "both": {both, ErrMoved}, "a pattern": {sort, ErrMoved},
-		"a check":      {command.AppendCheck(command.Begin(nil), []byte(moved), 0), ErrMoved},
-		"prefix watch": {command.AppendWatch(command.Begin(nil), command.Watch{Key: moved, Prefix: true, Until: 1 << 50}), nil},
-		"all":          {command.AppendClock(command.Begin(nil)), nil},
+		"retained key": {put(kept), nil}, "moved key": {put(moved), ErrMoved}, "both": {both,
+			ErrMoved}, "a pattern": {sort, ErrMoved},
+		"a check": {command.AppendCheck(command.Begin(nil), []byte(moved), 0), ErrMoved},
+		"prefix watch": {command.AppendWatch(command.Begin(nil),
+			command.Watch{Key: moved, Prefix: true, Until: 1 << 50}), nil},
+		"all": {command.AppendClock(command.Begin(nil)), nil},
 		"SWAPDB, which would miss the moved keys": {command.AppendSwap(command.Begin(nil), 0, 1), ErrMoved},
 	} {
 		gotResult := false
@@ -123,10 +126,14 @@ func TestSplit_InvalidSplitHasNoEffect(t *testing.T) {
 		members []raftgroup.Replica
 		split   command.Split
 	}{
-		"group has a learner":      {[]raftgroup.Replica{{ID: 1, Node: ring.NodeID{1}, Role: raftgroup.Voter}, {ID: 2, Node: ring.NodeID{2}, Role: raftgroup.Learner}}, command.Split{At: 100, Into: 9}},
-		"slots already moved":      {[]raftgroup.Replica{{ID: 1, Node: ring.NodeID{1}, Role: raftgroup.Voter}}, command.Split{At: 9000, Into: 9}},
-		"partition already exists": {[]raftgroup.Replica{{ID: 1, Node: ring.NodeID{1}, Role: raftgroup.Voter}}, command.Split{At: 100, Into: 5}},
-		"all slots would move":     {[]raftgroup.Replica{{ID: 1, Node: ring.NodeID{1}, Role: raftgroup.Voter}}, command.Split{At: 0, Into: 9}},
+		"group has a learner": {[]raftgroup.Replica{{ID: 1, Node: ring.NodeID{1}, Role: raftgroup.Voter},
+			{ID: 2, Node: ring.NodeID{2}, Role: raftgroup.Learner}}, command.Split{At: 100, Into: 9}},
+		"slots already moved": {[]raftgroup.Replica{{ID: 1, Node: ring.NodeID{1}, Role: raftgroup.Voter}},
+			command.Split{At: 9000, Into: 9}},
+		"partition already exists": {[]raftgroup.Replica{{ID: 1, Node: ring.NodeID{1}, Role: raftgroup.Voter}},
+			command.Split{At: 100, Into: 5}},
+		"all slots would move": {[]raftgroup.Replica{{ID: 1, Node: ring.NodeID{1}, Role: raftgroup.Voter}},
+			command.Split{At: 0, Into: 9}},
 	} {
 		d := newGroupWithTable(t)
 		if err := d.apply(split(9000, 5), nil); err != nil || d.Fork() == nil {
@@ -156,7 +163,8 @@ func TestSplit_NewGroupDeduplicatesRetries(t *testing.T) {
 	result := command.Result{}
 	retry := entry()
 	command.SetTimestamp(retry, 1_000_100)
-	if err := fork.Apply(d.table, d.index+1, 4, retry, command.SinkFunc(func(_ int, r *command.Result) { result = *r })); err != nil {
+	if err := fork.Apply(d.table, d.index+1, 4, retry,
+		command.SinkFunc(func(_ int, r *command.Result) { result = *r })); err != nil {
 		t.Fatal(err)
 	}
 	if result.Status != wire.OK || result.Int != 1 {

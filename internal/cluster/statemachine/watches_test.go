@@ -40,7 +40,9 @@ func (w *watchReplica) sweep() [][]byte {
 
 // changesSince returns the decoded changes that the group has recorded for a watch, starting at
 // from.
-func (w *watchReplica) changesSince(t rapid.TB, key string, prefix bool, from wire.WatchPosition) (list []wire.Change, next wire.WatchPosition) {
+func (w *watchReplica) changesSince(
+	t rapid.TB, key string, prefix bool, from wire.WatchPosition,
+) (list []wire.Change, next wire.WatchPosition) {
 	t.Helper()
 	c, ok := w.g.Changes(key, prefix, from, 1<<30)
 	if !ok {
@@ -147,7 +149,8 @@ func TestWatch_AllReplicasRecordTheSameChanges(t *testing.T) {
 				if rapid.Bool().Draw(t, "flushes") { // a flush among other ops, as in a script
 					command.SetVersion(entry, clusterversion.V4)
 					entry = appendRandomOp(command.AppendTime(entry, now))
-					entry = appendRandomOp(command.AppendFlush(entry, rapid.IntRange(database.All, 0).Draw(t, "database")))
+					entry = appendRandomOp(command.AppendFlush(entry,
+						rapid.IntRange(database.All, 0).Draw(t, "database")))
 					command.SetCount(entry, 4)
 					apply(entry)
 					continue

@@ -34,7 +34,9 @@ func TestJudge_WarnsWhenLosingAZoneWouldLoseAMajority(t *testing.T) {
 				st.Meta.Voters = append(st.Meta.Voters, id)
 			}
 		}
-		got := slices.DeleteFunc(Evaluate(st).Notes, func(note string) bool { return !strings.HasPrefix(note, "the loss") })
+		got := slices.DeleteFunc(Evaluate(st).Notes, func(note string) bool {
+			return !strings.HasPrefix(note, "the loss")
+		})
 		if !slices.Equal(got, tc.want) {
 			t.Errorf("zones %q: warnings = %q, want %q", tc.zones, got, tc.want)
 		}

@@ -111,7 +111,7 @@ func (t *Transport) sendRejection(c *conn, h hello, rejection *RejectedError) {
 		if rejection.Code == CopyRunning || rejection.Code == DuplicateID {
 			level = slog.LevelError
 		}
-		t.log.Log(t.ctx, level, "refused a peer", "peer", h.from, "from", c.RemoteAddr(),
+		t.log.Log(t.ctx, level, "rejected a connection from a peer", "peer", h.from, "from", c.RemoteAddr(),
 			"purpose", h.purpose, "reason", rejection.Code, "text", rejection.Text)
 	}
 	if rejection.Code == WrongCluster && t.options.WrongCluster != nil && !h.to.IsZero() {

@@ -79,7 +79,8 @@ func (c *conn) send(b []byte) error {
 // frames returns a reader for the connection's frames. The reader fails if a payload exceeds
 // maxBytes or if no data arrives within idleTimeout.
 func (c *conn) frames(maxBytes int, idleTimeout time.Duration) *frameReader {
-	return &frameReader{src: c, max: maxBytes, deadline: c.SetReadDeadline, idle: idleTimeout, frameTimeout: c.t.limits.Frame}
+	return &frameReader{src: c, max: maxBytes, deadline: c.SetReadDeadline, idle: idleTimeout,
+		frameTimeout: c.t.limits.Frame}
 }
 
 // keepalive is the encoding of a frame with an empty payload.

@@ -46,7 +46,11 @@ func TestFrames_ArriveIntactAndInOrder(t *testing.T) {
 		header := binary.LittleEndian.AppendUint64(nil, i)
 		suite.Eventually(t, "space in the queue", func() bool { return a.SendParts(z.id, header, filler[:i%1000]) })
 	}
-	suite.Eventually(t, "the last frame", func() bool { mu.Lock(); defer mu.Unlock(); return next == frames || mismatch != "" })
+	suite.Eventually(t, "the last frame", func() bool {
+		mu.Lock()
+		defer mu.Unlock()
+		return next == frames || mismatch != ""
+	})
 	if mismatch != "" {
 		t.Fatal(mismatch)
 	}
@@ -239,7 +243,9 @@ func TestFrames_SilentPeerIsNoticedByBothSides(t *testing.T) {
 	})
 	b.set(nodeID(3), silentPeer.Addr().String())
 	z.Send(nodeID(3), []byte("anybody there?"))
-	suite.Eventually(t, "the idle timeout", func() bool { return strings.Contains(z.peerStats(nodeID(3)).LastError, "timeout") })
+	suite.Eventually(t, "the idle timeout", func() bool {
+		return strings.Contains(z.peerStats(nodeID(3)).LastError, "timeout")
+	})
 	z.Close()
 	silentPeer.Close()
 	conns.Wait()

@@ -39,16 +39,19 @@ func TestHandshake_EveryRejectionIncludesItsReason(t *testing.T) {
 	}{
 		"a version from the future": {func(h *hello) { h.lowest, h.highest = clusterversion.Newest+1, 99 },
 			WrongVersion, "upgrade the older node first"},
-		"a version that is too old":    {func(h *hello) { h.lowest, h.highest = 1, 2 }, WrongVersion, "requires version 3; upgrade the connecting node"},
+		"a version that is too old": {func(h *hello) { h.lowest, h.highest = 1, 2 }, WrongVersion,
+			"requires version 3; upgrade the connecting node"},
 		"no node ID":                   {func(h *hello) { h.from = ring.NodeID{} }, BadRequest, "node ID"},
 		"an unknown purpose":           {func(h *hello) { h.purpose = 9 }, BadRequest, "purpose"},
 		"frames without a receiver ID": {func(h *hello) { h.to = ring.NodeID{} }, BadRequest, "expected"},
 		"another cluster": {func(h *hello) { h.cluster = ring.NodeID{0xc2} }, WrongCluster,
 			"cluster c1000000…, but the connecting node belongs to c2000000…"},
-		"another node at this address": {func(h *hello) { h.to = nodeID(3) }, WrongNode, nodeID(2).String() + ", not node "},
-		"itself":                       {func(h *hello) { h.from, h.boot = nodeID(2), 7 }, OwnAddress, "own address"},
-		"a copy of itself":             {func(h *hello) { h.from, h.boot = nodeID(2), 8 }, CopyRunning, "copy of the other's data directory"},
-		"a removed member":             {func(h *hello) { h.from = nodeID(0xbb) }, NotAdmitted, "was removed from the cluster"},
+		"another node at this address": {func(h *hello) { h.to = nodeID(3) }, WrongNode,
+			nodeID(2).String() + ", not node "},
+		"itself": {func(h *hello) { h.from, h.boot = nodeID(2), 7 }, OwnAddress, "own address"},
+		"a copy of itself": {func(h *hello) { h.from, h.boot = nodeID(2), 8 },
+			CopyRunning, "copy of the other's data directory"},
+		"a removed member": {func(h *hello) { h.from = nodeID(0xbb) }, NotAdmitted, "was removed from the cluster"},
 		"a stranger's frames": {func(h *hello) { h.cluster = ring.NodeID{} }, BadRequest,
 			"without a cluster ID"},
 	} {
@@ -56,14 +59,17 @@ func TestHandshake_EveryRejectionIncludesItsReason(t *testing.T) {
 			h := validHello(z, purposeFrames)
 			test.change(&h)
 			c := dialRaw(t, z.Addr())
-			if a := handshake(t, c, h); a.code != test.code || !strings.Contains(a.text, test.text) || !a.node.IsZero() {
+			if a := handshake(t, c, h); a.code != test.code || !strings.Contains(a.text, test.text) ||
+				!a.node.IsZero() {
 				t.Errorf("reply = %v, %q from node %v; want %v, a text containing %q and no node ID",
 					a.code, a.text, a.node, test.code, test.text)
 			}
 			if _, err := c.Read(make([]byte, 1)); err != io.EOF {
 				t.Errorf("Read() after the rejection returned %v, want io.EOF", err)
 			}
-			suite.Eventually(t, "the rejection to be logged", func() bool { return strings.Contains(z.logs.String(), fmt.Sprintf("reason=%q", test.code)) })
+			suite.Eventually(t, "the rejection to be logged", func() bool {
+				return strings.Contains(z.logs.String(), fmt.Sprintf("reason=%q", test.code))
+			})
 		})
 	}
 	if z.all() != "" {
@@ -88,7 +94,9 @@ func TestHandshake_NodeAtAReusedAddressReceivesNoFrames(t *testing.T) {
 	if err := <-rejected; err.Code != WrongNode || err.Addr != other.Addr() {
 		t.Errorf("rejection = %v, want WrongNode from %s", err, other.Addr())
 	}
-	suite.Eventually(t, "the error in the statistics", func() bool { return strings.Contains(a.peerStats(nodeID(2)).LastError, "this address belongs to node") })
+	suite.Eventually(t, "the error in the statistics", func() bool {
+		return strings.Contains(a.peerStats(nodeID(2)).LastError, "this address belongs to node")
+	})
 	z := startNode(t, b, 2) // also corrects node 2's entry in the address book
 	sendUntilReceived(t, a, z, "found")
 	if s := a.peerStats(z.id); s.LastError != "" || !s.Connected {
@@ -102,7 +110,8 @@ func TestHandshake_NodeAtAReusedAddressReceivesNoFrames(t *testing.T) {
 func TestHandshake_NodeWithoutAClusterRejectsMembers(t *testing.T) {
 	b := newAddrBook()
 	z := startNode(t, b, 2, func(o *Options) { o.Cluster = ring.NodeID{} })
-	if a := handshake(t, dialRaw(t, z.Addr()), validHello(z, purposeFrames)); a.code != WrongCluster || !strings.Contains(a.text, "does not belong to a cluster yet") {
+	if a := handshake(t, dialRaw(t, z.Addr()), validHello(z, purposeFrames)); a.code != WrongCluster ||
+		!strings.Contains(a.text, "does not belong to a cluster yet") {
 		t.Errorf("reply = %v (%q), want WrongCluster because the node has no cluster yet", a.code, a.text)
 	}
 }
@@ -118,7 +127,8 @@ func TestHandshake_DialerVerifiesTheReply(t *testing.T) {
 			"not node " + nodeID(3).String()},
 		"another cluster": {helloReply{version: clusterversion.Oldest, node: nodeID(3), cluster: ring.NodeID{1}},
 			"another cluster"},
-		"a version that was not offered": {helloReply{version: 99, node: nodeID(3), cluster: testCluster}, "version 99"},
+		"a version that was not offered": {helloReply{version: 99, node: nodeID(3), cluster: testCluster},
+			"version 99"},
 	} {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
@@ -231,13 +241,16 @@ func TestHandshake_NewerProcessReplacesOlderWithSameNodeID(t *testing.T) {
 	for _, what := range []purpose{purposeFrames, purposeSnapshot, purposeCall} {
 		h := validHello(z, what)
 		h.boot = 1
-		if a := handshake(t, dialRaw(t, z.Addr()), h); a.code != DuplicateID || !strings.Contains(a.text, "copy of the data directory") {
+		if a := handshake(t, dialRaw(t, z.Addr()), h); a.code != DuplicateID ||
+			!strings.Contains(a.text, "copy of the data directory") {
 			t.Errorf("reconnect by the older process for %v: reply = %v %q, want DuplicateID", what, a.code, a.text)
 		}
 	}
 	newer.Write(appendFrame(nil, []byte("still here")))
 	z.waitFor(t, "ee: still here", 1)
-	if suite.Eventually(t, "an error in the log", func() bool { return strings.Contains(z.logs.String(), "level=ERROR") }); !strings.Contains(z.logs.String(), "duplicate node id") {
+	if suite.Eventually(t, "an error in the log", func() bool {
+		return strings.Contains(z.logs.String(), "level=ERROR")
+	}); !strings.Contains(z.logs.String(), "duplicate node id") {
 		t.Errorf("the log does not mention the duplicate node ID:\n%s", z.logs)
 	}
 }
@@ -412,7 +425,9 @@ func TestHandshake_BadFrameClosesTheConnectionAndIsLogged(t *testing.T) {
 				test.want = "unexpected EOF"
 			}
 			z.waitFor(t, "ee down", 1)
-			suite.Eventually(t, "the error to be logged", func() bool { return strings.Contains(z.logs.String(), test.want) })
+			suite.Eventually(t, "the error to be logged", func() bool {
+				return strings.Contains(z.logs.String(), test.want)
+			})
 		})
 	}
 }
@@ -462,7 +477,8 @@ func TestHandshake_NodeBelowTheAgreedVersionIsAskedToUpgrade(t *testing.T) {
 		o.AgreedVersion = func() uint8 { return 10 }
 	})
 	older.Send(newer.id, []byte("hello"))
-	if err := <-rejected; err.Code != WrongVersion || !strings.Contains(err.Text, "requires version 10; upgrade the connecting node") {
+	if err := <-rejected; err.Code != WrongVersion ||
+		!strings.Contains(err.Text, "requires version 10; upgrade the connecting node") {
 		t.Errorf("rejection = %v, want WrongVersion with advice to upgrade", err)
 	}
 	newer.Send(older.id, []byte("hello"))

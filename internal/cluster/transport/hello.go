@@ -161,7 +161,8 @@ func readHelloReply(src io.Reader) (helloReply, error) {
 	if _, err := io.ReadFull(src, text); err != nil {
 		return reply, err
 	}
-	if crc32.Update(crc32.Checksum(b[:helloReplySize-4], castagnoli), castagnoli, text) != le.Uint32(b[helloReplySize-4:]) {
+	if crc32.Update(crc32.Checksum(b[:helloReplySize-4], castagnoli), castagnoli, text) !=
+		le.Uint32(b[helloReplySize-4:]) {
 		return reply, errors.New("the handshake reply has a checksum mismatch")
 	}
 	return helloReply{

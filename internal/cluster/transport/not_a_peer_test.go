@@ -58,11 +58,21 @@ func TestDial_RecognizesServersThatAreNotPeerPorts(t *testing.T) {
 		respond func(c net.Conn)
 		want    string
 	}{
-		"a RESP server that replies immediately": {func(c net.Conn) { io.WriteString(c, "-ERR Protocol error: no\r\n"); readUntilBlankLine(c) }, "it is the client port"},
-		"a RESP server that waits for a line":    {func(c net.Conn) { readUntilBlankLine(c); io.WriteString(c, "-NOAUTH Authentication required\r\n") }, "it is the client port"},
-		"an HTTP server":                         {func(c net.Conn) { readUntilBlankLine(c); io.WriteString(c, "HTTP/1.1 400 Bad Request\r\n") }, "it is an HTTP server"},
-		"a TLS server":                           {func(c net.Conn) { c.Write([]byte{0x15, 3, 3, 0, 2, 2, 10}) }, "use the same peer TLS settings"},
-		"another server":                         {func(c net.Conn) { io.WriteString(c, "SSH-2.0-x\r\n") }, `"SSH-2"`},
+		"a RESP server that replies immediately": {func(c net.Conn) {
+			io.WriteString(c, "-ERR Protocol error: no\r\n")
+			readUntilBlankLine(c)
+		}, "it is the client port"},
+		"a RESP server that waits for a line": {func(c net.Conn) {
+			readUntilBlankLine(c)
+			io.WriteString(c, "-NOAUTH Authentication required\r\n")
+		}, "it is the client port"},
+		"an HTTP server": {func(c net.Conn) {
+			readUntilBlankLine(c)
+			io.WriteString(c, "HTTP/1.1 400 Bad Request\r\n")
+		}, "it is an HTTP server"},
+		"a TLS server": {func(c net.Conn) { c.Write([]byte{0x15, 3, 3, 0, 2, 2, 10}) },
+			"use the same peer TLS settings"},
+		"another server": {func(c net.Conn) { io.WriteString(c, "SSH-2.0-x\r\n") }, `"SSH-2"`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			addr := startFakeServer(t, test.respond)
@@ -81,7 +91,8 @@ func TestDial_RecognizesServersThatAreNotPeerPorts(t *testing.T) {
 			c.Write((&helloReply{version: 1, node: nodeID(3)}).append(nil))
 		},
 	} {
-		if _, err := a.Call(t.Context(), startFakeServer(t, respond), 1, nil); err == nil || errors.As(err, new(*NotAPeerError)) {
+		if _, err := a.Call(t.Context(), startFakeServer(t, respond), 1, nil); err == nil ||
+			errors.As(err, new(*NotAPeerError)) {
 			t.Errorf("%s: Call() = %v, want an error other than NotAPeerError", name, err)
 		}
 	}

@@ -77,7 +77,9 @@ func TestSecret_MismatchRejectsEveryKindOfConnection(t *testing.T) {
 				}
 			}
 			a.Send(z.id, []byte("a frame"))
-			suite.Eventually(t, "the connection for frames to be rejected", func() bool { return strings.Contains(a.peerStats(z.id).LastError, "--cluster-secret-file") })
+			suite.Eventually(t, "the connection for frames to be rejected", func() bool {
+				return strings.Contains(a.peerStats(z.id).LastError, "--cluster-secret-file")
+			})
 			if z.all() != "" {
 				t.Errorf("the Handler was called for an unauthenticated node:\n%s", z.all())
 			}
@@ -98,7 +100,9 @@ func TestSecret_HandshakeCannotBeReplayed(t *testing.T) {
 	again := dialRaw(t, z.Addr())
 	again.Write(tap.sent())
 	again.(*net.TCPConn).CloseWrite()
-	suite.Eventually(t, "the replay to be rejected", func() bool { return strings.Contains(z.logs.String(), errWrongSecret.Error()) })
+	suite.Eventually(t, "the replay to be rejected", func() bool {
+		return strings.Contains(z.logs.String(), errWrongSecret.Error())
+	})
 }
 
 // An attacker between two nodes can disrupt a call, but cannot change its request, even with a

@@ -215,7 +215,8 @@ func TestTLS_ConfigurationMustBeMutual(t *testing.T) {
 	if _, err := own.Mutual(); err == nil || !strings.Contains(err.Error(), "CA") {
 		t.Errorf("Mutual() without a CA = %v, want an error that mentions the CA", err)
 	}
-	_, err := New(Options{Node: nodeID(1), Boot: 1, Listen: "127.0.0.1:0", Handler: handler{&recorder{}}, Resolve: newAddrBook().resolve, TLS: own.Config()})
+	_, err := New(Options{Node: nodeID(1), Boot: 1, Listen: "127.0.0.1:0", Handler: handler{&recorder{}},
+		Resolve: newAddrBook().resolve, TLS: own.Config()})
 	if err == nil || !strings.Contains(err.Error(), "both sides") {
 		t.Errorf("New() with a server-only TLS configuration = %v, want an error that requires mutual TLS", err)
 	}
@@ -223,7 +224,9 @@ func TestTLS_ConfigurationMustBeMutual(t *testing.T) {
 
 func TestTLS_SlowHandshakeTimesOut(t *testing.T) {
 	ca := newAuthority(t)
-	z := startNode(t, newAddrBook(), 2, withTLS(loadCerts(t, ca.issue(t, t.TempDir()))), withLimits(func(l *Limits) { l.Handshake = 50 * time.Millisecond }))
+	z := startNode(t, newAddrBook(), 2, withTLS(loadCerts(t, ca.issue(t, t.TempDir()))), withLimits(func(l *Limits) {
+		l.Handshake = 50 * time.Millisecond
+	}))
 	c := dialRaw(t, z.Addr())
 	c.Write([]byte{0x16, 3, 1})
 	if _, err := io.Copy(io.Discard, c); err != nil && !strings.Contains(err.Error(), "reset") {

@@ -18,7 +18,9 @@ func shortUnusedTimeout(l *Limits) { l.Keepalive, l.Unused = time.Millisecond, 5
 func TestUnused_ConnectionsCloseAndTheNextFrameArrives(t *testing.T) {
 	b := newAddrBook()
 	var lost atomic.Int32
-	a := startNode(t, b, 1, withLimits(shortUnusedTimeout), func(o *Options) { o.Lost = func(ring.NodeID) { lost.Add(1) } })
+	a := startNode(t, b, 1, withLimits(shortUnusedTimeout), func(o *Options) {
+		o.Lost = func(ring.NodeID) { lost.Add(1) }
+	})
 	z := startNode(t, b, 2)
 	for round := 1; round <= 3; round++ {
 		a.Send(z.id, fmt.Append(nil, round))

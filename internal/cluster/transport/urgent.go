@@ -44,7 +44,7 @@ func (p *peer) runUrgent(ctx context.Context, addr string) {
 			p.discard(&p.urgent)
 		}
 		if ctx.Err() == nil && t.logLimiter.allow("urgent "+p.node.String()) {
-			t.log.Warn("the connection for urgent frames to a peer is down; sending them with the others "+
+			t.log.Warn("the connection for urgent frames to a peer is down; sending them "+
 				"on the main connection until it recovers",
 				"peer", p.node, "addr", addr, "error", err)
 		}

@@ -39,7 +39,7 @@ func clusterCommands() []*command.Spec {
 		{
 			Name: "readwrite", Like: "readonly",
 			Access:  command.AccessRead,
-			Summary: "Ends READONLY.",
+			Summary: "Cancels the effect of READONLY on this connection.",
 		},
 	}
 	return command.InGroup("cluster", specs)

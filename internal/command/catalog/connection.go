@@ -188,7 +188,7 @@ func clientSubcommands() []*command.Spec {
 			Name: "unpause", Flags: command.FlagAdmin,
 			Since: "6.2.0", Complexity: "O(N), where N is the number of connections",
 			Scope:   command.ScopeCluster,
-			Summary: "Ends CLIENT PAUSE.",
+			Summary: "Resumes the clients that were paused by CLIENT PAUSE.",
 		},
 		{
 			Name: "no-evict", Flags: command.FlagAdmin,

@@ -36,11 +36,12 @@ func TestOutcome_ReportsWhetherTheReplyIsDefinitive(t *testing.T) {
 		"error in a committed batch": {steps{fail(resp.Err("no")), commit(outcomeStored)}, outcomeFailed, false},
 		"killed":                     {steps{fail(errReplyWritten)}, outcomeFailed, false},
 		"stored error":               {steps{failWithStorableError, commit(outcomeStored)}, outcomeStored, true},
-		"log rejects the error":      {steps{failWithStorableError, commit(outcomeNotStored)}, outcomeErrorToStore, false},
-		"needs the coordinator":      {steps{fail(request.ErrNeedsCoordinator)}, outcomeRejected, false},
-		"shutdown":                   {steps{fail(request.ErrShutdown)}, outcomeRejected, false},
-		"retry":                      {steps{retry, commit(outcomeNotStored)}, outcomeStored, true},
-		"retry that fails":           {steps{retry, fail(errReplyWritten)}, outcomeStored, true},
+		"log rejects the error": {steps{failWithStorableError, commit(outcomeNotStored)},
+			outcomeErrorToStore, false},
+		"needs the coordinator": {steps{fail(request.ErrNeedsCoordinator)}, outcomeRejected, false},
+		"shutdown":              {steps{fail(request.ErrShutdown)}, outcomeRejected, false},
+		"retry":                 {steps{retry, commit(outcomeNotStored)}, outcomeStored, true},
+		"retry that fails":      {steps{retry, fail(errReplyWritten)}, outcomeStored, true},
 	} {
 		j := &job{w: &resp.Writer{Proto: 2}, session: &command.Session{Seq: 1}}
 		for _, step := range c.steps {

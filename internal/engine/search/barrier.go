@@ -52,7 +52,9 @@ func (w readWaiter) Failed(err error) { w <- err }
 // passBarrier passes a linearizable read barrier on the given local replicas, which may be
 // followers, and then waits for their prepared transactions to finish. If useLease is true, a
 // leader may rely on its lease instead. The only possible error is errRetry.
-func (s *Service) passBarrier(ctx context.Context, slots *ring.Table, replicas []position, useLease bool) (*barrier, error) {
+func (s *Service) passBarrier(
+	ctx context.Context, slots *ring.Table, replicas []position, useLease bool,
+) (*barrier, error) {
 	level := wire.Linearizable
 	if useLease {
 		level = wire.Lease

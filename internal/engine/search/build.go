@@ -142,7 +142,7 @@ func (x *localIndex) declines(ctx context.Context, b *barrier) bool {
 
 func (x *localIndex) buildingError() error {
 	status := x.status.Load()
-	return resp.Errorf(codeIndexing, "index %s is being built: %.0f%% scanned, %d changed keys to go; "+
+	return resp.Errorf(codeIndexing, "index %s is being built: %.0f%% scanned, %d changed keys left; "+
 		"search again later, or raise TIMEOUT", x.name, 100*status.Progress, status.Backlog)
 }
 

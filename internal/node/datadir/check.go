@@ -90,7 +90,9 @@ func inspect(fs vfs.FS, dir string) (*inspection, error) {
 		return nil, err
 	}
 	if valid {
-		for _, check := range []func() error{in.readWatermarks, in.checkSnapshots, in.checkLog, in.checkContinuity, in.checkOtherFiles} {
+		for _, check := range []func() error{
+			in.readWatermarks, in.checkSnapshots, in.checkLog, in.checkContinuity, in.checkOtherFiles,
+		} {
 			if err := check(); err != nil {
 				return nil, inDir(dir, err)
 			}

@@ -157,7 +157,8 @@ func TestDirectory_NewerFormatIsRejectedWithADistinctError(t *testing.T) {
 		writeAll(t, fs, testDir+"/"+file, []byte(sealText(name+" 4\nsomething new\n")))
 		before := readTree(t, fs, "/srv")
 		_, err := Open(fs, testDir, testWant(0, 1))
-		if !errors.Is(err, ErrNewerFormat) || errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "version 4") {
+		if !errors.Is(err, ErrNewerFormat) || errors.Is(err, ErrCorrupt) ||
+			!strings.Contains(err.Error(), "version 4") {
 			t.Errorf("%s: Open error = %v, want ErrNewerFormat that mentions version 4 and does not "+
 				"report corruption", file, err)
 		}
@@ -183,7 +184,8 @@ func TestDirectory_DetectsEveryBitFlipAndTruncationOfATextFile(t *testing.T) {
 		good := readAll(t, fs, path)
 		mustReject := func(what string, b []byte) {
 			writeAll(t, fs, path, b)
-			if _, err := Open(fs, testDir, testWant(0, 1)); !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), path) {
+			if _, err := Open(fs, testDir, testWant(0, 1)); !errors.Is(err, ErrCorrupt) ||
+				!strings.Contains(err.Error(), path) {
 				t.Errorf("%s, %s: Open error = %v, want a corruption error that includes the path", file, what, err)
 			}
 		}

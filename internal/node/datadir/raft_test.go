@@ -92,7 +92,8 @@ func buildRaft(t testing.TB, fs vfs.FS) {
 	w.record(hardState(4, 9, 7, 0, 0))
 	w.record(entries(4, 7, 1, 3)...)
 	w.snapshotAt(4, 50, 8)
-	w.record(append([]wal.Record{raftgroup.ResetRecord(4, 50, 8), hardState(4, 9, 8, 0, 50)}, entries(4, 8, 51, 53)...)...)
+	w.record(append([]wal.Record{raftgroup.ResetRecord(4, 50, 8), hardState(4, 9, 8, 0, 50)},
+		entries(4, 8, 51, 53)...)...)
 	w.close()
 }
 
@@ -143,7 +144,8 @@ func TestCheck_ReportOfAStandaloneNodeListsNoGroups(t *testing.T) {
 	buildIntact(t, fs)
 	r, err := Check(fs, testDir)
 	check(t, err)
-	if len(r.Groups) != 2 || r.Groups[0].Kind != Standalone || r.Groups[0].Last != 45 || strings.Contains(reportText(&r), "standalone") {
+	if len(r.Groups) != 2 || r.Groups[0].Kind != Standalone || r.Groups[0].Last != 45 ||
+		strings.Contains(reportText(&r), "standalone") {
 		t.Errorf("Groups = %+v, want 2 groups, the first standalone up to index 45, and no groups in the "+
 			"report's text:\n%s",
 			r.Groups, reportText(&r))
@@ -182,7 +184,9 @@ func TestRepair_HandlesANodeWithPeers(t *testing.T) {
 		},
 		"missing meta group snapshot": {
 			corrupt: func(t testing.TB, fs vfs.FS) { remove(t, fs, snapshotPath(0, 1)) },
-			verdict: Damaged, unrepairable: true, wantText: []string{"group 0: no snapshot reaches index 0 and the log continues at 2", rejoinAdvice},
+			verdict: Damaged, unrepairable: true, wantText: []string{
+				"group 0: no snapshot reaches index 0 and the log continues at 2", rejoinAdvice,
+			},
 		},
 		"received snapshot is missing": {
 			corrupt: func(t testing.TB, fs vfs.FS) { remove(t, fs, snapshotPath(4, 50)) },
@@ -190,7 +194,9 @@ func TestRepair_HandlesANodeWithPeers(t *testing.T) {
 		},
 		"received snapshot is corrupt": {
 			corrupt: func(t testing.TB, fs vfs.FS) { flipBit(t, fs, snapshotPath(4, 50)) },
-			verdict: Damaged, unrepairable: true, wantText: []string{"group 4: ", "you can: start the node together with its peers, which replace this replica"},
+			verdict: Damaged, unrepairable: true, wantText: []string{
+				"group 4: ", "you can: start the node together with its peers, which replace this replica",
+			},
 		},
 		"received snapshot is corrupt and the end of the log is missing": {
 			corrupt: func(t testing.TB, fs vfs.FS) {
@@ -207,23 +213,34 @@ func TestRepair_HandlesANodeWithPeers(t *testing.T) {
 				check(t, w.dir.SetLowWatermarks(map[uint32]uint64{1: 30}))
 				w.close()
 			},
-			verdict: Damaged, wantText: []string{"group 1: snapshots and log reach index 25, but the group is known to have reached 30", "lost: group 1: writes 26 to at least 30"},
+			verdict: Damaged, wantText: []string{
+				"group 1: snapshots and log reach index 25, but the group is known to have reached 30",
+				"lost: group 1: writes 26 to at least 30",
+			},
 		},
 		"committed entry is missing": {
 			corrupt: appending(hardState(2, 1, 3, 2, 19)),
-			verdict: Damaged, unrepairable: true, wantText: []string{"group 2: ", "this replica had committed index 19", rejoinAdvice},
+			verdict: Damaged, unrepairable: true, wantText: []string{
+				"group 2: ", "this replica had committed index 19", rejoinAdvice,
+			},
 		},
 		"term decreases": {
 			corrupt: appending(hardState(2, 1, 2, 2, 18)),
-			verdict: Damaged, unrepairable: true, wantText: []string{"group 2: the term decreases from 3 to 2", rejoinAdvice},
+			verdict: Damaged, unrepairable: true, wantText: []string{
+				"group 2: the term decreases from 3 to 2", rejoinAdvice,
+			},
 		},
 		"gap in the entries of a Raft group": {
 			corrupt: appending(entries(2, 3, 20, 21)...),
-			verdict: Damaged, unrepairable: true, wantText: []string{"group 2: ", "the log continues at 20", rejoinAdvice},
+			verdict: Damaged, unrepairable: true, wantText: []string{
+				"group 2: ", "the log continues at 20", rejoinAdvice,
+			},
 		},
 		"removed replica reappears": {
 			corrupt: appending(hardState(3, 5, 9, 0, 0)),
-			verdict: Damaged, unrepairable: true, wantText: []string{"group 3: found a hard state for replica 5, which was already removed", rejoinAdvice},
+			verdict: Damaged, unrepairable: true, wantText: []string{
+				"group 3: found a hard state for replica 5, which was already removed", rejoinAdvice,
+			},
 		},
 		"removed replica is re-added with a new ID": {
 			corrupt: appending(hardState(3, 6, 9, 0, 0)),
@@ -235,15 +252,19 @@ func TestRepair_HandlesANodeWithPeers(t *testing.T) {
 		},
 		"record from a later version": {
 			corrupt: appending(wal.Record{Group: 2, Type: 99, Term: 3}),
-			verdict: Damaged, unrepairable: true, wantText: []string{"group 2", "unknown type 99", "you can: use the version of VegaDB that wrote it"},
+			verdict: Damaged, unrepairable: true, wantText: []string{"group 2", "unknown type 99",
+				"you can: use the version of VegaDB that wrote it"},
 		},
 		"record from a later version in a standalone group": {
 			corrupt: appending(wal.Record{Group: 1, Type: 99, Term: 1, Index: 26}),
-			verdict: Damaged, unrepairable: true, wantText: []string{"unknown type 99", "you can: use the version of VegaDB that wrote it"},
+			verdict: Damaged, unrepairable: true, wantText: []string{"unknown type 99",
+				"you can: use the version of VegaDB that wrote it"},
 		},
 		"records of a nonexistent group": {
 			corrupt: appending(entries(2000, 1, 1, 2)...),
-			verdict: Damaged, unrepairable: true, wantText: []string{"2 records belong to group 2000, which cannot exist in a directory with 4 partitions"},
+			verdict: Damaged, unrepairable: true, wantText: []string{
+				"2 records belong to group 2000, which cannot exist in a directory with 4 partitions",
+			},
 		},
 		"corrupt log": {
 			corrupt: func(t testing.TB, fs vfs.FS) { flipRecord(t, fs, 52) },
@@ -317,7 +338,8 @@ func TestRepair_ReplicaWhoseLogBeginsBeforeItsHardStateIsNotRepaired(t *testing.
 	before := readTree(t, fs, "/srv")
 	r, err := Check(fs, testDir)
 	check(t, err)
-	if text := reportText(&r); r.Verdict != Damaged || r.Startable || !strings.Contains(text, "group 1: raft") || !strings.Contains(text, replaceReplicaAdvice) {
+	if text := reportText(&r); r.Verdict != Damaged || r.Startable || !strings.Contains(text, "group 1: raft") ||
+		!strings.Contains(text, replaceReplicaAdvice) {
 		t.Errorf("verdict = %+v, want a corrupt directory that cannot start, and the advice to replace "+
 			"group 1; report:\n%s",
 			r.Verdict, text)

@@ -106,11 +106,14 @@ func corruptionCases(t testing.TB) map[string]struct {
 		"corrupt newest snapshot": {
 			corrupt: func(fs vfs.FS) { flipBit(t, fs, snapshotPath(1, 40)) },
 			verdict: Repairable, reached: complete,
-			wantText: []string{"repairable: " + snapshotPath(1, 40) + ", offset 128", "the previous snapshot and the log replace it", "repair would: move it to damaged/"},
+			wantText: []string{"repairable: " + snapshotPath(1, 40) + ", offset 128",
+				"the previous snapshot and the log replace it", "repair would: move it to damaged/"},
 		},
 		"corrupt older snapshot": {
 			corrupt: func(fs vfs.FS) { flipBit(t, fs, snapshotPath(1, 20)) },
-			verdict: Repairable, reached: complete, wantText: []string{"repairable: " + snapshotPath(1, 20) + ", offset 128"},
+			verdict: Repairable, reached: complete, wantText: []string{
+				"repairable: " + snapshotPath(1, 20) + ", offset 128",
+			},
 		},
 		"corrupt FLOORS": {
 			corrupt: func(fs vfs.FS) { flipBit(t, fs, testDir+"/FLOORS") },
@@ -123,7 +126,8 @@ func corruptionCases(t testing.TB) map[string]struct {
 			},
 			// Group 1 loses its data, but Repair declares it to be at index 45.
 			verdict: Damaged, reached: map[uint32]uint64{1: 45, 2: 33},
-			wantText: []string{"no snapshot reaches index 0 and the log continues at", "lost: group 1: writes 1 to 45", "label it as index 45"},
+			wantText: []string{"no snapshot reaches index 0 and the log continues at",
+				"lost: group 1: writes 1 to 45", "label it as index 45"},
 		},
 		"all snapshots of a group are missing": {
 			corrupt: func(fs vfs.FS) { remove(t, fs, snapshotPath(2, 30)) },
@@ -135,12 +139,14 @@ func corruptionCases(t testing.TB) map[string]struct {
 				remove(t, fs, append(logFiles(t, fs), snapshotPath(1, 40), snapshotPath(2, 30))...)
 			},
 			verdict: Damaged, reached: map[uint32]uint64{1: 20},
-			wantText: []string{"group 2: snapshots and log reach index 0, but the group is known to have reached 30", "lost: group 2: writes 1 to at least 30"},
+			wantText: []string{"group 2: snapshots and log reach index 0, but the group is known to have reached 30",
+				"lost: group 2: writes 1 to at least 30"},
 		},
 		"missing log": {
 			corrupt: func(fs vfs.FS) { remove(t, fs, logFiles(t, fs)...) },
 			verdict: Damaged, reached: map[uint32]uint64{1: 40, 2: 30},
-			wantText: []string{"the log is missing: FLOORS or a snapshot shows that it once existed", "repair would: create a new, empty log", "lost: all writes that are not in a snapshot"},
+			wantText: []string{"the log is missing: FLOORS or a snapshot shows that it once existed",
+				"repair would: create a new, empty log", "lost: all writes that are not in a snapshot"},
 		},
 		"missing log directory": {
 			corrupt: func(fs vfs.FS) {
@@ -221,7 +227,8 @@ func corruptionCases(t testing.TB) map[string]struct {
 		},
 		"corrupt manifest": {
 			corrupt: func(fs vfs.FS) { flipBit(t, fs, testDir+"/VEGA") },
-			verdict: Damaged, unrepairable: true, wantText: []string{"you can: restore VEGA from a copy", "cannot be repaired automatically"},
+			verdict: Damaged, unrepairable: true, wantText: []string{"you can: restore VEGA from a copy",
+				"cannot be repaired automatically"},
 		},
 		"missing manifest": {
 			corrupt: func(fs vfs.FS) {
@@ -235,7 +242,8 @@ func corruptionCases(t testing.TB) map[string]struct {
 				w := &fixture{t: t, fs: fs, dir: &Dir{path: testDir, Manifest: Manifest{Partitions: 4, Cluster: ID{1}}}}
 				w.publish(3, 5)
 			},
-			verdict: Damaged, unrepairable: true, wantText: []string{"belongs to another data directory", "you can: move the file out"},
+			verdict: Damaged, unrepairable: true, wantText: []string{"belongs to another data directory",
+				"you can: move the file out"},
 		},
 		"harmless extra files": {
 			corrupt: func(fs vfs.FS) {
@@ -244,7 +252,8 @@ func corruptionCases(t testing.TB) map[string]struct {
 				writeAll(t, fs, testDir+"/notes.txt", []byte("x"))
 			},
 			verdict: OK, reached: complete,
-			wantText: []string{"unfinished; a server removes it", "moved aside earlier", "notes.txt: not a VegaDB file"},
+			wantText: []string{"unfinished; a server removes it", "moved aside earlier",
+				"notes.txt: not a VegaDB file"},
 		},
 	}
 }
@@ -362,7 +371,8 @@ func TestRepair_CrashDuringRepairLeavesADirectoryToRepairAgain(t *testing.T) {
 			var images []*vfs.Mem
 			fs := vfs.Inject(disk, func(op vfs.Op) error {
 				if op.Kind.Changes() {
-					images = append(images, disk.CrashClone(nil), disk.CrashClone(rand.New(rand.NewSource(int64(len(images))))))
+					images = append(images, disk.CrashClone(nil),
+						disk.CrashClone(rand.New(rand.NewSource(int64(len(images))))))
 				}
 				return nil
 			})

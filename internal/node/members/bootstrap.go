@@ -211,7 +211,7 @@ func (s *seedSearch) run() (*clusterInfo, error) {
 			}
 			return nil, fmt.Errorf(
 				"cannot join a cluster: %s; check that --join lists the peer addresses (port 8344 by "+
-					"default) of running members; to create a cluster together with others, include this "+
+					"default) of running members; to create a new cluster with other nodes, include this "+
 					"node's own peer address in the list",
 				oneLine(waitErr))
 		}

@@ -78,7 +78,8 @@ func listen(t *testing.T, addr string, cluster ring.NodeID, seeds ...string) *Me
 		Clock: func() time.Duration { return time.Since(began) },
 	}
 	c.Meta = metagroup.New(c.Loop, rand.Reader, nowMs)
-	c.Network = peers.NewNetwork(meta.NodeInfo{ID: dir.Node, Boot: 1, Addr: "client-" + addr, Capacity: 1}, c.Meta, c.Peers, alwaysTrue, alwaysFalse)
+	c.Network = peers.NewNetwork(meta.NodeInfo{ID: dir.Node, Boot: 1, Addr: "client-" + addr, Capacity: 1},
+		c.Meta, c.Peers, alwaysTrue, alwaysFalse)
 	c.Gossip = peers.NewGossip(peers.GossipConfig{
 		Network: c.Network, Loop: c.Loop, Leaders: c.Leaders, Own: c.Own, NoProbes: true,
 	})

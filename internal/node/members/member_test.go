@@ -22,7 +22,8 @@ func TestBootstrap_ConditionsThatPreventCreatingACluster(t *testing.T) {
 		mustWait := func(state, wantErr string) {
 			t.Helper()
 			info, err := first.querySeeds(t.Context())
-			if seedErr := errors.Join(first.seedErrs...); info != nil || err != nil || seedErr == nil || !strings.Contains(seedErr.Error(), wantErr) {
+			if seedErr := errors.Join(first.seedErrs...); info != nil || err != nil ||
+				seedErr == nil || !strings.Contains(seedErr.Error(), wantErr) {
 				t.Errorf("%s: querySeeds = %v, %v with seed errors %v; want nil, nil and a seed "+
 					"error containing %q",
 					state, info, err, seedErr, wantErr)
@@ -35,7 +36,8 @@ func TestBootstrap_ConditionsThatPreventCreatingACluster(t *testing.T) {
 		other.transport.Close()
 
 		second := startSearch(t, addrs[1], addrs)
-		if info, err := first.querySeeds(t.Context()); info != nil || err != nil || errors.Join(first.seedErrs...) != nil || first.ownIndex != 0 || second.ownIndex != 1 {
+		if info, err := first.querySeeds(t.Context()); info != nil || err != nil ||
+			errors.Join(first.seedErrs...) != nil || first.ownIndex != 0 || second.ownIndex != 1 {
 			t.Errorf("all seeds are new: querySeeds = %v, %v with seed errors %v; want no cluster and no errors",
 				info, err, first.seedErrs)
 		}
@@ -56,7 +58,8 @@ func TestBootstrap_RejectsTwoSeedsThatAreTheSameNode(t *testing.T) {
 	seeds := []string{addrs[0], addrs[1], "localhost:" + port}
 	first := startSearch(t, addrs[0], seeds)
 	startSearch(t, addrs[1], seeds)
-	if _, err := first.querySeeds(t.Context()); err != nil || first.seedErrs[2] == nil || !strings.Contains(first.seedErrs[2].Error(), "are the same node") {
+	if _, err := first.querySeeds(t.Context()); err != nil || first.seedErrs[2] == nil ||
+		!strings.Contains(first.seedErrs[2].Error(), "are the same node") {
 		t.Errorf("querySeeds error = %v, seed errors = %v; want no error, and the third seed rejected as a duplicate",
 			err, first.seedErrs)
 	}

@@ -49,7 +49,8 @@ func TestTopologyCache_ShowsMembersAndLeadersAfterEachInvalidation(t *testing.T)
 		c.Invalidate()
 		updated, newNumber := c.Topology()
 		p := updated.Partitions[0]
-		if newNumber <= oldNumber || notified != 1 || p.Term != 7 || updated.Nodes[p.Leader].Address != joiner.Network.Describe().Addr {
+		if newNumber <= oldNumber || notified != 1 || p.Term != 7 ||
+			updated.Nodes[p.Leader].Address != joiner.Network.Describe().Addr {
 			t.Errorf("after Invalidate: number %d (previously %d), %d notifications, topology %+v; want a "+
 				"higher number, 1 notification and the new leader", newNumber, oldNumber, notified, updated)
 		}

@@ -123,7 +123,8 @@ func TestLimiter_RejectsWritesAtTheLimitUnlessItCanEvict(t *testing.T) {
 			t.Errorf("%+v: ShouldReject() = true on an empty node, want false", c)
 		}
 		n.fill("key", testLimit*9/8)
-		if n.ShouldReject() != c.rejects || n.Rejected.Load() > 0 != c.rejects || n.Evictor.Evicted.Load() == 0 != c.rejects {
+		if n.ShouldReject() != c.rejects || n.Rejected.Load() > 0 != c.rejects ||
+			n.Evictor.Evicted.Load() == 0 != c.rejects {
 			t.Errorf("%+v: above the limit, %d writes were rejected and %d keys were evicted; want either "+
 				"rejections or evictions, as the case specifies", c, n.Rejected.Load(), n.Evictor.Evicted.Load())
 		}

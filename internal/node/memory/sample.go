@@ -77,7 +77,8 @@ func (s *sample) refill(policy *evictionPolicy, sources []Source, need, now int6
 	best := math.Inf(1)
 	for _, p := range sources {
 		p.Table.Sample(s.window, policy.volatile, func(c *store.Candidate) {
-			victim := Victim{Partition: p.Number, Version: c.Version, bytes: c.Bytes, rank: policy.rank(c, p.Index, now)}
+			victim := Victim{Partition: p.Number, Version: c.Version, bytes: c.Bytes,
+				rank: policy.rank(c, p.Index, now)}
 			switch {
 			case p.Protects(c.Key):
 				return

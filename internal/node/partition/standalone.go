@@ -131,7 +131,8 @@ func (w standaloneWriter) writeAll(parts []Part, now int64) (pos uint64, err err
 	// could not reject the write as a whole.
 	var replyBytes int64
 	for _, part := range parts {
-		if exceeded := part.Partition.group.CheckLimits(part.Partition.Table, part.Entry, &replyBytes); exceeded != nil {
+		exceeded := part.Partition.group.CheckLimits(part.Partition.Table, part.Entry, &replyBytes)
+		if exceeded != nil {
 			return 0, exceeded
 		}
 	}

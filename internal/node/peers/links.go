@@ -68,7 +68,7 @@ func (g *Gossip) CheckLinks() {
 	now := g.states.NowMs()
 	if ends, _ := g.BrokenLinks(); len(ends) > 0 {
 		if !g.Own.HasFlag(LinkBroken) {
-			g.Network.logger.Warn("this node cannot reach a peer that others can reach, so it is giving up "+
+			g.Network.logger.Warn("this node cannot reach a peer that other nodes can reach, so it is giving up "+
 				"leadership; check the network between the two nodes", "peer", ends[0])
 		}
 		g.links.declineUntil = now + declineMs

@@ -179,7 +179,7 @@ func (n *Network) Listen(o transport.Options) (err error) {
 	if net.ParseIP(host).IsUnspecified() {
 		n.Close()
 		return fmt.Errorf("peer address %s is a wildcard address: use --advertise-peer-addr to specify the "+
-			"address at which others can reach this node", n.Addr())
+			"address at which other nodes can reach this node", n.Addr())
 	}
 	n.self.PeerAddr = n.Addr()
 	return nil

@@ -190,7 +190,8 @@ func (r *Recorder) findSpans() (spans []changelog.Span) {
 			ranges = append(ranges, Range{end, end})
 		}
 		for _, rng := range ranges {
-			s := changelog.Span{Partition: t.partition, After: rng.After, Last: rng.Last, Since: changelog.NoBaseSnapshot}
+			s := changelog.Span{Partition: t.partition, After: rng.After, Last: rng.Last,
+				Since: changelog.NoBaseSnapshot}
 			// A range that starts at the split that created the partition needs no base snapshot of
 			// its own.
 			if rng.After == t.splitIndex.Load() {

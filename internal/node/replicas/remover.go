@@ -98,7 +98,7 @@ func (r *Remover) checkReplaceable(group uint32) string {
 	view := r.Meta.View()
 	if view == nil || view.Group(uint64(group)) == nil {
 		// This node's meta group log may end before the split that created the partition.
-		return "this node does not know where the group's other replicas are"
+		return "this node cannot locate the group's other replicas"
 	}
 	voters := view.Group(uint64(group)).Voters()
 	others := 0

@@ -104,7 +104,8 @@ func TestUnknownGroup_CreatesOnlyNewAssignedReplicas(t *testing.T) {
 		s := newSupervisor(t, []meta.Placement{{Target: []meta.Replica{{ID: 4, Node: second}, {ID: 5, Node: self}}, NextID: 6}})
 		c.prepare(s.Lost)
 		s.UnknownGroup(&raftgroup.Message{Group: 1, Raft: &raftpb.Message{Type: c.kind.Enum(), To: &c.to}})
-		if _, exists := s.Loop.Host().Has(1); exists != c.created || (s.Partitions.OfGroup(1).Mode() == partition.ModeRaft) != c.created {
+		if _, exists := s.Loop.Host().Has(1); exists != c.created ||
+			(s.Partitions.OfGroup(1).Mode() == partition.ModeRaft) != c.created {
 			t.Errorf("%s: replica created = %v, want %v with a matching partition mode", c.name, exists, c.created)
 		}
 		if votes := s.Splits.(*fakeSplits).votes; (votes == 1) != (c.kind == raftpb.MsgVote) {
@@ -153,7 +154,8 @@ func TestReceiveCorrupt_AcceptsOnlyWellFormedFrames(t *testing.T) {
 		s.ReceiveCorrupt(second, frame)
 		s.ReceiveCorrupt(third, frame[1:])
 		time.Sleep(peers.CorruptionReportDelay) // advances the simulated clock
-		if !s.Peers.IsCorrupt(1, raftgroup.Replica{ID: 7, Node: second}) || s.Peers.IsCorrupt(1, raftgroup.Replica{ID: 7, Node: third}) {
+		if !s.Peers.IsCorrupt(1, raftgroup.Replica{ID: 7, Node: second}) ||
+			s.Peers.IsCorrupt(1, raftgroup.Replica{ID: 7, Node: third}) {
 			t.Error("the well-formed frame was ignored or the truncated frame was accepted")
 		}
 	})

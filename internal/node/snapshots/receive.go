@@ -220,7 +220,7 @@ func (r *Receiver) checkNeeded(h transferHeader, index uint64) error {
 		case st.Commit >= index:
 			err = errUpToDate
 		case r.Loop.HasBacklog():
-			err = fmt.Errorf("node %s must first work down its backlog of log records: %w", self, wal.ErrNoSpace)
+			err = fmt.Errorf("node %s must first write its backlog of log records: %w", self, wal.ErrNoSpace)
 		case h.Group > 0 && !r.store.Partitions.OfGroup(h.Group).AcceptSnapshot(index):
 			err = fmt.Errorf("node %s has not written the first snapshot of a new partition yet", self)
 		default:

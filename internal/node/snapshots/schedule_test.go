@@ -30,11 +30,14 @@ func TestRoundBackoff_DependsOnHowTheLastRoundsEnded(t *testing.T) {
 	}{
 		{"before the first round", nil, false, false, []step{{0, free, true}}},
 		{"after a successful round", []error{nil}, false, false, []step{{endMs, free, true}}},
-		{"after a failure", []error{syscall.EIO}, true, false, []step{{retryMs - 1, math.MaxUint64, false}, {retryMs, free, true}}},
+		{"after a failure", []error{syscall.EIO}, true, false,
+			[]step{{retryMs - 1, math.MaxUint64, false}, {retryMs, free, true}}},
 		{"after running out of disk space", []error{errDiskFull}, true, false, []step{
-			{endMs + 1, free + retryFreeBytes - 1, false}, {endMs + 1, free + retryFreeBytes, true}, {retryMs, free, true}}},
+			{endMs + 1, free + retryFreeBytes - 1, false}, {endMs + 1, free + retryFreeBytes,
+				true}, {retryMs, free, true}}},
 		{"log still full after one round", []error{nil}, true, true, []step{{endMs, free, true}}},
-		{"log still full twice", []error{nil, nil}, true, false, []step{{noSpaceRetryMs - 1, free, false}, {noSpaceRetryMs, free, true}}},
+		{"log still full twice", []error{nil, nil}, true, false,
+			[]step{{noSpaceRetryMs - 1, free, false}, {noSpaceRetryMs, free, true}}},
 	} {
 		freeNow := uint64(free)
 		again := false

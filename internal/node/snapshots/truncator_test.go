@@ -158,7 +158,8 @@ func TestTruncator_SkipsIdleGroupsWhileABusyGroupPinsTheLog(t *testing.T) {
 
 func TestTruncator_GroupThatCannotAdvanceIsNotAnError(t *testing.T) {
 	for _, cause := range []error{errCannotAppend, wal.ErrNoSpace} {
-		w := &fakeNode{idleGroups: map[uint32]bool{0: true}, blocking: [][]uint32{{0}}, fails: map[string]error{"move 0": fmt.Errorf("it: %w", cause)}}
+		w := &fakeNode{idleGroups: map[uint32]bool{0: true}, blocking: [][]uint32{{0}},
+			fails: map[string]error{"move 0": fmt.Errorf("it: %w", cause)}}
 		if _, err := w.truncator().round(t.Context(), noProgress); err != nil {
 			t.Errorf("round error = %v, want nil if the group fails with %v", err, cause)
 		}

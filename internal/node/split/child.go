@@ -30,7 +30,9 @@ type appliedSplit struct {
 func (s *Splitter) Begin(parent *partition.Partition, f *fork.Fork) {
 	// The child's replica inherits the ID of the parent's replica on this node.
 	id := f.Group.Configuration().ReplicaOn(s.Network.Self())
-	a := &appliedSplit{f, parent, s.all[f.Into], raftgroup.HardState{Replica: id, Term: f.First.Term, Commit: f.First.Index}}
+	a := &appliedSplit{
+		f, parent, s.all[f.Into], raftgroup.HardState{Replica: id, Term: f.First.Term, Commit: f.First.Index},
+	}
 	a.child.Open()
 	var reserved int64
 	var vote *raftgroup.Message

@@ -20,7 +20,8 @@ func TestMove_ProgressReflectsDataSentByLeader(t *testing.T) {
 	// The snapshot file is a fifth of the data's size in memory. Only the last of these three
 	// transfers belongs to the move.
 	all := reports{{1}: {Sends: []snapshots.SendReport{
-		{Partition: 6, To: to, Sent: 1, Total: 2, TookMs: 1}, {Partition: 7, To: otherNode, Sent: 1, Total: 2, TookMs: 1},
+		{Partition: 6, To: to, Sent: 1, Total: 2, TookMs: 1}, {Partition: 7, To: otherNode,
+			Sent: 1, Total: 2, TookMs: 1},
 		{Partition: 7, To: to, Sent: 500_000, Total: 2_000_000, TookMs: 2000},
 	}}}
 

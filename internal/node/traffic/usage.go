@@ -61,7 +61,8 @@ func mergeUsage(view *meta.State, reports map[ring.NodeID]*UsageReport) map[int]
 	usage := map[int]*meta.Usage{}
 	for p := range sums {
 		replicas := view.Placements[p].Actual
-		if !leaderReported[p] || slices.ContainsFunc(replicas, func(r meta.Replica) bool { return reports[r.Node] == nil }) {
+		if !leaderReported[p] ||
+			slices.ContainsFunc(replicas, func(r meta.Replica) bool { return reports[r.Node] == nil }) {
 			continue
 		}
 		sums[p].FreeBytes = math.MaxInt64

@@ -116,7 +116,9 @@ func (m *Manager) requestMemory(ctx context.Context, id string, nodeBytes map[ri
 			var rejection string
 			_ = m.Network.CallJSON(ctx, node, peers.CallEntryMemory, memoryRequest{id, bytes}, &rejection)
 			if rejection != "" {
-				first.Do(func() { err = wire.Errorf(wire.TooLarge, "on the replica at %s, %s", m.addressOf(node), rejection) })
+				first.Do(func() {
+					err = wire.Errorf(wire.TooLarge, "on the replica at %s, %s", m.addressOf(node), rejection)
+				})
 			}
 		})
 	}

@@ -154,7 +154,7 @@ func (r *Reader) Warning() string {
 	if !r.isNewer() {
 		return ""
 	}
-	return fmt.Sprintf("the snapshot has version %d of the format, which is newer than VegaDB knows; "+
+	return fmt.Sprintf("the snapshot has version %d of the format, which is newer than VegaDB supports; "+
 		"it was accepted because all its records are known and its checksum is correct", r.Version)
 }
 

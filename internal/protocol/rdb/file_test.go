@@ -41,7 +41,7 @@ const (
 	allItems = "\x01\x07" + "\x02\x07" + "\x03abcd" + "\x04abcdefgh" + "\x05\x02ab" + "\x00"
 )
 
-const accepted = " of the format, which is newer than VegaDB knows; it was accepted"
+const accepted = " of the format, which is newer than VegaDB supports; it was accepted"
 
 // withChecksum completes a file by appending key "z", the end marker and a valid checksum.
 func withChecksum(start string) string {
@@ -158,7 +158,7 @@ func TestFile_SkipsModuleSectionsAroundKeys(t *testing.T) {
 		"\xfe\x00\xfb\x01\x00" + "\x00\x01a\x01v" + "\xfe\x02" + "\x00\x01b\x01v" +
 		moduleSection("scdtype00", 2, 2, Unsigned(0)) + moduleSection("GearsType", 1, 2, Unsigned(0)) +
 		"\xff\x00\x00\x00\x00\x00\x00\x00\x00"
-	const want = "0/a; 2/b; search indexes in an unknown format (1): FT._LIST names them; data of the module scdtype00; " +
+	const want = "0/a; 2/b; search indexes in an unknown format (1): FT._LIST lists them; data of the module scdtype00; " +
 		"data of the module ReJSON-RL; data of the module GearsType"
 	for _, in := range []io.Reader{strings.NewReader(file), iotest.HalfReader(strings.NewReader(file))} {
 		if got := describe(in); got != want {

@@ -66,7 +66,7 @@ func describeIndexes(items []Item) (lines []string) {
 	}
 	if len(items) > 1 && items[1].Number > uint64(len(lines)) {
 		unnamed := items[1].Number - uint64(len(lines))
-		lines = append(lines, fmt.Sprintf("search indexes in an unknown format (%d): FT._LIST names them", unnamed))
+		lines = append(lines, fmt.Sprintf("search indexes in an unknown format (%d): FT._LIST lists them", unnamed))
 	}
 	return lines
 }

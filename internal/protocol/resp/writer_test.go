@@ -46,7 +46,8 @@ func TestWriter_WritesRepliesInBothVersions(t *testing.T) {
 		{"verbatim", func(w *Writer) { w.Verbatim("txt", "hi") }, "$2\r\nhi\r\n", "=6\r\ntxt:hi\r\n"},
 		{"error", func(w *Writer) { w.Error(&Error{"WRONGTYPE", "no"}) }, "-WRONGTYPE no\r\n", "-WRONGTYPE no\r\n"},
 		{"errorf", func(w *Writer) { w.Errorf("ERR", "%d of %s", 1, "x") }, "-ERR 1 of x\r\n", "-ERR 1 of x\r\n"},
-		{"error with line breaks", func(w *Writer) { w.Error(&Error{"E\n", "a\r\n+OK\r\nb"}) }, "-E  a  +OK  b\r\n", "-E  a  +OK  b\r\n"},
+		{"error with line breaks", func(w *Writer) { w.Error(&Error{"E\n", "a\r\n+OK\r\nb"}) },
+			"-E  a  +OK  b\r\n", "-E  a  +OK  b\r\n"},
 	} {
 		for proto, want := range map[int]string{2: c.resp2, 3: c.resp3} {
 			w := Writer{Proto: proto}

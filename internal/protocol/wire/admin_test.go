@@ -95,10 +95,15 @@ func TestAdminRequests_RoundTrip(t *testing.T) {
 
 func TestStatus_RoundTripsThroughJSON(t *testing.T) {
 	s := ClusterStatus{ClusterID: testNodeID, Node: testNodeID, Epoch: 7, Replicas: 3,
-		Meta:       MetaStatus{Leader: testNodeID, Term: 2, Voters: []string{testNodeID}},
-		Nodes:      []NodeStatus{{ID: testNodeID, Addr: "127.0.0.1:8342", State: NodeActive, Capacity: 1, Leads: 1, Replicas: 1}},
-		Partitions: []PartitionStatus{{Leader: testNodeID, Term: 3, Replicas: []ReplicaStatus{{Node: testNodeID, ID: 1, Role: ReplicaVoter}}, Target: []string{testNodeID}}},
-		Moves:      []MoveStatus{{Partition: 0, To: testNodeID, Step: MoveCatchingUp, Percent: 12.5, SecondsLeft: -1}},
+		Meta: MetaStatus{Leader: testNodeID, Term: 2, Voters: []string{testNodeID}},
+		Nodes: []NodeStatus{
+			{ID: testNodeID, Addr: "127.0.0.1:8342", State: NodeActive, Capacity: 1, Leads: 1, Replicas: 1},
+		},
+		Partitions: []PartitionStatus{
+			{Leader: testNodeID, Term: 3, Replicas: []ReplicaStatus{{Node: testNodeID, ID: 1, Role: ReplicaVoter}},
+				Target: []string{testNodeID}},
+		},
+		Moves: []MoveStatus{{Partition: 0, To: testNodeID, Step: MoveCatchingUp, Percent: 12.5, SecondsLeft: -1}},
 	}
 	text, err := json.Marshal(s)
 	if err != nil {

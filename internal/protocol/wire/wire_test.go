@@ -49,7 +49,7 @@ func TestUnknownStatus_IsTreatedAsAnUnknownOutcome(t *testing.T) {
 // statusMarkdown returns the status table exactly as it must appear in docs/protocol.md.
 func statusMarkdown() string {
 	var b strings.Builder
-	b.WriteString("| number | name | retry | meaning |\n| ---: | --- | --- | --- |\n")
+	b.WriteString("| Number | Name | Retry | Meaning |\n| ---: | --- | --- | --- |\n")
 	for _, s := range Statuses() {
 		fmt.Fprintf(&b, "| %d | `%s` | %s | %s |\n", s.Status, s.Name, s.Retry, s.Description)
 	}

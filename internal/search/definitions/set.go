@@ -91,5 +91,6 @@ func IsUnknown(err error) bool {
 // different client libraries look for different ones.
 func Unknown(name string) error {
 	const maxNameBytes = 128
-	return resp.Errorf("Unknown", "index name: no such index (Index not found: %s)", name[:min(len(name), maxNameBytes)])
+	return resp.Errorf("Unknown", "index name: no such index (Index not found: %s)",
+		name[:min(len(name), maxNameBytes)])
 }

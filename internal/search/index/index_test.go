@@ -226,7 +226,8 @@ func TestSpend_AbortsEveryKindOfSearch(t *testing.T) {
 	errLimit := errors.New("too much work")
 	for name, text := range corpusQueries {
 		q := parseQuery(t, x, text)
-		if _, err := x.Match(q, &Scope{Meter: Meter{Spend: func(int) error { return errLimit }}}); !errors.Is(err, errLimit) {
+		if _, err := x.Match(q,
+			&Scope{Meter: Meter{Spend: func(int) error { return errLimit }}}); !errors.Is(err, errLimit) {
 			t.Errorf("%s: Match returned %v, want the error from Spend", name, err)
 		}
 	}

@@ -59,7 +59,8 @@ func (r *Request) derive(q *query.Query, onlyStage *stage) *Request {
 		}
 	}
 	return &Request{
-		Query: q, command: Aggregate, schema: r.schema, columns: columns, document: r.document, stages: []*stage{onlyStage},
+		Query: q, command: Aggregate, schema: r.schema, columns: columns, document: r.document,
+		stages:  []*stage{onlyStage},
 		indexed: r.indexed,
 	}
 }

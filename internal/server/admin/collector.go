@@ -181,7 +181,8 @@ func reportCluster(s Scrape, c *stats.Cluster) {
 			steps[step], "step", step)
 	}
 	isMetaLeader := slices.ContainsFunc(c.Members, func(m stats.Member) bool { return m.Self && m.ID == c.MetaLeader })
-	s.Gauge("cluster_meta_leader", "1 if this node is the leader of the meta group, otherwise 0.", BoolValue(isMetaLeader))
+	s.Gauge("cluster_meta_leader", "1 if this node is the leader of the meta group, otherwise 0.",
+		BoolValue(isMetaLeader))
 	leaseReads := c.Reads.ByLevel["lease"]
 	hits := c.Reads.LeaseHits
 	s.Counter("lease_reads_total", "Reads at consistency level lease, by whether they needed a ReadIndex round.",

@@ -58,7 +58,7 @@ See [Monitoring](monitoring.md) for ready-made alerts and a Grafana dashboard. T
 
 Names that end in ` + "`_total` are counters, histograms are marked, and all others are gauges." + `
 
-| metric and labels | meaning |
+| Metric and labels | Meaning |
 | --- | --- |
 `
 

@@ -58,7 +58,8 @@ func TestCluster_LargeClustersShowTheirProblemsFirst(t *testing.T) {
 	}
 	st.MovesWaiting = 7
 	c := describe(status.New(st))
-	if len(c.Partitions) != maxPartitions || c.Total != maxPartitions+100 || len(c.Moves) != maxMoves || c.MovesMore != 12 {
+	if len(c.Partitions) != maxPartitions || c.Total != maxPartitions+100 || len(c.Moves) != maxMoves ||
+		c.MovesMore != 12 {
 		t.Fatalf("describe() lists %d of %d partitions and %d moves plus %d more, want %d of %d partitions "+
 			"and %d moves plus 12 more",
 			len(c.Partitions), c.Total, len(c.Moves), c.MovesMore, maxPartitions, maxPartitions+100, maxMoves)

@@ -21,7 +21,7 @@ var (
 		"the console runs each command on a separate connection; use vega-client or redis-cli for " +
 			"transactions, subscriptions and MONITOR")
 	errNoSelect = errors.New(
-		"console commands always use database 0; browse the others on the Keys page, or use redis-cli -n " +
+		"console commands always use database 0; browse other databases on the Keys page, or use redis-cli -n " +
 			"1 for database 1")
 )
 

@@ -22,7 +22,8 @@ func TestOutput_AllowanceGrowsOnlyForAClientThatReadsNothing(t *testing.T) {
 	var allowance outputAllowance
 	for bytesRead := range int64(100) {
 		if _, err := allowance.check(&o, bytesRead+1); err != nil || allowance.size() != PauseOutput {
-			t.Fatalf("slow reader: allowance = %d bytes, error = %v, want PauseOutput and no error", allowance.size(), err)
+			t.Fatalf("slow reader: allowance = %d bytes, error = %v, want PauseOutput and no error",
+				allowance.size(), err)
 		}
 	}
 	waited := time.Duration(0)
@@ -42,7 +43,8 @@ func TestOutput_AllowanceGrowsOnlyForAClientThatReadsNothing(t *testing.T) {
 	allowance = outputAllowance{}
 	o.Buffers.Add(90 << 20)
 	allowance.check(&o, 0)
-	if failure, err := allowance.check(&o, 0); allowance.size() != PauseOutput || err == nil || failure != FailedBufferLimit {
+	if failure, err := allowance.check(&o, 0); allowance.size() != PauseOutput || err == nil ||
+		failure != FailedBufferLimit {
 		t.Errorf("with scarce buffers, allowance = %d bytes and check() = %v, %v, want PauseOutput and "+
 			"FailedBufferLimit",
 			allowance.size(), failure, err)

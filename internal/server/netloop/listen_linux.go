@@ -96,7 +96,7 @@ func (l *loop) pauseAccepting(err error) {
 			return
 		}
 		if err := l.control(unix.EPOLL_CTL_MOD, int32(l.listener), events); err != nil {
-			l.opts.Logger.Error("listener", "err", err)
+			l.opts.Logger.Error("cannot pause or resume accepting connections", "err", err)
 		}
 	}
 	setEvents(0)

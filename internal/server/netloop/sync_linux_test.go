@@ -37,12 +37,12 @@ func TestEventLoop_WaitsForItsUsualClientsBeforeItSyncs(t *testing.T) {
 		s.observe(true)
 	}
 	if !s.shouldSyncOnLoop(syncShort-1) || s.shouldSyncOnLoop(syncShort) {
-		t.Error("with only writers, want onLoop to be true below syncShort and false at syncShort")
+		t.Error("with only writers, want shouldSyncOnLoop to be true below syncShort and false at syncShort")
 	}
 	for range 20 {
 		s.observe(false)
 	}
 	if s.shouldSyncOnLoop(0) {
-		t.Error("onLoop(0) after serving 20 readers = true, want false")
+		t.Error("shouldSyncOnLoop(0) after serving 20 readers = true, want false")
 	}
 }

@@ -20,13 +20,14 @@ func TestYielder_YieldsBeforeTheRuntimeInterferesAndNotMuchMoreOften(t *testing.
 				y.skip--
 			} else if y.due(now) {
 				if now-lastYield < yieldInterval {
-					t.Fatalf("with iterations of %v, two yields were %v apart, want at least yieldEvery",
+					t.Fatalf("with iterations of %v, two yields were %v apart, want at least yieldInterval",
 						iteration, now-lastYield)
 				}
 				lastYield = now
 			}
 			if now-lastYield >= preemptAfter {
-				t.Fatalf("with iterations of %v, there was no yield for %v, want less than 10ms", iteration, now-lastYield)
+				t.Fatalf("with iterations of %v, there was no yield for %v, want less than 10ms",
+					iteration, now-lastYield)
 			}
 		}
 	}

@@ -106,7 +106,8 @@ func TestExporter_UnresponsiveCollectorDoesNotBlockCallers(t *testing.T) {
 // non-hexadecimal digit, the reserved version ff, a zero parent ID and a zero trace ID.
 func TestExporter_ValidatesTraceContextsAndEndpoints(t *testing.T) {
 	for _, text := range []string{
-		"", "00", sampledContext + "-", strings.ToUpper(sampledContext[:3]) + "x" + sampledContext[4:], "ff" + sampledContext[2:], strings.Replace(sampledContext, "00f067aa0ba902b7", "0000000000000000", 1),
+		"", "00", sampledContext + "-", strings.ToUpper(sampledContext[:3]) + "x" + sampledContext[4:],
+		"ff" + sampledContext[2:], strings.Replace(sampledContext, "00f067aa0ba902b7", "0000000000000000", 1),
 		"00-00000000000000000000000000000000-00f067aa0ba902b7-01",
 	} {
 		if p, err := ParseParent(text); err == nil {

@@ -118,7 +118,8 @@ const (
 func (p *Proxy) Connect(
 	ctx context.Context, client request.Client, address string, engine request.Engine, local request.LocalBackend,
 ) *ConnBackend {
-	c := &ConnBackend{proxy: p, cluster: p.Cluster, client: client, engine: engine, nodeBackend: local, address: address}
+	c := &ConnBackend{proxy: p, cluster: p.Cluster, client: client, engine: engine, nodeBackend: local,
+		address: address}
 	c.clientLane = p.Cluster.lanes.Add(1)
 	c.maxDepth = initialMaxDepth
 	c.wake = client.Signal(c.receive)

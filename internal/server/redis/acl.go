@@ -76,7 +76,9 @@ func handleACLGetUser(s *frontEnd, cmd call) {
 		return
 	}
 	d := u.Describe()
-	limited := slices.ContainsFunc(d.Selectors, func(r auth.Permissions) bool { return r.Databases != auth.AllDatabases })
+	limited := slices.ContainsFunc(d.Selectors, func(r auth.Permissions) bool {
+		return r.Databases != auth.AllDatabases
+	})
 	writeSelectors := func() {
 		w.Array(len(d.Selectors) - 1)
 		for _, r := range d.Selectors[1:] {

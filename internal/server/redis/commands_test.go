@@ -91,7 +91,10 @@ func TestScan_ChecksItsArguments(t *testing.T) {
 			t.Errorf("ParseScan(%q) = %q, want %q", line, got, want)
 		}
 	}
-	for line, wantOK := range map[string]bool{"FLUSHALL": true, "FLUSHALL async": true, "FLUSHALL SYNC": true, "FLUSHALL now": false, "FLUSHALL sync sync": false} {
+	for line, wantOK := range map[string]bool{
+		"FLUSHALL": true, "FLUSHALL async": true, "FLUSHALL SYNC": true, "FLUSHALL now": false,
+		"FLUSHALL sync sync": false,
+	} {
 		if err := request.CheckFlush(argsOf(line)); (err == nil) != wantOK {
 			t.Errorf("CheckFlush(%q) = %v, want success: %v", line, err, wantOK)
 		}

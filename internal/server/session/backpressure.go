@@ -146,7 +146,9 @@ func (c backendClient) AwaitBuffers(ctx context.Context, bytes int) bool {
 	}
 	ready := make(chan struct{}, 1)
 	shouldGiveUp := func() bool { return c.s.hasLeft() || ctx.Err() != nil }
-	c.s.Shared.enqueueForBuffers(bufferWaiter{bytes: bytes, shouldGiveUp: shouldGiveUp, wake: func() { timeutil.Signal(ready) }})
+	c.s.Shared.enqueueForBuffers(bufferWaiter{
+		bytes: bytes, shouldGiveUp: shouldGiveUp, wake: func() { timeutil.Signal(ready) },
+	})
 	<-ready
 	return !shouldGiveUp()
 }

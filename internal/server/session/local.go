@@ -11,7 +11,7 @@ import (
 
 // AttachNode connects the server to the node that runs in the same process. It does nothing in
 // vega-router, which has no node. There, all sessions forward their requests, and commands that
-// require a node are rejected (nodeCommands).
+// require a node are rejected.
 func (s *Shared) AttachNode() {
 	if !s.HasNode() {
 		return

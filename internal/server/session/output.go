@@ -59,7 +59,7 @@ func (s *Session) limitOutput(unsent int) {
 	if c.OutputLimit > 0 && int64(unsent) > c.OutputLimit {
 		s.failOutput(&OutputError{
 			metrics.ClosedOutputLimit,
-			fmt.Sprintf("%d bytes of replies unread, output-limit is %d", unsent, c.OutputLimit),
+			fmt.Sprintf("%d bytes of replies are unread, and output-limit is %d", unsent, c.OutputLimit),
 		})
 	}
 }

@@ -93,7 +93,8 @@ func (s *Shared) Reap(ses *Session, now int64) {
 	}
 	mayIdle := status.Subscribed.Load() || status.pending.Load() || ses.State.FromNode
 	switch {
-	case !status.LoggedIn.Load() && !status.hashing.Load() && timedOut(status.OpenedAt+status.excusedMs.Load(), c.HandshakeTimeout):
+	case !status.LoggedIn.Load() && !status.hashing.Load() &&
+		timedOut(status.OpenedAt+status.excusedMs.Load(), c.HandshakeTimeout):
 		s.Disconnect(ses, metrics.ClosedHandshakeTimeout, "not authenticated in time (handshake-timeout)")
 	case status.working.Load(): // the client is waiting for the server, so no timeout applies
 		status.LastActive.Store(now)

@@ -72,7 +72,8 @@ func BenchmarkWrite(b *testing.B) {
 			for b.Loop() {
 				src.next = 0
 				var err error
-				if info, err = Write(context.Background(), vfs.OS(), dir, benchMeta(1), src, WriteOptions{}); err != nil {
+				if info, err = Write(context.Background(), vfs.OS(), dir, benchMeta(1), src,
+					WriteOptions{}); err != nil {
 					b.Fatal(err)
 				}
 			}

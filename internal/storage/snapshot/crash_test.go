@@ -22,7 +22,9 @@ const crashSeeds = 12
 // crashEverywhere runs work on a disk prepared by setup, and simulates a power failure before every
 // operation that modifies the disk and after the last one. It calls inspect with the file system
 // that would survive each failure.
-func crashEverywhere(t *testing.T, setup func(vfs.FS), work func(vfs.FS) error, inspect func(after string, left vfs.FS)) {
+func crashEverywhere(
+	t *testing.T, setup func(vfs.FS), work func(vfs.FS) error, inspect func(after string, left vfs.FS),
+) {
 	t.Helper()
 	disk := newMem(t)
 	setup(disk)

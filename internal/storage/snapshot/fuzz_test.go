@@ -79,7 +79,8 @@ func FuzzFile(f *testing.F) {
 			}), nil
 		})
 		runtime.ReadMemStats(&after)
-		if got, limit := after.TotalAlloc-before.TotalAlloc, uint64(fuzzAllocBytes+8*len(file))+6*gatheredBytes(file); got > limit {
+		if got, limit := after.TotalAlloc-before.TotalAlloc,
+			uint64(fuzzAllocBytes+8*len(file))+6*gatheredBytes(file); got > limit {
 			t.Errorf("reading a %d-byte file allocated %d bytes, want at most %d", len(file), got, limit)
 		}
 		if err == nil && (m.Entries != delivered || announced != delivered || state != len(m.State)) {
@@ -143,7 +144,8 @@ func FuzzEntry(f *testing.F) {
 		if uint64(len(encoded)) != entryLen(100, &e) {
 			t.Fatalf("entryLen() = %d, want %d", entryLen(100, &e), len(encoded))
 		}
-		if _, err := decodeEntry(encoded, 100, &decoded); err != nil || !equalEntries([]store.Entry{e}, []store.Entry{decoded}) {
+		if _, err := decodeEntry(encoded, 100, &decoded); err != nil ||
+			!equalEntries([]store.Entry{e}, []store.Entry{decoded}) {
 			t.Fatalf("round trip of %+v = %+v, %v", e, decoded, err)
 		}
 	})

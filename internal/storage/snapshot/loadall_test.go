@@ -208,8 +208,11 @@ func TestLoadAll_OtherErrorsAbortWithoutRenaming(t *testing.T) {
 		"a newer version":       {prepare: bumpVersion, options: LoadOptions{Open: discardEntries}, want: ErrVersion},
 		"another cluster":       {options: LoadOptions{Open: discardEntries, Cluster: [16]byte{8}}, want: ErrForeign},
 		"other partition count": {options: LoadOptions{Open: discardEntries, Partitions: 32}, want: ErrForeign},
-		"open fails":            {options: LoadOptions{Open: func(Meta) (Sink, error) { return nil, errFull }}, want: errFull},
-		"the sink fails":        {options: LoadOptions{Open: func(Meta) (Sink, error) { return Each(func(*store.Entry) error { return errFull }), nil }}, want: errFull},
+		"open fails": {options: LoadOptions{Open: func(Meta) (Sink, error) { return nil, errFull }},
+			want: errFull},
+		"the sink fails": {options: LoadOptions{Open: func(Meta) (Sink, error) {
+			return Each(func(*store.Entry) error { return errFull }), nil
+		}}, want: errFull},
 	} {
 		t.Run(name, func(t *testing.T) {
 			defer goleak.VerifyNone(t)

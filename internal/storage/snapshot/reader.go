@@ -93,7 +93,7 @@ func (r *fileReader) readEnds() error {
 	}
 	r.size = size
 	if size < headerBytes+footerBytes {
-		return corrupt(r.path, size, "the file has %d bytes; header and footer alone take %d",
+		return corrupt(r.path, size, "the file has %d bytes; the header and footer alone need %d",
 			size, headerBytes+footerBytes)
 	}
 	var b [headerBytes]byte

@@ -140,7 +140,8 @@ type incoming struct {
 // anything.
 func (in *incoming) begin(check func(Meta) error) error {
 	if in.size < headerBytes+footerBytes {
-		return fmt.Errorf("%d bytes were announced; header and footer alone take %d", in.size, headerBytes+footerBytes)
+		return fmt.Errorf("%d bytes were announced; the header and footer alone need %d",
+			in.size, headerBytes+footerBytes)
 	}
 	if err := in.read(in.rawHeader[:], 0); err != nil {
 		return err

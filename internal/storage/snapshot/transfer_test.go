@@ -214,12 +214,15 @@ func TestTransfer_BadHeaderIsRejectedBeforeWriting(t *testing.T) {
 		wantText string
 		read     int64 // maximum number of bytes that may be read
 	}{
-		"check fails":        {check: func(Meta) error { return errRejected }, want: errRejected, wantText: testDir, read: headerBytes},
-		"too small":          {size: headerBytes + footerBytes - 1, wantText: "header and footer alone take 192"},
-		"negative size":      {size: -5, wantText: "-5 bytes were announced"},
-		"not a snapshot":     {file: bytes.Repeat([]byte("x"), 500), want: ErrCorrupt, wantText: "not a VegaDB snapshot", read: headerBytes},
-		"newer version":      {file: newer, want: ErrVersion, wantText: "version 2", read: headerBytes},
-		"sender disconnects": {file: []byte{}, size: 1000, want: io.ErrUnexpectedEOF, wantText: "after 0 of 1000 bytes"},
+		"check fails": {check: func(Meta) error { return errRejected }, want: errRejected,
+			wantText: testDir, read: headerBytes},
+		"too small":     {size: headerBytes + footerBytes - 1, wantText: "header and footer alone need 192"},
+		"negative size": {size: -5, wantText: "-5 bytes were announced"},
+		"not a snapshot": {file: bytes.Repeat([]byte("x"), 500), want: ErrCorrupt,
+			wantText: "not a VegaDB snapshot", read: headerBytes},
+		"newer version": {file: newer, want: ErrVersion, wantText: "version 2", read: headerBytes},
+		"sender disconnects": {file: []byte{}, size: 1000, want: io.ErrUnexpectedEOF,
+			wantText: "after 0 of 1000 bytes"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			disk := newMem(t)
@@ -475,7 +478,8 @@ func FuzzReceive(f *testing.F) {
 		info, err := Receive(context.Background(), fs, testDir, bytes.NewReader(file), int64(len(file))+extraBytes, nil,
 			ReceiveOptions{})
 		runtime.ReadMemStats(&after)
-		if got, limit := after.TotalAlloc-before.TotalAlloc, uint64(fuzzAllocBytes+16*len(file))+6*gatheredBytes(file); got > limit {
+		if got, limit := after.TotalAlloc-before.TotalAlloc,
+			uint64(fuzzAllocBytes+16*len(file))+6*gatheredBytes(file); got > limit {
 			t.Errorf("receiving %d bytes allocated %d bytes, want at most %d", len(file), got, limit)
 		}
 		if err != nil {

@@ -66,7 +66,8 @@ func kindOfName(name string) uint8 {
 }
 
 func newCollectionModel(t *testing.T, seed uint64) *collectionModel {
-	m := &collectionModel{T: t, rng: rand.New(rand.NewPCG(seed, 7)), mem: memoryWith(seed%2 == 1), want: map[string]*sliceModel{}}
+	m := &collectionModel{T: t, rng: rand.New(rand.NewPCG(seed, 7)), mem: memoryWith(seed%2 == 1),
+		want: map[string]*sliceModel{}}
 	m.table = New(Options{Memory: m.mem, Stripes: 2})
 	m.keySpace = 30 + m.rng.IntN(1500)
 	return m
@@ -376,12 +377,14 @@ func (m *collectionModel) compareOne(name string, c *Collection, p *sliceModel) 
 		if c.kind == KindSorted {
 			checkMembers(m, c)
 		}
-		if n := p.count(func(e Element) bool { return e.ExpireAt != 0 }); c.kind == KindHash && int(c.members.count) != n {
+		if n := p.count(func(e Element) bool { return e.ExpireAt != 0 }); c.kind == KindHash &&
+			int(c.members.count) != n {
 			m.Fatalf("%s has %d entries in its expiry index, want %d", name, c.members.count, n)
 		}
 	}
 	if c.Len() != len(p.elements) || !equalElements(sorted(p.kind, got), sorted(p.kind, p.elements)) {
-		m.Fatalf("%s after operation %d: got %d elements%s\nwant %d%s", name, m.op, c.Len(), describe(got), len(p.elements), describe(p.elements))
+		m.Fatalf("%s after operation %d: got %d elements%s\nwant %d%s",
+			name, m.op, c.Len(), describe(got), len(p.elements), describe(p.elements))
 	}
 	for i, e := range c.Back(len(got) - 1) {
 		if !bytes.Equal(e.Key, got[i].Key) || !bytes.Equal(e.Value, got[i].Value) {
@@ -412,7 +415,9 @@ func (m *collectionModel) compareOne(name string, c *Collection, p *sliceModel) 
 			}
 		}
 		if key := m.key(); p.kind == KindStream {
-			want := p.count(func(e Element) bool { return bytes.Compare(e.Key, key) < 0 || (orEqual && bytes.Equal(e.Key, key)) })
+			want := p.count(func(e Element) bool {
+				return bytes.Compare(e.Key, key) < 0 || (orEqual && bytes.Equal(e.Key, key))
+			})
 			if got := c.BelowKey(key, orEqual); got != want {
 				m.Fatalf("%s: BelowKey(%q, %v) = %d, want %d", name, key, orEqual, got, want)
 			}

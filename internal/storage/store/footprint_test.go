@@ -132,7 +132,8 @@ func TestLoad_NeedsAtMostTwoPercentMoreThanTheOriginal(t *testing.T) {
 		view.Close()
 		mustCheck(t, loaded)
 		// The tables have different hash seeds, so the loaded one may need an extra segment.
-		if originalSize, loadedSize := original.Stats().Data, loaded.Stats().Data; loadedSize > originalSize+max(originalSize/50, pageSize) {
+		if originalSize, loadedSize := original.Stats().Data, loaded.Stats().Data; loadedSize >
+			originalSize+max(originalSize/50, pageSize) {
 			t.Errorf("%+v: loaded table has %d bytes, %.3f times the original; want at most 1.02 times",
 				d, loadedSize, float64(loadedSize)/float64(originalSize))
 		}

@@ -27,7 +27,8 @@ func FuzzLoad(f *testing.F) {
 	// Add seeds that contain a duplicate member.
 	for _, member := range [][]byte{[]byte("short"), bytes.Repeat([]byte("long"), 20)} {
 		element := func(score byte) []byte { return append([]byte{7: score}, member...) }
-		f.Add(uint8(KindSorted), uint8(FirstPart), appendLengthPrefixed(appendLengthPrefixed(nil, element(1)), element(2)))
+		f.Add(uint8(KindSorted), uint8(FirstPart),
+			appendLengthPrefixed(appendLengthPrefixed(nil, element(1)), element(2)))
 		f.Add(uint8(KindSorted), uint8(Whole), []byte(packed(nil).splice(nil, 0, 0, element(2), element(1))))
 	}
 	f.Fuzz(func(t *testing.T, kind, part uint8, value []byte) {

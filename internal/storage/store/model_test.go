@@ -423,7 +423,8 @@ func TestTable_BehavesLikeAMapWithViewsScansAndExpiry(t *testing.T) {
 		m.t.SetTime(m.time)
 		t.Repeat(map[string]func(*rapid.T){
 			"put": m.put, "put again": m.put, "append": m.append, "write at": m.writeAt, "set meta": m.setMeta, "delete": m.delete, "clear": m.clear, "clear database": m.clearDatabase, "swap": m.swapDatabases,
-			"sweep": m.sweep, "step back": m.stepBack, "scan": m.continueScan, "view": m.view, "view next": m.viewNext, "view on": m.viewNext,
+			"sweep": m.sweep, "step back": m.stepBack, "scan": m.continueScan, "view": m.view,
+			"view next": m.viewNext, "view on": m.viewNext,
 			"view close": m.viewClose, "purge": m.purge, "sample": m.sample, "": m.checkAll,
 		})
 		for _, i := range m.views {

@@ -75,7 +75,8 @@ func compareOverlays(t *testing.T, mem *Memory) {
 			change(rng.Uint64(), c.shared, c.whole)
 		}
 		got, want := find(c.shared), find(c.whole)
-		if got.Version != want.Version || got.ExpireAt != want.ExpireAt || !bytes.Equal(readBlob(rng, got), want.plain()) {
+		if got.Version != want.Version || got.ExpireAt != want.ExpireAt ||
+			!bytes.Equal(readBlob(rng, got), want.plain()) {
 			t.Fatalf("round %d: the overlay (%d bytes) differs from the full copy (%d bytes)",
 				round, got.Bytes(), want.Bytes())
 		}

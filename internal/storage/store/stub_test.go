@@ -170,7 +170,8 @@ func TestSortedSet_SurvivesCollisionsOfAllKinds(t *testing.T) {
 		// The empty member has the same key in the members tree as a stub, so its hash must stay
 		// reserved.
 		c.Delete(nil)
-		if c.addStub(elementHash(nil), nil, c.encodeElement([]byte(a), nil, 0)) || c.retainPrefix(elementHash(nil), nil) {
+		if c.addStub(elementHash(nil), nil, c.encodeElement([]byte(a), nil, 0)) ||
+			c.retainPrefix(elementHash(nil), nil) {
 			t.Error("a keyless element was allowed to use the empty member's hash")
 		}
 	})

@@ -68,7 +68,8 @@ func (h *nodeHeap) prefetchElements(r roots, o order, elements [][]byte, step in
 	for range h.node(r.main).level() {
 		for i := range searches {
 			d := &searches[i]
-			prefetch.Lines(unsafe.Pointer(&d.current.children()[max(estimateIndex(d.hash, d.lo, d.hi, d.current.len())-4, 0)]), 3)
+			first := max(estimateIndex(d.hash, d.lo, d.hi, d.current.len())-4, 0)
+			prefetch.Lines(unsafe.Pointer(&d.current.children()[first]), 3)
 		}
 		for i := range searches {
 			searches[i].down(h)

@@ -351,7 +351,8 @@ func TestCheck_IntactLogPassesAndNeedsNoRepair(t *testing.T) {
 	m := buildLog(t, batches)
 	before := dumpDir(t, m)
 	rep, err := Check(m, testDir)
-	if err != nil || rep.Corruption != nil || rep.TornBytes != 0 || rep.Batches != 30 || rep.Records != uint64(len(flatten(batches))) {
+	if err != nil || rep.Corruption != nil || rep.TornBytes != 0 || rep.Batches != 30 ||
+		rep.Records != uint64(len(flatten(batches))) {
 		t.Fatalf("Check() = %+v, %v, want an intact log with 30 batches and all records", rep, err)
 	}
 	rep, err = Repair(m, testDir, false)

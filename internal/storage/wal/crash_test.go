@@ -39,7 +39,8 @@ type expectation struct {
 func (m *model) expect(durablePos uint64) expectation {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	p := expectation{durable: m.base + int(durablePos), calls: m.calls[:len(m.calls):len(m.calls)], lowWatermarks: map[uint32]uint64{}}
+	p := expectation{durable: m.base + int(durablePos), calls: m.calls[:len(m.calls):len(m.calls)],
+		lowWatermarks: map[uint32]uint64{}}
 	for g, i := range m.lowWatermarks {
 		p.lowWatermarks[g] = i
 	}
@@ -163,7 +164,10 @@ func (r *crashRun) verify(disk *vfs.Mem, p expectation, op vfs.Op) {
 		fail(err)
 	}
 	got = nil
-	l, err = Open(smallOptions(secondCrash, r.policy), func(rec Record) error { got = append(got, copyOf(rec)); return nil })
+	l, err = Open(smallOptions(secondCrash, r.policy), func(rec Record) error {
+		got = append(got, copyOf(rec))
+		return nil
+	})
 	if err != nil {
 		fail(fmt.Errorf("second open: %w", err))
 		return
@@ -297,8 +301,10 @@ func TestCrash_DurableRecordsSurviveCrashAtAnyPoint(t *testing.T) {
 			clones := 0
 			for seed := range int64(seeds) {
 				r := &crashRun{
-					t: t, policy: p, rng: rand.New(rand.NewSource(seed)), crashRNG: rand.New(rand.NewSource(seed + 1000)),
-					disk: vfs.NewMem(), lastIndex: map[uint32]uint64{}, model: model{lowWatermarks: map[uint32]uint64{}},
+					t: t, policy: p, rng: rand.New(rand.NewSource(seed)),
+					crashRNG: rand.New(rand.NewSource(seed + 1000)),
+					disk:     vfs.NewMem(), lastIndex: map[uint32]uint64{},
+					model: model{lowWatermarks: map[uint32]uint64{}},
 				}
 				r.open()
 				pos := uint64(0)

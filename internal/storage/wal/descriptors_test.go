@@ -18,7 +18,8 @@ func TestDescriptors_TooManyOpenFilesIsNotFatal(t *testing.T) {
 		t.Run(p.String(), func(t *testing.T) {
 			var outOfDescriptors atomic.Bool
 			fs := vfs.Inject(vfs.NewMem(), func(op vfs.Op) error {
-				if (op.Kind == vfs.OpOpen || op.Kind == vfs.OpCreate) && strings.Contains(op.Name, segmentSuffix) && outOfDescriptors.Load() {
+				if (op.Kind == vfs.OpOpen || op.Kind == vfs.OpCreate) && strings.Contains(op.Name, segmentSuffix) &&
+					outOfDescriptors.Load() {
 					return syscall.EMFILE
 				}
 				return nil

@@ -79,7 +79,8 @@ func TestReserve_NewSegmentLeavesSpareBytesFree(t *testing.T) {
 			l.Kick()
 			synctest.Wait()
 		}
-		if free, _ := disk.Free(""); !errors.Is(err, ErrNoSpace) || free < uint64(spare.Load()) || noSpaceCalls.Load() != 1 {
+		if free, _ := disk.Free(""); !errors.Is(err, ErrNoSpace) || free < uint64(spare.Load()) ||
+			noSpaceCalls.Load() != 1 {
 			t.Fatalf("Append() = %v with %d bytes free and %d calls to OnNoSpace; want ErrNoSpace, the "+
 				"spare bytes still free, and 1 call", err, free, noSpaceCalls.Load())
 		}

@@ -42,7 +42,10 @@ func TestSyncHere_SyncsInTheCallersGoroutine(t *testing.T) {
 		t.Error("SyncTime() is not positive after several syncs")
 	}
 	replayed := 0
-	recovered, err := Open(Options{FS: disk.CrashClone(nil), Dir: "log", SegmentBytes: 1 << 20}, func(Record) error { replayed++; return nil })
+	recovered, err := Open(Options{FS: disk.CrashClone(nil), Dir: "log", SegmentBytes: 1 << 20}, func(Record) error {
+		replayed++
+		return nil
+	})
 	if err != nil || replayed != 10 {
 		t.Fatalf("after a power failure, Open() replayed %d records with error %v, want 10 records", replayed, err)
 	}

@@ -266,7 +266,8 @@ func (c *Cluster) Node(number int) *Node { return c.Nodes()[number-1] }
 func (c *Cluster) Event(format string, args ...any) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.events = append(c.events, fmt.Sprintf("%9.3f s  %s", time.Since(c.startTime).Seconds(), fmt.Sprintf(format, args...)))
+	c.events = append(c.events,
+		fmt.Sprintf("%9.3f s  %s", time.Since(c.startTime).Seconds(), fmt.Sprintf(format, args...)))
 }
 
 // Close kills all nodes and deletes their files. It returns an error if any node had exited

@@ -5,4 +5,4 @@ package clustertest
 // runHelperIfRequested is called by TestMain. On Linux, it turns the test binary into a helper
 // process for the network namespace test. That test does not run on other systems, so this version
 // does nothing.
-func echoIfAsked() {}
+func runHelperIfRequested() {}

@@ -189,5 +189,7 @@ func repeatedFault(name string, pick Pick, duration, interval time.Duration, inj
 
 // onNode is like nodeFault, for faults that need neither a context nor random numbers.
 func onNode(name string, pick Pick, duration time.Duration, inject func(*Node) (Heal, error)) Fault {
-	return nodeFault(name, pick, duration, func(_ context.Context, n *Node, _ *rand.Rand) (Heal, error) { return inject(n) })
+	return nodeFault(name, pick, duration, func(_ context.Context, n *Node, _ *rand.Rand) (Heal, error) {
+		return inject(n)
+	})
 }

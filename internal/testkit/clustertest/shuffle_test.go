@@ -62,7 +62,8 @@ func TestShuffle_DuplicatesAndReordersWholeFramesWithoutLoss(t *testing.T) {
 		t.Errorf("%d frames were sent, but %d arrived", count, len(seen))
 	}
 	if duplicated < count/20 || reordered < count/20 {
-		t.Errorf("%d frames were duplicated and %d reordered, want at least %d of each", duplicated, reordered, count/20)
+		t.Errorf("%d frames were duplicated and %d reordered, want at least %d of each",
+			duplicated, reordered, count/20)
 	}
 	if frames := int(l.shuffledFrames.Load()); frames != duplicated+reordered {
 		t.Errorf("the link counted %d frames, want %d duplicated + %d reordered", frames, duplicated, reordered)

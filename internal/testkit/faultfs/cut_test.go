@@ -272,7 +272,8 @@ func TestCut_TearsWritesButNotRenames(t *testing.T) {
 			}
 		}
 		if (final == "old") != hasTmp {
-			t.Fatalf("seed %d: the rename was applied only partially, want it to be atomic:\n%s", seed, formatFiles(all))
+			t.Fatalf("seed %d: the rename was applied only partially, want it to be atomic:\n%s",
+				seed, formatFiles(all))
 		}
 		text := all[filepath.Join(root, "big")]
 		for _, r := range text {

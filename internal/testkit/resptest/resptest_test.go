@@ -46,7 +46,7 @@ func TestCommand_SplitsOnlyItsFirstArgument(t *testing.T) {
 	}
 }
 
-// failures is a testing.TB that counts calls to Fatalf instead of stopping the test.
+// fatalCounter is a testing.TB that counts calls to Fatalf instead of stopping the test.
 type fatalCounter struct {
 	testing.TB
 	count int

@@ -23,7 +23,8 @@ func connect(t testing.TB, n *Network) (server, caller net.Conn) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	if caller, err = n.Start(clientIP).Dial(context.Background(), l.Addr().String(), net.KeepAliveConfig{}); err != nil {
+	if caller, err = n.Start(clientIP).Dial(context.Background(), l.Addr().String(),
+		net.KeepAliveConfig{}); err != nil {
 		t.Fatal(err)
 	}
 	if server, err = l.Accept(); err != nil {

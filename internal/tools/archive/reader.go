@@ -297,7 +297,8 @@ func (r *Reader) Read(ctx context.Context, partition int, after uint64) (changel
 // The caller must hold the track's mutex.
 func (r *Reader) readAhead(ctx context.Context, partition int, objects []object) error {
 	count := 1
-	for bytes := int64(0); count < min(len(objects), maxConcurrency) && bytes+objects[count].bytes <= readAheadBytes; count++ {
+	for bytes := int64(0); count < min(len(objects), maxConcurrency) &&
+		bytes+objects[count].bytes <= readAheadBytes; count++ {
 		bytes += objects[count].bytes
 	}
 	pages := make([]changelog.Page, count)

@@ -119,7 +119,9 @@ func TestCheck_NeedsFewRequestsInAnOldArchive(t *testing.T) {
 			requests := new(atomic.Int64)
 			s := store{backup.Local(vfs.NewMem(), "/archive")}
 			a := New(Options{Node: node, Logger: slog.New(slog.DiscardHandler),
-				Open: func(context.Context, string) (backup.Folder, error) { return countingFolder{s.root, requests}, nil }})
+				Open: func(context.Context, string) (backup.Folder, error) {
+					return countingFolder{s.root, requests}, nil
+				}})
 			if err := a.Claim(t.Context(), "/archive"); err != nil {
 				t.Fatal(err)
 			}

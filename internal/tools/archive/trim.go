@@ -101,7 +101,8 @@ func dropUnusable(all []trimState) {
 		for i := range all {
 			a := &all[i]
 			n := len(a.old)
-			if n > 0 && (slices.ContainsFunc(a.old[n-1].Children, missingBase) || slices.ContainsFunc(a.old[n-1].Needs, unmet)) {
+			if n > 0 && (slices.ContainsFunc(a.old[n-1].Children, missingBase) ||
+				slices.ContainsFunc(a.old[n-1].Needs, unmet)) {
 				a.old = a.old[:n-1]
 				dropped = true
 			}

@@ -100,7 +100,8 @@ func (a *Authority) Node(name string, hosts []string) error {
 	if err := os.MkdirAll(a.path(name), 0o700); err != nil {
 		return err
 	}
-	err := a.ensure(filepath.Join(name, "server"), clientsCA, name, append(slices.Clone(hosts), localHosts...), serverUsage)
+	err := a.ensure(filepath.Join(name, "server"), clientsCA, name,
+		append(slices.Clone(hosts), localHosts...), serverUsage)
 	if err != nil {
 		return err
 	}

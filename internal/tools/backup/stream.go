@@ -55,7 +55,9 @@ func (t *taker) withoutFolder(ctx context.Context, receive receiver) (*Manifest,
 	}
 	t.m = t.newManifest(&topology)
 	t.progress.Of = t.m.Partitions
-	if err := t.atOneMoment(ctx, func(ctx context.Context) error { return t.receiveSequentially(ctx, receive) }); err != nil {
+	if err := t.atOneMoment(ctx, func(ctx context.Context) error {
+		return t.receiveSequentially(ctx, receive)
+	}); err != nil {
 		t.release(ctx)
 		return nil, err
 	}
@@ -82,7 +84,9 @@ func (t *taker) receiveSequentially(ctx context.Context, receive receiver) error
 func (t *taker) stream(ctx context.Context, archive *tar.Writer, partition int) (*File, error) {
 	taken := t.timestamp()
 	r := t.newDownload(partition)
-	out := &tarMember{archive: archive, header: tar.Header{Name: fileName(partition), Mode: 0o600, ModTime: taken}, r: r}
+	out := &tarMember{
+		archive: archive, header: tar.Header{Name: fileName(partition), Mode: 0o600, ModTime: taken}, r: r,
+	}
 	err := r.run(ctx, out)
 	if err == nil {
 		return r.file(taken), nil

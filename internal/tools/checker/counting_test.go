@@ -21,7 +21,8 @@ func (o *scriptedStore) Do(context.Context, history.Op) history.Reply {
 // gap.
 func TestLongestSilence_IsMeasuredBetweenSuccesses(t *testing.T) {
 	now := time.Duration(0)
-	c := newCountingStore(&scriptedStore{history.OK, history.Failed, history.Unknown, history.OK}, func() time.Duration { return now })
+	c := newCountingStore(&scriptedStore{history.OK, history.Failed, history.Unknown, history.OK},
+		func() time.Duration { return now })
 	for _, at := range []time.Duration{1, 3, 5, 8} {
 		now = at * time.Second
 		c.Do(t.Context(), history.Op{})

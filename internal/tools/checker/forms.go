@@ -191,7 +191,8 @@ func (c *Caller) sendBranch(ctx context.Context, steps []step) ([]any, error) {
 	c.w.mu.Lock()
 	conditionKey := pick(c.rng, c.w.lists).name
 	c.w.mu.Unlock()
-	return c.doArray(ctx, []string{"EVAL", branchScript, "1", conditionKey}, steps[0].command()[1:], steps[1].command()[1:])
+	return c.doArray(ctx, []string{"EVAL", branchScript, "1", conditionKey}, steps[0].command()[1:],
+		steps[1].command()[1:])
 }
 
 // recordBranches records each branch as a separate transaction, marking the branch that was not

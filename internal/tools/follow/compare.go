@@ -216,8 +216,9 @@ func parseKeyspace(info []byte) (sizes [database.Count]int64, total int64, outOf
 			sizes[db] = keys
 			total += keys
 		case keys > 0:
-			outOfRange = append(outOfRange, omissionf("database %d has %d keys, but VegaDB supports only databases 0 to %d",
-				db, keys, database.Count-1))
+			outOfRange = append(outOfRange,
+				omissionf("database %d has %d keys, but VegaDB supports only databases 0 to %d",
+					db, keys, database.Count-1))
 		}
 	}
 	return sizes, total, outOfRange

@@ -248,7 +248,8 @@ func (f *Follower) maintain() error {
 	if err := f.handleFailures(); err != nil {
 		return err
 	}
-	for began := time.Now(); len(f.repairs.toFetch) > 0 && began.After(f.fetchAfter) && time.Since(began) < fetchBudget; {
+	for began := time.Now(); len(f.repairs.toFetch) > 0 && began.After(f.fetchAfter) &&
+		time.Since(began) < fetchBudget; {
 		err := f.repairs.fetch(f.ctx)
 		if errors.Is(err, errMoved) || redis.IsPermanent(err) {
 			return sourceError(err)

@@ -65,7 +65,9 @@ func TestRepair_StateWaitsForRepairs(t *testing.T) {
 	}
 	defer f.target.close()
 	key := databaseKey{0, "k"}
-	f.repairs.stale[key], f.repairs.fetched = 150, []fetchedValue{{databaseKey: key, offset: 150, payload: []byte("value")}}
+	f.repairs.stale[key], f.repairs.fetched = 150, []fetchedValue{
+		{databaseKey: key, offset: 150, payload: []byte("value")},
+	}
 	f.target.applied.Store(f.offset)
 	f.restoreDue()
 	f.target.flush()

@@ -31,7 +31,7 @@ type Switched struct {
 var (
 	// ErrMissing is returned if the switch-over was aborted because VegaDB is missing data.
 	// Switched.Missing lists what is missing.
-	ErrMissing = errors.New("VegaDB does not have all data")
+	ErrMissing = errors.New("VegaDB does not have all of the data")
 	// ErrNoFence is returned if the switch-over was aborted because a source server would have kept
 	// accepting writes.
 	ErrNoFence = errors.New("the old server cannot be configured to reject writes")

@@ -75,8 +75,9 @@ func openTarget(ctx context.Context, s *redis.Server, applied *atomic.Int64) (*t
 	if err != nil {
 		return nil, err
 	}
-	t := &target{conn: conn, applied: applied, suspects: map[databaseKey]bool{}, inFlight: make(chan sentRequest, maxInFlight),
-		done: make(chan struct{})}
+	t := &target{conn: conn, applied: applied, suspects: map[databaseKey]bool{},
+		inFlight: make(chan sentRequest, maxInFlight),
+		done:     make(chan struct{})}
 	now, err := conn.Do("TIME")
 	if err != nil || len(now.Elements) != 2 {
 		_ = conn.Close() // the earlier error is more useful

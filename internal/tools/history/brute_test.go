@@ -70,7 +70,7 @@ func drawHistory(t *rapid.T, kinds []Kind, versions bool) History {
 	return h
 }
 
-// reply fills in the reply that op would receive in the state entry, and returns the resulting
+// fillReply fills in the reply that op would receive in the state entry, and returns the resulting
 // state. Occasionally it returns the old state instead, to simulate a lost write.
 func fillReply(t *rapid.T, op *Op, entry State, version uint64) State {
 	op.Reply = Reply{Outcome: OK, Found: entry.Present, Version: version}

@@ -50,7 +50,8 @@ func CheckObject(h History, object Object, o Options) (Verdict, *Problem) {
 		return verdict, nil
 	}
 	p := newProblem(promiseObject, endOf(h[:furthest+1]),
-		"no ordering explains the replies up to this point; one possible state before the last request is %q", stateBefore)
+		"no ordering explains the replies up to this point; one possible state before the last request is %q",
+		stateBefore)
 	p.Key = h[0].Key
 	return Illegal, p
 }

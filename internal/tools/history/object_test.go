@@ -32,16 +32,20 @@ func TestCheck_TransactionsOnAnObjectAreStrictlySerializable(t *testing.T) {
 		h    History
 		want Verdict
 	}{
-		"sequential transactions":         {History{at(0, 1, do("ok")), at(2, 3, do("nothing left")), at(4, 5, read("0 1"))}, Legal},
-		"concurrent transactions":         {History{at(0, 9, do("nothing left")), at(0, 9, by(1, do("ok")))}, Legal},
-		"read between two writes":         {History{at(0, 9, do("ok")), at(0, 9, by(1, read("0 1"))), at(0, 9, by(2, do("nothing left")))}, Legal},
+		"sequential transactions": {History{at(0, 1, do("ok")), at(2, 3, do("nothing left")),
+			at(4, 5, read("0 1"))}, Legal},
+		"concurrent transactions": {History{at(0, 9, do("nothing left")), at(0, 9, by(1, do("ok")))}, Legal},
+		"read between two writes": {History{at(0, 9, do("ok")), at(0, 9, by(1, read("0 1"))),
+			at(0, 9, by(2, do("nothing left")))}, Legal},
 		"lost update":                     {History{at(0, 9, do("ok")), at(0, 9, by(1, do("ok")))}, Illegal},
 		"partially visible transaction":   {History{at(0, 9, do("ok")), at(1, 2, by(1, read("0 0")))}, Illegal},
 		"stale read after a transaction":  {History{at(0, 1, do("ok")), at(2, 3, by(1, read("1 0")))}, Illegal},
 		"failed transaction takes effect": {History{at(0, 1, rejected(do(""))), at(3, 4, read("0 1"))}, Illegal},
 		"unknown outcome without effect":  {History{at(0, 0, lost(do(""))), at(1, 2, read("1 0"))}, Legal},
-		"unknown outcome with effect":     {History{at(0, 0, lost(do(""))), at(1, 2, read("1 0")), at(3, 4, read("0 1"))}, Legal},
-		"observed effect disappears":      {History{at(0, 0, lost(do(""))), at(1, 2, read("0 1")), at(3, 4, read("1 0"))}, Illegal},
+		"unknown outcome with effect": {History{at(0, 0, lost(do(""))), at(1, 2, read("1 0")),
+			at(3, 4, read("0 1"))}, Legal},
+		"observed effect disappears": {History{at(0, 0, lost(do(""))), at(1, 2, read("0 1")),
+			at(3, 4, read("1 0"))}, Illegal},
 	} {
 		if got, problem := CheckObject(c.h, bank, Options{}); got != c.want || (problem != nil) != (got == Illegal) {
 			t.Errorf("%s: CheckObject() = %s, %v, want %s", name, got, problem, c.want)

@@ -273,7 +273,8 @@ func checkNotOlder(promise string, h History, known, read Op, minVersion uint64)
 	case minVersion == 0, mayBeNewEnough(read):
 		return nil
 	case read.Found:
-		return newProblem(promise, []Op{known, read}, "the read must return version %d or later, but returned version %d",
+		return newProblem(promise, []Op{known, read},
+			"the read must return version %d or later, but returned version %d",
 			minVersion, read.Version)
 	}
 	for _, op := range h {

@@ -191,7 +191,8 @@ func (s *simulation) settled(key string, t int64) bool {
 // observe appends an instantaneous read of the key's newest entry to the history.
 func (s *simulation) observe(key string) {
 	s.now += 2
-	s.h = append(s.h, Op{Client: observer, Kind: Get, Key: key, Call: s.now - 1, Return: s.now, Reply: readReply(s.last(key))})
+	s.h = append(s.h,
+		Op{Client: observer, Kind: Get, Key: key, Call: s.now - 1, Return: s.now, Reply: readReply(s.last(key))})
 	s.now++
 }
 

@@ -39,7 +39,9 @@ func CheckPrefix(txns []Txn, state Txn) []Problem {
 	}
 	// Ignore the reads of read-only transactions, other than the state itself.
 	for _, l := range c.lists {
-		l.reads = slices.DeleteFunc(l.reads, func(r opRef) bool { return r.txn != stateIndex && !c.txns[r.txn].writes() })
+		l.reads = slices.DeleteFunc(l.reads, func(r opRef) bool {
+			return r.txn != stateIndex && !c.txns[r.txn].writes()
+		})
 		c.addEdges(g, l)
 	}
 	if cycle := g.shortestCycle(); cycle != nil {

@@ -37,8 +37,12 @@ func TestFormats_AreReadAsDescribed(t *testing.T) {
 		{"jsonl numbers and objects keep their text", `{"key":"a","value":1.50}` + "\n" + `{"key":"b","value":{"x": 1}}`, `1:a=1.50 2:b={"x": 1}`, Options{Format: JSONL}},
 		{"jsonl escapes", `{"key":"\u0061\n\ud83d\ude00","value":""}`, "1:a\n😀=", Options{Format: JSONL}},
 		{"jsonl bad lines", "{}\nnonsense\n" + `{"key":"a"}` + "\n" + `{"key":"a","value":null}` + "\n" + `{"key":"a","value":"ok"}`, "5:a=ok !1 !2 !3 !4", Options{Format: JSONL}},
-		{"jsonl rejects a mismatched value type", `{"key":"a","value":"x","value_type":"hash"}` + "\n" + `{"key":"b","value":"y","type":"z"}`, "2:b=y !1", Options{Format: JSONL}},
-		{"jsonl rejects invalid Unicode", "{\"key\":\"\xFF\",\"value\":\"\"}\n" + `{"key":"\ud83d","value":""}` + "\n" + `{"key":"\ude00\ud83d","value":""}` + "\n" + `{"key":"\\ud83d","value":""}`, `4:\ud83d= !1 !2 !3`, Options{Format: JSONL}},
+		{"jsonl rejects a mismatched value type", `{"key":"a","value":"x","value_type":"hash"}` +
+			"\n" + `{"key":"b","value":"y","type":"z"}`, "2:b=y !1", Options{Format: JSONL}},
+		{"jsonl rejects invalid Unicode",
+			"{\"key\":\"\xFF\",\"value\":\"\"}\n" + `{"key":"\ud83d","value":""}` + "\n" +
+				`{"key":"\ude00\ud83d","value":""}` + "\n" + `{"key":"\\ud83d","value":""}`,
+			`4:\ud83d= !1 !2 !3`, Options{Format: JSONL}},
 		{"jsonl fields chosen by name", `{"id":7,"name":"x"}`, "1:7=x", Options{Format: JSONL, KeyColumn: "id", ValueColumn: "name"}},
 		{"jsonl whole line as the value", ` {"id":7,"name":"x"} `, `1:7={"id":7,"name":"x"}`, Options{Format: JSONL, KeyColumn: "id", ValueColumn: "."}},
 		{"jsonl chosen field missing", `{"id":7}`, `!1`, Options{Format: JSONL, KeyColumn: "id", ValueColumn: "name"}},

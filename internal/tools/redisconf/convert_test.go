@@ -91,7 +91,8 @@ func TestConvert_GivesSettingsVerdictsAndWarnings(t *testing.T) {
 		{"port 0;protected-mode no;dir /d;unixsocket s;unixsocketperm 770", "unix-socket=/d/s unix-socket-mode=770 data-dir=/d/vega-data", "!-ttt", "no TCP port"},
 		{"tls-cert-file c;tls-key-file k", local, "--", ""},
 		{tls + "port 0;tls-ca-cert-file ca;protected-mode no", "addr=0.0.0.0:6380 tls-cert=c tls-key=k tls-client-ca=ca tls-min-version=1.2", "ttt-t-", ""},
-		{tls + "tls-ca-cert-dir d;protected-mode no", "addr=127.0.0.1:6380 tls-cert=c tls-key=k tls-min-version=1.2", "ttt!-", "clients do not need a certificate"},
+		{tls + "tls-ca-cert-dir d;protected-mode no", "addr=127.0.0.1:6380 tls-cert=c tls-key=k tls-min-version=1.2",
+			"ttt!-", "clients do not need a certificate"},
 		{tls + "tls-auth-clients no;tls-protocols TLSv1.3;port 6379", "addr=127.0.0.1:6380 tls-cert=c tls-key=k", "ttt-t!", "6379 without TLS"},
 
 		{"user a on >p;protected-mode no", "addr=0.0.0.0:6379 allow-no-auth=true users-file=users.acl", "tt", "allow-no-auth"},

@@ -42,13 +42,14 @@ func (c *converter) convertNetwork(passwordless bool) {
 		bindLine.setVerdict(NotNeeded, "Redis has no TCP port")
 	case needsCertificate && c.Settings.TLSClientCA == "":
 		host = "127.0.0.1"
-		bindLine.setVerdict(NotPossible, "client certificates cannot be verified, so only loopback is open")
+		bindLine.setVerdict(NotPossible,
+			"client certificates cannot be verified, so the server listens only on loopback")
 	case !passwordless:
 	case protected:
 		host = "127.0.0.1"
-		bindLine.setVerdict(Taken, "only loopback is open, because protected-mode rejects remote clients when "+
-			"there is no password")
-		protectedLine.setVerdict(Taken, "only loopback is open")
+		bindLine.setVerdict(Taken, "the server listens only on loopback, because protected-mode rejects "+
+			"remote clients when there is no password")
+		protectedLine.setVerdict(Taken, "the server listens only on loopback")
 	case needsCertificate && c.Users == "":
 	case c.Users != "":
 		// With a users file, the server rejects remote clients without a password, regardless of
@@ -111,7 +112,8 @@ func (c *converter) convertPorts() (port string, needsCertificate bool) {
 			plainLine.setVerdict(NotPossible,
 				"VegaDB has a single client port: set port 0 and move these clients to port %s, where "+
 					"tls-optional can admit them without TLS", tlsPort)
-			c.warn("Redis listens on port %s without TLS, but VegaDB listens only on port %s with TLS", plainPort, tlsPort)
+			c.warn("Redis listens on port %s without TLS, but VegaDB listens only on port %s with TLS",
+				plainPort, tlsPort)
 		}
 		return tlsPort, c.convertTLS()
 	case plainPort == "":
@@ -188,7 +190,8 @@ func (c *converter) convertTLS() (needsCertificate bool) {
 			authLine = c.last("tls-port")
 		}
 		authLine.setVerdict(NotPossible, "it needs tls-ca-cert-file, or tls-auth-clients no")
-		c.warn("clients do not need a certificate until you set tls-client-ca; until then, only loopback is open")
+		c.warn("clients do not need a certificate until you set tls-client-ca; " +
+			"until then, the server listens only on loopback")
 	}
 	return true
 }

@@ -28,9 +28,10 @@ var unsupported = map[string]string{
 	"min-replicas-to-write": useCluster + "; each write then waits for a majority",
 	"min-slaves-to-write":   useCluster + "; each write then waits for a majority",
 	"sentinel":              "every node acts as a sentinel: see the sentinel-names setting",
-	"daemonize":             "VegaDB stays in the foreground: remove the setting, and use a service manager such as systemd",
-	"logfile":               useStderr,
-	"syslog-enabled":        useStderr,
+	"daemonize": "VegaDB stays in the foreground: remove the setting, " +
+		"and use a service manager such as systemd",
+	"logfile":        useStderr,
+	"syslog-enabled": useStderr,
 	"unixsocketgroup": "the socket belongs to the process's group, or to the directory's group " +
 		"if its setgid bit is set",
 	"enable-debug-command":       "the DEBUG command is not supported",

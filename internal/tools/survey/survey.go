@@ -96,7 +96,9 @@ func Take(ctx context.Context, server redis.Server, o Options) (*Report, error) 
 	s.checkRole()
 	keys := func() error { return s.checkAllKeys(o.MaxValueBytes) }
 	options := func() error { return s.checkOptions(used) }
-	for _, check := range []func() error{keys, options, s.checkRenamed, s.checkModules, s.checkFunctions, s.checkUsers, s.checkSettings} {
+	for _, check := range []func() error{
+		keys, options, s.checkRenamed, s.checkModules, s.checkFunctions, s.checkUsers, s.checkSettings,
+	} {
 		if err := check(); err != nil {
 			r.Differs = append(r.Differs, "not checked: "+err.Error())
 		}
@@ -141,7 +143,8 @@ func (s *survey) databases() {
 		}
 		used++
 		if db >= database.Count {
-			s.reportMissing("database %d has %d keys, but VegaDB has only databases 0 to %d", db, keys, database.Count-1)
+			s.reportMissing("database %d has %d keys, but VegaDB has only databases 0 to %d",
+				db, keys, database.Count-1)
 		}
 	}
 	// Kvrocks counts its keys only on request, and reports zero or a stale count until then.

@@ -176,7 +176,8 @@ func (r *run) phase(ctx context.Context, name Phase, total int64, limit time.Dur
 	finished := make(chan struct{})
 	go func() { callers.Wait(); close(finished) }()
 
-	w := &phaseMonitor{run: r, name: name, total: total, start: start, lastTick: start, lastSuccess: start, out: &phaseResult{}}
+	w := &phaseMonitor{run: r, name: name, total: total, start: start, lastTick: start,
+		lastSuccess: start, out: &phaseResult{}}
 	ticks := time.Tick(tickInterval)
 	for {
 		select {

@@ -117,7 +117,9 @@ func (s *stream) restore(src *rdb.Stream, scratch *store.StreamElements) {
 			if p.Consumer != rdb.NoConsumer {
 				owner = numbers[p.Consumer]
 			}
-			g.assign(pending{id: streamID(p.ID), consumer: owner, deliveredAt: p.Delivered, deliveries: int64(p.Count)}, 0)
+			g.assign(pending{
+				id: streamID(p.ID), consumer: owner, deliveredAt: p.Delivered, deliveries: int64(p.Count),
+			}, 0)
 		}
 	}
 	if s.restored != nil {

@@ -68,7 +68,8 @@ func TestStreamEntry_FieldsRoundTripWithAnyShape(t *testing.T) {
 func TestStreamEntry_StoredFormatCanBeReadAndAppendedTo(t *testing.T) {
 	id := string(streamID{5, 1}.append(nil))
 	header := id + string(make([]byte, 23)) + "\x01\x00\x00\x00\x00"
-	value := "\x01\x02\x01\x01\x02\x01\x0f" + "\x01\x01\x00\x38" + header + "\x00\x00\x00\x00\x00\x00\x00\x04\x03\x01\x01a"
+	value := "\x01\x02\x01\x01\x02\x01\x0f" + "\x01\x01\x00\x38" + header +
+		"\x00\x00\x00\x00\x00\x00\x00\x04\x03\x01\x01a"
 	x := commandtest.New(t, testTable(t), 2)
 	if err := testTable(t).Apply(x.Data, 1, command.AppendStore(command.Begin(nil), []byte("s"), store.KindStream, []byte(value), 0), nil); err != nil {
 		t.Fatal(err)

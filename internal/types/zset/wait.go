@@ -41,7 +41,7 @@ func blockingCommands() []*command.Spec {
 			KeySpecs:  []command.KeySpec{command.KeysCounted(2, "RW access delete")},
 			Unbounded: command.AlwaysUnbounded,
 			Syntax:    "timeout numkeys:integer key... where:(MIN | MAX) [COUNT count]",
-			Summary:   "ZMPOP that waits until one of the sorted sets has a member.",
+			Summary:   "Behaves like ZMPOP, but blocks until one of the sorted sets has a member.",
 			Wait:      collection.WaitNumbered(store.KindSorted),
 			Do:        collection.SkipTimeout(doZMPop),
 		},

@@ -104,7 +104,8 @@ func TestRouter_RetriesOnlyWhenItIsSafe(t *testing.T) {
 			if got := strings.Join(reached, " "); got != c.want {
 				t.Fatalf("node 0 returns %q, node 1 returns %q, and node 2 returns %q. Do was called twice "+
 					"with %v.\nIt tried these nodes (first call | second call): %.40s; want %s.\n%s",
-					statusName(c.answers[0]), statusName(c.answers[1]), statusName(c.answers[2]), request, got, c.want, c.advice)
+					statusName(c.answers[0]), statusName(c.answers[1]), statusName(c.answers[2]),
+					request, got, c.want, c.advice)
 			}
 		})
 	}

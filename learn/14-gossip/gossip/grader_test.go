@@ -146,7 +146,7 @@ type write struct {
 	replaced writeSet // for a Put, the writes that its client had seen
 }
 
-// reading is what a client remembers from its last Get of a key.
+// lastRead is what a client remembers from its last Get of a key.
 type lastRead struct {
 	seen  Vector
 	known writeSet

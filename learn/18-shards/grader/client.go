@@ -109,7 +109,8 @@ func (w *watchedClient) checkSend(op shards.Op) {
 		world.Fail(RuleRetry, "The client sent \"%v\", but an earlier attempt had the sequence number %d. If that "+
 			"attempt was executed, or is still on its way, the text is appended twice.", op, w.seq)
 	case op.Seq <= w.prevSeq:
-		world.Fail(RuleRetry, "The client sent \"%v\", but a new Append needs a sequence number above %d.", op, w.prevSeq)
+		world.Fail(RuleRetry, "The client sent \"%v\", but a new Append needs a sequence number above %d.",
+			op, w.prevSeq)
 	default:
 		w.seq = op.Seq
 	}

@@ -34,7 +34,8 @@ func groupPlans(seeds int) []simulator.Plan {
 		return groups.At(0, group, shards.Op{Kind: shards.Get, Key: key, Client: 3, Seq: 1})
 	}
 	add := func(group int, key string, seq int) simulator.Event {
-		return groups.At(0, group, shards.Op{Kind: shards.Append, Key: key, Value: uniqueText(seq), Client: 1, Seq: seq})
+		return groups.At(0, group,
+			shards.Op{Kind: shards.Append, Key: key, Value: uniqueText(seq), Client: 1, Seq: seq})
 	}
 	step := func(group int, kind shards.Kind, move int) simulator.Event {
 		return groups.At(0, group, shards.Op{Kind: kind, Move: move})
@@ -95,7 +96,8 @@ var allEffects = []groups.Effect{groups.Lose, groups.Crash, groups.Delay, groups
 // their messages are subjected to faults.
 func moverPlans(seeds int) []simulator.Plan {
 	write := func(tick, group, seq int) simulator.Event {
-		return groups.At(tick, group, shards.Op{Kind: shards.Append, Key: "a", Value: uniqueText(seq), Client: 9, Seq: seq})
+		return groups.At(tick, group,
+			shards.Op{Kind: shards.Append, Key: "a", Value: uniqueText(seq), Client: 9, Seq: seq})
 	}
 	// Shard 0 moves to group 2 and back, and then the empty shard 2 moves. The mover must ignore
 	// two of the requests.

@@ -142,8 +142,9 @@ func (c *check) read(key string, reply txn.Reply) {
 		if c.culprit != RuleFinishOnce {
 			c.culprit = ""
 		}
-		c.badReply(RuleRead, read, reply, "%s has not been written since it had version %d. A version must depend only "+
-			"on the writes in the log", key, it.version)
+		c.badReply(RuleRead, read, reply,
+			"%s has not been written since it had version %d. A version must depend only "+
+				"on the writes in the log", key, it.version)
 	default:
 		it.version = reply.Version
 		it.versions[reply.Version] = it.writes
@@ -254,7 +255,8 @@ func (c *check) checkTimeout(reply txn.Reply) {
 	}
 	want := c.prepared[c.group][i].prepare.Participants
 	if reply.Status != txn.InDoubt || !slices.Equal(reply.Participants, want) {
-		c.badReply(RuleTimeout, c.op, reply, "it has voted Yes, so it must reply InDoubt with the participants %v", want)
+		c.badReply(RuleTimeout, c.op, reply,
+			"it has voted Yes, so it must reply InDoubt with the participants %v", want)
 	}
 }
 
@@ -279,7 +281,8 @@ func (c *check) probeLock(replica Group, key string, id int) {
 			c.alsoLocked = fmt.Sprintf(". Either a lock was left behind, or the grader's previous probe, "+
 				`"%v", locked more than its own key`, probe)
 		} else if holder == 0 {
-			c.badReply(RuleVote, probe, reply, "that new transaction has the current version, and %s must not be locked%s",
+			c.badReply(RuleVote, probe, reply,
+				"that new transaction has the current version, and %s must not be locked%s",
 				key, c.alsoLocked)
 		}
 	}

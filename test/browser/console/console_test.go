@@ -200,14 +200,16 @@ func TestConsole_ReadOnlyUserSeesNoWriteButtons(t *testing.T) {
 	for user, canWrite := range map[string]bool{"rea": false, "ann": true} {
 		p := browser.Open(t, strings.Replace(pageURL(c.Nodes()[0], "cluster"), "http://", "http://"+user+":secret@", 1))
 		p.Wait(`document.querySelectorAll('#cluster .strip').length === 2`)
-		if seen := browser.Value[string](p, buttonTexts); strings.Contains(seen, "Drain") != canWrite || strings.Contains(seen, "Back up") != canWrite {
+		if seen := browser.Value[string](p, buttonTexts); strings.Contains(seen, "Drain") != canWrite ||
+			strings.Contains(seen, "Back up") != canWrite {
 			t.Errorf("user %s sees the buttons %s, want Drain and Back up visible: %v", user, seen, canWrite)
 		}
 		p.Press("3") // shortcut for the Keys page
 		p.Wait(`document.querySelector('.list .link')`)
 		p.Click(".list .link")
 		p.Wait(`document.querySelector('.value textarea')?.value === 'value of k'`)
-		if seen := browser.Value[string](p, buttonTexts); strings.Contains(seen, "Delete") != canWrite || strings.Contains(seen, "Save") != canWrite {
+		if seen := browser.Value[string](p, buttonTexts); strings.Contains(seen, "Delete") != canWrite ||
+			strings.Contains(seen, "Save") != canWrite {
 			t.Errorf("user %s sees the buttons %s, want Delete and Save visible: %v", user, seen, canWrite)
 		}
 	}

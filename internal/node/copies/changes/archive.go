@@ -92,7 +92,8 @@ func (a *ArchiveSource) OpenNewest(
 	base.Created = info.Created
 	f, err = a.FS.Open(info.Path)
 	return changelog.ArchivedSnapshot{
-		BaseSnapshot: base, Needs: a.requiredPosition(info.Meta, g), Raft: info.Raft, Bytes: info.Bytes, Entries: info.Entries,
+		BaseSnapshot: base, Needs: a.requiredPosition(info.Meta, g), Raft: info.Raft, Bytes: info.Bytes,
+		Entries: info.Entries,
 	}, f, err
 }
 

@@ -24,7 +24,8 @@ func TestWriteList_FiltersAndSortsByID(t *testing.T) {
 			activity := &session.ClientActivity{}
 			activity.Queued.Store(-1)
 			activity.Unsent.Store(5)
-			list = append(list, Entry{ID: id, Remote: addr, Local: addr, OpenedAt: 1000, LastActive: 3000, Protocol: metrics.ProtocolRESP, ClientInfo: info, ClientActivity: activity})
+			list = append(list, Entry{ID: id, Remote: addr, Local: addr, OpenedAt: 1000,
+				LastActive: 3000, Protocol: metrics.ProtocolRESP, ClientInfo: info, ClientActivity: activity})
 		}
 		return list
 	}
