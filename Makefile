@@ -182,7 +182,7 @@ test-race: ## Run the most concurrent packages under the race detector.
 ## Use RACE=./... for all packages. Requires a C compiler.
 	CGO_ENABLED=1 $(TEST) -race -tags invariants,integration -timeout 30m $(RACE)
 	CGO_ENABLED=1 $(TEST) -race -tags invariants,integration -run LargeValues ./test/embedded
-	CGO_ENABLED=1 $(TEST) -race -tags invariants,integration -run 'Writers|Copies|Remaining|AtOnce' ./internal/storage/store
+	CGO_ENABLED=1 $(TEST) -race -tags invariants,integration -run 'Writers|Copies|Remaining|Concurren' ./internal/storage/store
 
 .PHONY: check
 check: lint test-race ## Run lint, test-race, the tests with assertions, the other modules' tests

@@ -3,10 +3,12 @@
 package embedded
 
 import (
+	"context"
 	"path/filepath"
 	"slices"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/prakashpandey/vegadb"
 	"github.com/prakashpandey/vegadb/internal/base/clusterversion"
@@ -55,7 +57,10 @@ func restartNode(t *testing.T, cluster *vegadb.DevCluster, i int) {
 	if _, err := cluster.Restart(i); err != nil {
 		t.Fatal(err)
 	}
-	if err := cluster.WaitSettled(t.Context()); err != nil {
+	// The deadline turns a cluster that never settles into a failure that names the cause.
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	defer cancel()
+	if err := cluster.WaitSettled(ctx); err != nil {
 		t.Fatal(err)
 	}
 }

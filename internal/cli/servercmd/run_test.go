@@ -255,7 +255,7 @@ func TestBanner_ShowsAddressesAndDurability(t *testing.T) {
 			"peers    127.0.0.1:8344, joining the cluster at 10.0.0.1:8344\n",
 			"db1 is one of 4 nodes in the cluster.", "once 2 of the 3 replicas of its partition have it",
 			"vega-client cluster status\n", "redis-cli -p 8342 get greeting\n",
-		}, []string{"others join"}},
+		}, []string{"other nodes join"}},
 		"open": {func(c *config.Server) { c.AllowNoAuth, c.Fsync = true, "everysec" },
 			[]string{"allow-no-auth", "lose the last second"}, nil},
 	} {
