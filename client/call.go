@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"math"
+	"strings"
 
 	"github.com/prakashpandey/vegadb/internal/cluster/ring"
 	"github.com/prakashpandey/vegadb/internal/protocol/wire"
@@ -18,8 +19,9 @@ import (
 // enforces timeouts), or whichever goroutine closes the connection. Ownership of the call then
 // returns to the caller.
 type call struct {
-	done chan struct{} // capacity 1
-	lane uint32        // fixed number that selects one of a node's connections
+	done   chan struct{} // capacity 1
+	lane   uint32        // fixed number that selects one of a node's connections
+	prefix string        // the client's database prefix, which errorKey strips
 
 	// The request, which the caller fills in before calling conn.submit.
 	req             wire.Request
@@ -293,11 +295,11 @@ func (cl *call) opName() string {
 	return cmp.Or(cl.name, cl.req.Op.Name())
 }
 
-// errorKey returns the key to report in errors. It is empty for SCAN, which uses cl.key for its
-// prefix.
+// errorKey returns the key to report in errors, without the database prefix. It is empty for SCAN,
+// which uses cl.key for the prefix to match.
 func (cl *call) errorKey() string {
 	if cl.req.Op == wire.OpScan {
 		return ""
 	}
-	return cl.key
+	return strings.TrimPrefix(cl.key, cl.prefix)
 }

@@ -145,7 +145,7 @@ func popOrWait[T any](
 ) (zero T, _ error) {
 	for _, o := range opts {
 		if o.kind != optWait {
-			return zero, invalidArgument(args[0], v.key, o.unsupportedText())
+			return zero, invalidArgument(args[0], v.c.userKey(v.key), o.unsupportedText())
 		}
 	}
 	if len(opts) == 0 {

@@ -268,7 +268,7 @@ func (c *Client) failure(cl *call, cause error) error {
 func (c *Client) annotate(cl *call, e *Error) error {
 	annotated := *e
 	annotated.Op = cl.opName()
-	annotated.Key = c.userKey(cl.errorKey())
+	annotated.Key = cl.errorKey()
 	annotated.Node = cl.node
 	if cl.outcomeUnknown() || annotated.Status.class() == statusUnknownOutcome {
 		annotated.makeUnknown()

@@ -44,7 +44,7 @@ func (j JSONReader) Get(ctx context.Context, path string, dst any) error {
 		return err
 	}
 	if len(all) == 0 {
-		return &Error{Op: "JSON.GET", Key: j.key, Status: Status(wire.NotFound)}
+		return &Error{Op: "JSON.GET", Key: j.c.userKey(j.key), Status: Status(wire.NotFound)}
 	}
 	return json.Unmarshal(all[0], dst)
 }
@@ -68,13 +68,13 @@ func (j JSONReader) request(name, path string, values ...any) ([]string, error) 
 	// The server would interpret any other path in the legacy syntax, whose replies have a
 	// different form.
 	if path != "$" && !strings.HasPrefix(path, "$.") && !strings.HasPrefix(path, "$[") {
-		return nil, invalidArgument(name, j.key, "the path must be $ or begin with $. or $[")
+		return nil, invalidArgument(name, j.c.userKey(j.key), "the path must be $ or begin with $. or $[")
 	}
 	args := []string{name, j.key, path}
 	for _, value := range values {
 		text, err := json.Marshal(value)
 		if err != nil {
-			return nil, invalidArgument(name, j.key, err.Error())
+			return nil, invalidArgument(name, j.c.userKey(j.key), err.Error())
 		}
 		args = append(args, string(text))
 	}

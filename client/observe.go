@@ -39,7 +39,7 @@ type Outcome struct {
 // observe reports the start of a request to the observer, and returns a function that the caller
 // must invoke when the request has finished.
 func (c *Client) observe(ctx context.Context, cl *call) (end func(err error)) {
-	onEnd := c.opts.Observer.Begin(ctx, cl.opName(), c.userKey(cl.errorKey()))
+	onEnd := c.opts.Observer.Begin(ctx, cl.opName(), cl.errorKey())
 	return func(err error) {
 		if onEnd == nil {
 			return

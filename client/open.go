@@ -123,7 +123,7 @@ func Open(ctx context.Context, opts Options) (*Client, error) {
 	c.prefix = string(database.Prefix(opts.Database))
 	c.idle = make(chan *redisConn, maxIdleRedisConns)
 	c.calls.New = func() any {
-		return &call{done: make(chan struct{}, 1), lane: c.lanes.Add(1)}
+		return &call{done: make(chan struct{}, 1), lane: c.lanes.Add(1), prefix: c.prefix}
 	}
 	c.sweeper.init(opts.Timeout)
 	c.addSeeds()

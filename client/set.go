@@ -1,6 +1,10 @@
 package client
 
-import "context"
+import (
+	"context"
+	"maps"
+	"slices"
+)
 
 // A Set is a handle for a Redis set, which is an unordered collection of unique strings stored
 // under one key.
@@ -12,6 +16,9 @@ import "context"
 type Set struct{ SetReader }
 
 // SetReader provides the read-only methods of [Set] and [TxnSet].
+//
+// Within a transaction, Union, Intersection and Difference fetch all members of every set involved
+// and compute the result in the client.
 type SetReader struct{ collection }
 
 // Set returns a handle for the set stored under key. It does not contact the server, and the key
@@ -77,5 +84,44 @@ func (s Set) Pop(ctx context.Context) (string, error) {
 
 // combine executes the named command on this set and other sets in the same database.
 func (s SetReader) combine(ctx context.Context, name string, others []string) ([]string, error) {
+	if s.txn != nil {
+		return s.combineInTxn(ctx, name, others)
+	}
 	return read(ctx, s.collection, asTexts, append([]string{name, s.key}, s.c.storedKeys(others)...)...)
+}
+
+// combineInTxn computes the result of the named command from a separate read of each set. The
+// transaction needs the version of every set, and the server reports a version only for a command
+// that has a single key. Fetching the versions separately would not be safe, because they might not
+// belong to the data that the command saw.
+func (s SetReader) combineInTxn(ctx context.Context, name string, others []string) ([]string, error) {
+	members, err := s.Members(ctx)
+	if err != nil {
+		return nil, err
+	}
+	result := setOf(members)
+	for _, key := range others {
+		members, err := s.txn.Set(key).Members(ctx)
+		if err != nil {
+			return nil, err
+		}
+		other := setOf(members)
+		switch name {
+		case "SUNION":
+			maps.Copy(result, other)
+		case "SINTER":
+			maps.DeleteFunc(result, func(member string, _ bool) bool { return !other[member] })
+		case "SDIFF":
+			maps.DeleteFunc(result, func(member string, _ bool) bool { return other[member] })
+		}
+	}
+	return slices.AppendSeq(make([]string, 0, len(result)), maps.Keys(result)), nil
+}
+
+func setOf(members []string) map[string]bool {
+	set := make(map[string]bool, len(members))
+	for _, member := range members {
+		set[member] = true
+	}
+	return set
 }

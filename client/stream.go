@@ -56,7 +56,7 @@ func (s StreamReader) Newest(ctx context.Context, n int64) ([]Message, error) {
 func (s StreamReader) After(ctx context.Context, id string, limit int64, opts ...Option) ([]Message, error) {
 	return popOrWait(ctx, s.collection, opts, wire.CommandReads, asRead,
 		[]string{"XREAD", "COUNT", formatInt(limit), "STREAMS", s.key, id},
-		[]string{"XREAD", "BLOCK", "0", "STREAMS", s.key, id})
+		[]string{"XREAD", "COUNT", formatInt(limit), "BLOCK", "0", "STREAMS", s.key, id})
 }
 
 // Add appends a message with the given fields to the stream, and returns the ID that the server
@@ -109,7 +109,10 @@ func (g Group) Create(ctx context.Context, after string) error {
 func (g Group) Read(ctx context.Context, consumer string, limit int64, opts ...Option) ([]Message, error) {
 	return popOrWait(ctx, g.collection, opts, 0, asRead,
 		[]string{"XREADGROUP", "GROUP", g.name, consumer, "COUNT", formatInt(limit), "STREAMS", g.key, ">"},
-		[]string{"XREADGROUP", "GROUP", g.name, consumer, "BLOCK", "0", "STREAMS", g.key, ">"})
+		[]string{
+			"XREADGROUP", "GROUP", g.name, consumer, "COUNT", formatInt(limit), "BLOCK", "0",
+			"STREAMS", g.key, ">",
+		})
 }
 
 // Ack acknowledges that the messages with the given IDs have been processed. It returns the number

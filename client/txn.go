@@ -178,7 +178,9 @@ func (tx *Txn) checkRequired(ctx context.Context) error {
 			return err
 		}
 		if version != k.version {
-			return &Error{Op: txnName, Key: k.key, Status: Status(wire.VersionMismatch), Version: version}
+			return &Error{
+				Op: txnName, Key: tx.c.userKey(k.key), Status: Status(wire.VersionMismatch), Version: version,
+			}
 		}
 	}
 	return nil
@@ -190,7 +192,7 @@ const txnName = "TRANSACT"
 func (tx *Txn) annotate(e *Error) error {
 	e.Op = txnName
 	if len(tx.keys) > 0 {
-		e.Key = tx.keys[0].key
+		e.Key = tx.c.userKey(tx.keys[0].key)
 	}
 	return e
 }
@@ -224,8 +226,8 @@ func (tx *Txn) mayRead(key string) error {
 	if tx == nil || !tx.keyState(key).written {
 		return nil
 	}
-	return invalidArgument(txnName, key, "cannot read a key that the transaction has already written: read "+
-		"it before writing it")
+	return invalidArgument(txnName, tx.c.userKey(key),
+		"cannot read a key that the transaction has already written: read it before writing it")
 }
 
 // A Later holds the result of a write that was queued in a transaction. The result becomes
@@ -264,7 +266,7 @@ func queueWrite[T any](v collection, parse func(*reply) T, args ...string) *Late
 		// ErrNotFound is this command's result, not a failure of the transaction.
 		if r.err != nil && r.err.Status == Status(wire.NotFound) {
 			r.err.Op = args[0]
-			r.err.Key = key
+			r.err.Key = tx.c.userKey(key)
 			l.err = r.err
 			r.err = nil
 		}

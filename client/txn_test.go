@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"sync"
 	"testing"
@@ -205,5 +206,51 @@ func TestTransaction_GivesUpAtItsDeadline(t *testing.T) {
 			tx.Put("k", []byte("0"))
 			return err
 		})
+	})
+}
+
+// A set operation reads all of its keys. A change to any of them must restart the transaction, and
+// none of them may have been written earlier in the transaction.
+func TestTransaction_SetOperationsTrackAllKeys(t *testing.T) {
+	t.Parallel()
+	eachTopology(t, func(t *testing.T, c *Client) {
+		ctx := t.Context()
+		for _, tc := range []struct {
+			name    string
+			combine func(TxnSet, context.Context, ...string) ([]string, error)
+			want    []string
+		}{
+			{"Union", TxnSet.Union, []string{"a", "b", "c", "d"}},
+			{"Intersection", TxnSet.Intersection, []string{"b", "c"}},
+			{"Difference", TxnSet.Difference, []string{"a"}},
+		} {
+			first, second := tc.name+":first", tc.name+":second"
+			_, err := c.Set(first).Add(ctx, "a", "b", "c")
+			Must(t, err)
+			_, err = c.Set(second).Add(ctx, "c", "d")
+			Must(t, err)
+			var got []string
+			attempts := 0
+			Must(t, c.Transact(ctx, func(tx *Txn) (err error) {
+				attempts++
+				if got, err = tc.combine(tx.Set(first), ctx, second); err != nil {
+					return err
+				}
+				tx.Put("result", []byte("x"))
+				if attempts == 1 {
+					_, err = c.Set(second).Add(ctx, "b")
+				}
+				return err
+			}))
+			slices.Sort(got)
+			if attempts != 2 || !slices.Equal(got, tc.want) {
+				t.Errorf("%s() = %q after %d attempts, want %q after 2", tc.name, got, attempts, tc.want)
+			}
+			WantErr(t, c.Transact(ctx, func(tx *Txn) error {
+				tx.Set(second).Add("e")
+				_, err := tc.combine(tx.Set(first), ctx, second)
+				return err
+			}), ErrInvalidArgument)
+		}
 	})
 }

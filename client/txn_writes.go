@@ -41,7 +41,7 @@ func (tx *Txn) Get(ctx context.Context, key string) ([]byte, error) {
 func (tx *Txn) Put(key string, value []byte, opts ...Option) {
 	v := tx.collection(key)
 	args := []string{"SET", v.key, string(value)}
-	cl := call{key: v.key, name: txnName}
+	cl := call{key: key, name: txnName}
 	if err := cl.apply(opts, optTTL|optExpireAt|optKeepTTL); err != nil && tx.err == nil {
 		tx.err = err
 	}

@@ -136,7 +136,7 @@ func (c *Client) watch(ctx context.Context, w *Watcher, opts []Option) (*Watcher
 	after := ""
 	for i := range opts {
 		if opts[i].kind != optAfter {
-			return nil, invalidArgument(wire.OpWatch.Name(), w.key, opts[i].unsupportedText())
+			return nil, invalidArgument(wire.OpWatch.Name(), w.errorKey(), opts[i].unsupportedText())
 		}
 		after = opts[i].text
 	}
@@ -208,7 +208,10 @@ func (w *Watcher) request(
 	req := wire.Request{Op: wire.OpWatch, OpFlags: flags, Body: body.Append(nil)}
 	err := rawClient{w.c}.Forward(ctx, p.number, &req, reply)
 	if err == nil && reply.Status != wire.OK {
-		err = &Error{Op: wire.OpWatch.Name(), Key: w.key, Status: Status(reply.Status), Message: string(reply.Body)}
+		err = &Error{
+			Op: wire.OpWatch.Name(), Key: w.errorKey(), Status: Status(reply.Status),
+			Message: string(reply.Body),
+		}
 	}
 	return err
 }
@@ -246,7 +249,9 @@ func (w *Watcher) Changes(ctx context.Context) iter.Seq2[Change, error] {
 					return
 				}
 			case <-ctx.Done():
-				yield(Change{}, &Error{Op: wire.OpWatch.Name(), Key: w.key, Status: statusCanceled, Cause: ctx.Err()})
+				yield(Change{}, &Error{
+					Op: wire.OpWatch.Name(), Key: w.errorKey(), Status: statusCanceled, Cause: ctx.Err(),
+				})
 				return
 			}
 		}
@@ -400,7 +405,8 @@ func (w *Watcher) Position() string {
 // watch does not include partitions that were split off later. The watcher discovers those from the
 // split records in their parents' changes.
 func (w *Watcher) setPosition(text string) error {
-	invalid := invalidArgument(wire.OpWatch.Name(), w.key, fmt.Sprintf("%q is not a position for this watch", text))
+	invalid := invalidArgument(wire.OpWatch.Name(), w.errorKey(),
+		fmt.Sprintf("%q is not a position for this watch", text))
 	if !w.prefix {
 		if w.parts[0].parse(text) != nil {
 			return invalid
@@ -451,3 +457,6 @@ func (p *watchedPartition) parse(text string) error {
 // was returned by [Watcher.Position] or [Feed.Position]. When watching a single key, the position
 // may also be an entry's version, formatted as a decimal number.
 func After(position string) Option { return Option{kind: optAfter, text: position} }
+
+// errorKey returns the watched key or prefix as the caller gave it, for use in errors.
+func (w *Watcher) errorKey() string { return w.c.userKey(w.key) }

@@ -265,3 +265,18 @@ func ExampleLimiter() {
 	}
 	_ = login
 }
+
+func TestAcquireOneOf_RejectsFewerThanOnePermit(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		db := open(t)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		for _, n := range []int{0, -1} {
+			_, err := recipes.AcquireOneOf(ctx, db, "permits", n, longTTL)
+			if !errors.Is(err, client.ErrInvalidArgument) {
+				t.Errorf("AcquireOneOf() with n = %d returned %v, want ErrInvalidArgument", n, err)
+			}
+		}
+	})
+}

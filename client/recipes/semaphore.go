@@ -2,6 +2,7 @@ package recipes
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"strconv"
 
@@ -14,7 +15,13 @@ import (
 //
 // Each permit is a separate lock with its own key, which Lock.Key returns. The fencing token
 // applies to that permit only.
+//
+// AcquireOneOf returns an error that matches [client.ErrInvalidArgument] if n is less than 1.
 func AcquireOneOf(ctx context.Context, db *client.Client, key string, n int, o Options) (*Lock, error) {
+	if n < 1 {
+		return nil, fmt.Errorf("recipes: a semaphore needs at least one permit, got %d: %w",
+			n, client.ErrInvalidArgument)
+	}
 	// The hash tag keeps all the permits in one partition.
 	prefix := "{" + key + "}:"
 	keys := make([]string, n)

@@ -1,0 +1,62 @@
+//go:build integration || long
+
+package client_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	. "github.com/prakashpandey/vegadb/client"
+	"github.com/prakashpandey/vegadb/internal/testkit/bubble"
+	"github.com/prakashpandey/vegadb/internal/testkit/inprocess"
+	"github.com/prakashpandey/vegadb/vegadbtest"
+)
+
+func TestDatabase_PrefixDoesNotAppearInErrors(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		ctx := t.Context()
+		c := inprocess.Open(t, Options{Addresses: []string{vegadbtest.Start(t).Addr()}, Database: 3})
+		check := func(name string, err error) {
+			t.Helper()
+			if e, ok := errors.AsType[*Error](err); !ok || e.Key != "k" {
+				t.Errorf("%s: got %v, want an error for the key k", name, err)
+			}
+		}
+		_, err := c.Get(ctx, "k", IfAbsent())
+		check("invalid option for Get", err)
+		_, err = c.List("k").PopLeft(ctx, IfAbsent())
+		check("invalid option for PopLeft", err)
+
+		var popped *Later[string]
+		Must(t, c.Transact(ctx, func(tx *Txn) error {
+			popped = tx.List("k").PopLeft()
+			_, err := tx.Get(ctx, "k")
+			check("read after write", err)
+			return nil
+		}))
+		_, err = popped.Result()
+		check("queued pop", err)
+		check("Require", c.Transact(ctx, func(tx *Txn) error { tx.Require("k", 99); return nil }))
+		check("invalid option in a transaction", c.Transact(ctx, func(tx *Txn) error {
+			tx.Put("k", nil, IfAbsent())
+			return nil
+		}))
+
+		Must(t, c.JSON("k").Set(ctx, "$", map[string]int{"a": 1}))
+		check("missing path", c.JSON("k").Get(ctx, "$.b", new(int)))
+		check("invalid path", c.JSON("k").Get(ctx, "b", new(int)))
+		check("invalid value", c.JSON("k").Set(ctx, "$", make(chan int)))
+
+		_, err = c.Watch(ctx, "k", IfAbsent())
+		check("invalid option for Watch", err)
+		w, err := c.Watch(ctx, "k")
+		Must(t, err)
+		canceled, cancel := context.WithCancel(ctx)
+		cancel()
+		for _, err = range w.Changes(canceled) {
+		}
+		check("canceled watch", err)
+	})
+}
