@@ -157,10 +157,12 @@ func TestBatch_ResendsOnlyItemsWhoseLeaderMoved(t *testing.T) {
 				t.Errorf("GetBatch() result %d = %+v, want value 1", i, r)
 			}
 		}
-		for _, line := range fc.executed() {
-			if n := len(line); n == 0 {
-				t.Errorf("request log entry = %q, want a non-empty line", line)
-			}
+		if len(results) != len(keys) || len(got) != len(keys) {
+			t.Errorf("got %d write results and %d read results, want %d of each",
+				len(results), len(got), len(keys))
+		}
+		if fc.rejections() == 0 {
+			t.Error("no request was rejected, so no item had to be resent")
 		}
 	})
 }

@@ -17,7 +17,6 @@ func TestMultiKeyCommands_ClusterFailuresMapToRedisErrors(t *testing.T) {
 	var status wire.Status
 	var body string
 	var failure error
-	f.before = func(context.Context, int, *wire.Request, *wire.Response) (bool, error) { return false, nil }
 	f.before = func(_ context.Context, _ int, _ *wire.Request, reply *wire.Response) (bool, error) {
 		reply.Status = status
 		reply.Body = []byte(body)

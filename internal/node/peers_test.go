@@ -289,8 +289,7 @@ func lookUp(p *partition.Partition, key string) string {
 // its partition.
 func (c *testCluster) awaitReplicated(want map[string]string) {
 	c.t.Helper()
-	var why string
-	suite.Eventually(c.t, "all replicas have the expected values", func() bool {
+	suite.EventuallySucceeds(c.t, func() error {
 		for _, n := range c.nodes {
 			if n == nil {
 				continue
@@ -298,14 +297,12 @@ func (c *testCluster) awaitReplicated(want map[string]string) {
 			for key, value := range want {
 				p := n.set.Partition([]byte(key))
 				if n.set.Reader.HasReplica(p) && lookUp(p, key) != value {
-					why = fmt.Sprintf("%s on %s", key, n.nodeID.String())
-					return false
+					return fmt.Errorf("%s does not have the expected value on %s", key, n.nodeID.String())
 				}
 			}
 		}
-		return true
+		return nil
 	})
-	_ = why
 }
 
 func TestPeers_NodesJoinAndEveryWriteIsOnAllReplicas(t *testing.T) {

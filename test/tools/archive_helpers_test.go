@@ -163,8 +163,7 @@ func (w *archiveEnv) awaitUploads() {
 			w.Fatal("the archive did not catch up; its lag is", lag)
 		}
 		// Poll slowly, because each status request uses real CPU time even on a simulated clock.
-		time.Sleep(50 * time.Millisecond)
-		time.Sleep(50 * time.Millisecond)
+		time.Sleep(100 * time.Millisecond)
 	}
 }
 

@@ -214,8 +214,11 @@ func TestHelp_ShowsEverySettingAndExamples(t *testing.T) {
 			t.Errorf("the help output does not list --%s", s.Name)
 		}
 	}
-	for _, want := range []string{"Examples:", "vega-router --cluster 127.0.0.1:8342", "VEGA_ROUTER_CLUSTER=", "Limits"} {
-		if want != "Limits" && !strings.Contains(w.out.String(), want) {
+	for _, want := range []string{
+		"Examples:", "vega-router --cluster 127.0.0.1:8342", "VEGA_ROUTER_CLUSTER=",
+		"Connections and limits",
+	} {
+		if !strings.Contains(w.out.String(), want) {
 			t.Errorf("help does not contain %q", want)
 		}
 	}

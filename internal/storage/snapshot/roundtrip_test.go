@@ -227,7 +227,7 @@ func TestWrite_BeforePublishErrorPreventsPublishing(t *testing.T) {
 	assertNames(t, fs)
 }
 
-func TestLoad_EntryNewerThanIndexIsRejected(t *testing.T) {
+func TestWrite_EntryNewerThanIndexIsRejected(t *testing.T) {
 	fs := newMem(t)
 	_, err := Write(context.Background(), fs, testDir, testMeta(1, 9), numbered(10), WriteOptions{})
 	if err == nil || !strings.Contains(err.Error(), "version 10, beyond the snapshot's index 9") {

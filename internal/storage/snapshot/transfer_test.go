@@ -148,11 +148,22 @@ func TestTransfer_PruneDoesNotDisturbSend(t *testing.T) {
 func TestTransfer_OpenForSendRejectsCorruptOrMissingFile(t *testing.T) {
 	fs := newMem(t)
 	info := write(t, fs, withState(testMeta(1, 40), 100), numbered(40))
+	b := readFile(t, fs, info.Path)
+	// Each copy keeps the original name, because a file with the wrong name is always rejected.
+	openCopy := func() (io.ReadCloser, error) {
+		fs := newMem(t)
+		writeFileBytes(t, fs, info.Path, b)
+		f, _, _, err := OpenForSend(fs, info.Path)
+		return f, err
+	}
+	intact, err := openCopy()
+	check(t, err)
+	check(t, intact.Close())
 	for _, at := range []int64{20, headerBytes + blockHeaderBytes + 7, info.Bytes - 10} {
-		b := readFile(t, fs, info.Path)
 		b[at] ^= 1
-		writeFileBytes(t, fs, pathOf(1, 41), b)
-		if f, _, _, err := OpenForSend(fs, pathOf(1, 41)); !errors.Is(err, ErrCorrupt) || f != nil {
+		f, err := openCopy()
+		b[at] ^= 1
+		if !errors.Is(err, ErrCorrupt) || f != nil {
 			t.Errorf("OpenForSend() with byte %d flipped = %v, want ErrCorrupt", at, err)
 		}
 	}

@@ -15,7 +15,7 @@ func TestSparseNodes_AreReclaimed(t *testing.T) {
 	tab := New(Options{})
 	defer tab.Close()
 	n := suite.Size(60_000, 300_000)
-	names := []string{"h", "s"}
+	names := []string{"h", "s", "z"}
 	key := func(i int) []byte { return fmt.Appendf(nil, "element %d", i) }
 	for _, name := range names {
 		openLocked(tab, name, func(c *Collection) {

@@ -193,8 +193,10 @@ func TestVerification_FindsMissingAndCorruptRecords(t *testing.T) {
 		t.Fatal(err)
 	}
 	all := strings.Join(report.Violations.First, "\n")
-	if !strings.Contains(all, "user000000000007: key not found") && report.Violations.Count < 2 {
-		t.Fatalf("violations = %+v, want one for the missing record or at least two others", report.Violations)
+	for _, want := range []string{"user000000000007: key not found", "user000000000008: "} {
+		if !strings.Contains(all, want) {
+			t.Errorf("violations = %+v, want one that contains %q", report.Violations, want)
+		}
 	}
 }
 
