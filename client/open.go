@@ -174,7 +174,8 @@ func (c *Client) connectSeeds(ctx context.Context) (int, error) {
 			// A node that is starting up does not accept logins. Open waits for it until the
 			// timeout, as a call would.
 			if e, ok := errors.AsType[*Error](err); ok && wire.Status(e.Status) == wire.Loading {
-				finished = ctx.Err() != nil || time.Since(start) > c.opts.Timeout
+				timedOut := c.opts.Timeout >= 0 && time.Since(start) > c.opts.Timeout
+				finished = ctx.Err() != nil || timedOut
 			}
 			failures[i] = err
 			waiting = waiting || !finished

@@ -145,3 +145,25 @@ func TestOpen_SkipsANodeThatIsLoading(t *testing.T) {
 		}
 	})
 }
+
+// A node that is starting up rejects logins with LOADING. A negative Timeout means no limit, so
+// Open must keep trying until the node is ready.
+func TestOpen_WithoutATimeoutWaitsForANodeThatIsLoading(t *testing.T) {
+	clusterBubble(t, 1, 1, func(t *testing.T, fc *fakeCluster, _ *Client) {
+		readyAt := time.Now().Add(time.Minute)
+		server := fc.nodes[0]
+		accept := server.hello
+		server.hello = func(h wire.ClientHello) wire.ServerHello {
+			reply := accept(h)
+			if time.Now().Before(readyAt) {
+				reply.Status = wire.Loading
+			}
+			return reply
+		}
+		c := fc.open(t, func(o *Options) { o.Timeout = -1 })
+		defer c.Close()
+		if early := time.Until(readyAt); early > 0 {
+			t.Errorf("Open returned %v before the node was ready", early)
+		}
+	})
+}
