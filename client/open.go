@@ -123,7 +123,7 @@ func Open(ctx context.Context, opts Options) (*Client, error) {
 	c.prefix = string(database.Prefix(opts.Database))
 	c.idle = make(chan *redisConn, maxIdleRedisConns)
 	c.calls.New = func() any {
-		return &call{done: make(chan struct{}, 1), lane: c.lanes.Add(1)}
+		return &call{done: make(chan struct{}, 1), lane: c.lanes.Add(1), prefix: c.prefix}
 	}
 	c.sweeper.init(opts.Timeout)
 	c.addSeeds()
@@ -174,7 +174,8 @@ func (c *Client) connectSeeds(ctx context.Context) (int, error) {
 			// A node that is starting up does not accept logins. Open waits for it until the
 			// timeout, as a call would.
 			if e, ok := errors.AsType[*Error](err); ok && wire.Status(e.Status) == wire.Loading {
-				finished = ctx.Err() != nil || time.Since(start) > c.opts.Timeout
+				timedOut := c.opts.Timeout >= 0 && time.Since(start) > c.opts.Timeout
+				finished = ctx.Err() != nil || timedOut
 			}
 			failures[i] = err
 			waiting = waiting || !finished
