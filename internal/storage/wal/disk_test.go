@@ -168,15 +168,11 @@ func TestDisk_TruncationFreesSpaceOnAFullDisk(t *testing.T) {
 	}
 	fill()
 	mustSync(t, l)
-	indexWhenFull := index
 	l.SetLowWatermark(1, index)
 	if n, err := l.Truncate(); n == 0 || err != nil {
 		t.Fatalf("Truncate() = %d, %v, want at least one segment removed", n, err)
 	}
 	retry(t, func() error { _, err := l.Append(rec(1, index+1, 1000)); return err })
-	if index++; index <= indexWhenFull {
-		t.Fatal("no record was appended after truncation")
-	}
 	mustClose(t, l)
 }
 
